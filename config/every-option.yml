@@ -69,6 +69,15 @@ servers:
 # - connections: 2048    the most connections; a quarter of them may be event streams
 # http: {}
 
+# The port for etcd's API (docs/etcd.md). It uses the setting tls. By default there is none. Its keys:
+# - listen: 127.0.0.1:2379
+# - advertise: https://db1:2379   the URL in the list of members; by default this server's ip with the port above
+# - progressInterval: 10m         for watches that ask for notices of progress
+# - requestBytes: 1536KiB         the largest write
+# - transactionOperations: 128
+# - connections: 4096
+# etcd: {}
+
 # TLS for clients, mutual TLS between the members (each needs a peerPort), and the key that members without TLS share. All
 # are off by default. A server reads the files again when they change. docs/tls.md has the steps.
 ## tls:
@@ -86,6 +95,7 @@ servers:
 #   revisions: 1000000  # each write has a revision
 #   age: 1h
 #   bytes: 256MiB       # keys and values of all writes
+#   automatic: true     # false: only clients compact, as Kubernetes does, unless the quota is reached
 
 # As the leader this server raises the level of the cluster no further than this. By default it raises the level as far as
 # all members support. While the level is held back (levelMax: 1), a server can go back to the version before an upgrade.

@@ -1,4 +1,5 @@
 import type { Address } from "../lib/address.ts";
+import type { EtcdSettings } from "./etcd-settings.ts";
 import type { HttpSettings } from "./http-settings.ts";
 
 /** One entry of the setting `servers`. Clients connect to the server at `host` and `port`. */
@@ -66,6 +67,8 @@ export interface ServerConfig extends SecurityConfig {
   readonly peerListen?: Address;
   /** Undefined if the server has no HTTP port. */
   readonly http?: HttpSettings;
+  /** Undefined if the server does not speak etcd's API. */
+  readonly etcd?: EtcdSettings;
   /** The data folder: an absolute path, or a path relative to the current folder. */
   readonly dataDir: string;
   /** The path of the audit log, which records changes to users and members, and denied access. Absent if it is off. */
@@ -162,6 +165,8 @@ export interface Limits {
  * - A revision that a client is still reading is kept for a limited extra time.
  */
 export interface History {
+  /** If false, only clients compact the history, unless the data folder is over its quota. */
+  readonly automatic?: boolean;
   /** The maximum number of old revisions to keep. Each change to the database has a revision. */
   readonly revisions: number;
   /** The maximum age of the old revisions to keep, in milliseconds. */

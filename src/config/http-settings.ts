@@ -45,7 +45,7 @@ export function readHttp(file: Mapping, taken: readonly Address[]): HttpSettings
   return { listen, allowWrites, hosts, connections };
 }
 
-function overlaps(a: Address, b: Address): boolean {
+export function overlaps(a: Address, b: Address): boolean {
   return placeOf(a) === placeOf(b) || (a.port === b.port && (isAnyHost(a.host) || isAnyHost(b.host)));
 }
 

@@ -53,6 +53,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "listen",
     "peerListen",
     "http",
+    "etcd",
     "dataDir",
     "auditLog",
     "timings",
@@ -73,7 +74,8 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   return { config: { ...running, ...security, logLevel, history, limits }, changed, restart };
 }
 
-function historyText({ revisions, ageMs, bytes }: History): string {
+function historyText({ revisions, ageMs, bytes, automatic }: History): string {
+  if (automatic === false) return "{automatic: false}";
   return `{revisions: ${revisions}, age: ${formatDuration(ageMs)}, bytes: ${formatSize(bytes)}}`;
 }
 

@@ -16,11 +16,21 @@ import {
   type ServerConfig,
   type Timings,
 } from "./config.ts";
+import { readEtcd } from "./etcd-settings.ts";
 import { GivenSettings } from "./given-settings.ts";
 import { readHttp } from "./http-settings.ts";
 import { readOwnPlace } from "./own-place.ts";
 import { putOverheadBytes } from "./reload.ts";
-import { type Range, readDuration, readListen, readPath, readSize, readWhole, readWord } from "./scalars.ts";
+import {
+  type Range,
+  readBoolean,
+  readDuration,
+  readListen,
+  readPath,
+  readSize,
+  readWhole,
+  readWord,
+} from "./scalars.ts";
 import { readSecurity } from "./security-settings.ts";
 import { readServers } from "./server-list.ts";
 import { formatDuration, formatSize } from "./units.ts";
@@ -49,6 +59,7 @@ export function parseServerConfig(
   const peerAddress = listed?.peerPort === undefined ? undefined : peerAddressOf(listed);
   const taken = [listen ?? listed, peerListen ?? peerAddress].filter((address) => address !== undefined);
   const http = readHttp(file, taken);
+  const etcd = readEtcd(file, http === undefined ? taken : [...taken, http.listen]);
   const dataDir = readPath(file, "dataDir", defaultDataDir(me ?? 0));
   const auditLog = readPath(file, "auditLog", "none");
   const timings = readTimings(file.mapping("timings"));
@@ -65,6 +76,7 @@ export function parseServerConfig(
   const own = config.servers[config.me]!;
   const listens = {
     ...(http && { http }),
+    ...(etcd && { etcd }),
     ...(isElsewhere(listen, own) && { listen }),
     ...(isElsewhere(peerListen, peerAddressOf(own)) && { peerListen }),
   };
@@ -82,6 +94,7 @@ export const serverKeys = [
   "listen",
   "peerListen",
   "http",
+  "etcd",
   "tls",
   "peerTls",
   "clusterKey",
@@ -209,7 +222,7 @@ function relate(
 }
 
 function readHistory(from: Mapping): History | undefined {
-  from.allowOnly(["revisions", "age", "bytes"]);
+  from.allowOnly(["revisions", "age", "bytes", "automatic"]);
   const most = {
     revisions: 1_000_000_000_000,
     ageMs: 10 * 366 * 24 * 60 * minuteMs,
@@ -221,7 +234,8 @@ function readHistory(from: Mapping): History | undefined {
     bytes: readSize(from, "bytes", { min: 0, max: most.bytes }, defaultHistory.bytes),
     leastMs: defaultHistory.leastMs,
   };
-  return isComplete<History>(history) ? history : undefined;
+  if (!isComplete<History>(history)) return undefined;
+  return readBoolean(from, "automatic", true) === false ? { ...history, automatic: false } : history;
 }
 
 function readLimits(from: Mapping): Limits | undefined {

@@ -10,6 +10,7 @@ import type { Credential, Grant } from "../kv/users/user-messages.ts";
 import type { Address } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
+import type { RequestKind } from "../service/request-meter.ts";
 
 /** Everything that the HTTP port needs from the program around it. */
 export interface HttpHost {
@@ -43,11 +44,14 @@ interface ServerGateway {
     origin: { readonly remote: string; readonly certificateName?: string | undefined },
     done: (verdict: LoggedIn | { readonly status: string; readonly text: string }) => void,
   ): void;
-  /**
-   * Counts a finished HTTP request in the metrics. `number` is the RPC method that matches the request, for example
-   * `method.put` (rpc/method.ts). `arrivedMs` is when the request arrived, on the monotonic clock.
-   */
-  requestEnded(number: number, arrivedMs: number, remote: string, refusal: Status | undefined): void;
+  /** Counts a finished request in the metrics. `arrivedMs` is when it arrived, on the monotonic clock. */
+  requestEnded(
+    port: "http",
+    kind: RequestKind,
+    arrivedMs: number,
+    remote: string,
+    refusal: Status | undefined,
+  ): void;
   auditRefusal(from: string, reason: string): void;
   askPeersForStatus(): Promise<readonly PeerAnswer[]>;
 }
@@ -71,8 +75,8 @@ interface ServerMonitor {
     kind: "live" | "ready",
   ): readonly { readonly name: string; readonly isOk: boolean; readonly reason: string }[];
   summary(): Figures;
-  httpOpened(port: { readonly connectionCount: number }): void;
-  httpAnswered(status: number): void;
+  portOpened(name: "http", port: { readonly connectionCount: number }): void;
+  portAnswered(name: "http", status: number): void;
 }
 
 /** A function that runs the parsed transaction. In its result, `json()` returns what `kvraft txn -o json` would print. */

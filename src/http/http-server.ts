@@ -1,6 +1,5 @@
 import type { KVClient } from "../client/kv-client.ts";
 import type { Status } from "../kv/result-status.ts";
-import { method } from "../rpc/method.ts";
 import { type Given, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
@@ -34,11 +33,11 @@ export class HttpServer {
     this.#listener = new HttpListener({
       ...{ env, log, tls, address: settings.listen, turns: this.#turns },
       connectionsMax: host.gateway.connectionsMax,
-      answered: (status) => host.monitor.httpAnswered(status),
+      answered: (status) => host.monitor.portAnswered("http", status),
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => this.#answer(head, exchange),
     });
-    host.monitor.httpOpened(this.#listener);
+    host.monitor.portOpened("http", this.#listener);
     this.#clients = new LocalClients(host);
   }
 
@@ -101,7 +100,7 @@ export class HttpServer {
       throw error;
     } finally {
       if (route.kind !== undefined)
-        host.gateway.requestEnded(method[route.kind], arrivedMs, exchange.socket.remote, refusal);
+        host.gateway.requestEnded("http", route.kind, arrivedMs, exchange.socket.remote, refusal);
       // An ordinary request frees its concurrency slot before the response is sent, so that slow readers cannot hold all
       // slots. A watch or a backup keeps its slot until its response ends.
       if (route.counts === undefined) release();

@@ -217,6 +217,23 @@ export function sweepCommand(timeMs: number, rows: readonly Bytes[]): Bytes {
   return writer.take();
 }
 
+/** Returns an encoded put that belongs to no session. */
+export function putCommand(key: Bytes, value: Bytes): Bytes {
+  const writer = new ByteWriter(40 + key.length + value.length);
+  const { principal, userGeneration, permissionRevision } = nobody;
+  encodeCommand(writer, {
+    type: "put",
+    timeMs: 0,
+    session: undefined,
+    principal,
+    userGeneration,
+    permissionRevision,
+    key,
+    value,
+  });
+  return writer.view();
+}
+
 /** Returns an encoded transaction that belongs to no session. */
 export function transactionCommand(transaction: Transaction): Bytes {
   const writer = new ByteWriter();

@@ -123,6 +123,10 @@ export class Selector {
     return !this.#isPlain || limit === 0 || this.count < limit;
   }
 
+  get rowCount(): number {
+    return this.#rows.length;
+  }
+
   pass(count: number): void {
     this.count += count;
   }

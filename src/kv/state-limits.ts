@@ -50,6 +50,8 @@ export const visitedKeysMax = 10_000;
  */
 export const scannedKeysMax = 1_000_000;
 export const clearedBytesMax = 128 * 1024 * 1024;
+/** One transaction may return this many rows. A server decodes and encodes them in one step. */
+export const returnedRowsMax = 50_000;
 /**
  * One transaction may read at most this many bytes of values from the store, including the reads for its comparisons.
  * Reading that much takes about 30 ms.

@@ -2,6 +2,7 @@
  * Divides the file descriptors of the process between files and connections. If too many connections were open, the log and
  * the store could not open their files, and the server would stop. So the number of connections is limited.
  */
+
 import type { ServerConfig } from "../config/config.ts";
 import { httpConnectionsMin } from "../config/http-settings.ts";
 import type { Env } from "../env/env.ts";
@@ -14,6 +15,7 @@ import {
   unknownPeerConnectionsMax,
   unknownPeerConnectionsMin,
 } from "./server-limits.ts";
+import { type SidePort, type SidePortName, sidePortsOf } from "./side-ports.ts";
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
@@ -42,35 +44,34 @@ export interface Descriptors {
   readonly limit: number | undefined;
   /** The number of members besides this node. */
   readonly others: number;
-  /** The number of descriptors that are set aside for HTTP connections. */
-  readonly http?: number;
+  /** The number of descriptors that are set aside for the connections of the side ports. */
+  readonly side?: number;
 }
 
 /**
- * Decides at startup how many HTTP connections fit into the file descriptor `limit`. HTTP gets at most half of the
- * descriptors that are free for clients, but never fewer than `httpConnectionsMin`.
+ * Decides at startup how many connections each side port gets within the file descriptor `limit`. The side ports and the
+ * native clients get equal shares, but a side port never fewer than `httpConnectionsMin`.
  */
 export function descriptorsOf(
   limit: number | undefined,
-  { servers, http }: Pick<ServerConfig, "servers" | "http">,
-): Required<Descriptors> {
-  const others = servers.length - 1;
-  if (http === undefined || limit === undefined) return { limit, others, http: http?.connections ?? 0 };
-  const spare =
-    roomOf({ limit, others }) -
-    reservedOf({ others: Math.max(others, othersMin) }) -
-    unknownPeerConnectionsMin;
-  return {
-    limit,
-    others,
-    http: Math.max(httpConnectionsMin, Math.min(http.connections, Math.floor(spare / 2))),
-  };
+  config: Pick<ServerConfig, "servers" | SidePortName>,
+): Required<Descriptors> & { readonly sidePorts: readonly SidePort[] } {
+  const others = config.servers.length - 1;
+  const wanted = sidePortsOf(config);
+  const reserved = reservedOf({ others: Math.max(others, othersMin) }) + unknownPeerConnectionsMin;
+  const spare = limit === undefined ? Number.POSITIVE_INFINITY : roomOf({ limit, others }) - reserved;
+  const share = Math.floor(spare / (wanted.length + 1));
+  const sidePorts = wanted.map((port) => ({
+    ...port,
+    connections: Math.max(httpConnectionsMin, Math.min(port.connections, share)),
+  }));
+  return { limit, others, sidePorts, side: sidePorts.reduce((sum, { connections }) => sum + connections, 0) };
 }
 
 /** Returns the limit on incoming connections: `wanted`, or less if the process has too few file descriptors. */
-export function connectionsMaxOf({ limit, others, http = 0 }: Descriptors, wanted: number): number {
+export function connectionsMaxOf({ limit, others, side = 0 }: Descriptors, wanted: number): number {
   if (limit === undefined) return wanted;
-  return Math.max(newConnectionsMin, Math.min(wanted, roomOf({ limit, others }) - http));
+  return Math.max(newConnectionsMin, Math.min(wanted, roomOf({ limit, others }) - side));
 }
 
 /**
@@ -109,10 +110,10 @@ function reservedOf({ others }: Pick<Descriptors, "others">): number {
 
 /**
  * Returns the lowest file descriptor limit with which a node can run: 160 in a cluster of three, 188 in a cluster of five.
- * `others` is the number of other members, and `http` is the number of HTTP connections.
+ * `others` is the number of other members, and `side` is the number of connections of side ports.
  */
-export function descriptorsMin(others: number, http = 0): number {
-  const connections = reservedOf({ others }) + unknownPeerConnectionsMin + clientsMin + http;
+export function descriptorsMin(others: number, side = 0): number {
+  const connections = reservedOf({ others }) + unknownPeerConnectionsMin + clientsMin + side;
   let limit = connections;
   while (roomOf({ limit, others }) < connections) limit++;
   return limit;
@@ -127,9 +128,9 @@ export function checkDescriptors(descriptors: Descriptors): void {
 /**
  * Returns a text that says how many descriptors are missing and how to raise the limit. Undefined when there are enough.
  */
-export function problemOfDescriptors({ limit, others, http }: Descriptors): string | undefined {
+export function problemOfDescriptors({ limit, others, side }: Descriptors): string | undefined {
   const isLarge = others > othersMin;
-  const wanted = descriptorsMin(isLarge ? others : othersMin, http);
+  const wanted = descriptorsMin(isLarge ? others : othersMin, side);
   if (limit === undefined || limit >= wanted) return undefined;
   const where = isLarge ? ` in a cluster of ${others + 1}` : "";
   return (

@@ -8,9 +8,11 @@ import type { CallResult } from "../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
 import type { Logins } from "../service/access/logins.ts";
 import type { ConnectionInfo } from "../service/connection-info.ts";
+import type { KeyValues } from "../service/key-values.ts";
 import type { RequestMeter } from "../service/request-meter.ts";
 import type { Node } from "./node.ts";
 import type { ServerPorts } from "./server-ports.ts";
+import type { SidePortName } from "./side-ports.ts";
 
 /** How long the server waits for the status of a peer, in ms. */
 const peerStatusMs = 1_000;
@@ -20,7 +22,7 @@ export interface PeerAnswer {
   readonly result: CallResult;
 }
 
-/** The HTTP API's access to the server. The HTTP API acts as an ordinary client, over in-process connections. */
+/** The side ports' access to the server. The HTTP API acts as an ordinary client, over in-process connections. */
 export class Gateway {
   readonly #ports: ServerPorts;
   readonly #node: () => Node | undefined;
@@ -32,9 +34,31 @@ export class Gateway {
     this.#node = node;
   }
 
-  /** The maximum number of HTTP connections. A file descriptor is reserved for each. */
+  /** The maximum number of connections of a side port. A file descriptor is reserved for each. */
+  connectionsMaxOf(name: SidePortName): number {
+    return this.#ports.sidePorts.find((port) => port.name === name)?.connections ?? 0;
+  }
+
+  /** The maximum number of HTTP connections. */
   get connectionsMax(): number {
-    return this.#ports.httpConnectionsMax;
+    return this.connectionsMaxOf("http");
+  }
+
+  /** Undefined while the server belongs to no cluster. */
+  get member(): { readonly db: KeyValues; readonly clusterId: string; readonly nodeId: string } | undefined {
+    const node = this.#node();
+    return (
+      node && {
+        db: node.db,
+        clusterId: node.replica.identity.clusterId,
+        nodeId: node.replica.identity.nodeId,
+      }
+    );
+  }
+
+  /** Whether the login has not expired, and its user still has the same password. */
+  isValid(login: Login): boolean {
+    return this.#node()?.service.gate.rightsOf(login).is("user") === true;
   }
 
   /** Whether authentication is enabled, according to this node's copy of the state. */
@@ -79,9 +103,8 @@ export class Gateway {
     context!.series = undefined;
   }
 
-  /** Counts an HTTP request in the metrics, and logs it if it was slow. */
-  readonly requestEnded: RequestMeter["httpEnded"] = (...request) =>
-    this.#node()?.requestMeter.httpEnded(...request);
+  /** Counts a request of a side port in the metrics, and logs it if it was slow. */
+  readonly requestEnded: RequestMeter["ended"] = (...request) => this.#node()?.requestMeter.ended(...request);
 
   /** Asks the other members for their status. Concurrent calls share one round of requests, so they cannot flood a peer. */
   askPeersForStatus(): Promise<PeerAnswer[]> {

@@ -395,7 +395,7 @@ export class KVServer {
       certificateName,
       isDirty: false,
     };
-    if (!isPeer) connection.context.series = this.#node?.requestMeter.byProtocol.native;
+    if (!isPeer) connection.context.series = this.#node?.nativeSeries;
     this.gateway.greeted(connection);
     if (peer !== undefined && hello.start !== undefined) {
       this.#acceptedPeers.add(peer, bootId, hello.purpose, connection);

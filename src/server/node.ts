@@ -14,9 +14,10 @@ import type { Frame } from "../rpc/frame.ts";
 import { Traffic } from "../rpc/traffic.ts";
 import { LoginRequests } from "../service/access/login-requests.ts";
 import { ClientRequests } from "../service/client-requests.ts";
-import type { ConnectionInfo } from "../service/connection-info.ts";
+import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "../service/connection-info.ts";
 import { DirtyConnections } from "../service/dirty-connections.ts";
 import { Forwarder } from "../service/forwarder.ts";
+import { KeyValues } from "../service/key-values.ts";
 import { KvService } from "../service/kv-service.ts";
 import { MemberRequests } from "../service/member-requests.ts";
 import { Replies } from "../service/replies.ts";
@@ -32,6 +33,7 @@ import { slowRequestLine } from "./monitor/slow-request.ts";
 import { StallWatch, stallParts } from "./monitor/stall-watch.ts";
 import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
+import { sidePortTitles } from "./side-ports.ts";
 import { countersOf, statusOf } from "./status-report.ts";
 
 /** How often to check whether requests have passed their deadlines, in ms. */
@@ -56,7 +58,10 @@ export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted
 export class Node {
   readonly replica: Replica;
   readonly service: KvService;
+  /** The same service with typed calls, for adapters. */
+  readonly db: KeyValues;
   readonly users: NodeUsers;
+  readonly nativeSeries: SeriesByMethod;
   readonly requestMeter: RequestMeter;
   readonly stalls: StallWatch;
   readonly cluster: ClusterWatch;
@@ -82,6 +87,7 @@ export class Node {
     const { clock } = env;
     const leaderAddress = () => replica.leaderAddress;
     this.requestMeter = this.#makeRequestMeter();
+    this.nativeSeries = seriesByMethod(this.requestMeter.byProtocol.get("native")!);
     this.#garbage = new GarbagePacer(env, [this.clientTraffic, replica.peers.traffic]);
     this.stalls = new StallWatch({ clock, meter: driver.meter, dataDir: config.dataDir, log: options.log });
     this.cluster = new ClusterWatch(clock, replica, (line) => options.log("warn", line));
@@ -97,6 +103,7 @@ export class Node {
       audit: options.audit,
       isJoining: () => identity.state === "joined" && !members.hasAppliedOwnMembership,
     });
+    this.db = new KeyValues(clock, this.service, machine, raft);
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     const replies = new Replies({
       meter: this.requestMeter,
@@ -190,6 +197,7 @@ export class Node {
     const { driver } = this.replica;
     return new RequestMeter({
       clock: env.clock,
+      protocols: ["native", ...Object.keys(sidePortTitles)],
       schedule: () => driver.schedule(),
       measured: (group, nowMs) => {
         const { slowRequestMs = defaultSlowRequestMs } = config;

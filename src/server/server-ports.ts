@@ -18,6 +18,7 @@ import {
 } from "./descriptors.ts";
 import type { ServerSecurity } from "./security/server-security.ts";
 import { clientTurnBytesMax, clientTurnMs, peerTurnBytesMax, peerTurnMs } from "./server-limits.ts";
+import { type SidePort, sidePortsOf } from "./side-ports.ts";
 
 export interface ServerPortsOptions {
   readonly env: Env;
@@ -34,7 +35,9 @@ export interface ServerPortsOptions {
  * connections depends on how many file descriptors the process may have (descriptors.ts).
  */
 export class ServerPorts {
-  readonly httpConnectionsMax: number;
+  /** The other ports of the server, each with the number of connections that it may have. */
+  readonly sidePorts: readonly SidePort[];
+  readonly #sideConnections: number;
   readonly #options: ServerPortsOptions;
   readonly #owner: ListenerOwner<ConnectionInfo>;
   readonly #listeners: readonly Listener<ConnectionInfo>[];
@@ -45,7 +48,9 @@ export class ServerPorts {
   constructor(options: ServerPortsOptions, owner: ListenerOwner<ConnectionInfo>) {
     this.#options = options;
     this.#owner = owner;
-    this.httpConnectionsMax = descriptorsOf(options.env.descriptorsMax, options.config).http;
+    const { sidePorts, side } = descriptorsOf(options.env.descriptorsMax, options.config);
+    this.sidePorts = sidePorts;
+    this.#sideConnections = side;
     this.#listeners = this.#listen();
   }
 
@@ -102,7 +107,7 @@ export class ServerPorts {
     return {
       limit: env.descriptorsMax,
       others: Math.max(config.servers.length, memberCount()) - 1,
-      http: this.httpConnectionsMax,
+      side: this.#sideConnections,
     };
   }
 
@@ -164,12 +169,13 @@ export class ServerPorts {
 }
 
 /** Returns a text for the log: where the server listens, and at which addresses others reach it. */
-export function describePorts({ servers, me, listen, peerListen, http }: ServerConfig): string {
+export function describePorts(config: ServerConfig): string {
+  const { servers, me, listen, peerListen } = config;
   const address = servers[me]!;
   const parts = [`listens on ${describePort(listen, address)}`];
   if (address.peerPort !== undefined)
     parts.push(`for other members on ${describePort(peerListen, peerAddressOf(address))}`);
-  if (http !== undefined) parts.push(`HTTP address ${formatAddress(http.listen)}`);
+  for (const port of sidePortsOf(config)) parts.push(`${port.title} address ${formatAddress(port.listen)}`);
   return parts.join("; ");
 }
 

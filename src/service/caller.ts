@@ -75,6 +75,13 @@ export interface RefusalFacts {
  */
 export type Read = KeyRead | PageRead | IndexRead;
 
+/** Describes the state that has answered a read. For a forwarded read, that is the leader's. */
+export interface ReadHead {
+  readonly revision: number;
+  /** Only for a stale read: how far the state may be out of date. */
+  readonly ageMs?: Age | undefined;
+}
+
 interface AnyRead extends Caller {
   /** Whether this is a stale read: this node may answer from its own state, even if that state is old. */
   readonly isStale: boolean;
@@ -93,12 +100,9 @@ export interface KeyRead extends AnyRead {
   readonly key: Bytes;
   /** Whether the client wants the whole `KeyRecord`, with metadata such as revisions, instead of only the value. */
   readonly wantsRecord: boolean;
-  /**
-   * Answers with the value, or with undefined when the key does not exist. For a stale read, `ageMs` says how far this
-   * node's data may be out of date.
-   */
-  value(value: Bytes | undefined, ageMs: Age | undefined): void;
-  record(record: KeyRecord | undefined, ageMs: Age | undefined): void;
+  /** Answers with the value, or with undefined when the key does not exist. */
+  value(value: Bytes | undefined, head: ReadHead): void;
+  record(record: KeyRecord | undefined, head: ReadHead): void;
 }
 
 /** A request for one page of a range read. */
@@ -111,7 +115,7 @@ export interface PageRead extends AnyRead {
    */
   deadlineMs: number;
   /** Replies with one page. The callback `write` encodes the page into the reply. If `write` throws, no reply is sent. */
-  page(ageMs: Age | undefined, write: (answer: ByteWriter) => void): void;
+  page(head: ReadHead, write: (answer: ByteWriter) => void): void;
 }
 
 /**
@@ -120,5 +124,5 @@ export interface PageRead extends AnyRead {
  */
 export interface IndexRead extends AnyRead {
   readonly type: "index";
-  index(index: number): void;
+  index(index: number, revision: number): void;
 }

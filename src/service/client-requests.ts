@@ -9,7 +9,6 @@ import { decodeTransactionResult } from "../kv/transaction/transaction-result.ts
 import type { Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
-import type { Age } from "../replica/freshness.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
 import { method } from "../rpc/method.ts";
@@ -22,7 +21,7 @@ import {
   withLife,
 } from "../rpc/request.ts";
 import { auditDetailsOf, senderOf, typesOfMethods } from "./access/login-requests.ts";
-import type { Caller, IndexRead, KeyRead, PageRead, RefusalFacts } from "./caller.ts";
+import type { Caller, IndexRead, KeyRead, PageRead, ReadHead, RefusalFacts } from "./caller.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { KvService } from "./kv-service.ts";
@@ -318,15 +317,15 @@ class KeyRequest extends ReadRequest implements KeyRead {
     return requestBytes + this.key.length;
   }
 
-  value(value: Bytes | undefined, ageMs: Age | undefined): void {
-    const body = this.replies.beginRead(this, value === undefined ? "ErrNoKey" : "OK", ageMs);
+  value(value: Bytes | undefined, head: ReadHead): void {
+    const body = this.replies.beginRead(this, value === undefined ? "ErrNoKey" : "OK", head);
     if (body === undefined) return;
     if (value !== undefined) body.bytes(value);
     this.replies.end(this);
   }
 
-  record(record: KeyRecord | undefined, ageMs: Age | undefined): void {
-    const body = this.replies.beginRead(this, record === undefined ? "ErrNoKey" : "OK", ageMs, true);
+  record(record: KeyRecord | undefined, head: ReadHead): void {
+    const body = this.replies.beginRead(this, record === undefined ? "ErrNoKey" : "OK", head, true);
     if (body === undefined) return;
     if (record !== undefined)
       encodeKeyRecord(body, this.isFromOlderClient ? { ...record, ...endless } : record);
@@ -358,8 +357,8 @@ class PageRequest extends ReadRequest implements PageRead {
     this.waitingBytes = requestBytes + bytes.length + (isList(keys) ? keys.length * viewBytes : 0);
   }
 
-  page(ageMs: Age | undefined, write: (answer: ByteWriter) => void): void {
-    const body = this.replies.beginRead(this, "OK", ageMs, true);
+  page(head: ReadHead, write: (answer: ByteWriter) => void): void {
+    const body = this.replies.beginRead(this, "OK", head, true);
     if (body === undefined) return;
     const { reads } = this.range;
     const start = body.length;

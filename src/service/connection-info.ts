@@ -1,7 +1,24 @@
 import type { Login } from "../kv/users/login.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
-import type { SeriesByMethod } from "./request-meter.ts";
+import { method } from "../rpc/method.ts";
+import type { RequestSeries, SeriesByKind } from "./request-meter.ts";
+
+/** The latency metrics of the native protocol, indexed by RPC method number. */
+export type SeriesByMethod = readonly (RequestSeries | undefined)[];
+
+export function seriesByMethod(series: SeriesByKind): SeriesByMethod {
+  const numbers = {
+    get: method.get,
+    range: method.range,
+    put: method.put,
+    delete: method.delete,
+    transaction: method.propose,
+  };
+  const byMethod: RequestSeries[] = [];
+  for (const each of Object.values(series)) byMethod[numbers[each.kind]] = each;
+  return byMethod;
+}
 
 /** The state that a server keeps for each incoming connection, mostly taken from the handshake. */
 export interface ConnectionInfo {

@@ -11,7 +11,8 @@ import { method } from "../rpc/method.ts";
 import type { CallResult, PendingCall } from "../rpc/pending-calls.ts";
 import { decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
 import { encodeRequestHead, isForwarded, withLife } from "../rpc/request.ts";
-import type { Caller, KeyRead, PageRead, Read, RefusalFacts } from "./caller.ts";
+import type { Caller, KeyRead, PageRead, Read, ReadHead, RefusalFacts } from "./caller.ts";
+import type { Forwarding, OnIndex } from "./forwarding.ts";
 
 export interface ForwarderOptions {
   /** Returns the id of the leader. Undefined when this node knows no leader, or when it leads itself. */
@@ -21,16 +22,10 @@ export interface ForwarderOptions {
 }
 
 /**
- * Receives the leader's answer to a ReadIndex request: the log index that this node must apply before it answers reads. If
- * the request failed, `index` is undefined and `text` is the error message.
- */
-export type OnIndex = (index: number | undefined, text: string, leaseMs?: number) => void;
-
-/**
  * Forwards requests of clients to the leader, and passes the answers back. A request makes at most one such hop: if the
  * receiver is no longer the leader, it refuses the request instead of forwarding it again.
  */
-export class Forwarder {
+export class Forwarder implements Forwarding {
   readonly #options: ForwarderOptions;
   #count = 0;
 
@@ -237,7 +232,7 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
 
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
-    if (reply.kind === "answer") return this.found(reply.status, reply.payload);
+    if (reply.kind === "answer") return this.found(reply.status, reply.payload, { revision: reply.revision });
     // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries.
     // A retry can help after NoKeyValue: this leader could not decode the read, but the next leader may run a newer release.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
@@ -246,7 +241,7 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   }
 
   /** Relays the leader's answer to the client that sent the read. */
-  protected abstract found(status: DecidedStatus, payload: ByteReader): void;
+  protected abstract found(status: DecidedStatus, payload: ByteReader, head: ReadHead): void;
 }
 
 class KeyCall extends ReadCall<KeyRead> {
@@ -257,11 +252,11 @@ class KeyCall extends ReadCall<KeyRead> {
     body.bytes(this.read.key);
   }
 
-  protected found(status: DecidedStatus, payload: ByteReader): void {
+  protected found(status: DecidedStatus, payload: ByteReader, head: ReadHead): void {
     const { read } = this;
-    if (status === "ErrNoKey") read.value(undefined, undefined);
-    else if (read.wantsRecord) read.record(decodeKeyRecord(payload), undefined);
-    else read.value(payload.bytes(), undefined);
+    if (status === "ErrNoKey") read.value(undefined, head);
+    else if (read.wantsRecord) read.record(decodeKeyRecord(payload), head);
+    else read.value(payload.bytes(), head);
   }
 }
 
@@ -272,8 +267,8 @@ class PageCall extends ReadCall<PageRead> {
     encodeRangeRead(body, this.read.range);
   }
 
-  protected found(_: DecidedStatus, payload: ByteReader): void {
-    this.read.page(undefined, (answer) => answer.raw(payload.rest()));
+  protected found(_: DecidedStatus, payload: ByteReader, head: ReadHead): void {
+    this.read.page(head, (answer) => answer.raw(payload.rest()));
   }
 }
 

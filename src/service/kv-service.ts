@@ -23,7 +23,7 @@ import { Gate } from "./access/gate.ts";
 import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
 import type { Caller, KeyRead, PageRead, Proposer, Read, Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
-import type { Forwarder } from "./forwarder.ts";
+import type { Forwarding } from "./forwarding.ts";
 import { needsSpace } from "./needs-space.ts";
 import { PostponedReads } from "./postponed-reads.ts";
 import { ReadyReads } from "./ready-reads.ts";
@@ -36,12 +36,15 @@ export interface KvServiceOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
   readonly driver: Pick<Driver, "isReady" | "applied" | "readIndex" | "start" | "schedule">;
-  readonly time: Pick<ClusterTime, "prepare" | "isAhead" | "nextStampMs" | "leaseMs" | "correctedIndex">;
+  readonly time: Pick<
+    ClusterTime,
+    "prepare" | "isAhead" | "nextStampMs" | "leaseMs" | "wallMs" | "correctedIndex"
+  >;
   readonly expiry: Pick<Expiry, "proposeIfDue">;
   readonly level: Pick<ClusterLevel, "refusalOf">;
   readonly freshness: Pick<Freshness, "ageMs">;
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
-  readonly forwarder: Forwarder;
+  readonly forwarder: Forwarding;
   readonly audit?: AuditLog | undefined;
   /**
    * Whether this node is a new server that is still applying the log entries from before it joined. Its users and roles are
@@ -446,7 +449,8 @@ export class KvService {
         ? { ...problem, status: "ErrLevel" }
         : problem;
     }
-    if (quota.isExceeded && needsSpace(command)) return { status: "ErrQuota", text: quota.problem };
+    if (quota.isExceeded && needsSpace(command, this.#options.time.wallMs))
+      return { status: "ErrQuota", text: quota.problem };
     return sizeProblemOf(command, bytes, limits);
   }
 

@@ -4,14 +4,16 @@ import type { Operation, Transaction } from "../kv/transaction/transaction.ts";
 /**
  * Whether a command may add keys, values or leases, and must therefore be refused while the disk quota is exceeded. Checks
  * both branches of a transaction, since either may run. Lease renewals stay allowed, so that clients keep their locks.
+ * `wallMs` is the cluster's time: a put whose key expires before it only deletes.
  */
-export function needsSpace(command: Command): boolean {
-  return command.type === "put" || (command.type === "transaction" && mayGrow(command.transaction));
+export function needsSpace(command: Command, wallMs = 0): boolean {
+  return command.type === "put" || (command.type === "transaction" && mayGrow(command.transaction, wallMs));
 }
 
-function mayGrow({ ifTrue, ifFalse, continuesAfterFailure }: Transaction): boolean {
+function mayGrow({ ifTrue, ifFalse, continuesAfterFailure }: Transaction, wallMs: number): boolean {
   return [ifTrue, ifFalse].some(
-    (branch) => branch.some(grows) && (continuesAfterFailure || !mustFail(branch)),
+    (branch) =>
+      branch.some((operation) => grows(operation, wallMs)) && (continuesAfterFailure || !mustFail(branch)),
   );
 }
 
@@ -20,7 +22,9 @@ function mustFail([first, second]: readonly Operation[]): boolean {
   return first?.type === "grant" && second?.type === "grant" && first.lease === second.lease;
 }
 
-function grows(operation: Operation): boolean {
-  if (operation.type === "transaction") return mayGrow(operation.transaction);
-  return operation.type === "put" || operation.type === "add" || operation.type === "grant";
+function grows(operation: Operation, wallMs: number): boolean {
+  if (operation.type === "transaction") return mayGrow(operation.transaction, wallMs);
+  if (operation.type !== "put") return operation.type === "add" || operation.type === "grant";
+  const { expiry } = operation;
+  return typeof expiry !== "object" || !("atMs" in expiry) || expiry.atMs > wallMs;
 }

@@ -5,10 +5,10 @@ import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
-import type { Age, Freshness } from "../replica/freshness.ts";
+import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { Gate } from "./access/gate.ts";
-import type { IndexRead, KeyRead, PageRead, Read, Source } from "./caller.ts";
+import type { IndexRead, KeyRead, PageRead, Read, ReadHead, Source } from "./caller.ts";
 import { ReadRotation } from "./read-rotation.ts";
 import { pageBytesMax, pageMs, readTurnMs } from "./service-limits.ts";
 
@@ -108,16 +108,16 @@ export class ReadyReads {
     read.source.hold(-read.waitingBytes);
     if (this.#isRefused(read)) return 0;
     if (read.type === "index") {
-      read.index(driver.applied.index);
+      read.index(driver.applied.index, machine.revision);
       return 0;
     }
-    const ageMs = this.#ageFor(read);
+    const head = this.#headFor(read);
     try {
       if (this.#isPostponed(read, read.key)) return 0;
       const found = read.wantsRecord ? machine.getRecord(read.key) : machine.get(read.key);
-      if (found === undefined) read.value(undefined, ageMs);
-      else if (found instanceof Uint8Array) read.value(found, ageMs);
-      else read.record(found, ageMs);
+      if (found === undefined) read.value(undefined, head);
+      else if (found instanceof Uint8Array) read.value(found, head);
+      else read.record(found, head);
       return found === undefined ? 0 : found instanceof Uint8Array ? found.length : found.value.length;
     } catch (error) {
       refuseUnreadable(read, error);
@@ -155,7 +155,7 @@ export class ReadyReads {
       try {
         if (revision === 0 && this.#isPostponed(read, read.range)) return Number.POSITIVE_INFINITY;
         revisionsInUse.note(revision === 0 ? machine.revision : revision);
-        read.page(this.#ageFor(read), (answer) => machine.writePage(answer, read.range, limits, leaseMs));
+        read.page(this.#headFor(read), (answer) => machine.writePage(answer, read.range, limits, leaseMs));
       } catch (error) {
         refuseUnreadable(read, error);
       }
@@ -183,8 +183,9 @@ export class ReadyReads {
     return true;
   }
 
-  #ageFor(read: Read): Age | undefined {
-    return read.isStale ? this.#options.freshness.ageMs : undefined;
+  #headFor(read: Read): ReadHead {
+    const { machine, freshness } = this.#options;
+    return { revision: machine.revision, ageMs: read.isStale ? freshness.ageMs : undefined };
   }
 }
 

@@ -4,8 +4,8 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { frameKind } from "../rpc/frame.ts";
-import { type AnswerHead, encodeAnswerHead, encodeRefusal } from "../rpc/reply.ts";
-import type { RefusalFacts } from "./caller.ts";
+import { encodeAnswerHead, encodeRefusal } from "../rpc/reply.ts";
+import type { ReadHead, RefusalFacts } from "./caller.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { RequestMeter } from "./request-meter.ts";
 
@@ -63,19 +63,18 @@ export class Replies {
 
   /**
    * Begins the answer to a read, and returns the writer for its payload. The caller writes the payload and calls `end`.
-   * Returns undefined when the connection is closed. For a stale read, `ageMs` says how far this node's data may be out of
-   * date.
+   * Returns undefined when the connection is closed.
    */
   beginRead(
     replyTo: ReplyTo,
     status: "OK" | "ErrNoKey",
-    ageMs: AnswerHead["ageMs"],
+    { ageMs, revision = this.#options.revision() }: Partial<ReadHead>,
     hasRecords = false,
   ): ByteWriter | undefined {
     const body = this.#begin(replyTo);
     if (body === undefined) return undefined;
     const wallMs = hasRecords ? this.#options.wallMs() : undefined;
-    const head = { term: this.#options.term(), revision: this.#options.revision(), ageMs, wallMs };
+    const head = { term: this.#options.term(), revision, ageMs, wallMs };
     encodeAnswerHead(body, statusNumber(status), head);
     return body;
   }

@@ -1,24 +1,15 @@
 import type { Clock } from "../env/clock.ts";
 import { isRetryable, type Status, statuses, statusNumber } from "../kv/result-status.ts";
 import { Histogram } from "../lib/histogram.ts";
-import { clientMethodMax, method } from "../rpc/method.ts";
-
-/** The protocols in which clients send requests. */
-export type Protocol = "native" | "http";
 
 /** The kinds of requests whose latency is measured. "transaction" covers all writes except plain puts and deletes. */
-const kinds = [
-  { kind: "get", number: method.get, isWrite: false },
-  { kind: "range", number: method.range, isWrite: false },
-  { kind: "put", number: method.put, isWrite: true },
-  { kind: "delete", number: method.delete, isWrite: true },
-  { kind: "transaction", number: method.propose, isWrite: true },
-] as const;
+const kinds = ["get", "range", "put", "delete", "transaction"] as const;
+export type RequestKind = (typeof kinds)[number];
 
 /** The latency histogram for one kind of request in one protocol, for example puts over HTTP. */
 export interface RequestSeries {
-  readonly protocol: Protocol;
-  readonly kind: string;
+  readonly protocol: string;
+  readonly kind: RequestKind;
   readonly isWrite: boolean;
   readonly durations: Histogram;
   /**
@@ -28,8 +19,8 @@ export interface RequestSeries {
   group: RequestGroup | undefined;
 }
 
-/** The latency metrics of one protocol, indexed by RPC method number. */
-export type SeriesByMethod = readonly (RequestSeries | undefined)[];
+/** The latency metrics of one protocol, by the kind of request. */
+export type SeriesByKind = Readonly<Record<RequestKind, RequestSeries>>;
 
 /**
  * A group of requests that share one latency measurement. They have the same kind and protocol, arrived together in one
@@ -46,6 +37,8 @@ export interface RequestGroup {
 
 export interface RequestMeterOptions {
   readonly clock: Clock;
+  /** The protocols in which clients send requests. */
+  readonly protocols: readonly string[];
   /** Asks the node to call `RequestMeter.turnEnded` at the end of this turn of the event loop. */
   readonly schedule: () => void;
   /**
@@ -61,7 +54,7 @@ export interface RequestMeterOptions {
  */
 export class RequestMeter {
   readonly series: RequestSeries[] = [];
-  readonly byProtocol: Readonly<Record<Protocol, SeriesByMethod>>;
+  readonly byProtocol: ReadonlyMap<string, SeriesByKind>;
   /** The number of refused requests for each status, indexed by `statusNumber`. */
   readonly refusals = new Float64Array(statuses.length);
   /** The number of writes that failed because of a full queue or a missing leader, or whose outcome is unknown. */
@@ -80,7 +73,7 @@ export class RequestMeter {
 
   constructor(options: RequestMeterOptions) {
     this.#options = options;
-    this.byProtocol = { native: this.#addSeries("native"), http: this.#addSeries("http") };
+    this.byProtocol = new Map(options.protocols.map((protocol) => [protocol, this.#addSeries(protocol)]));
   }
 
   /** Returns the arrival time for a new request, in monotonic ms. All requests of one event loop turn get the same time. */
@@ -109,12 +102,15 @@ export class RequestMeter {
     else this.failedReads++;
   }
 
-  /**
-   * Counts an HTTP request that has just ended. It counts once, even if it needed several attempts. `number` is the RPC
-   * method that matches the request, for example `method.put`.
-   */
-  httpEnded(number: number, arrivedMs: number, remote: string, refusal: Status | undefined): void {
-    const series = this.byProtocol.http[number]!;
+  /** Counts a request of a side port that has just ended. It counts once, even if it needed several attempts. */
+  ended(
+    protocol: string,
+    kind: RequestKind,
+    arrivedMs: number,
+    remote: string,
+    refusal: Status | undefined,
+  ): void {
+    const series = this.byProtocol.get(protocol)![kind];
     if (refusal !== undefined) this.refused(series, refusal);
     this.answered(series, arrivedMs, { remote });
     this.#options.schedule();
@@ -144,12 +140,15 @@ export class RequestMeter {
     return group;
   }
 
-  #addSeries(protocol: Protocol): SeriesByMethod {
-    const byMethod = new Array<RequestSeries | undefined>(clientMethodMax + 1).fill(undefined);
-    for (const { kind, number, isWrite } of kinds) {
-      byMethod[number] = { protocol, kind, isWrite, durations: new Histogram(), group: undefined };
-      this.series.push(byMethod[number]);
-    }
-    return byMethod;
+  #addSeries(protocol: string): SeriesByKind {
+    const series = kinds.map((kind) => ({
+      protocol,
+      kind,
+      isWrite: kind !== "get" && kind !== "range",
+      durations: new Histogram(),
+      group: undefined,
+    }));
+    this.series.push(...series);
+    return Object.fromEntries(series.map((each) => [each.kind, each as RequestSeries])) as SeriesByKind;
   }
 }

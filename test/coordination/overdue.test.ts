@@ -119,6 +119,7 @@ test("deleted keys with a long time to live give their space back, and deletes u
   await world.run(100);
   expect(await world.rejectionOf(client.put("new", "v"))).toMatchObject({ code: "ErrQuota" });
   expect(await world.wait(client.delete(keys[0]!, { whileHeld }))).toBe(true);
+  await world.wait(client.put(keys[1]!, "", { expires: 1 }));
   for (let at = 0; at < keys.length; at += 100)
     await world.wait(
       client.batch(

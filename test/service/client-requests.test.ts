@@ -51,7 +51,7 @@ class Scene {
   readonly net = new MemoryNet(this.clock, new Prng(1), 1 << 16);
   readonly driver = new PlayedDriver();
   readonly replies = new Replies({
-    meter: new RequestMeter({ clock: this.clock, schedule() {}, measured() {} }),
+    meter: new RequestMeter({ protocols: ["native"], clock: this.clock, schedule() {}, measured() {} }),
     term: () => 7,
     revision: () => 0,
     wallMs: () => undefined,

@@ -1,5 +1,4 @@
 import { expect, spyOn, test } from "bun:test";
-import { method } from "../../src/rpc/method.ts";
 import { RequestMeter } from "../../src/service/request-meter.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
@@ -7,8 +6,13 @@ test("requests of two turns get their own durations, and only turns read the clo
   const clock = new ManualClock();
   const readings = spyOn(clock, "monotonicMs");
   const counts: number[] = [];
-  const meter = new RequestMeter({ clock, schedule() {}, measured: ({ count }) => counts.push(count) });
-  const puts = meter.byProtocol.native[method.put]!;
+  const meter = new RequestMeter({
+    protocols: ["native"],
+    clock,
+    schedule() {},
+    measured: ({ count }) => counts.push(count),
+  });
+  const puts = meter.byProtocol.get("native").put;
   const arrivals = [1000, 500].flatMap((length) => {
     const ofTurn = Array.from({ length }, () => meter.arrival());
     meter.turnEnded();

@@ -181,7 +181,7 @@ async function runServer(
       refuseOldFolders([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
       throw error;
     });
-    await serveHttp(server, config, log);
+    await openSidePorts(server, config, log);
     reload.serve(server);
     stopRequest.serve(server);
     void notifySystemd((line) => log("warn", line));
@@ -199,20 +199,22 @@ async function runServer(
   }
 }
 
-/** Opens the HTTP port, if the server has one. If that fails, stops the server and throws. */
-async function serveHttp(
+/** Opens the side ports that the server has, and loads only their code. If that fails, stops the server and throws. */
+async function openSidePorts(
   server: KVServer,
-  { http, limits }: ServerConfig,
+  config: ServerConfig,
   log: (level: LogLevel, line: string) => void,
 ): Promise<void> {
-  if (http === undefined) return;
+  const { http, etcd } = config;
+  let setting = "http.listen";
   try {
-    const { openHttpPort } = await import("./http-port.ts");
-    openHttpPort(server, { http, limits }, log);
+    if (http !== undefined) (await import("./http-port.ts")).openHttpPort(server, { ...config, http }, log);
+    setting = "etcd.listen";
+    if (etcd !== undefined) (await import("./etcd-port.ts")).openEtcdPort(server, { ...config, etcd }, log);
   } catch (error) {
     await server.stop();
     if (!(error instanceof KvraftError)) throw error;
-    throw new KvraftError(error.code, `${error.message} (the setting http.listen)`);
+    throw new KvraftError(error.code, `${error.message} (the setting ${setting})`);
   }
 }
 

@@ -136,7 +136,7 @@ export class BunSocket implements Socket {
     this.#upgrade(context, { serverName: isIP(host) === 0 ? host : "", rejectUnauthorized }, {});
   }
 
-  acceptTls(context: TlsContext, rejected: (text: string) => void): void {
+  acceptTls(context: TlsContext, rejected: (text: string) => void, protocols?: readonly string[]): void {
     let first = emptyBytes;
     this.#intercept = (bytes) => {
       first = concatBytes([first, bytes]);
@@ -150,7 +150,15 @@ export class BunSocket implements Socket {
       };
       // Turn off Bun's own certificate check (`rejectUnauthorized`), and let `#problemOfDialler` check the certificate. Bun
       // would disconnect a rejected client before this server can tell it why.
-      const rules = { requestCert: context.options.requestCert, rejectUnauthorized: false };
+      const rules = {
+        requestCert: context.options.requestCert,
+        rejectUnauthorized: false,
+        ...(protocols && {
+          ALPNProtocols: Buffer.from(
+            protocols.map((name) => String.fromCharCode(name.length) + name).join(""),
+          ),
+        }),
+      };
       this.#upgrade(context, rules, { isServer: true, initialData: first });
     };
   }

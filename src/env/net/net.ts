@@ -46,8 +46,9 @@ export interface Socket {
    * - If the peer sends plaintext instead, the socket's handler receives the plaintext. So check `isEncrypted`.
    * - If the handshake or the certificate check fails, calls `rejected` and delivers no data. The caller may then write an
    *   error message, and must close the socket.
+   * - `protocols` are offered by ALPN, the preferred one first.
    */
-  acceptTls?(context: TlsContext, rejected: (text: string) => void): void;
+  acceptTls?(context: TlsContext, rejected: (text: string) => void, protocols?: readonly string[]): void;
   /**
    * True for an in-memory connection from this process's HTTP server. The client certificate is not checked on such a
    * connection, because the HTTP server does that check itself.

@@ -46,7 +46,7 @@ export const keyRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/txn",
     name: "transaction",
-    kind: "propose",
+    kind: "transaction",
     summary: "Run a transaction. A false condition is no error: the field branch says which branch ran",
     body: "Transaction",
     responses: { 200: "TransactionResult" },

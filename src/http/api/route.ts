@@ -42,7 +42,7 @@ export interface Route {
    */
   readonly counts?: Counted;
   /** The label under which the metrics count this route's requests. Only routes that read or write keys have one. */
-  readonly kind?: "get" | "range" | "put" | "delete" | "propose";
+  readonly kind?: "get" | "range" | "put" | "delete" | "transaction";
   /** Handles a request to this route. Fails with an HttpError or a KVError. */
   readonly answer: (call: ApiCall) => HttpResponse | Promise<HttpResponse>;
 }

@@ -61,6 +61,11 @@ export class Exchange {
     this.#stream.hold(bytes);
   }
 
+  /** Like `hold`, for a caller that cannot handle ClientGone. */
+  count(bytes: number): void {
+    this.#stream.count(bytes);
+  }
+
   [Symbol.dispose](): void {
     this.#cleanups.dispose();
   }

@@ -7,7 +7,7 @@ import { HeldBytes } from "../../rpc/held-bytes.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
 import { collections } from "../../rpc/wire-limits.ts";
 import { HttpError } from "../http-error.ts";
-import { idleMsMax, stopMsMax, sweepEveryMs } from "../http-limits.ts";
+import { idleMsMax, receiveMsMax, stopMsMax, sweepEveryMs } from "../http-limits.ts";
 import { Exchange } from "./exchange.ts";
 import type { RequestHead } from "./request-head.ts";
 import type { HttpResponse } from "./response.ts";
@@ -25,8 +25,12 @@ export interface HttpListenerOptions {
   readonly answer: (head: RequestHead, exchange: Exchange) => Promise<HttpResponse>;
   /** Called with the HTTP status of every response, including responses to malformed requests. */
   readonly answered: (status: number) => void;
+  /** Serves a connection that begins with the preface of HTTP/2. Without it, the port speaks only HTTP/1.1. */
+  readonly serveHttp2?: (stream: SocketStream) => Promise<void>;
   readonly log: (level: "error" | "warn", line: string) => void;
 }
+
+const http2Start = "PRI ";
 
 /**
  * Serves HTTP/1.1 on a port. Each connection runs one request at a time. The constructor throws the same errors as
@@ -94,7 +98,11 @@ export class HttpListener implements StreamOwner {
     this.#streams.add(stream);
     const { tls } = this.#options;
     if (tls !== undefined)
-      socket.acceptTls?.(tls.context, (problem) => stream.refuse(this.#refusal(socket, 403, problem)));
+      socket.acceptTls?.(
+        tls.context,
+        (problem) => stream.refuse(this.#refusal(socket, 403, problem)),
+        this.#options.serveHttp2 && ["h2", "http/1.1"],
+      );
     this.#serve(stream).catch((error: unknown) => {
       if (!(error instanceof ClientGone)) this.#logBug(error);
       stream.terminate();
@@ -114,6 +122,8 @@ export class HttpListener implements StreamOwner {
   }
 
   async #serve(stream: SocketStream): Promise<void> {
+    const { serveHttp2 } = this.#options;
+    if (serveHttp2 !== undefined && (await this.#isHttp2(stream))) return serveHttp2(stream);
     while (await this.#exchange(stream)) {
       if (stream.input.length > 0) continue;
       // Wait for the next request. If the client closes its side of the connection instead, close gracefully, so that the
@@ -121,6 +131,22 @@ export class HttpListener implements StreamOwner {
       await stream.more(this.clock.monotonicMs() + idleMsMax).catch(() => stream.finish());
     }
     await stream.finish();
+  }
+
+  /** A connection that must be refused counts as HTTP/1.1, whose answer says why. */
+  async #isHttp2(stream: SocketStream): Promise<boolean> {
+    const { input, socket } = stream;
+    const deadlineMs = this.clock.monotonicMs() + receiveMsMax;
+    try {
+      while (input.length < http2Start.length) await stream.more(deadlineMs);
+    } catch (error) {
+      if (error instanceof HttpError) return false;
+      throw error;
+    }
+    const isAllowed =
+      this.#options.tls === undefined ||
+      (socket.isEncrypted === true && this.#problemOfTrust(socket) === undefined);
+    return isAllowed && input.view.toString("latin1", 0, http2Start.length) === http2Start;
   }
 
   /** Answers one request. Returns whether another one may follow. */

@@ -27,6 +27,8 @@ export class SocketStream implements SocketHandler, Holder {
   deadlineMs = Number.POSITIVE_INFINITY;
   /** When this stream began to wait for the client to send or read data. Infinity while it is not waiting. */
   waitsSinceMs = Number.POSITIVE_INFINITY;
+  /** Called when the socket has taken bytes. */
+  onSent: (() => void) | undefined;
   readonly #owner: StreamOwner;
   readonly #output = new ByteQueue();
   readonly #inputEnd = new AbortController();
@@ -93,9 +95,18 @@ export class SocketStream implements SocketHandler, Holder {
    * together with the stream's own buffers. Throws ClientGone if the stream is closed.
    */
   hold(bytes: number): void {
+    this.count(bytes);
+    if (this.#isClosed) throw new ClientGone();
+  }
+
+  /** Like `hold`, but does not throw. */
+  count(bytes: number): void {
     this.#requestBytes = bytes;
     this.#count();
-    if (this.#isClosed) throw new ClientGone();
+  }
+
+  get unsentBytes(): number {
+    return this.#output.length;
   }
 
   /** Sends the remaining output and EOF. Then discards input until the socket closes. Always rejects with ClientGone. */
@@ -136,6 +147,7 @@ export class SocketStream implements SocketHandler, Holder {
       this.#wake?.();
     }
     this.#isDrainDue = this.#output.length > 0;
+    this.onSent?.();
   }
 
   ended(): void {

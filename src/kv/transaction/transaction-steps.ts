@@ -16,6 +16,7 @@ import {
   commandTimeMsMax,
   readBytesMax,
   returnedBytesMax,
+  returnedRowsMax,
   scannedKeysMax,
   visitedKeysMax,
 } from "../state-limits.ts";
@@ -75,6 +76,7 @@ export class TransactionSteps {
   #visitedKeys = 0;
   #changedBytes = 0;
   #scannedKeys = 0;
+  #returnedRows = 0;
   #clearedBytes = 0;
   #pastBytes = 0;
   /** The revision that a query has asked for in vain. */
@@ -388,6 +390,7 @@ export class TransactionSteps {
 
   #row(key: Bytes, record: KeyRecord | undefined): void {
     const { payload } = this;
+    if (++this.#returnedRows > returnedRowsMax) throw new TooMuch();
     payload.u8(rowMark);
     payload.bytes(key);
     if (record !== undefined) this.#record(record);

@@ -108,7 +108,8 @@ export class HistoryCompaction {
     if (machine.level < historyLevel) return;
     const nowMs = clock.monotonicMs();
     this.#freeSpace(nowMs);
-    if (!driver.isReady) return;
+    if (!driver.isReady || (history.automatic === false && this.#options.quota?.staysExceeded !== true))
+      return;
     if (this.#leading.term !== raft.term) this.#leading = { term: raft.term, sinceMs: nowMs };
     if (nowMs - this.#lookedAtMs < history.leastMs / looksPerLeast || !time.isRunning) return;
     this.#lookedAtMs = nowMs;

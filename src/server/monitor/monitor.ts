@@ -3,6 +3,7 @@ import type { Env } from "../../env/env.ts";
 import type { ProcessUsage } from "../../env/process-usage.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
+import { type SidePortName, sidePortTitles } from "../side-ports.ts";
 import { by, Exposition } from "./exposition.ts";
 import { type HealthCheck, liveChecks, readyChecks } from "./health-checks.ts";
 import { writeNodeMetrics } from "./node-metrics.ts";
@@ -12,7 +13,7 @@ export interface MonitorOptions {
   readonly env: Env;
   readonly config: ServerConfig;
   readonly version: string;
-  readonly ports: Pick<ServerPorts, "usage" | "httpConnectionsMax">;
+  readonly ports: Pick<ServerPorts, "usage" | "sidePorts">;
   /** Returns the running `Node`, or undefined while the server belongs to no cluster. */
   readonly node: () => Node | undefined;
   readonly isStopping: () => boolean;
@@ -23,8 +24,8 @@ export interface MonitorOptions {
 /** Provides a server's metrics and health checks. No method waits for the disk or for another member. */
 export class Monitor {
   readonly #options: MonitorOptions;
-  readonly #httpResponses: Record<number, number> = { 200: 0 };
-  #httpPort: { readonly connectionCount: number } | undefined;
+  readonly #responses: Record<SidePortName, Record<number, number>> = { http: { 200: 0 }, etcd: { 0: 0 } };
+  readonly #openPorts = new Map<SidePortName, { readonly connectionCount: number }>();
   #freeDiskBytes: number | undefined;
   #isMeasuringDisk = false;
 
@@ -44,9 +45,9 @@ export class Monitor {
     });
   }
 
-  /** Adds the connections of the HTTP port to the metrics. */
-  httpOpened(port: { readonly connectionCount: number }): void {
-    this.#httpPort = port;
+  /** Adds the connections of a side port to the metrics. */
+  portOpened(name: SidePortName, port: { readonly connectionCount: number }): void {
+    this.#openPorts.set(name, port);
   }
 
   /** Returns all metrics. `accept` is the HTTP `Accept` header, which selects Prometheus text or OpenMetrics. */
@@ -72,9 +73,10 @@ export class Monitor {
     return summaryOf(this.#options.node()?.requestMeter);
   }
 
-  /** Increments the counter of HTTP responses with this status. */
-  httpAnswered(status: number): void {
-    this.#httpResponses[status] = (this.#httpResponses[status] ?? 0) + 1;
+  /** Counts a response of a side port by its status of HTTP, or its code of gRPC. */
+  portAnswered(name: SidePortName, code: number): void {
+    const responses = this.#responses[name];
+    responses[code] = (responses[code] ?? 0) + 1;
   }
 
   /**
@@ -105,14 +107,25 @@ export class Monitor {
     const { client, peer, clientsMax } = ports.usage;
     out.gauge("connections", "Accepted connections of the native protocol.", by("side", { client, peer }));
     out.gauge("client_connections_max", "The most clients that this server accepts.", clientsMax);
-    out.gauge("http_connections", "Open connections of the HTTP port.", this.#httpPort?.connectionCount);
-    out.gauge(
-      "http_connections_max",
-      "The most connections that the HTTP port keeps open.",
-      ports.httpConnectionsMax,
-    );
+    for (const [name, title] of Object.entries(sidePortTitles) as [SidePortName, string][]) {
+      const connectionsMax = ports.sidePorts.find((port) => port.name === name)?.connections ?? 0;
+      out.gauge(
+        `${name}_connections`,
+        `Open connections of the ${title} port.`,
+        this.#openPorts.get(name)?.connectionCount,
+      );
+      out.gauge(
+        `${name}_connections_max`,
+        `The most connections that the ${title} port keeps open.`,
+        connectionsMax,
+      );
+      out.counter(
+        `${name}_responses_total`,
+        `Responses of the ${title} port.`,
+        by("code", this.#responses[name]),
+      );
+    }
     out.gauge("disk_free_bytes", "Free space on the disk of the data folder.", this.#freeDiskBytes);
-    out.counter("http_responses_total", "Responses of the HTTP port.", by("code", this.#httpResponses));
     const ends: Record<string, number> = {};
     for (const { use, notAfterMs } of certificates())
       ends[use] = Math.min(ends[use] ?? Number.POSITIVE_INFINITY, notAfterMs / 1000);

@@ -61,7 +61,7 @@ export class WatchRequests {
     const notices = this.#notices.get(connection) ?? new Notices(connection, this.#shared, markDirty);
     this.#notices.set(connection, notices);
     for (const order of decodeOrders(reader)) if (connection.isOpen) this.#carryOut(notices, order);
-    const body = replies.beginRead(replyTo, "OK", freshness.ageMs);
+    const body = replies.beginRead(replyTo, "OK", { ageMs: freshness.ageMs });
     if (body === undefined) return true;
     body.varint(++notices.requestCount);
     body.varint(notices.count);

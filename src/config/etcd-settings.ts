@@ -1,0 +1,98 @@
+import { type Address, formatAddress } from "../lib/address.ts";
+import { httpConnectionsMin, overlaps } from "./http-settings.ts";
+import { readDuration, readListen, readSize, readWhole } from "./scalars.ts";
+import type { Mapping } from "./yaml-mapping.ts";
+
+/** The port on which a server speaks etcd's API. */
+export interface EtcdSettings {
+  readonly listen: Address;
+  /** The URL that the list of members names for this server. By default, its own host with the port of `listen`. */
+  readonly advertise?: string;
+  /** A quiet watch that asks for notices of progress gets one at this interval. */
+  readonly progressIntervalMs: number;
+  /** The size of the largest request that writes. */
+  readonly requestBytes: number;
+  readonly transactionOperations: number;
+  readonly connections: number;
+}
+
+const mebibyte = 1024 * 1024;
+
+export const defaultEtcd: Omit<EtcdSettings, "listen"> = {
+  progressIntervalMs: 600_000,
+  requestBytes: 1.5 * mebibyte,
+  transactionOperations: 128,
+  connections: 4096,
+};
+
+/** Reads the section `etcd`, as `readHttp` reads its own. `taken` lists the other addresses of the server. */
+export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings | undefined {
+  const from = file.mapping("etcd");
+  const keys = [
+    "listen",
+    "advertise",
+    "progressInterval",
+    "requestBytes",
+    "transactionOperations",
+    "connections",
+  ];
+  from.allowOnly(keys, { port: "listen" });
+  const listen = readListen(from, "listen", "127.0.0.1:2379");
+  if (listen !== undefined && taken.some((address) => overlaps(address, listen)))
+    from.problems.add(
+      from.lineOf("listen"),
+      "etcd.listen",
+      formatAddress(listen),
+      "a port that this server does not use otherwise",
+    );
+  if (!from.has("listen") && keys.some((key) => from.has(key)))
+    from.problems.add(from.lineOf("listen"), "etcd.listen", "nothing", "HOST:PORT, such as 127.0.0.1:2379");
+  const advertise = from.has("advertise") ? readUrl(from) : undefined;
+  const progressIntervalMs = readDuration(
+    from,
+    "progressInterval",
+    { min: 100, max: 86_400_000 },
+    defaultEtcd.progressIntervalMs,
+  );
+  const requestBytes = readSize(
+    from,
+    "requestBytes",
+    { min: 1024, max: 16 * mebibyte },
+    defaultEtcd.requestBytes,
+  );
+  const transactionOperations = readWhole(
+    from,
+    "transactionOperations",
+    { min: 1, max: 10_000 },
+    defaultEtcd.transactionOperations,
+  );
+  const connections = readWhole(
+    from,
+    "connections",
+    { min: httpConnectionsMin, max: 65_536 },
+    defaultEtcd.connections,
+  );
+  if (listen === undefined || progressIntervalMs === undefined || requestBytes === undefined)
+    return undefined;
+  if (transactionOperations === undefined || connections === undefined) return undefined;
+  return {
+    listen,
+    ...(advertise && { advertise }),
+    progressIntervalMs,
+    requestBytes,
+    transactionOperations,
+    connections,
+  };
+}
+
+function readUrl(from: Mapping): string | undefined {
+  const { scalar, line, key, shown } = from.get("advertise")!;
+  if (
+    typeof scalar === "string" &&
+    /^https?:\/\/[^\s/?#@]{1,260}:\d+\/?$/.test(scalar) &&
+    URL.canParse(scalar)
+  )
+    return scalar.replace(/\/$/, "");
+  from.problems.add(line, key, shown, "a URL with a port and without a path, such as https://db1:2379");
+  return undefined;
+}

@@ -1,0 +1,115 @@
+import { KVError } from "../client/kv-error.ts";
+import type { Status } from "../kv/result-status.ts";
+import {
+  attachedBytesMax,
+  leasesMax,
+  returnedRowsMax,
+  scannedKeysMax,
+  wideLeaseKeysMax,
+} from "../kv/state-limits.ts";
+import { ServiceError } from "../service/service-error.ts";
+
+/** The status codes of gRPC. */
+export const code = {
+  ok: 0,
+  canceled: 1,
+  unknown: 2,
+  invalidArgument: 3,
+  notFound: 5,
+  permissionDenied: 7,
+  resourceExhausted: 8,
+  failedPrecondition: 9,
+  outOfRange: 11,
+  unimplemented: 12,
+  internal: 13,
+  unavailable: 14,
+  dataLoss: 15,
+  unauthenticated: 16,
+} as const;
+
+/** The failure of a call, as its client gets it. */
+export class EtcdError extends Error {
+  readonly code: number;
+
+  constructor(code: number, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+function etcd(number: number, text: string): EtcdError {
+  return new EtcdError(number, `etcdserver: ${text}`);
+}
+
+/** The errors that etcd has too. Clients recognise them by their exact texts. */
+export const errors = {
+  emptyKey: etcd(code.invalidArgument, "key is not provided"),
+  keyNotFound: etcd(code.invalidArgument, "key not found"),
+  valueProvided: etcd(code.invalidArgument, "value is provided"),
+  leaseProvided: etcd(code.invalidArgument, "lease is provided"),
+  tooManyOperations: etcd(code.invalidArgument, "too many operations in txn request"),
+  duplicateKey: etcd(code.invalidArgument, "duplicate key given in txn request"),
+  invalidSort: etcd(code.invalidArgument, "invalid sort option"),
+  tooLarge: etcd(code.invalidArgument, "request is too large"),
+  userEmpty: etcd(code.invalidArgument, "user name is empty"),
+  compacted: etcd(code.outOfRange, "mvcc: required revision has been compacted"),
+  futureRevision: etcd(code.outOfRange, "mvcc: required revision is a future revision"),
+  ttlTooLarge: etcd(code.outOfRange, "too large lease TTL"),
+  noSpace: etcd(code.resourceExhausted, "mvcc: database space exceeded"),
+  tooManyRequests: etcd(code.resourceExhausted, "too many requests"),
+  leaseNotFound: etcd(code.notFound, "requested lease not found"),
+  leaseExists: etcd(code.failedPrecondition, "lease already exists"),
+  permissionDenied: etcd(code.permissionDenied, "permission denied"),
+  invalidToken: etcd(code.unauthenticated, "invalid auth token"),
+  noLeader: etcd(code.unavailable, "no leader"),
+  stopped: etcd(code.unavailable, "server stopped"),
+  timedOut: etcd(code.unavailable, "request timed out"),
+  canceled: etcd(code.canceled, "request canceled"),
+} as const;
+
+/** An error that only kvraft has. */
+export function ownError(number: number, text: string): EtcdError {
+  return new EtcdError(number, `kvraft: ${text}`);
+}
+
+const byStatus: Partial<Record<string, EtcdError>> = {
+  ErrNoKey: errors.keyNotFound,
+  ErrWrongLeader: errors.noLeader,
+  CommitTimeout: errors.timedOut,
+  ErrBusy: errors.tooManyRequests,
+  ErrCompacted: errors.compacted,
+  ErrFutureRevision: errors.futureRevision,
+  ErrNoLease: errors.leaseNotFound,
+  ErrLeaseExists: errors.leaseExists,
+  ErrPermission: errors.permissionDenied,
+  ErrPermissionLost: errors.permissionDenied,
+  ErrQuota: errors.noSpace,
+  ErrTooMuch: ownError(
+    code.resourceExhausted,
+    `the request passes more than ${scannedKeysMax} keys, returns more than ${returnedRowsMax} from a write, or has too ` +
+      "many bytes; nothing was changed, divide it into smaller parts",
+  ),
+  ErrLeaseLimit: ownError(
+    code.resourceExhausted,
+    `there would be more than ${leasesMax} leases, ${wideLeaseKeysMax} keys with one lease, or ${attachedBytesMax} bytes ` +
+      "of keys with leases; nothing was changed, revoke leases first",
+  ),
+} satisfies Partial<Record<Status, EtcdError>>;
+
+const codesByStatus: Partial<Record<string, number>> = {
+  ErrTooLarge: code.invalidArgument,
+  NoKeyValue: code.invalidArgument,
+  ErrLevelDB: code.unavailable,
+  ErrLevel: code.unavailable,
+} satisfies Partial<Record<Status, number>>;
+
+/** Translates a failure of the service or of the client library. Returns undefined for any other error, which is a bug. */
+export function etcdErrorOf(error: unknown, hasLogin: boolean): EtcdError | undefined {
+  if (error instanceof EtcdError) return error;
+  if (!(error instanceof ServiceError || error instanceof KVError)) return undefined;
+  const status = error instanceof ServiceError ? error.status : error.code;
+  if (status === "ErrUnauthenticated") return hasLogin ? errors.invalidToken : errors.userEmpty;
+  if (error instanceof KVError && (error.outcome === "unknown" || error.outcome === "not-done"))
+    return errors.timedOut;
+  return byStatus[status] ?? ownError(codesByStatus[status] ?? code.failedPrecondition, error.message);
+}

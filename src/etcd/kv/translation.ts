@@ -1,0 +1,75 @@
+/** Translates between etcd's forms of keys, ranges, leases and queries, and kvraft's. */
+import { type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
+import { type Query, queryOf } from "../../kv/query.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { errors } from "../errors.ts";
+import type { Draft, Message } from "../wire/messages.ts";
+
+/** Without an end, the range is one key. The end "\0" is open. */
+export function rangeOf({ key, rangeEnd }: { readonly key: Bytes; readonly rangeEnd: Bytes }): KeyRange {
+  if (rangeEnd.length === 0) return rangeOfKey(key);
+  return { start: key, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd };
+}
+
+/** No revision, limit or version reaches 2^53, so a greater number means the same as that one. */
+export function numberOf(value: bigint): number {
+  return Math.max(0, Math.min(Number(value), Number.MAX_SAFE_INTEGER));
+}
+
+/** Both have the same 64 bits. etcd reads them as a signed number. */
+export function leaseOf(id: bigint): string {
+  return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
+}
+
+export function idOf(lease: string): bigint {
+  return BigInt.asIntN(64, BigInt(`0x${lease}`));
+}
+
+export function keyValueOf(
+  key: Bytes,
+  { value, created, modified, count, lease }: KeyRecord,
+  showsLease = true,
+): Draft<"KeyValue"> {
+  return {
+    key,
+    value,
+    createRevision: BigInt(created),
+    modRevision: BigInt(modified),
+    version: BigInt(count),
+    lease: lease === undefined || !showsLease ? 0n : idOf(lease),
+  };
+}
+
+const sortTargets = ["key", "count", "created", "modified", "value"] as const;
+const [unsorted, descending] = [0, 2];
+
+/** Throws an EtcdError for an invalid request. A negative revision is read as the present one. */
+export function queryOfRange(request: Message<"RangeRequest">): Query {
+  const { key, sortOrder, minCreateRevision, maxCreateRevision, minModRevision, maxModRevision } = request;
+  const sortBy = sortTargets[request.sortTarget];
+  if (key.length === 0) throw errors.emptyKey;
+  if (sortBy === undefined || sortOrder < unsorted || sortOrder > descending) throw errors.invalidSort;
+  const limit = Math.min(numberOf(request.limit), 2 ** 52);
+  const hasBounds = (minCreateRevision | maxCreateRevision | minModRevision | maxModRevision) !== 0n;
+  // No key has revision 1, so this bound admits none, as a negative one does.
+  const maxOf = (bound: bigint) => (bound < 0n ? 1 : numberOf(bound));
+  return queryOf(rangeOf(request), {
+    reads: request.countOnly ? "count" : request.keysOnly ? "heads" : "records",
+    revision: numberOf(request.revision),
+    limit,
+    sortBy,
+    isDescending: sortOrder === descending,
+    // With a target but no order, etcd sorts only the first keys of the range, one more than the limit.
+    candidates: sortOrder === unsorted && sortBy !== "key" && !hasBounds && limit > 0 ? limit + 1 : 0,
+    createdMin: numberOf(minCreateRevision),
+    createdMax: maxOf(maxCreateRevision),
+    modifiedMin: numberOf(minModRevision),
+    modifiedMax: maxOf(maxModRevision),
+  });
+}
+
+/** etcd leaves out the lease with the value, unless it has read the value to sort by it. */
+export function showsLease({ reads, sortBy }: Query): boolean {
+  return reads === "records" || sortBy === "value";
+}

@@ -1,0 +1,128 @@
+import { leaseKeysRead } from "../kv/lease/lease-read.ts";
+import { ttlMsMax } from "../kv/state-limits.ts";
+import { type Call, type Method, method, type Receiver } from "./call.ts";
+import { errors } from "./errors.ts";
+import { pagesFrom } from "./kv/range.ts";
+import { idOf, leaseOf } from "./kv/translation.ts";
+import { always } from "./kv/txn-request.ts";
+import type { Draft } from "./wire/messages.ts";
+
+/** etcd raises a shorter time to live to this many seconds. */
+const ttlMin = 2n;
+/** One stream has at most this many renewals under way. They share log entries. */
+const renewalsMax = 1024;
+const listedPerTurn = 2000;
+
+export const leaseMethods: readonly Method[] = [
+  method({
+    name: "etcdserverpb.Lease/LeaseGrant",
+    routes: ["lease/grant"],
+    input: "LeaseGrantRequest",
+    output: "LeaseGrantResponse",
+    kind: "transaction",
+    answer: (call, { ID, TTL }) => grant(call, ID, TTL),
+  }),
+  method({
+    name: "etcdserverpb.Lease/LeaseRevoke",
+    routes: ["lease/revoke", "kv/lease/revoke"],
+    input: "LeaseRevokeRequest",
+    output: "Done",
+    kind: "transaction",
+    async answer(call, { ID }) {
+      const { revision } = await call.db.transact(call, always({ type: "revoke", lease: leaseOf(ID) }));
+      return { header: call.header(revision) };
+    },
+  }),
+  method({
+    name: "etcdserverpb.Lease/LeaseKeepAlive",
+    routes: ["lease/keepalive"],
+    input: "LeaseKeepAliveRequest",
+    output: "LeaseKeepAliveResponse",
+    open: keepAlive,
+  }),
+  method({
+    name: "etcdserverpb.Lease/LeaseTimeToLive",
+    routes: ["lease/timetolive", "kv/lease/timetolive"],
+    input: "LeaseTimeToLiveRequest",
+    output: "LeaseTimeToLiveResponse",
+    async answer(call, { ID, keys }) {
+      const {
+        revision,
+        leases: [lease],
+      } = await call.db.leases(call, leaseOf(ID));
+      const header = call.header(revision);
+      if (lease === undefined) return { header, ID, TTL: -1n };
+      if (keys)
+        for await (const { rows } of pagesFrom(call, await call.db.range(call, leaseKeysRead(lease.id))))
+          call.keep(call.encode({ keys: rows.map(({ key }) => key) }));
+      return {
+        header,
+        ID,
+        TTL: BigInt(Math.floor(lease.remainingMs / 1000)),
+        grantedTTL: secondsOf(lease.ttlMs),
+      };
+    },
+  }),
+  method({
+    name: "etcdserverpb.Lease/LeaseLeases",
+    routes: ["lease/leases", "kv/lease/leases"],
+    input: "Nothing",
+    output: "LeaseLeasesResponse",
+    async answer(call) {
+      const { revision, leases } = await call.db.leases(call);
+      for (let at = 0; at < leases.length; at += listedPerTurn) {
+        call.keep(
+          call.encode({ leases: leases.slice(at, at + listedPerTurn).map(({ id }) => ({ ID: idOf(id) })) }),
+        );
+        await call.pause();
+      }
+      return { header: call.header(revision) };
+    },
+  }),
+];
+
+export async function grant(
+  call: Call,
+  wantedId: bigint,
+  wantedTtl: bigint,
+): Promise<Draft<"LeaseGrantResponse"> & { readonly ID: bigint }> {
+  const TTL = wantedTtl < ttlMin ? ttlMin : wantedTtl;
+  const ttlMs = Number(TTL) * 1000;
+  if (ttlMs > ttlMsMax) throw errors.ttlTooLarge;
+  const ID = wantedId === 0n ? newId(call) : wantedId;
+  const { revision } = await call.db.transact(call, always({ type: "grant", lease: leaseOf(ID), ttlMs }));
+  return { header: call.header(revision), ID, TTL };
+}
+
+/** Draws from 2^60 to 2^63. Such an id has 16 hexadecimal digits, so that kvraft 0.5.0 sees it in the key of a lock. */
+function newId({ host: { env } }: Call): bigint {
+  const high = 0x1000_0000 + (env.random32() % 0x7000_0000);
+  return (BigInt(high) << 32n) | BigInt(env.random32());
+}
+
+function secondsOf(ms: number): bigint {
+  return BigInt(Math.ceil(ms / 1000));
+}
+
+/** Renews at once, and answers in the order of the requests. */
+function keepAlive(call: Call<"LeaseKeepAliveResponse">): Receiver<"LeaseKeepAliveRequest"> {
+  let answered = Promise.resolve();
+  let count = 0;
+  return {
+    receive({ ID }) {
+      const renewal = call.db.renew(call, leaseOf(ID));
+      count++;
+      answered = Promise.all([renewal, answered]).then(
+        ([{ revision, ttlMs }]) => {
+          count--;
+          call.send({ header: call.header(revision), ID, TTL: secondsOf(ttlMs) });
+        },
+        (error: unknown) => call.fail(error),
+      );
+      return count < renewalsMax && !call.source.isBacklogged()
+        ? undefined
+        : answered.then(() => call.room());
+    },
+    ended: () => answered,
+  };
+}

@@ -1,0 +1,219 @@
+/**
+ * etcd's Lock and Election services. They keep no state: a queue is the keys `NAME/LEASE`, and the oldest key holds the
+ * lock. etcd's Go client and kvraft's own client use the same keys directly.
+ */
+import { eventKinds } from "../kv/history/event-row.ts";
+import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../kv/key-range.ts";
+import { type Query, queryOf, type SelectedRow } from "../kv/query.ts";
+import type { Transaction } from "../kv/transaction/transaction.ts";
+import { type Bytes, concatBytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
+import { ownSource } from "../service/caller.ts";
+import { ServiceError } from "../service/service-error.ts";
+import { type Call, type Method, method } from "./call.ts";
+import { code, EtcdError, errors } from "./errors.ts";
+import { runQuery } from "./kv/range.ts";
+import { keyValueOf, leaseOf, numberOf } from "./kv/translation.ts";
+import { always } from "./kv/txn-request.ts";
+import { grant } from "./lease-methods.ts";
+import type { Message } from "./wire/messages.ts";
+
+/** A call without a lease gets one of this many seconds, which nobody renews. */
+const defaultTtl = 60n;
+
+export const lockMethods: readonly Method[] = [
+  method({
+    name: "v3lockpb.Lock/Lock",
+    routes: ["lock/lock"],
+    input: "LockRequest",
+    output: "LockResponse",
+    async answer(call, { name, lease }) {
+      const { key, revision } = await acquire(call, name, lease, undefined);
+      return { header: call.header(revision), key };
+    },
+  }),
+  method({
+    name: "v3lockpb.Lock/Unlock",
+    routes: ["lock/unlock"],
+    input: "UnlockRequest",
+    output: "Done",
+    async answer(call, { key }) {
+      if (key.length === 0) throw errors.emptyKey;
+      const { revision } = await call.db.transact(
+        call,
+        always({ type: "delete", key, returnsPrevious: false }),
+      );
+      return { header: call.header(revision) };
+    },
+  }),
+  method({
+    name: "v3electionpb.Election/Campaign",
+    routes: ["election/campaign"],
+    input: "CampaignRequest",
+    output: "CampaignResponse",
+    async answer(call, { name, lease: wanted, value }) {
+      const { key, created, lease, revision } = await acquire(call, name, wanted, value);
+      return { header: call.header(revision), leader: { name, key, rev: BigInt(created), lease } };
+    },
+  }),
+  method({
+    name: "v3electionpb.Election/Proclaim",
+    routes: ["election/proclaim"],
+    input: "ProclaimRequest",
+    output: "Done",
+    async answer(call, { leader, value }) {
+      const { key, rev, lease } = givenLeader(leader);
+      const put = {
+        type: "put",
+        key,
+        value,
+        returnsPrevious: false,
+        lease: lease === 0n ? undefined : leaseOf(lease),
+      } as const;
+      const { revision, isTrue } = await call.db.transact(call, ifCreated(key, numberOf(rev), always(put)));
+      if (!isTrue) throw new EtcdError(code.unknown, "election: not leader");
+      return { header: call.header(revision) };
+    },
+  }),
+  method({
+    name: "v3electionpb.Election/Leader",
+    routes: ["election/leader"],
+    input: "LeaderRequest",
+    output: "LeaderResponse",
+    async answer(call, { name }) {
+      const { revision, row } = await firstOf(call, name, {});
+      if (row === undefined) throw new EtcdError(code.unknown, "election: no leader");
+      return { header: call.header(revision), kv: keyValueOf(row.key, row.record) };
+    },
+  }),
+  method({
+    name: "v3electionpb.Election/Observe",
+    routes: ["election/observe"],
+    input: "LeaderRequest",
+    output: "LeaderResponse",
+    async stream(call, { name }) {
+      for (let [at, told] = [0, 0]; ; await call.room()) {
+        const { revision, row } = await firstOf(call, name, { revision: at });
+        if (row !== undefined && row.record.modified !== told)
+          call.send({ header: call.header(at || revision), kv: keyValueOf(row.key, row.record) });
+        told = row?.record.modified ?? 0;
+        at = await nextChange(call, queueOf(name), at || revision);
+      }
+    },
+  }),
+  method({
+    name: "v3electionpb.Election/Resign",
+    routes: ["election/resign"],
+    input: "ResignRequest",
+    output: "Done",
+    async answer(call, { leader }) {
+      const { key, rev } = givenLeader(leader);
+      return { header: call.header((await call.db.transact(call, leave(key, numberOf(rev)))).revision) };
+    },
+  }),
+];
+
+function givenLeader(leader: Message<"LeaderKey"> | undefined): Message<"LeaderKey"> {
+  if (leader === undefined) throw new EtcdError(code.unknown, '"leader" field must be provided');
+  if (leader.key.length === 0) throw errors.emptyKey;
+  return leader;
+}
+
+function queueOf(name: Bytes): KeyRange {
+  return rangeOfPrefix(concatBytes([name, toUtf8("/")]));
+}
+
+function ifCreated(keys: Bytes, operand: number, transaction: Transaction): Transaction {
+  return { ...transaction, comparisons: [{ subject: "created", relation: "equal", keys, operand }] };
+}
+
+function leave(key: Bytes, created: number): Transaction {
+  return ifCreated(key, created, always({ type: "delete", key, returnsPrevious: false }));
+}
+
+interface Held {
+  readonly key: Bytes;
+  readonly created: number;
+  readonly lease: bigint;
+  readonly revision: number;
+}
+
+/**
+ * Joins the queue, or finds the lease's place in it, and waits until that is the first. Leaves the queue if the call ends.
+ */
+async function acquire(call: Call, name: Bytes, wanted: bigint, value: Bytes | undefined): Promise<Held> {
+  const lease = wanted === 0n ? (await grant(call, 0n, defaultTtl)).ID : wanted;
+  const key = concatBytes([queueOf(name).start, toUtf8(lease.toString(16))]);
+  const put = {
+    type: "put",
+    key,
+    value: value ?? emptyBytes,
+    returnsPrevious: false,
+    lease: leaseOf(lease),
+    isPinned: true,
+  } as const;
+  const get = { type: "get", key } as const;
+  const join = { ...ifCreated(key, 0, always(put, get)), ifFalse: value === undefined ? [get] : [put, get] };
+  const { created } = (await call.db.transact(call, join)).results.at(-1)!.record!;
+  const giveUp = (): void => {
+    const requester = { source: ownSource, login: call.login, timeoutMs: call.timeoutMs, isGone: false };
+    // If this fails, the key ends with its lease.
+    call.db.transact(requester, leave(key, created)).catch(() => {});
+  };
+  const stay = call.atEnd(giveUp);
+  for (;;) {
+    const { revision, row } = await firstOf(call, name, {
+      reads: "heads",
+      isDescending: true,
+      createdMax: created - 1,
+    });
+    if (row !== undefined) {
+      await nextChange(call, rangeOfKey(row.key), revision);
+      continue;
+    }
+    const own = await call.db.get(call, key);
+    if (own.record?.created !== created) throw new EtcdError(code.unknown, "mutex: session is expired");
+    stay();
+    return { key, created, lease, revision: own.revision };
+  }
+}
+
+/** Returns the oldest key of a queue, or what `fields` selects instead. */
+async function firstOf(
+  call: Call,
+  name: Bytes,
+  fields: Partial<Query>,
+): Promise<{ revision: number; row: SelectedRow | undefined }> {
+  let row: SelectedRow | undefined;
+  const { revision } = await runQuery(
+    call,
+    queryOf(queueOf(name), { sortBy: "created", limit: 1, ...fields }),
+    false,
+    (rows) => {
+      [row] = rows;
+      return undefined;
+    },
+  );
+  return { revision, row };
+}
+
+/** Resolves with the first revision after `revision` that changes the range, or with 0 if the history does not tell. */
+function nextChange(call: Call, range: KeyRange, revision: number): Promise<number> {
+  const { promise, resolve, reject } = Promise.withResolvers<number>();
+  const forget = call.atEnd(() => reject(errors.canceled));
+  const watcher = call.db.watch(
+    {
+      source: call.source,
+      login: call.login,
+      page: ({ events }) => events.length > 0 && resolve(events[0]!.revision),
+      progress: () => {},
+      ended: (status, text) =>
+        status === "ErrCompacted" ? resolve(0) : reject(new ServiceError(status, text)),
+    },
+    { range, kinds: eventKinds, withPrevious: false },
+    revision + 1,
+  );
+  return promise.finally(() => {
+    forget();
+    if (watcher !== undefined) call.db.watches.close(watcher);
+  });
+}

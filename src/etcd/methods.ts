@@ -1,0 +1,21 @@
+import type { Method } from "./call.ts";
+import { healthMethods } from "./health-methods.ts";
+import { kvMethods } from "./kv/kv-methods.ts";
+import { leaseMethods } from "./lease-methods.ts";
+import { lockMethods } from "./lock-methods.ts";
+import { watchMethod } from "./watch/watch-stream.ts";
+
+const methods: readonly Method[] = [
+  ...kvMethods,
+  watchMethod,
+  ...leaseMethods,
+  ...lockMethods,
+  ...healthMethods,
+];
+
+export const methodsByPath: ReadonlyMap<string, Method> = new Map(
+  methods.map((each) => [`/${each.name}`, each]),
+);
+export const methodsByRoute: ReadonlyMap<string, Method> = new Map(
+  methods.flatMap((each) => each.routes.map((route) => [route, each])),
+);

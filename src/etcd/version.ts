@@ -1,0 +1,3 @@
+/** The version of etcd whose API this port serves. Clients choose features by it, so it is not kvraft's own version. */
+export const apiVersion = "3.7.0";
+export const clusterVersion = "3.7.0";

@@ -1,0 +1,122 @@
+/** Single attempts of the calls of `KeyValues`: requests to `KvService` whose answer is a promise. */
+import type { KeyRecord } from "../kv/key-record.ts";
+import type { RangeRead } from "../kv/range-read.ts";
+import type { Result } from "../kv/result.ts";
+import { isDecided, type Status } from "../kv/result-status.ts";
+import type { Login } from "../kv/users/login.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { ByteReader, ByteWriter } from "../lib/codec.ts";
+import type { Asker, Caller, IndexRead, KeyRead, PageRead, ReadHead, Source } from "./caller.ts";
+import { ServiceError } from "./service-error.ts";
+
+/** The sender of a request. */
+export interface Requester extends Asker {
+  /** How long one call may take, in ms. */
+  readonly timeoutMs: number;
+  /** Whether nobody waits for the answer any more. */
+  readonly isGone: boolean;
+}
+
+/** About how many bytes of memory a waiting read takes, besides its keys. */
+const readBytes = 400;
+
+export abstract class Attempt<Answer> implements Caller {
+  readonly answer: Promise<Answer>;
+  readonly source: Source;
+  readonly login: Login | undefined;
+  readonly remainingMs: number;
+  readonly mayForward = true;
+  protected resolve!: (answer: Answer) => void;
+  #reject!: (error: ServiceError) => void;
+
+  constructor({ source, login }: Requester, remainingMs: number) {
+    this.source = source;
+    this.login = login;
+    this.remainingMs = remainingMs;
+    this.answer = new Promise((resolve, reject) => {
+      this.resolve = resolve;
+      this.#reject = reject;
+    });
+  }
+
+  done(_: Result): void {}
+
+  refused(status: Status, text: string): void {
+    this.#reject(new ServiceError(status, text));
+  }
+
+  unknown(text: string): void {
+    this.refused("CommitTimeout", text);
+  }
+}
+
+export class CommandAttempt extends Attempt<Result> {
+  override done(result: Result): void {
+    if (isDecided(result.status)) this.resolve(result);
+    else this.refused(result.status, "The command was not done");
+  }
+}
+
+abstract class ReadAttempt<Answer> extends Attempt<Answer> {
+  readonly isStale: boolean;
+  leaseMs = 0;
+
+  constructor(requester: Requester, remainingMs: number, isStale: boolean) {
+    super(requester, remainingMs);
+    this.isStale = isStale;
+  }
+}
+
+export class IndexAttempt extends ReadAttempt<{ readonly revision: number }> implements IndexRead {
+  readonly type = "index";
+  readonly waitingBytes = readBytes;
+
+  index(_: number, revision: number): void {
+    this.resolve({ revision });
+  }
+}
+
+export class KeyAttempt
+  extends ReadAttempt<{ readonly revision: number; readonly record: KeyRecord | undefined }>
+  implements KeyRead
+{
+  readonly type = "key";
+  readonly wantsRecord = true;
+  readonly key: Bytes;
+  readonly waitingBytes: number;
+
+  constructor(requester: Requester, remainingMs: number, isStale: boolean, key: Bytes) {
+    super(requester, remainingMs, isStale);
+    this.key = key;
+    this.waitingBytes = readBytes + key.length;
+  }
+
+  value(_: Bytes | undefined, head: ReadHead): void {
+    this.record(undefined, head);
+  }
+
+  record(record: KeyRecord | undefined, { revision }: ReadHead): void {
+    this.resolve({ revision, record });
+  }
+}
+
+export class PageAttempt
+  extends ReadAttempt<{ readonly revision: number; readonly page: ByteReader }>
+  implements PageRead
+{
+  readonly type = "page";
+  readonly waitingBytes = readBytes;
+  readonly range: RangeRead;
+  deadlineMs = Number.POSITIVE_INFINITY;
+
+  constructor(requester: Requester, remainingMs: number, isStale: boolean, range: RangeRead) {
+    super(requester, remainingMs, isStale);
+    this.range = range;
+  }
+
+  page({ revision }: ReadHead, write: (answer: ByteWriter) => void): void {
+    const page = new ByteWriter();
+    write(page);
+    this.resolve({ revision, page: new ByteReader(page.view()) });
+  }
+}

@@ -1,0 +1,289 @@
+import type { Clock } from "../env/clock.ts";
+import {
+  type Command,
+  compactCommand,
+  decodeCommand,
+  putCommand,
+  renewCommand,
+  transactionCommand,
+  usersCommand,
+} from "../kv/command.ts";
+import type { Selection } from "../kv/history/watch-messages.ts";
+import type { KeyRecord } from "../kv/key-record.ts";
+import { decodeLeasePage, type ListedLease, leasesRead } from "../kv/lease/lease-read.ts";
+import { decodePage, decodeRangeRead, type PageRow, type RangeRead } from "../kv/range-read.ts";
+import type { Result } from "../kv/result.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
+import type { Transaction } from "../kv/transaction/transaction.ts";
+import { decodeTransactionResult, type TransactionResult } from "../kv/transaction/transaction-result.ts";
+import type { UserChange } from "../kv/users/user-change.ts";
+import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
+import { ByteReader, DecodeError } from "../lib/codec.ts";
+import type { Raft } from "../raft/raft.ts";
+import {
+  type Attempt,
+  CommandAttempt,
+  IndexAttempt,
+  KeyAttempt,
+  PageAttempt,
+  type Requester,
+} from "./attempts.ts";
+import type { Source } from "./caller.ts";
+import type { KvService } from "./kv-service.ts";
+import { ServiceError } from "./service-error.ts";
+import type { Watcher, WatchSink } from "./watch/watcher.ts";
+import type { Watches } from "./watch/watches.ts";
+
+/** Every answer has the revision of the state that gave it. For a write, that is the revision after the write. */
+export interface Answer {
+  readonly revision: number;
+}
+
+export interface Rows extends Answer {
+  readonly rows: readonly PageRow[];
+  /** The number of keys on this page, also when only they are counted. */
+  readonly count: number;
+  /** The revision that the rows show. All pages of a read have the same one. */
+  readonly shownRevision: number;
+  /** The read for the next page; undefined after the last one. */
+  readonly next: RangeRead | undefined;
+}
+
+/** The first pause before a request is repeated, in ms. It doubles up to `pauseMsMax`. */
+const pauseMsMin = 2;
+const pauseMsMax = 50;
+
+/**
+ * The database as a protocol adapter sees it, on any member. Its calls are typed, and wait for a leader.
+ *
+ * - A read is linearizable unless `isStale` is set. Then it may be old, but not older than a write that this object has
+ *   answered.
+ * - A write has no session. It is repeated as long as it is certainly not done, and never when its outcome is unknown.
+ * - A call rejects with a ServiceError. It may never settle after `left` was called for its source.
+ */
+export class KeyValues {
+  readonly #clock: Clock;
+  readonly #service: KvService;
+  readonly #machine: StateMachine;
+  readonly #raft: Pick<Raft, "term" | "leader">;
+  /** A forwarded write is answered before this member has applied it. */
+  #answeredRevision = 0;
+
+  constructor(clock: Clock, service: KvService, machine: StateMachine, raft: Pick<Raft, "term" | "leader">) {
+    this.#clock = clock;
+    this.#service = service;
+    this.#machine = machine;
+    this.#raft = raft;
+  }
+
+  /** The revision that this member has applied. */
+  get appliedRevision(): number {
+    return this.#machine.revision;
+  }
+
+  /** The newest revision that this member has applied, or has named in an answer. */
+  get knownRevision(): number {
+    return Math.max(this.#machine.revision, this.#answeredRevision);
+  }
+
+  get featureLevel(): number {
+    return this.#machine.level;
+  }
+
+  get term(): number {
+    return this.#raft.term;
+  }
+
+  get knowsLeader(): boolean {
+    return this.#raft.leader !== undefined;
+  }
+
+  /** Resolves once this member has applied every write that was acknowledged before the call. */
+  catchUp(requester: Requester): Promise<Answer> {
+    return this.#repeat(requester, (remainingMs) =>
+      this.#read(new IndexAttempt(requester, remainingMs, false)),
+    );
+  }
+
+  get(
+    requester: Requester,
+    key: Bytes,
+    isStale = false,
+  ): Promise<Answer & { readonly record: KeyRecord | undefined }> {
+    return this.#repeat(requester, (remainingMs) =>
+      this.#read(new KeyAttempt(requester, remainingMs, this.#mayBeStale(isStale), key)),
+    );
+  }
+
+  /** Reads the first page of a range, of the versions of a key, or of the keys of a lease. */
+  async range(requester: Requester, read: RangeRead, isStale = false): Promise<Rows> {
+    // The rows of an old revision are the same everywhere, but the revision of the answer must be the present one.
+    if (read.revision !== 0 && !this.#mayBeStale(isStale)) await this.catchUp(requester);
+    return this.nextPage(requester, read, isStale);
+  }
+
+  /** Reads `Rows.next`, or another read at a `shownRevision`. That needs no leader. */
+  async nextPage(requester: Requester, read: RangeRead, isStale = read.revision !== 0): Promise<Rows> {
+    const { revision, page } = await this.#page(requester, read, isStale);
+    const {
+      rows,
+      count,
+      next,
+      revision: shownRevision,
+    } = decodePage(page, read.reads === "lease-keys" ? "keys" : read.reads);
+    return { revision, rows, count, shownRevision, next: next && decodeRangeRead(new ByteReader(next)) };
+  }
+
+  /** Returns the lease with this id, if it exists. Without an id, returns all leases. */
+  async leases(
+    requester: Requester,
+    id?: string,
+  ): Promise<Answer & { readonly leases: readonly ListedLease[] }> {
+    const leases: ListedLease[] = [];
+    for (let read = leasesRead(id); ; ) {
+      const { revision, page } = await this.#page(requester, read, false);
+      const { next, leases: some } = decodeLeasePage(page);
+      leases.push(...some);
+      if (next === undefined) return { revision, leases };
+      read = decodeRangeRead(new ByteReader(next));
+    }
+  }
+
+  /** Sets the value of a key, and takes its lease and its time to live. */
+  async put(requester: Requester, key: Bytes, value: Bytes): Promise<Answer> {
+    const result = await this.#write(requester, putCommand(key, value));
+    if (result.status !== "OK") throw new ServiceError(result.status, result.status);
+    return result;
+  }
+
+  /**
+   * Runs a transaction: puts, deletions, grants and revocations are its operations. A query of a revision that cannot be
+   * read fails with ErrCompacted or ErrFutureRevision.
+   */
+  async transact(requester: Requester, transaction: Transaction): Promise<Answer & TransactionResult> {
+    const { status, revision, payload } = await this.#write(requester, transactionCommand(transaction));
+    const reader = new ByteReader(payload);
+    if (status === "ErrRevision") throw unreadable(reader.varint(), revision);
+    if (status !== "OK") throw new ServiceError(status, status);
+    const { isTrue, results } = decodeTransactionResult(reader, transaction);
+    return { revision, isTrue, results };
+  }
+
+  /** Restarts the time to live of a lease. `ttlMs` is 0 if the lease has ended. */
+  async renew(requester: Requester, lease: string): Promise<Answer & { readonly ttlMs: number }> {
+    const { status, revision, payload } = await this.#write(requester, renewCommand([lease]), true);
+    if (status !== "OK") throw new ServiceError(status, status);
+    return { revision, ttlMs: new ByteReader(payload).varint() };
+  }
+
+  /** Discards the history before `upTo`. `isRepeated` says that exactly this was done before. */
+  async compact(requester: Requester, upTo: number): Promise<Answer & { readonly isRepeated: boolean }> {
+    const { status, revision, payload } = await this.#write(requester, compactCommand(upTo, 0));
+    if (status === "ErrRevision") throw unreadable(upTo, revision);
+    if (status !== "OK") throw new ServiceError(status, status);
+    const reader = new ByteReader(payload);
+    reader.varint();
+    return { revision, isRepeated: reader.remaining > 0 };
+  }
+
+  /** Changes users or roles. The text of the error ErrUsers says why that is not possible. */
+  async changeUsers(requester: Requester, change: UserChange): Promise<Answer> {
+    const { status, revision, payload } = await this.#write(requester, usersCommand(change));
+    if (status !== "OK") throw new ServiceError(status, fromUtf8(payload));
+    return { revision };
+  }
+
+  /** Sends the events from the revision `from` on to `sink`. Returns undefined after a refusal. See `Watches`. */
+  watch(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
+    return this.#service.watches.open(sink, selection, from);
+  }
+
+  get watches(): Pick<Watches, "resume" | "askProgress" | "close"> {
+    return this.#service.watches;
+  }
+
+  /** Resumes the reads and watches of a source that was backlogged. */
+  hasRoomAgain(source: Source): void {
+    this.#service.hasRoomAgain(source);
+  }
+
+  /** Drops the reads and watches of a source that has closed. */
+  left(source: Source): void {
+    this.#service.left(source);
+  }
+
+  #mayBeStale(isStale: boolean): boolean {
+    return isStale && this.#machine.revision >= this.#answeredRevision;
+  }
+
+  #page(requester: Requester, read: RangeRead, isStale: boolean): PageAttempt["answer"] {
+    return this.#repeat(requester, (remainingMs) =>
+      this.#read(new PageAttempt(requester, remainingMs, this.#mayBeStale(isStale), read)),
+    );
+  }
+
+  #read<Read extends IndexAttempt | KeyAttempt | PageAttempt>(read: Read): Read {
+    this.#service.read(read);
+    return read;
+  }
+
+  #write(requester: Requester, bytes: Bytes, isHarmlessTwice = false): Promise<Result> {
+    let isFirst = true;
+    const propose = (remainingMs: number): CommandAttempt => {
+      // The leader writes its time into the bytes, and its log keeps them.
+      const own = isFirst ? bytes : bytes.slice();
+      isFirst = false;
+      const attempt = new CommandAttempt(requester, remainingMs);
+      this.#service.propose(attempt, decodedOrRefused(own), own, own);
+      return attempt;
+    };
+    return this.#repeat(requester, propose, isHarmlessTwice);
+  }
+
+  async #repeat<Given extends Answer>(
+    requester: Requester,
+    begin: (remainingMs: number) => Attempt<Given>,
+    isHarmlessTwice = false,
+  ): Promise<Given> {
+    const deadlineMs = this.#clock.monotonicMs() + requester.timeoutMs;
+    for (
+      let [remainingMs, pauseMs] = [requester.timeoutMs, pauseMsMin];
+      ;
+      pauseMs = Math.min(2 * pauseMs, pauseMsMax)
+    ) {
+      try {
+        const answer = await begin(remainingMs).answer;
+        this.#answeredRevision = Math.max(this.#answeredRevision, answer.revision);
+        return answer;
+      } catch (error) {
+        if (!(error instanceof ServiceError)) throw error;
+        const { status } = error;
+        const mayRepeat =
+          status === "ErrWrongLeader" ||
+          status === "ErrBusy" ||
+          (isHarmlessTwice && status === "CommitTimeout");
+        remainingMs = deadlineMs - this.#clock.monotonicMs() - pauseMs;
+        if (!mayRepeat || remainingMs <= 0) throw error;
+        await new Promise<void>((resume) => this.#clock.after(pauseMs, resume));
+        if (requester.isGone) throw error;
+      }
+    }
+  }
+}
+
+/** The decoder has the last word on the limits of a command, such as the number of its operations. */
+function decodedOrRefused(bytes: Bytes): Command {
+  try {
+    return decodeCommand(bytes);
+  } catch (error) {
+    throw error instanceof DecodeError
+      ? new ServiceError("NoKeyValue", `Cannot run the command: ${error.message}`)
+      : error;
+  }
+}
+
+function unreadable(wanted: number, present: number): ServiceError {
+  return wanted > present
+    ? new ServiceError("ErrFutureRevision", `Revision ${wanted} does not exist yet`)
+    : new ServiceError("ErrCompacted", `Revision ${wanted} is not kept any more`);
+}

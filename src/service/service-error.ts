@@ -1,0 +1,14 @@
+import type { Status } from "../kv/result-status.ts";
+
+/**
+ * The failure of a call of `KeyValues`. With the status CommitTimeout a write may have been applied, or may still be. With
+ * any other status it has changed nothing.
+ */
+export class ServiceError extends Error {
+  readonly status: Status;
+
+  constructor(status: Status, text: string) {
+    super(text);
+    this.status = status;
+  }
+}
