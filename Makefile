@@ -11,8 +11,8 @@ SOURCES := $(shell find src -name '*.ts' 2>/dev/null) $(wildcard web/*.* web/*/*
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 # These tests only compute, and no real clock limits them. So they can use the processor time that other tests leave over.
-SEARCHES := test/sim/ \
-	$(patsubst %,test/%.test.ts,history/linearizability leveldb/crash raft/random-cluster raftlog/compaction-crash)
+SEARCHES := test/faults/sim/ \
+	$(patsubst %,test/%.test.ts,faults/history/linearizability unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
 # Only the searches run beside these: they measure memory, or use the default ports.
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,client-memory dev large-inputs readme)
 # Nothing runs beside these: they measure time.
@@ -91,9 +91,9 @@ release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGE
 	@ops/release.sh $(VERSION)
 
 .PHONY: searches searches-when-idle unit-then-e2e
-NOT_UNIT := test/e2e/ test/chaos/ test/programs/ $(SEARCHES)
+NOT_UNIT := test/e2e/ test/faults/chaos/ test/faults/programs/ $(SEARCHES)
 UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT))
-E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/chaos test/programs \
+E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faults/programs \
 	$(addprefix --path-ignore-patterns=,$(IN_TURN) $(ALONE) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(IN_TURN)
 E2E_ALONE = $(TEST) --timeout 120000 $(ALONE)
 SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES)
@@ -125,13 +125,13 @@ e2e: build ## Tests of the built binary and the package: kill -9, damage, the RE
 	$(E2E_ALONE)
 
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
-	@$(BUN) test/sim/main.ts
+	@$(BUN) test/faults/sim/main.ts
 
 canaries: $(STAMP) ## How many seeds the simulator needs to find each deliberate fault; rewrites its table
-	@$(BUN) test/sim/canary-table.ts
+	@$(BUN) test/faults/sim/canary-table.ts
 
 fuzz: $(STAMP) ## Random bytes into everything that reads bytes: SECONDS=60 for each target, TARGET=name for one
-	@$(BUN) test/fuzz/main.ts $(TARGET) --seconds $(or $(SECONDS),60)
+	@$(BUN) test/faults/fuzz/main.ts $(TARGET) --seconds $(or $(SECONDS),60)
 
 .PHONY: fuzz-http bench-http
 SCHEMATHESIS ?= $(CURDIR)/node_modules/.schemathesis/bin/schemathesis
@@ -141,13 +141,13 @@ $(SCHEMATHESIS): | $(STAMP)
 	node_modules/.schemathesis/bin/pip install --quiet schemathesis==4.32.5
 
 fuzz-http: dist/kvraft $(SCHEMATHESIS) ## Requests made from the OpenAPI document, by Schemathesis (needs Python): MINUTES=10, SEED=n
-	@$(BUN) test/http/fuzz-main.ts $(SCHEMATHESIS)
+	@$(BUN) test/unit/http/fuzz-main.ts $(SCHEMATHESIS)
 
 chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, full and hanging disks, strangers: MINUTES=10, SEED=n, NODES=3, HISTORY=file, SECURE=1
-	@test/chaos/in-own-network $(BUN) test/chaos/main.ts
+	@test/faults/chaos/in-own-network $(BUN) test/faults/chaos/main.ts
 
 programs: dist/kvraft ## Random programs on the client library, and a cluster that is killed, replaced and made anew: MINUTES=10, SEED=n
-	@$(BUN) test/programs/main.ts
+	@$(BUN) test/faults/programs/main.ts
 
 check: $(STAMP) ## Types, lint and format
 	$(BUN) check

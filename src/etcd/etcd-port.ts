@@ -1,8 +1,8 @@
-import type { Exchange } from "../http/wire/exchange.ts";
-import { HttpListener } from "../http/wire/http-listener.ts";
-import type { RequestHead } from "../http/wire/request-head.ts";
-import type { SocketStream } from "../http/wire/socket-stream.ts";
-import { TurnBudget } from "../http/wire/turn-budget.ts";
+import type { Exchange } from "../port/exchange.ts";
+import { HttpListener } from "../port/http-listener.ts";
+import type { RequestHead } from "../port/request-head.ts";
+import type { SocketStream } from "../port/socket-stream.ts";
+import { TurnBudget } from "../port/turn-budget.ts";
 import { Calls } from "./calls.ts";
 import type { EtcdHost } from "./etcd-host.ts";
 import { answerPlain, type PlainRequest } from "./plain-routes.ts";

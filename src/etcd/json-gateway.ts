@@ -1,8 +1,8 @@
 import type { JsonValue } from "@bufbuild/protobuf";
-import { type HttpResponse, jsonResponse } from "../http/wire/response.ts";
-import { ClientGone } from "../http/wire/socket-stream.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { messageOf } from "../lib/error.ts";
+import { type HttpResponse, jsonResponse } from "../port/response.ts";
+import { ClientGone } from "../port/socket-stream.ts";
 import type { Source } from "../service/caller.ts";
 import type { Method, Part } from "./call.ts";
 import type { Calls } from "./calls.ts";

@@ -1,5 +1,5 @@
-import { HttpError } from "../http/http-error.ts";
-import { type HttpResponse, jsonResponse } from "../http/wire/response.ts";
+import { HttpError } from "../port/http-error.ts";
+import { type HttpResponse, jsonResponse } from "../port/response.ts";
 import type { Calls } from "./calls.ts";
 import { code, ownError } from "./errors.ts";
 import type { EtcdHost } from "./etcd-host.ts";

@@ -1,7 +1,7 @@
 import { nameBytesMax } from "../kv/users/user-change.ts";
 import { type Credential, passwordBytesMax, tokenBytesMax } from "../kv/users/user-messages.ts";
 import { fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
-import { HttpError } from "./http-error.ts";
+import { HttpError } from "../port/http-error.ts";
 
 /** Parses the header Authorization: a token or a password. Throws an HttpError, which never quotes the header. */
 export function parseAuthorization(header: string): Credential {

@@ -1,7 +1,7 @@
 /** Stops a malicious web page from reaching a private kvraft server through its visitor's browser. */
 import { canonicalHost, placeOf } from "../lib/address.ts";
-import { HttpError, quoted } from "./http-error.ts";
-import type { RequestHead } from "./wire/request-head.ts";
+import { HttpError, quoted } from "../port/http-error.ts";
+import type { RequestHead } from "../port/request-head.ts";
 
 /**
  * Throws if a browser says that a page of another origin has made the request (cross-site request forgery). `names` are

@@ -1,20 +1,20 @@
 import type { KVClient } from "../client/kv-client.ts";
 import type { Status } from "../kv/result-status.ts";
+import type { Exchange } from "../port/exchange.ts";
+import { HttpError, httpErrorOf, refusalOf } from "../port/http-error.ts";
+import { jsonBytesMax, publicBodyBytesMax } from "../port/http-limits.ts";
+import { HttpListener } from "../port/http-listener.ts";
+import type { RequestHead } from "../port/request-head.ts";
+import type { HttpResponse } from "../port/response.ts";
+import { TurnBudget } from "../port/turn-budget.ts";
 import { type Given, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
-import { HttpError, httpErrorOf, refusalOf } from "./http-error.ts";
 import type { HttpHost } from "./http-host.ts";
-import { jsonBytesMax, publicBodyBytesMax } from "./http-limits.ts";
 import { LocalClients } from "./local-clients.ts";
 import { hasCredentials, RequestAdmission } from "./request-admission.ts";
-import type { Exchange } from "./wire/exchange.ts";
-import { HttpListener } from "./wire/http-listener.ts";
-import type { RequestHead } from "./wire/request-head.ts";
-import type { HttpResponse } from "./wire/response.ts";
-import { TurnBudget } from "./wire/turn-budget.ts";
 
 /** The HTTP port of a server. It checks each request, and passes it to its route. */
 export class HttpServer {

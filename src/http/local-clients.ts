@@ -1,11 +1,11 @@
 import { clientEndsOf, KVClient } from "../client/kv-client.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Login } from "../kv/users/login.ts";
-import { busy } from "./http-error.ts";
+import type { Exchange } from "../port/exchange.ts";
+import { busy } from "../port/http-error.ts";
+import { callMsMax, clientIdleMsMax, clientsMax } from "../port/http-limits.ts";
 import type { HttpHost } from "./http-host.ts";
-import { callMsMax, clientIdleMsMax, clientsMax } from "./http-limits.ts";
 import { localDialer } from "./local-dialer.ts";
-import type { Exchange } from "./wire/exchange.ts";
 
 interface Kept {
   readonly client: KVClient;

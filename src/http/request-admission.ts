@@ -1,12 +1,12 @@
 import type { Login } from "../kv/users/login.ts";
 import type { Credential } from "../kv/users/user-messages.ts";
+import type { Exchange } from "../port/exchange.ts";
+import { busy, HttpError } from "../port/http-error.ts";
+import { bodyShareMax, callMsMax, connectionShares } from "../port/http-limits.ts";
+import type { RequestHead } from "../port/request-head.ts";
 import { parseAuthorization, unauthenticated, usersUnknown } from "./authorization.ts";
 import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
-import { busy, HttpError } from "./http-error.ts";
 import type { HttpHost, LoggedIn } from "./http-host.ts";
-import { bodyShareMax, callMsMax, connectionShares } from "./http-limits.ts";
-import type { Exchange } from "./wire/exchange.ts";
-import type { RequestHead } from "./wire/request-head.ts";
 
 /**
  * A kind of HTTP work, such as "event streams". `connectionShares` limits how much of each kind may run at once. The kind

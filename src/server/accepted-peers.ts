@@ -1,11 +1,11 @@
 import type { ByteWriter } from "../lib/codec.ts";
+import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Message, NodeId } from "../raft/types.ts";
 import { encodeMessage, methodOf, purposeOf } from "../replica/peers/raft-messages.ts";
 import type { AcceptedConnections } from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { frameKind } from "../rpc/frame.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
-import type { ConnectionInfo } from "../service/connection-info.ts";
 
 /** The incoming connections from peers, on all ports of this server. */
 export interface PeerListeners {

@@ -9,9 +9,9 @@
  */
 import { configBytesMax } from "../config/config.ts";
 import { parseServerConfig } from "../config/server-config.ts";
+import { envOf } from "../embedded/open-options.ts";
 import { readConfigFile } from "../env/disk/read-config-file.ts";
 import { realEnv } from "../env/real-env.ts";
-import { envOf } from "../level/open-options.ts";
 import { KVServer, type KVServerOptions } from "./kv-server.ts";
 
 export type { KVServer };

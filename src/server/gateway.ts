@@ -1,13 +1,13 @@
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { ByteWriter } from "../lib/codec.ts";
+import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Member } from "../replica/members/members.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { method } from "../rpc/method.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
 import type { Logins } from "../service/access/logins.ts";
-import type { ConnectionInfo } from "../service/connection-info.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { RequestMeter } from "../service/request-meter.ts";
 import type { Node } from "./node.ts";

@@ -5,15 +5,15 @@ import { clusterLogin } from "../kv/users/login.ts";
 import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
+import type { Replies } from "../native/replies.ts";
+import { type EachClient, Strangers } from "../native/strangers.ts";
 import type { Replica, ReplicaOptions } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
 import { Logins } from "../service/access/logins.ts";
 import { PasswordChecks } from "../service/access/password-checks.ts";
-import { type EachClient, Strangers } from "../service/access/strangers.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
 import type { KvService } from "../service/kv-service.ts";
-import type { Replies } from "../service/replies.ts";
 import { isFresh, type ResetMark, resetMarkName } from "./reset-mark.ts";
 
 export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {

@@ -1,6 +1,15 @@
 import { defaultSlowRequestMs } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Address } from "../lib/address.ts";
+import { ClientRequests } from "../native/client-requests.ts";
+import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "../native/connection-info.ts";
+import { DirtyConnections } from "../native/dirty-connections.ts";
+import { Forwarder } from "../native/forwarder.ts";
+import { LoginRequests } from "../native/login-requests.ts";
+import { MemberRequests } from "../native/member-requests.ts";
+import { Replies } from "../native/replies.ts";
+import { SnapshotRequests } from "../native/snapshot-requests.ts";
+import { WatchRequests } from "../native/watch-requests.ts";
 import type { NodeId } from "../raft/types.ts";
 import { ownProfile } from "../replica/members/profile.ts";
 import {
@@ -12,18 +21,9 @@ import {
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
 import { Traffic } from "../rpc/traffic.ts";
-import { LoginRequests } from "../service/access/login-requests.ts";
-import { ClientRequests } from "../service/client-requests.ts";
-import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "../service/connection-info.ts";
-import { DirtyConnections } from "../service/dirty-connections.ts";
-import { Forwarder } from "../service/forwarder.ts";
 import { KeyValues } from "../service/key-values.ts";
 import { KvService } from "../service/kv-service.ts";
-import { MemberRequests } from "../service/member-requests.ts";
-import { Replies } from "../service/replies.ts";
 import { RequestMeter } from "../service/request-meter.ts";
-import { SnapshotRequests } from "../service/snapshot-requests.ts";
-import { WatchRequests } from "../service/watch/watch-requests.ts";
 import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { ClusterWatch } from "./monitor/cluster-watch.ts";

@@ -1,7 +1,7 @@
+import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
-import type { ConnectionInfo } from "../service/connection-info.ts";
 import { connectionsOfOneKindMax, formConnectionsMax, unadmittedConnectionsMax } from "./server-limits.ts";
 
 /** A process that has connected as a peer. */

@@ -2,11 +2,11 @@ import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
+import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";
 import { Listener, type ListenerOptions, type ListenerOwner } from "../rpc/listener.ts";
 import { otherConnectionsMax } from "../rpc/wire-limits.ts";
-import type { ConnectionInfo } from "../service/connection-info.ts";
 import {
   clientPortConnectionsMaxOf,
   clientsMaxOf,

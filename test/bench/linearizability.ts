@@ -5,9 +5,9 @@
  * Options in the environment: ROUNDS [9], OPERATIONS [10000], CLIENTS [10], UNKNOWN in percent [1].
  */
 import { Prng } from "../../src/env/prng.ts";
-import { checkLinearizable } from "../history/linearizability.ts";
-import type { Operation } from "../history/operation.ts";
-import { type HistoryOptions, randomHistory, withStaleRead } from "../history/random-history.ts";
+import { checkLinearizable } from "../faults/history/linearizability.ts";
+import type { Operation } from "../faults/history/operation.ts";
+import { type HistoryOptions, randomHistory, withStaleRead } from "../faults/history/random-history.ts";
 
 const rounds = Number(process.env["ROUNDS"] ?? 9);
 const shared = {

@@ -1,6 +1,7 @@
 /** The processor time of a scrape, over HTTP, on a leader with data and 1000 clients. */
+
+import { sampleIn } from "../cluster/server/scrape.ts";
 import { monitoredCluster } from "../e2e/monitored-cluster.ts";
-import { sampleIn } from "../server/scrape.ts";
 
 const monitored = monitoredCluster();
 await using cluster = monitored.cluster;

@@ -2,8 +2,8 @@
  * Measures the speed of the simulator on one core: runs of clusters of 3 to 5 nodes with 200 client operations each, from
  * fixed seeds. `bun test/bench/simulation.ts [runs]`.
  */
-import { drawPlan } from "../sim/draw-plan.ts";
-import { runPlan } from "../sim/run-plan.ts";
+import { drawPlan } from "../faults/sim/draw-plan.ts";
+import { runPlan } from "../faults/sim/run-plan.ts";
 
 const runs = Number(process.argv[2] ?? 100);
 const rounds = 3;

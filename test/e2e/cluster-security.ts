@@ -1,5 +1,5 @@
 import type { KVClient } from "../../src/client/kv-client.ts";
-import { type CertificateFiles, TestCa } from "../tls/certificates.ts";
+import { type CertificateFiles, TestCa } from "../cluster/tls/certificates.ts";
 import { temporaryFolder } from "./processes.ts";
 
 /** A user who may read and write all keys and is no administrator, so that its ranges are checked. */

@@ -7,7 +7,7 @@ import {
   makeKVClient,
   type NodeStatus,
 } from "../../src/client/kv-client.ts";
-import type { CertificateFiles } from "../tls/certificates.ts";
+import type { CertificateFiles } from "../cluster/tls/certificates.ts";
 import { kvraft, type Outcome, type RunOptions } from "./binary.ts";
 import { freePorts } from "./ports.ts";
 import { temporaryFolder } from "./processes.ts";

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { repetitions } from "../repetitions.ts";
+import { repetitions } from "../faults/repetitions.ts";
 import { kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { expectEqualStates } from "./node-states.ts";

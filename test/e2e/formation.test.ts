@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, renameSync } from "node:fs";
 import { Prng } from "../../src/env/prng.ts";
-import { repetitions } from "../repetitions.ts";
+import { repetitions } from "../faults/repetitions.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { until } from "./wait.ts";

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { connect } from "node:net";
 import { join } from "node:path";
 import { closeGraceMs } from "../../src/rpc/wire-limits.ts";
-import { sampleIn } from "../server/scrape.ts";
+import { sampleIn } from "../cluster/server/scrape.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts, isPortFree } from "./ports.ts";
 import { cleanUp } from "./processes.ts";

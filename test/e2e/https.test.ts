@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes, X509Certificate } from "node:crypto";
 import { copyFileSync } from "node:fs";
-import { sampleIn } from "../server/scrape.ts";
-import { type CertificateFiles, days, TestCa } from "../tls/certificates.ts";
+import { sampleIn } from "../cluster/server/scrape.ts";
+import { type CertificateFiles, days, TestCa } from "../cluster/tls/certificates.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
 import { until } from "./wait.ts";

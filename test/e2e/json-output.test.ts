@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 
-// test/cli/output.test.ts has the errors, and the commands for keys.
+// test/unit/cli/output.test.ts has the errors, and the commands for keys.
 
 afterAll(cleanUp);
 

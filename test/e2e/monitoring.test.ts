@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
-import { sampleIn } from "../server/scrape.ts";
+import { sampleIn } from "../cluster/server/scrape.ts";
 import { kvraft } from "./binary.ts";
 import { monitoredCluster } from "./monitored-cluster.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 import { until } from "./wait.ts";
 
-// Goal: what only real processes and sockets can show. test/server/monitor.test.ts has the rest.
+// Goal: what only real processes and sockets can show. test/cluster/server/monitor.test.ts has the rest.
 
 afterAll(cleanUp);
 

@@ -5,7 +5,7 @@ import { binary, cleanEnvironment } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp, track } from "./processes.ts";
 
-// The commands for ranges, counters and transactions, on a real server. test/cli has the tests of their details.
+// The commands for ranges, counters and transactions, on a real server. test/unit/cli has the tests of their details.
 
 const keyCount = 25_000;
 const nameOf = (at: number): string => `many/${String(at).padStart(6, "0")}`;

@@ -1,7 +1,7 @@
 import type { HeaderBlock, Http2Stream, StreamHandler } from "../../env/net/http2.ts";
-import { ByteQueue } from "../../http/wire/byte-queue.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
+import { ByteQueue } from "../../port/byte-queue.ts";
 import type { Source } from "../../service/caller.ts";
 import type { Method, Part } from "../call.ts";
 import type { Calls } from "../calls.ts";

@@ -5,8 +5,8 @@ import {
   type StreamHandler,
   serveHttp2,
 } from "../../env/net/http2.ts";
-import { ClientGone, type SocketStream } from "../../http/wire/socket-stream.ts";
-import type { TurnBudget } from "../../http/wire/turn-budget.ts";
+import { ClientGone, type SocketStream } from "../../port/socket-stream.ts";
+import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { Calls } from "../calls.ts";
 import { errors } from "../errors.ts";
 import type { Client } from "../logins.ts";

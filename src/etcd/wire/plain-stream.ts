@@ -1,8 +1,8 @@
 import type { HeaderBlock, Http2Stream, StreamHandler } from "../../env/net/http2.ts";
-import { HttpError } from "../../http/http-error.ts";
-import { ByteQueue } from "../../http/wire/byte-queue.ts";
-import { ClientGone } from "../../http/wire/socket-stream.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { ByteQueue } from "../../port/byte-queue.ts";
+import { HttpError } from "../../port/http-error.ts";
+import { ClientGone } from "../../port/socket-stream.ts";
 import type { Client } from "../logins.ts";
 import { answerPlain, type PlainRequest } from "../plain-routes.ts";
 import type { GrpcConnection } from "./grpc-stream.ts";

@@ -1,8 +1,8 @@
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { memberListJson } from "../../client/record-json.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { HttpError } from "../http-error.ts";
-import { type HttpResponse, jsonResponse } from "../wire/response.ts";
+import { HttpError } from "../../port/http-error.ts";
+import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 export const clusterRoutes: readonly Route[] = [

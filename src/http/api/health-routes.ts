@@ -1,6 +1,6 @@
 import { abridged } from "../../lib/text.ts";
-import { HttpError } from "../http-error.ts";
-import { type HttpResponse, jsonResponse } from "../wire/response.ts";
+import { HttpError } from "../../port/http-error.ts";
+import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import { figuresOfCluster } from "./figures.ts";
 import type { ApiCall, Route } from "./route.ts";
 

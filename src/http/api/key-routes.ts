@@ -2,8 +2,8 @@ import { type Comparison, compare, type KeyRecord, operations } from "../../clie
 import { KVError } from "../../client/kv-error.ts";
 import { type Bytes, concatBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { HttpError } from "../http-error.ts";
-import { type HeaderFields, type HttpResponse, jsonResponse } from "../wire/response.ts";
+import { HttpError } from "../../port/http-error.ts";
+import { type HeaderFields, type HttpResponse, jsonResponse } from "../../port/response.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import { type Tags, tagsOf } from "./preconditions.ts";
 import type { ApiCall, Route } from "./route.ts";

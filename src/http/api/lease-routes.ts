@@ -2,9 +2,9 @@ import type { KVClient, ListedLease, ScannedRecord } from "../../client/kv-clien
 import { isQueueName, LockQueue } from "../../client/lock/lock-queue.ts";
 import { jsonField, recordJson } from "../../client/record-json.ts";
 import { type Bytes, compareBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
-import { badRequest, HttpError } from "../http-error.ts";
-import { listBytesMax } from "../http-limits.ts";
-import { type HttpResponse, jsonResponse } from "../wire/response.ts";
+import { badRequest, HttpError } from "../../port/http-error.ts";
+import { listBytesMax } from "../../port/http-limits.ts";
+import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import { ListPage } from "./list-page.ts";
 import type { ApiCall, Route } from "./route.ts";

@@ -1,4 +1,4 @@
-import { reasonPhrases } from "../wire/response.ts";
+import { reasonPhrases } from "../../port/response.ts";
 import { type ParameterName, parameters } from "./parameters.ts";
 import type { Route } from "./route.ts";
 import { named, schemas } from "./schemas.ts";

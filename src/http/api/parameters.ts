@@ -4,8 +4,8 @@ import { suggest } from "../../config/suggest.ts";
 import { parseDuration } from "../../config/units.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { type Bytes, fromHex, fromUtf8Strict } from "../../lib/bytes.ts";
-import { badRequest, quoted } from "../http-error.ts";
-import { listRowsDefault, listRowsMax } from "../http-limits.ts";
+import { badRequest, quoted } from "../../port/http-error.ts";
+import { listRowsDefault, listRowsMax } from "../../port/http-limits.ts";
 
 interface Parameter<Value> {
   readonly description: string;

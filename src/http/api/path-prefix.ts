@@ -1,4 +1,4 @@
-import { badRequest, quoted } from "../http-error.ts";
+import { badRequest, quoted } from "../../port/http-error.ts";
 import type { ApiCall } from "./route.ts";
 
 /** Returns the path that a proxy has removed from the start of the request's path, such as "/kvraft", or "". */

@@ -1,5 +1,5 @@
 /** The headers If-Match and If-None-Match (RFC 9110, section 13). Nothing here has a date of its last change. */
-import { badRequest, HttpError, quoted } from "../http-error.ts";
+import { badRequest, HttpError, quoted } from "../../port/http-error.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 /** The revisions that a header names, in rising order. `*` matches any revision of an existing key. */

@@ -1,10 +1,10 @@
 import type { KVClient } from "../../client/kv-client.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import type { Exchange } from "../../port/exchange.ts";
+import type { HttpResponse } from "../../port/response.ts";
+import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { HttpHost } from "../http-host.ts";
 import type { Counted, RequestAdmission } from "../request-admission.ts";
-import type { Exchange } from "../wire/exchange.ts";
-import type { HttpResponse } from "../wire/response.ts";
-import type { TurnBudget } from "../wire/turn-budget.ts";
 import type { Given, ParameterName } from "./parameters.ts";
 import type { SchemaName } from "./schemas.ts";
 

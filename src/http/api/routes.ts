@@ -1,6 +1,6 @@
-import { HttpError, quoted, wrongMethod } from "../http-error.ts";
-import type { RequestHead } from "../wire/request-head.ts";
-import { jsonResponse } from "../wire/response.ts";
+import { HttpError, quoted, wrongMethod } from "../../port/http-error.ts";
+import type { RequestHead } from "../../port/request-head.ts";
+import { jsonResponse } from "../../port/response.ts";
 import { clusterRoutes } from "./cluster-routes.ts";
 import { healthRoutes } from "./health-routes.ts";
 import { keyRoutes } from "./key-routes.ts";

@@ -2,9 +2,9 @@ import { roleJson } from "../../client/record-json.ts";
 import type { Access } from "../../kv/users/user-change.ts";
 import { type Bytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { abridged } from "../../lib/text.ts";
+import { badRequest, HttpError } from "../../port/http-error.ts";
+import { jsonResponse } from "../../port/response.ts";
 import { passwordOf, unauthenticated, usersUnknown } from "../authorization.ts";
-import { badRequest, HttpError } from "../http-error.ts";
-import { jsonResponse } from "../wire/response.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 export const userRoutes: readonly Route[] = [

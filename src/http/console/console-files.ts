@@ -1,6 +1,6 @@
 import { bundleConsole } from "../../../web/bundle.ts" with { type: "macro" };
-import { wrongMethod } from "../http-error.ts";
-import type { RequestHead } from "../wire/request-head.ts";
+import { wrongMethod } from "../../port/http-error.ts";
+import type { RequestHead } from "../../port/request-head.ts";
 
 const { page, script, version, styleHash } = bundleConsole();
 

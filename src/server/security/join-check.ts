@@ -1,10 +1,10 @@
 import { statusNumber } from "../../kv/result-status.ts";
+import type { ConnectionInfo } from "../../native/connection-info.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import { type Frame, frameKind } from "../../rpc/frame.ts";
 import { decodeJoin } from "../../rpc/member-messages.ts";
 import { encodeRefusal } from "../../rpc/reply.ts";
 import { decodeRequestHead } from "../../rpc/request.ts";
-import type { ConnectionInfo } from "../../service/connection-info.ts";
 import type { ServerSecurity } from "./server-security.ts";
 
 /**

@@ -5,7 +5,7 @@ import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/co
 import { Glob } from "bun";
 import { publint } from "publint";
 import { exports } from "../../../package.json";
-import { isThorough } from "../../repetitions.ts";
+import { isThorough } from "../../faults/repetitions.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { Project } from "./project.ts";

@@ -1,6 +1,6 @@
 /** names.test.ts runs this program in its own network and with its own mounts. It prints what a put through DNS gives. */
 import { writeFileSync } from "node:fs";
-import { nameServer, replyTo } from "../../env/name-server.ts";
+import { nameServer, replyTo } from "../../unit/env/name-server.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";

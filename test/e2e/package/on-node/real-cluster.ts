@@ -1,4 +1,4 @@
-// Takes the place of test/client/real-cluster.ts on Node.js, where a server must be a process of the binary.
+// Takes the place of test/unit/client/real-cluster.ts on Node.js, where a server must be a process of the binary.
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";

@@ -1,0 +1,167 @@
+import { usersLevel } from "../kv/level.ts";
+import { type DecidedStatus, isRetryable, type Status, statusNumber } from "../kv/result-status.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import type { ByteWriter } from "../lib/codec.ts";
+import type { Connection } from "../rpc/connection.ts";
+import { frameKind } from "../rpc/frame.ts";
+import { encodeAnswerHead, encodeRefusal } from "../rpc/reply.ts";
+import type { ReadHead, RefusalFacts } from "../service/caller.ts";
+import type { RequestMeter } from "../service/request-meter.ts";
+import type { ConnectionInfo } from "./connection-info.ts";
+
+/** The request that a reply belongs to. */
+export interface ReplyTo {
+  readonly connection: Connection<ConnectionInfo>;
+  readonly method: number;
+  readonly requestId: number;
+  /** When the request arrived, in monotonic ms, for the latency metrics. Set only for reads and writes. */
+  readonly arrivedMs?: number;
+}
+
+export interface RepliesOptions {
+  readonly meter: RequestMeter;
+  readonly term: () => number;
+  /** Returns the revision of the database: a number that each change raises by 1. */
+  readonly revision: () => number;
+  /** `host:port` of the leader. Empty when this node knows no leader. */
+  readonly leaderAddress: () => string;
+  /** Returns the current time on the cluster's lease clock, in ms (replica/cluster-time.ts). */
+  readonly leaseMs: () => number;
+  /** Returns the wall time of the cluster, in ms since 1970; undefined while no key has a time to live. */
+  readonly wallMs: () => number | undefined;
+  /** Called when the connection has a new reply. The reply is sent at the end of this turn of the event loop. */
+  readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
+}
+
+/**
+ * Maps newer statuses to older ones, for clients and members below feature level 4, which do not know the newer ones. For
+ * example, they get `ErrTooLarge` instead of `ErrQuota`. None of these statuses is retryable.
+ */
+const olderStatuses: Partial<Record<Status, Status>> = {
+  ErrQuota: "ErrTooLarge",
+  ErrUnauthenticated: "NoKeyValue",
+  ErrPermission: "NoKeyValue",
+};
+
+/** Encodes the replies to requests. A reply to a closed connection is dropped. */
+export class Replies {
+  readonly meter: RequestMeter;
+  readonly #options: RepliesOptions;
+
+  constructor(options: RepliesOptions) {
+    this.#options = options;
+    this.meter = options.meter;
+  }
+
+  /** Sends a reply that another node has encoded, without a change. */
+  pass(replyTo: ReplyTo, reply: Bytes): void {
+    const body = this.#begin(replyTo);
+    if (body === undefined) return;
+    body.raw(reply);
+    this.end(replyTo);
+  }
+
+  /**
+   * Begins the answer to a read, and returns the writer for its payload. The caller writes the payload and calls `end`.
+   * Returns undefined when the connection is closed.
+   */
+  beginRead(
+    replyTo: ReplyTo,
+    status: "OK" | "ErrNoKey",
+    { ageMs, revision = this.#options.revision() }: Partial<ReadHead>,
+    hasRecords = false,
+  ): ByteWriter | undefined {
+    const body = this.#begin(replyTo);
+    if (body === undefined) return undefined;
+    const wallMs = hasRecords ? this.#options.wallMs() : undefined;
+    const head = { term: this.#options.term(), revision, ageMs, wallMs };
+    encodeAnswerHead(body, statusNumber(status), head);
+    return body;
+  }
+
+  answer(replyTo: ReplyTo, status: "OK" | "ErrNoKey", payload?: (body: ByteWriter) => void): void {
+    this.answerAt(replyTo, status, this.#options.revision(), payload);
+  }
+
+  /**
+   * Like `answer`, but reports the given `revision` instead of the current one. A reply to a command uses this to report the
+   * database's revision right after that command.
+   */
+  answerAt(
+    replyTo: ReplyTo,
+    status: DecidedStatus,
+    revision: number,
+    payload?: (body: ByteWriter) => void,
+  ): void {
+    const body = this.#begin(replyTo);
+    if (body === undefined) return;
+    const wallMs = payload === undefined ? undefined : this.#options.wallMs();
+    encodeAnswerHead(body, statusNumber(status), { term: this.#options.term(), revision, wallMs });
+    payload?.(body);
+    this.end(replyTo);
+  }
+
+  /**
+   * Sends an error reply.
+   *
+   * An ErrSessionEnded reply includes the cluster's current time (the lease clock), because the client needs a start time
+   * for its next session. If the error came from the leader, pass the leader's time in `facts.leaseMs`.
+   */
+  refuse(replyTo: ReplyTo, status: Status, text: string, facts: RefusalFacts = {}): void {
+    const body = this.#begin(replyTo);
+    if (body === undefined) return;
+    const { series, level = 1 } = replyTo.connection.context ?? {};
+    const leader = this.#options.leaderAddress();
+    // Do not count these two refusals as failed reads or writes. The client resends the request at once, and the outcome of
+    // that attempt is counted instead.
+    const isRedirect = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && leader !== "");
+    if (series !== undefined) this.meter.refused(isRedirect ? undefined : series[replyTo.method], status);
+    // Replace a status that an older client does not know, because that client would treat the reply as corrupt.
+    const known = level < usersLevel ? (olderStatuses[status] ?? status) : status;
+    encodeRefusal(body, statusNumber(known), {
+      retryable: isRetryable(status),
+      wasProposed: status === "CommitTimeout",
+      leader,
+      text,
+      ...(status === "ErrSessionEnded" ? { timeMs: facts.leaseMs ?? this.#options.leaseMs() } : {}),
+      ...(facts.oldestRevision === undefined ? {} : { oldestRevision: facts.oldestRevision }),
+    });
+    if (isRedirect) this.#send(replyTo);
+    else this.end(replyTo);
+  }
+
+  refuseAsFollower(replyTo: ReplyTo, why = "This node does not lead"): void {
+    const leader = this.#options.leaderAddress();
+    const who = leader === "" ? "no leader is known" : `the leader is ${leader}`;
+    this.refuse(replyTo, "ErrWrongLeader", `${why}; ${who}`);
+  }
+
+  refuseAsBusy(replyTo: ReplyTo): void {
+    this.refuse(replyTo, "ErrBusy", "Too many requests wait already; try again in a moment");
+  }
+
+  unknown(replyTo: ReplyTo, text: string): void {
+    this.refuse(replyTo, "CommitTimeout", text);
+  }
+
+  #begin({ connection, method, requestId }: ReplyTo): ByteWriter | undefined {
+    return connection.begin(frameKind.reply, method, requestId);
+  }
+
+  /** Discards the partly written reply that `beginRead` has started, so that the caller can send an error instead. */
+  cancel({ connection }: ReplyTo): void {
+    connection.cancel();
+  }
+
+  end(replyTo: ReplyTo): void {
+    const { connection, method, arrivedMs } = replyTo;
+    const series = connection.context?.series?.[method];
+    if (series !== undefined && arrivedMs !== undefined) this.meter.answered(series, arrivedMs, connection);
+    this.#send(replyTo);
+  }
+
+  #send({ connection }: ReplyTo): void {
+    connection.end();
+    this.#options.markDirty(connection);
+  }
+}

@@ -1,0 +1,212 @@
+import type { Clock, Timer } from "../env/clock.ts";
+import { problemOfTrust, type ReloadableTls } from "../env/crypto/tls.ts";
+import type { Env } from "../env/env.ts";
+import type { Acceptor, Socket } from "../env/net/net.ts";
+import type { Address } from "../lib/address.ts";
+import { HeldBytes } from "../rpc/held-bytes.ts";
+import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
+import { collections } from "../rpc/wire-limits.ts";
+import { Exchange } from "./exchange.ts";
+import { HttpError } from "./http-error.ts";
+import { idleMsMax, receiveMsMax, stopMsMax, sweepEveryMs } from "./http-limits.ts";
+import type { RequestHead } from "./request-head.ts";
+import type { HttpResponse } from "./response.ts";
+import { ClientGone, SocketStream, type StreamOwner } from "./socket-stream.ts";
+import type { TurnBudget } from "./turn-budget.ts";
+
+export interface HttpListenerOptions {
+  readonly env: Pick<Env, "clock" | "net" | "collect">;
+  readonly address: Address;
+  readonly tls: ReloadableTls | undefined;
+  readonly turns: TurnBudget;
+  readonly connectionsMax: number;
+  /** The memory limit, in bytes, for the requests and responses of all connections together. */
+  readonly bytesMax: number;
+  readonly answer: (head: RequestHead, exchange: Exchange) => Promise<HttpResponse>;
+  /** Called with the HTTP status of every response, including responses to malformed requests. */
+  readonly answered: (status: number) => void;
+  /** Serves a connection that begins with the preface of HTTP/2. Without it, the port speaks only HTTP/1.1. */
+  readonly serveHttp2?: (stream: SocketStream) => Promise<void>;
+  readonly log: (level: "error" | "warn", line: string) => void;
+}
+
+const http2Start = "PRI ";
+
+/**
+ * Serves HTTP/1.1 on a port. Each connection runs one request at a time. The constructor throws the same errors as
+ * `Net.listen`.
+ */
+export class HttpListener implements StreamOwner {
+  readonly clock: Clock;
+  readonly held: HeldBytes;
+  readonly #options: HttpListenerOptions;
+  readonly #acceptor: Acceptor;
+  readonly #streams = new Set<SocketStream>();
+  readonly #warnings: RateLimitedLog;
+  readonly #bugs: RateLimitedLog;
+  /**
+   * How many more garbage collections to force. While it is above 0, each call of `#closeOverdue` forces one. It is reset to
+   * `collections` whenever the connections have released a lot of memory.
+   */
+  #collections = 0;
+  #isClosing = false;
+  #sweep: Timer | undefined;
+
+  constructor(options: HttpListenerOptions) {
+    const { env, address, bytesMax, log } = options;
+    this.#options = options;
+    this.clock = env.clock;
+    this.held = new HeldBytes("HTTP connections", bytesMax, () => {
+      this.#collections = collections;
+    });
+    this.#warnings = new RateLimitedLog(env.clock, (line) => log("warn", line));
+    this.#bugs = new RateLimitedLog(env.clock, (line) => log("error", line));
+    this.#acceptor = env.net.listen(address.host, address.port, (socket) => this.#accept(socket));
+    options.tls?.onChange(() => this.#closeUntrusted());
+    this.#closeOverdue();
+  }
+
+  get port(): number {
+    return this.#acceptor.port;
+  }
+
+  get connectionCount(): number {
+    return this.#streams.size;
+  }
+
+  /**
+   * Stops accepting connections. Open ones get `stopMsMax` to finish their responses, and are then terminated. Resolves when
+   * none is open.
+   */
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    this.#acceptor.close();
+    this.#sweep?.cancel();
+    if (this.#streams.size === 0) return;
+    await new Promise<void>((resolve) => this.clock.after(stopMsMax, resolve));
+    for (const stream of this.#streams) stream.terminate();
+  }
+
+  gone(stream: SocketStream, problem: string | undefined): void {
+    this.#streams.delete(stream);
+    if (problem !== undefined)
+      this.#warnings.tell(`Closed the HTTP connection from ${stream.socket.remote}: ${problem}`, problem);
+  }
+
+  #accept(socket: Socket): SocketStream {
+    const stream = new SocketStream(socket, this);
+    this.#streams.add(stream);
+    const { tls } = this.#options;
+    if (tls !== undefined)
+      socket.acceptTls?.(
+        tls.context,
+        (problem) => stream.refuse(this.#refusal(socket, 403, problem)),
+        this.#options.serveHttp2 && ["h2", "http/1.1"],
+      );
+    this.#serve(stream).catch((error: unknown) => {
+      if (!(error instanceof ClientGone)) this.#logBug(error);
+      stream.terminate();
+    });
+    if (this.#streams.size > this.#options.connectionsMax) this.#makeRoom(stream);
+    return stream;
+  }
+
+  /**
+   * Called when the connection limit is reached. Closes the connection that has waited longest for its client to send or
+   * read data, so that idle connections cannot keep new clients out.
+   */
+  #makeRoom(newest: SocketStream): void {
+    let quietest = newest;
+    for (const stream of this.#streams) if (stream.waitsSinceMs < quietest.waitsSinceMs) quietest = stream;
+    quietest.terminate({ text: `${this.#options.connectionsMax} connections are open, which is the most` });
+  }
+
+  async #serve(stream: SocketStream): Promise<void> {
+    const { serveHttp2 } = this.#options;
+    if (serveHttp2 !== undefined && (await this.#isHttp2(stream))) return serveHttp2(stream);
+    while (await this.#exchange(stream)) {
+      if (stream.input.length > 0) continue;
+      // Wait for the next request. If the client closes its side of the connection instead, close gracefully, so that the
+      // client still receives the last response.
+      await stream.more(this.clock.monotonicMs() + idleMsMax).catch(() => stream.finish());
+    }
+    await stream.finish();
+  }
+
+  /** A connection that must be refused counts as HTTP/1.1, whose answer says why. */
+  async #isHttp2(stream: SocketStream): Promise<boolean> {
+    const { input, socket } = stream;
+    const deadlineMs = this.clock.monotonicMs() + receiveMsMax;
+    try {
+      while (input.length < http2Start.length) await stream.more(deadlineMs);
+    } catch (error) {
+      if (error instanceof HttpError) return false;
+      throw error;
+    }
+    const isAllowed =
+      this.#options.tls === undefined ||
+      (socket.isEncrypted === true && this.#problemOfTrust(socket) === undefined);
+    return isAllowed && input.view.toString("latin1", 0, http2Start.length) === http2Start;
+  }
+
+  /** Answers one request. Returns whether another one may follow. */
+  async #exchange(stream: SocketStream): Promise<boolean> {
+    using exchange = new Exchange(stream, this.clock, this.#options.turns);
+    const response = await this.#responseOf(exchange);
+    this.#options.answered(response.status);
+    await exchange.respond(response);
+    return !exchange.isLast && !this.#isClosing;
+  }
+
+  async #responseOf(exchange: Exchange): Promise<HttpResponse> {
+    try {
+      const head = await exchange.readHead();
+      const { socket } = exchange;
+      if (this.#options.tls !== undefined && socket.isEncrypted !== true)
+        throw this.#refusal(
+          socket,
+          400,
+          "this port uses TLS, and the client does not; begin the URL with https://",
+        );
+      // Check the client's certificate again: the CAs or revocation lists may have been reloaded during the TLS handshake.
+      const problem = this.#problemOfTrust(socket);
+      if (problem !== undefined) throw this.#refusal(socket, 403, problem);
+      return await this.#options.answer(head, exchange);
+    } catch (error) {
+      if (error instanceof HttpError) return error.response;
+      if (error instanceof ClientGone) throw error;
+      // Log the bug and keep the server running. This is safe because the HTTP layer holds no replicated state.
+      this.#logBug(error);
+      return new HttpError(500, "Bug", "kvraft has a bug; the log of the server has the details", "unknown")
+        .response;
+    }
+  }
+
+  #refusal({ remote }: Socket, status: number, problem: string): HttpError {
+    this.#warnings.tell(`Refused the HTTP connection from ${remote}: ${problem}`, problem);
+    return new HttpError(status, "Tls", `Cannot accept the connection: ${problem}`);
+  }
+
+  #problemOfTrust({ isEncrypted, certificate }: Socket): string | undefined {
+    return isEncrypted ? problemOfTrust(this.#options.tls, certificate) : undefined;
+  }
+
+  #closeUntrusted(): void {
+    for (const stream of this.#streams) {
+      const text = this.#problemOfTrust(stream.socket);
+      if (text !== undefined) stream.terminate({ text });
+    }
+  }
+
+  #logBug(error: unknown): void {
+    this.#bugs.tell(`Cannot answer an HTTP request: ${error instanceof Error ? error.stack : error}`);
+  }
+
+  #closeOverdue(): void {
+    const nowMs = this.clock.monotonicMs();
+    for (const stream of this.#streams) if (stream.deadlineMs <= nowMs) stream.terminate();
+    for (const log of [this.#warnings, this.#bugs]) log.check();
+    if (this.#collections-- > 0) this.#options.env.collect?.();
+    this.#sweep = this.clock.after(sweepEveryMs, () => this.#closeOverdue());
+  }
+}

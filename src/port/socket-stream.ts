@@ -1,0 +1,187 @@
+import type { Clock } from "../env/clock.ts";
+import type { Socket, SocketHandler } from "../env/net/net.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import type { HeldBytes, Holder } from "../rpc/held-bytes.ts";
+import { ByteQueue } from "./byte-queue.ts";
+import { bufferedBytesMax, lingerMsMax, progressBytesMin, sendMsMax } from "./http-limits.ts";
+
+/** Thrown when the client's connection has ended. The current request then needs no response. */
+export class ClientGone extends Error {}
+
+export interface StreamOwner {
+  readonly clock: Clock;
+  readonly held: HeldBytes;
+  /** Called once, when the connection is closed. `problem` says why this server has closed it. */
+  gone(stream: SocketStream, problem: string | undefined): void;
+}
+
+/** Wraps a socket for reading and writing with `await`, by one caller at a time. Reports its memory use to its owner. */
+export class SocketStream implements SocketHandler, Holder {
+  readonly socket: Socket;
+  readonly input = new ByteQueue();
+  heldBytes = 0;
+  /**
+   * The time at which the pending read or write times out (monotonic ms), or Infinity if none is pending. `HttpListener`
+   * enforces this deadline.
+   */
+  deadlineMs = Number.POSITIVE_INFINITY;
+  /** When this stream began to wait for the client to send or read data. Infinity while it is not waiting. */
+  waitsSinceMs = Number.POSITIVE_INFINITY;
+  /** Called when the socket has taken bytes. */
+  onSent: (() => void) | undefined;
+  readonly #owner: StreamOwner;
+  readonly #output = new ByteQueue();
+  readonly #inputEnd = new AbortController();
+  #refusal: Error | undefined;
+  #requestBytes = 0;
+  #isClosed = false;
+  #isPaused = false;
+  /**
+   * Whether a call of `drain` is pending: either `write` has scheduled it, or the socket will call it once it is writable.
+   */
+  #isDrainDue = false;
+  #wake: (() => void) | undefined;
+
+  constructor(socket: Socket, owner: StreamOwner) {
+    this.socket = socket;
+    this.#owner = owner;
+    owner.held.add(this);
+  }
+
+  /** Aborted when the client has ended its side of the connection, or the connection is closed. */
+  get signal(): AbortSignal {
+    return this.#inputEnd.signal;
+  }
+
+  /** Waits until more bytes arrive in `input`. Rejects with ClientGone if the client disconnects or the deadline passes. */
+  async more(deadlineMs: number): Promise<void> {
+    const { length } = this.input;
+    if (this.#isPaused) this.socket.resume?.();
+    this.#isPaused = false;
+    while (this.input.length === length) {
+      if (this.#refusal !== undefined) throw this.#refusal;
+      if (this.signal.aborted) throw new ClientGone();
+      await this.#wait(deadlineMs);
+    }
+  }
+
+  /** Makes pending and future reads (`more`) reject with `error`. Writing still works, so an error response can be sent. */
+  refuse(error: Error): void {
+    this.#refusal = error;
+    this.#wake?.();
+  }
+
+  /** Buffers `bytes` to be sent at the end of this event loop turn. Throws ClientGone if the connection is closed. */
+  write(bytes: Bytes): void {
+    if (this.#isClosed) throw new ClientGone();
+    this.#output.push(bytes);
+    if (!this.#isDrainDue) this.#owner.clock.soon(() => this.drain());
+    this.#isDrainDue = true;
+    this.#count();
+  }
+
+  /** Waits until at most `bytesMax` bytes are unsent. Rejects with ClientGone if the connection closes or times out. */
+  async sent(bytesMax: number): Promise<void> {
+    if (this.#output.length > bytesMax) this.drain();
+    while (this.#output.length > bytesMax) {
+      const goal = Math.max(bytesMax, this.#output.length - progressBytesMin);
+      const deadlineMs = this.#owner.clock.monotonicMs() + sendMsMax;
+      while (this.#output.length > goal) await this.#wait(deadlineMs);
+    }
+  }
+
+  /**
+   * Sets how many bytes of memory the current request uses. They count towards the stream's memory use (`heldBytes`),
+   * together with the stream's own buffers. Throws ClientGone if the stream is closed.
+   */
+  hold(bytes: number): void {
+    this.count(bytes);
+    if (this.#isClosed) throw new ClientGone();
+  }
+
+  /** Like `hold`, but does not throw. */
+  count(bytes: number): void {
+    this.#requestBytes = bytes;
+    this.#count();
+  }
+
+  get unsentBytes(): number {
+    return this.#output.length;
+  }
+
+  /** Sends the remaining output and EOF. Then discards input until the socket closes. Always rejects with ClientGone. */
+  async finish(): Promise<never> {
+    await this.sent(0);
+    this.socket.shutdown();
+    this.socket.resume?.();
+    const deadlineMs = this.#owner.clock.monotonicMs() + lingerMsMax;
+    for (;;) {
+      this.input.take();
+      await this.#wait(deadlineMs);
+      this.socket.resume?.();
+    }
+  }
+
+  terminate(closing?: { readonly text: string }): void {
+    if (this.#isClosed) return;
+    this.socket.terminate();
+    this.#close(closing?.text);
+  }
+
+  data(bytes: Bytes): void {
+    this.input.push(bytes);
+    if (this.input.length >= bufferedBytesMax) {
+      this.#isPaused = true;
+      this.socket.pause?.();
+    }
+    this.#count();
+    this.#wake?.();
+  }
+
+  drain(): void {
+    if (this.#output.length > 0) {
+      const count = this.socket.write(this.#output.view);
+      if (count < 0) return this.terminate();
+      this.#output.take(count);
+      this.#count();
+      this.#wake?.();
+    }
+    this.#isDrainDue = this.#output.length > 0;
+    this.onSent?.();
+  }
+
+  ended(): void {
+    this.#inputEnd.abort();
+    this.#wake?.();
+  }
+
+  closed(): void {
+    if (!this.#isClosed) this.#close(undefined);
+  }
+
+  #close(problem: string | undefined): void {
+    this.#isClosed = true;
+    this.input.take();
+    this.#output.take();
+    this.#owner.held.delete(this);
+    this.#count();
+    this.ended();
+    this.#owner.gone(this, problem);
+  }
+
+  async #wait(deadlineMs: number): Promise<void> {
+    this.#count();
+    [this.deadlineMs, this.waitsSinceMs] = [deadlineMs, this.#owner.clock.monotonicMs()];
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#wake = resolve;
+    if (!this.#isClosed) await promise;
+    this.deadlineMs = this.waitsSinceMs = Number.POSITIVE_INFINITY;
+    if (this.#isClosed) throw new ClientGone();
+  }
+
+  #count(): void {
+    const before = this.heldBytes;
+    this.heldBytes = this.#isClosed ? 0 : this.input.heldBytes + this.#output.heldBytes + this.#requestBytes;
+    if (this.heldBytes !== before) this.#owner.held.changed(this.heldBytes - before);
+  }
+}

@@ -1,0 +1,55 @@
+import type { Clock } from "../env/clock.ts";
+import { shortStepBytesMax, turnMsMax } from "./http-limits.ts";
+
+/**
+ * Limits the time spent on HTTP parsing and encoding in each event loop turn, so that Raft heartbeats and other clients are
+ * not delayed. Excess tasks are queued. The queues are bounded, because a connection has at most one waiting task.
+ */
+export class TurnBudget {
+  readonly #short: StepQueue;
+  readonly #long: StepQueue;
+
+  constructor(clock: Clock) {
+    this.#short = new StepQueue(clock);
+    this.#long = new StepQueue(clock);
+  }
+
+  /**
+   * Runs `step` as soon as a turn of the event loop has time left. Small and large inputs wait in separate queues, so that a
+   * health check does not wait behind large requests.
+   */
+  run<T>(step: () => T, inputBytes = Number.POSITIVE_INFINITY): Promise<T> {
+    return (inputBytes <= shortStepBytesMax ? this.#short : this.#long).run(step);
+  }
+}
+
+class StepQueue {
+  readonly #clock: Clock;
+  readonly #waiting: (() => void)[] = [];
+  /** When the time budget of the current event loop turn runs out. Undefined until the turn's first step runs. */
+  #untilMs: number | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Runs `step` now if this turn has time left, and otherwise in a later turn. Steps run in the order of the calls. */
+  async run<T>(step: () => T): Promise<T> {
+    if (this.#waiting.length === 0 && this.#hasTime()) return step();
+    return new Promise((resolve) => this.#waiting.push(() => resolve(Promise.try(step))));
+  }
+
+  #hasTime(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#untilMs === undefined) {
+      this.#untilMs = nowMs + turnMsMax;
+      this.#clock.soon(() => this.#nextTurn());
+    }
+    return nowMs < this.#untilMs;
+  }
+
+  #nextTurn(): void {
+    this.#untilMs = undefined;
+    while (this.#waiting.length > 0 && this.#hasTime()) this.#waiting.shift()!();
+  }
+}

@@ -1,0 +1,38 @@
+import { expect, test } from "bun:test";
+import { usersCommand } from "../../../src/kv/command.ts";
+import { writeHead } from "../../../src/kv/command-head.ts";
+import { wideLevel } from "../../../src/kv/level.ts";
+import { readerLeasesMax } from "../../../src/kv/state-limits.ts";
+import { commandOf, grant, leaseId, TimedReplica } from "../../unit/kv/timed-replica.ts";
+import { quickHash } from "../server/quick-passwords.ts";
+import { prefix } from "./users-stage.ts";
+
+test("a user who may write no key gets no lease once half of the limit is in use", () => {
+  const replica = new TimedReplica(wideLevel);
+  for (let first = 1; first < readerLeasesMax; first += 10_000) {
+    const count = Math.min(10_000, readerLeasesMax - first);
+    replica.run(...Array.from({ length: count }, (_, at) => grant(leaseId(first + at), 60_000)));
+  }
+  for (const [user, access] of [
+    ["reader", "read"],
+    ["writer", "write"],
+  ] as const)
+    for (const change of [
+      { type: "add-user", user, hash: quickHash(user) },
+      { type: "add-role", role: user },
+      { type: "grant-role", user, role: user },
+      { type: "grant-permission", role: user, access, range: prefix("a") },
+    ] as const)
+      replica.propose(usersCommand(change));
+  replica.propose(usersCommand({ type: "add-user", user: "root", hash: quickHash("root") }));
+  replica.propose(usersCommand({ type: "grant-role", user: "root", role: "admin" }));
+  replica.propose(usersCommand({ type: "enable" }));
+  let last = readerLeasesMax;
+  const grantAs = (name: string) => {
+    const { principal, generation } = replica.machine.users.byName.get(name)!;
+    const command = commandOf([grant(leaseId(++last), 60_000)]);
+    writeHead(command, replica.nowMs, { principal, userGeneration: generation, permissionRevision: 0 });
+    return replica.apply(command).status;
+  };
+  expect(["reader", "reader", "writer", "root"].map(grantAs)).toEqual(["OK", "ErrLeaseLimit", "OK", "OK"]);
+});

@@ -1,0 +1,125 @@
+import { expect, test } from "bun:test";
+import { leaseKeysRead, leasesRead } from "../../../src/kv/lease/lease-read.ts";
+import type { RangeRead } from "../../../src/kv/range-read.ts";
+import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import { allKeys, isPermitted, type Request } from "../../../src/kv/users/permissions.ts";
+import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { prefix, put, transactionOf } from "./users-stage.ts";
+
+// Generates the table in docs/permissions.md: it notes what `isPermitted` asks about an example of each request. The types
+// demand an example for every request and operation. `UPDATE=1 bun test test/cluster/access/permission-table` rewrites the table.
+
+const [key, range, lease] = [toUtf8("k"), prefix("k"), "0000000000000001"];
+const run = (parts: Partial<Transaction> | Operation[]) => ({ transaction: transactionOf(parts) });
+const page = (reads: RangeRead["reads"], keys: RangeRead["keys"]) => ({
+  range: { ...leasesRead(), reads, keys },
+});
+
+const operations: Record<Operation["type"], Record<string, Operation>> = {
+  get: { get: { type: "get", key } },
+  range: { "read a range": { type: "range", range, reads: "count", limit: 0 } },
+  put: {
+    "put, or change a time to live": put("k"),
+    "put, with the previous value": put("k", { returnsPrevious: true }),
+    "put with a lease": put("k", { lease }),
+  },
+  delete: {
+    delete: { type: "delete", key, returnsPrevious: false },
+    "delete, with the previous value": { type: "delete", key, returnsPrevious: true },
+  },
+  "delete-range": {
+    "delete a range": { type: "delete-range", range, returnsPrevious: false },
+    "delete a range, with the previous values": { type: "delete-range", range, returnsPrevious: true },
+  },
+  add: { increment: { type: "add", key, by: 1n } },
+  grant: { "grant a lease": { type: "grant", lease, ttlMs: 1000 } },
+  revoke: { "revoke a lease": { type: "revoke", lease } },
+  transaction: { "put in a nested transaction": { type: "transaction", ...run([put("k")]) } },
+};
+
+/** For each type of request: its description, or the descriptions and arguments of its examples. */
+const requests: Record<Request["type"], string | Record<string, object>> = {
+  key: { get: { key } },
+  put: { put: { key } },
+  delete: { delete: { key } },
+  page: {
+    "list records": page("records", range),
+    "list keys": page("keys", range),
+    count: page("count", range),
+    "get many keys, for each of them": page("records", [key]),
+    history: page("versions", [key]),
+    "show a lease": { range: leasesRead(lease) },
+    "list the keys of a lease": { range: leaseKeysRead(lease) },
+    "list all leases": { range: leasesRead() },
+  },
+  watch: { watch: { range } },
+  transaction: {
+    "compare a key": run({ comparisons: [{ subject: "count", relation: "equal", keys: key, operand: 0 }] }),
+    "compare a range": run({
+      comparisons: [{ subject: "count", relation: "equal", keys: range, operand: 0 }],
+    }),
+    ...Object.fromEntries(
+      Object.values(operations)
+        .flatMap(Object.entries)
+        .map(([text, each]) => [text, run([each])]),
+    ),
+    "put in the else branch": run({ ifFalse: [put("k")] }),
+  },
+  renew: "renew leases",
+  "renew-lease": { "each lease of a renewal": { lease } },
+  login: "log in",
+  "is-leader": "ask which node leads",
+  "users-status": "ask whether users are on, and see the own roles",
+  join: "join as a server, which the cluster key or peer TLS restricts",
+  status: "status of a node",
+  members: "list the members",
+  index: "ask for a read index",
+  "large-request": "make a node collect over 64 KiB of one request",
+  "change-members": "add, promote, replace or remove a member",
+  "transfer-leader": "transfer the leadership",
+  snapshot: "save a backup",
+  compact: "compact the history",
+  "list-users": "list all users and roles",
+  "hash-password": "hash a new password",
+  users: {
+    "change users, passwords or roles; switch users on or off": { change: { type: "enable" } },
+    "reset the users": { change: { type: "reset" } },
+    "add a key that signs tokens": { change: { type: "add-signing-key" } },
+  },
+  test: "rehearse an upgrade, only in tests",
+  clock: "set the cluster's clock",
+  boots: "record the start of a member",
+  level: "raise the level",
+  expire: "remove expired keys and leases",
+  sweep: "tidy the index of expiry times",
+};
+
+function needsOf(request: Request): string {
+  const needs = new Set<string>();
+  const note = (text: string) => needs.add(text).has(text);
+  isPermitted(request, {
+    is: (rank) => note({ user: "a login", admin: "the role `admin`", server: "only servers do this" }[rank]),
+    mayUse: (use, keys) =>
+      note(`${use} ${keys === allKeys ? "all keys" : keys === range ? "the whole range" : "the key"}`),
+    mayUseLease: (use) => note(`${use} all keys of the lease`),
+  });
+  if (needs.size > 1) needs.delete("a login");
+  return [...needs].join(", ") || "no login";
+}
+
+test("lesson: one function has a rule for every request, and the documentation shows these rules", async () => {
+  const rows = Object.entries(requests).flatMap(([type, examples]) =>
+    Object.entries(typeof examples === "string" ? { [examples]: {} } : examples).map(
+      ([text, fields]) => `| \`${type}\` | ${text} | ${needsOf({ type, ...fields } as Request)} |\n`,
+    ),
+  );
+  const table = `| type | request | needs |\n| --- | --- | --- |\n${rows.join("")}`;
+  const pattern = /^\| type \| request .*\n(\|.*\n)*/m;
+  const path = "docs/permissions.md";
+  if (process.env["UPDATE"] === "1")
+    await Bun.write(
+      path,
+      (await Bun.file(path).text()).replace(pattern, () => table),
+    );
+  expect(pattern.exec(await Bun.file(path).text())?.[0]).toBe(table);
+});

@@ -1,0 +1,50 @@
+import { expect, test } from "bun:test";
+import { replaceFile } from "../../../src/env/disk/replace-file.ts";
+import type { Env } from "../../../src/env/env.ts";
+import { usersCommand } from "../../../src/kv/command.ts";
+import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { resetMarkName, writeResetMark } from "../../../src/server/reset-mark.ts";
+import { UsersStage } from "./users-stage.ts";
+
+const path = `data/${resetMarkName}`;
+
+test("a mark on one follower switches users off on all nodes, once, and only while it is fresh", async () => {
+  const stage = await new UsersStage().start();
+  const { world, follower } = stage;
+  const token = await stage.tokenOf("root");
+  const restart = async (mark: Uint8Array, line: string) => {
+    await follower.stop();
+    replaceFile(follower.disk, "data", resetMarkName, mark);
+    follower.start();
+    await world.until(() => follower.lines.some((each) => each.includes(line)), line);
+    expect(follower.disk.exists(path)).toBe(false);
+    return stage.status(stage.stranger().get("a"));
+  };
+  const env = { disk: follower.disk, clock: world.clock, random32: () => 7 } as unknown as Env;
+  await follower.stop();
+  expect(() => writeResetMark(env, "elsewhere")).toThrow("not the data folder of a server");
+  writeResetMark(env, "data");
+  const mark = follower.disk.read(path)!;
+  expect(await restart(mark, "Users are off after a reset")).toBe("ErrNoKey");
+  const chosenKey = usersCommand({ type: "add-signing-key", secret: new Uint8Array(32) });
+  expect(await stage.status(stage.stranger().propose(chosenKey))).toBe("ErrPermission");
+
+  await stage.change({ type: "enable" });
+  expect(await stage.status(stage.login(token))).toBe("ErrUnauthenticated");
+  // The mark is back, as after a power cut before its removal was durable.
+  expect(await restart(mark, "was done before")).toBe("ErrUnauthenticated");
+  for (const text of ["", `${"a".repeat(16)} ${world.clock.wallMs() - 3_700_000}\n`])
+    expect(await restart(toUtf8(text), "is ignored")).toBe("ErrUnauthenticated");
+  await stage.as(await stage.tokenOf("root"), follower);
+  await world.stop();
+});
+
+test("a cluster below level 4 takes no users", async () => {
+  const stage = new UsersStage(1);
+  stage.world.machines[0]!.start({ levelMax: 3 });
+  await stage.elected();
+  expect(await stage.status(stage.stranger().propose(usersCommand({ type: "add-role", role: "a" })))).toBe(
+    "ErrLevel",
+  );
+  await stage.world.stop();
+});

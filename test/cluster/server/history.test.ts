@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+import { defaultHistory } from "../../../src/config/config.ts";
+import { World } from "./world.ts";
+
+test("a cluster forgets old revisions by itself, and says which one is the oldest", async () => {
+  const world = new World(3);
+  const history = { ...defaultHistory, revisions: 20, leastMs: 300 };
+  for (const machine of world.machines) machine.start({ history });
+  await world.until(() => world.leader !== undefined, "a leader");
+  const client = world.client();
+  const revisions: number[] = [];
+  for (let count = 0; count < 200; count++) revisions.push(await world.wait(client.put("a", `${count}`)));
+  const [first, last] = [revisions[0]!, revisions.at(-1)!];
+  await world.run(1000);
+  expect(await world.rejectionOf(client.getRecord("a", { revision: first }))).toMatchObject({
+    code: "ErrCompacted",
+    oldestRevision: last - 20,
+  });
+  const record = await world.wait(client.getRecord("a", { revision: last - 20 }));
+  expect(record).toMatchObject({ modified: last - 20, created: first, count: 180 });
+  await world.wait(client.close());
+  await world.stop();
+});

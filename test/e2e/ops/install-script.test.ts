@@ -1,0 +1,59 @@
+import { afterAll, expect, test } from "bun:test";
+import { appendFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { $ } from "bun";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+
+afterAll(cleanUp);
+
+/** Makes a release with a small script in place of the binary, because the real archive takes seconds to compress. */
+async function releaseOf(program: string, target = `linux-${process.arch}`) {
+  const folder = temporaryFolder();
+  const name = `kvraft-1.2.3-${target}`;
+  await Bun.write(`${folder}/${name}/kvraft`, `#!/bin/sh\n${program}\n`);
+  await Bun.write(`${folder}/${name}/ops/systemd/kvraft.service`, Bun.file("ops/systemd/kvraft.service"));
+  await $`tar czf ${name}.tar.gz ${name} && sha256sum ${name}.tar.gz > SHA256SUMS`.cwd(folder);
+  const sum = (await $`sha256sum SHA256SUMS`.cwd(folder).text()).slice(0, 64);
+  return { folder, sum, archive: `${folder}/${name}.tar.gz` };
+}
+
+test("install.sh replaces the binary only with a verified one that starts", async () => {
+  const prefix = `${temporaryFolder()}/with space`;
+  const install = (...args: string[]) => $`sh ops/install.sh --prefix ${prefix} ${args}`.nothrow().quiet();
+  const good = await releaseOf("echo good");
+  expect(await install("--sha256", good.sum.toUpperCase(), good.folder).text()).toBe(
+    `Installed good as ${prefix}/bin/kvraft\n`,
+  );
+  expect(await Bun.file(`${prefix}/lib/systemd/system/kvraft.service`).text()).toContain(
+    `ExecStart="${prefix}/bin/kvraft" server`,
+  );
+
+  const refuses = async (reason: string, ...args: string[]) => {
+    const { exitCode, stderr } = await install(...args);
+    expect(`${stderr}`).toContain(reason);
+    expect(exitCode).not.toBe(0);
+    expect(await $`${prefix}/bin/kvraft`.text()).toBe("good\n");
+    expect(readdirSync(`${prefix}/bin`)).toEqual(["kvraft"]);
+  };
+  const forged = await releaseOf("echo forged");
+  await refuses("the checksum of SHA256SUMS", "--sha256", good.sum, forged.folder);
+  await refuses("--sha256 needs a value", "--sha256", "", forged.folder);
+  appendFileSync(forged.archive, "\0");
+  await refuses("the checksum of kvraft-1.2.3", forged.folder);
+  writeFileSync(`${forged.folder}/SHA256SUMS`, "");
+  await refuses("has no archive", forged.folder);
+  await refuses("has no archive", (await releaseOf("echo other", `linux-${process.arch}-other`)).folder);
+  await refuses("does not start", (await releaseOf("exit 1")).folder);
+  await refuses("no https address", "http://127.0.0.1:1");
+  await refuses("choose another folder", "--prefix", `${prefix}%i`, good.folder);
+});
+
+test("with a relative prefix and a strict umask, another user can still start the service", async () => {
+  const [cwd, { folder }] = [temporaryFolder(), await releaseOf("echo good")];
+  await $`sh -c ${'umask 077; sh "$0" --prefix here "$1"'} ${resolve("ops/install.sh")} ${folder}`
+    .cwd(cwd)
+    .quiet();
+  const unit = "lib/systemd/system/kvraft.service";
+  expect(await Bun.file(`${cwd}/here/${unit}`).text()).toContain(`ExecStart="${cwd}/here/bin/kvraft"`);
+  expect(["bin", unit].map((path) => statSync(`${cwd}/here/${path}`).mode & 0o777)).toEqual([0o755, 0o644]);
+});

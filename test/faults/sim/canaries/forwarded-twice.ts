@@ -1,0 +1,14 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A member that does not lead passes on a request that another member has already passed on.",
+  edits: [
+    {
+      file: "src/native/client-requests.ts",
+      from: "    return (this.options & mayForward) !== 0;",
+      to: "    return (this.options & (mayForward | isForwarded)) !== 0;",
+    },
+  ],
+  kinds: ["client-narrow", "isolate", "transfer"],
+  runsMax: 100,
+};

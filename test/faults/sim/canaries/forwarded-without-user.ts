@@ -1,0 +1,15 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A forwarded command loses its user, and runs with the rights of the server.",
+  edits: [
+    {
+      file: "src/native/forwarder.ts",
+      from: "super(forwarder, caller.remainingMs, caller.login);",
+      to: "super(forwarder, caller.remainingMs, clusterLogin);",
+    },
+  ],
+  isStatic: true,
+  hasUsers: true,
+  runsMax: 60,
+};

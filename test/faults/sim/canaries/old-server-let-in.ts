@@ -1,0 +1,14 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A server that is too old for the level of the cluster is let in as a learner.",
+  edits: [
+    {
+      file: "src/native/members/joins.ts",
+      from: "    if (supported < level) {",
+      to: "    if (supported < level - 9) {",
+    },
+  ],
+  kinds: ["upgrade", "join"],
+  runsMax: 100,
+};

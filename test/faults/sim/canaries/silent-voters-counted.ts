@@ -1,0 +1,14 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A leader begins a change of the voters although no majority of the future voters answers.",
+  edits: [
+    {
+      file: "src/native/members/voter-changes.ts",
+      from: `      if (id === nodeId) return true;`,
+      to: `      if (id !== "") return true;`,
+    },
+  ],
+  kinds: ["remove", "replace", "join", "kill", "isolate"],
+  runsMax: 100,
+};

@@ -1,0 +1,13 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A fetched state lacks the sessions, so a retry is applied again.",
+  edits: [
+    {
+      file: "src/native/snapshot-requests.ts",
+      from: "const scan = store.scanDurable({ limit, withHistory });",
+      to: "const scan = store.scanDurable({ limit: new Uint8Array([0x73]), withHistory });",
+    },
+  ],
+  runsMax: 50,
+};

@@ -1,0 +1,71 @@
+import type { LoginOptions } from "../../../src/client/client-options.ts";
+import type { Prng } from "../../../src/env/prng.ts";
+import { encodeCommand } from "../../../src/kv/command.ts";
+import { nobody } from "../../../src/kv/command-head.ts";
+import { type Status, statusOf } from "../../../src/kv/result-status.ts";
+import type { Address } from "../../../src/lib/address.ts";
+import { ByteReader } from "../../../src/lib/codec.ts";
+import type { ClientEnd } from "../../../src/rpc/client-end.ts";
+import { method } from "../../../src/rpc/method.ts";
+import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { endsWithLogin } from "./sim-logins.ts";
+import type { SimNet } from "./sim-net.ts";
+import { SimProcess } from "./sim-process.ts";
+import type { Timeline } from "./timeline.ts";
+
+/** Milliseconds between two tries, and for one of them. */
+const tryEveryMs = 200;
+const tryMsMax = 500;
+
+/**
+ * A client of a later version. It sends the command `test` to one address after the other, from the start to the end of the
+ * run. So it soon reaches the leader, however many of the addresses nobody uses.
+ */
+export class LevelProber {
+  /** How often the command was refused because of the level, and how often it was carried out. */
+  refused = 0;
+  done = 0;
+  readonly #process: SimProcess;
+  readonly #ends: readonly ClientEnd[];
+  /** The place in `#ends` of the next try. */
+  #next: number;
+  readonly #tryMs: number;
+
+  constructor(
+    timeline: Timeline,
+    net: SimNet,
+    addresses: readonly Address[],
+    login: LoginOptions,
+    prng: Prng,
+    slownessMs: number,
+  ) {
+    this.#tryMs = tryMsMax + slownessMs;
+    this.#process = new SimProcess(timeline, { name: "prober" });
+    const env = { clock: this.#process, net: net.of(this.#process, "prober") };
+    this.#ends = endsWithLogin(env, addresses, login);
+    this.#next = prng.int(0, addresses.length - 1);
+    timeline.after(0, this.#process, () => void this.#run());
+  }
+
+  async #run(): Promise<void> {
+    for (;;) {
+      const status = await this.#try(this.#ends[this.#next]!);
+      this.#next = (this.#next + 1) % this.#ends.length;
+      if (status === "ErrLevel") this.refused++;
+      else if (status === "OK") this.done++;
+      await new Promise<void>((resolve) => this.#process.after(tryEveryMs, resolve));
+    }
+  }
+
+  async #try(end: ClientEnd): Promise<Status | undefined> {
+    const result = await end.call(
+      method.propose,
+      (body) => {
+        encodeRequestHead(body, this.#tryMs);
+        encodeCommand(body, { type: "test", timeMs: 0, session: undefined, ...nobody });
+      },
+      this.#tryMs,
+    );
+    return result.ok ? statusOf(new ByteReader(result.body).u8()) : undefined;
+  }
+}

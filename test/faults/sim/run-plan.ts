@@ -1,0 +1,77 @@
+import { messageOf } from "../../../src/lib/error.ts";
+import type { Coverage } from "./coverage.ts";
+import type { Effect } from "./incident-effects.ts";
+import type { IncidentKind, Plan } from "./plan.ts";
+import type { StoreWork } from "./sim-workers.ts";
+import { Simulation } from "./simulation.ts";
+
+/** The result of one run. */
+export interface Report {
+  readonly plan: Plan;
+  /** Why the run failed, or undefined. */
+  readonly reason: string | undefined;
+  /** The place of the failure in the code. */
+  readonly stack: string;
+  /** The last events, oldest first. */
+  readonly lastEvents: readonly string[];
+  readonly operations: number;
+  readonly acknowledged: number;
+  readonly events: number;
+  readonly virtualMs: number;
+  /** The work of all stores. */
+  readonly storeWork: StoreWork;
+  readonly coverage: Coverage;
+  /** For each kind of incident, how many began and how many had an effect. */
+  readonly effects: ReadonlyMap<IncidentKind, Effect>;
+  /** A hash of everything that clients saw and that happened. Equal seeds give equal hashes. */
+  readonly fingerprint: string;
+}
+
+/** An error of a promise that no code caught. It belongs to the present run. */
+let rejection: unknown;
+process.on("unhandledRejection", (error) => {
+  rejection ??= error;
+});
+
+/** Runs a world to its end. An error that the run throws is the reason of its failure. `onLine` gets each event. */
+export async function runPlan(plan: Plan, onLine?: (line: string) => void): Promise<Report> {
+  rejection = undefined;
+  const report = simulate(plan, onLine);
+  await new Promise((resolve) => setImmediate(resolve));
+  if (rejection === undefined || report.reason !== undefined) return report;
+  return { ...report, reason: messageOf(rejection), stack: stackOf(rejection) };
+}
+
+function stackOf(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? "") : "";
+}
+
+function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Report {
+  const simulation = new Simulation(plan);
+  simulation.trace.onLine = onLine;
+  let reason: string | undefined;
+  let stack = "";
+  try {
+    simulation.run();
+  } catch (error) {
+    reason = messageOf(error);
+    stack = stackOf(error);
+  }
+  const { history, trace, events, timeline } = simulation;
+  return {
+    plan,
+    reason,
+    stack,
+    lastEvents: trace.last(reason === undefined ? 0 : 80),
+    operations: history.length,
+    acknowledged: history.filter(({ outcome }) => outcome === "ok").length,
+    events,
+    virtualMs: timeline.nowMs,
+    storeWork: simulation.storeWork,
+    coverage: simulation.coverage,
+    effects: simulation.effects,
+    fingerprint: Bun.hash(
+      JSON.stringify([history, simulation.databaseHistory, trace.count, events, timeline.nowMs]),
+    ).toString(16),
+  };
+}

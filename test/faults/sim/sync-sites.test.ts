@@ -1,0 +1,135 @@
+import { expect, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { Glob } from "bun";
+import type { Canary } from "./canary.ts";
+
+// Goal: when a sync or a safety step of the protocol is removed, a test fails. Method: this table lists every place
+// where the production code makes something durable, with the canary that removes that place. A place that is not in
+// the table is an error. canaries.test.ts runs the canaries.
+
+const embeddedOnly = { because: "no server uses the embedded database; test/unit/embedded/crash.test.ts" };
+
+/** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
+const sites: Record<string, { readonly canary: string } | { readonly because: string }> = {
+  "src/cli/output/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
+    because: "no server writes an export",
+  },
+  "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
+  "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
+  "src/embedded/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,
+  "src/embedded/log-replay.ts: log.sync();": embeddedOnly,
+  "src/embedded/logged-store.ts: this.#log.sync();": embeddedOnly,
+  "src/embedded/write-ahead-log.ts: for (const { file } of this.#prepareSync()) file.sync();": embeddedOnly,
+  "src/embedded/write-ahead-log.ts: for (const { file } of files) file.beginSync(ended);": embeddedOnly,
+  "src/embedded/write-ahead-log.ts: if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);":
+    embeddedOnly,
+  "src/leveldb/run/run-folder.ts: env.disk.syncFolder(folder);": { canary: "sync-store-at-open-removed" },
+  "src/leveldb/run/run-folder.ts: disk.syncFolder(folder);": {
+    because: "it belongs to the removal of a whole store, which no node does; test/unit/leveldb/open.test.ts",
+  },
+  "src/leveldb/run/run-folder.ts: if (runs.length > 0) disk.syncFolder(folder);": {
+    because: "it also belongs to the removal of a whole store; test/unit/leveldb/open.test.ts",
+  },
+  "src/leveldb/repair/repair-files.ts: this.#disk.syncFolder(this.#folder);": {
+    because: "no node repairs its store; test/unit/leveldb/repair.test.ts",
+  },
+  "src/leveldb/run/table-writer.ts: this.#table.finish();": { canary: "sync-run-removed" },
+  "src/leveldb/upkeep/upkeep.ts: if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);": {
+    canary: "sync-run-folder-removed",
+  },
+  "src/replica/folder/data-folder.ts: env.disk.syncFolder(dataDir);": {
+    because:
+      "the process must die between the rename of a file and the sync of its folder, and a power cut must follow soon; " +
+      "test/faults/sim/sim.test.ts, seed 133955846442085",
+  },
+  "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
+  "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },
+  "src/raftlog/log-writer.ts: this.#disk.syncFolder(this.#folder);": { canary: "sync-log-folder-removed" },
+  "src/raftlog/log-writer.ts: syncFolderBeside(this.#disk, this.#folder, synced);": {
+    canary: "sync-log-folder-removed",
+  },
+  "src/raftlog/segment-files.ts: syncFolderBeside(this.#disk, folder, done);": {
+    because: "a power cut must follow two removals; test/unit/raftlog/compaction-crash.test.ts",
+  },
+  "src/raftlog/leftovers.ts: disk.syncFolder(folder);": {
+    because:
+      "the process must die between the rename of a segment and the sync of its folder, and a power cut must follow soon; " +
+      "test/unit/raftlog/leftovers.test.ts",
+  },
+  "src/raftlog/segment-files.ts: if (paths.length > 0) this.#disk.syncFolder(folder);": {
+    because:
+      "a replaced segment that comes back is removed again; test/unit/raftlog/compaction-crash.test.ts tests the segments that " +
+      "compaction removes",
+  },
+  "src/raftlog/segment-appender.ts: this.#file.writeDurably(offset, bytes, done);": {
+    canary: "sync-batch-removed",
+  },
+  "src/raftlog/segment-appender.ts: this.#file.writeDurably(offset, zerosOf(length), (error) => this.#filled(error));":
+    {
+      because:
+        "zeros that are written ahead contain no data; their sync only makes the sync of a batch cheaper",
+    },
+  "src/replica/boots/boot-list.ts: file.sync();": { canary: "sync-boot-removed" },
+  "src/replica/boots/boot-list.ts: this.#file.sync();": {
+    because:
+      "the syncs of two successive starts must fail before a power cut that tears both writes, which happens in one world " +
+      "of many thousands; test/unit/replica/boot-files.test.ts",
+  },
+  "src/replica/boots/boot-memory.ts: this.#file.sync();": {
+    because:
+      "it belongs to an orderly end, after which nothing is lost; without it, the stored index is a tenth of a second older; " +
+      "test/unit/replica/boot-files.test.ts",
+  },
+  "src/replica/boots/boot-memory.ts: this.#file.writeDurably(offset, bytes, (error) => {": {
+    because:
+      "a member must lose its memory of a folder in a power cut while this folder is set back, and the simulator does only " +
+      "one of these at a time; test/unit/replica/boot-files.test.ts",
+  },
+};
+
+/** Safety steps that are not syncs, and the canaries that remove them. */
+const steps: Record<string, string> = {
+  "the pre-vote": "no-pre-vote",
+  "the check of the quorum": "check-quorum-off",
+  "the no-op": "no-noop",
+  "the session lookup": "retry-applied-twice",
+  "the files of a run before MANIFEST": "manifest-ahead-of-runs",
+  "the rows that a step of a merge has moved": "merge-forgets-clipped-rows",
+  "the rows that a step of a merge has left": "merge-drops-unmerged",
+  "the tombstones that still hide older rows": "tombstone-dropped-above-bottom",
+};
+
+const site = /\.sync\(\)|file\.beginSync\(|\bsyncFolder(Beside)?\(|\.writeDurably\(|#table\.finish\(/;
+
+test("every place that makes something durable has a canary or a reason", async () => {
+  const places: string[] = [];
+  for (const file of [...new Glob("src/**/*.ts").scanSync(".")].sort()) {
+    // The simulator replaces or does not use these files. test/unit/env and test/unit/backup test them.
+    if (
+      /^src\/env\/\w+\/(bun-disk|sqlite-tables|sqlite-backup|overlay-disk|disk|tables|sync-folder-beside)\.ts$/.test(
+        file,
+      )
+    )
+      continue;
+    for (const line of (await Bun.file(file).text()).split("\n")) {
+      const code = line.trim();
+      if (site.test(code) && !code.startsWith("*") && !code.startsWith("//")) places.push(`${file}: ${code}`);
+    }
+  }
+  expect(places.sort()).toEqual(Object.keys(sites).sort());
+});
+
+for (const [place, how] of Object.entries(sites)) {
+  if ("because" in how) continue;
+  test(`${how.canary} breaks ${place}`, async () => {
+    const { canary } = (await import(`./canaries/${how.canary}.ts`)) as { readonly canary: Canary };
+    const [file, code] = [place.slice(0, place.indexOf(": ")), place.slice(place.indexOf(": ") + 2)];
+    const edit = canary.edits.find((each) => each.file === file && each.from.includes(code.split("\n")[0]!));
+    expect(edit).toBeDefined();
+  });
+}
+
+test("each safety step has a canary", () => {
+  for (const name of Object.values(steps))
+    expect(existsSync(`test/faults/sim/canaries/${name}.ts`)).toBe(true);
+});

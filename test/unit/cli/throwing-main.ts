@@ -1,0 +1,3 @@
+/** The program with code that throws, for main.test.ts. */
+import "./throw-later.ts";
+import "../../../src/main.ts";

@@ -1,0 +1,102 @@
+import { afterAll, expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { clientEndsOf, getClientEnds, KVError, makeKVClient, tryConnect } from "kvraft";
+import { ClientCore } from "../../../src/client/client-core.ts";
+import { freePort, RealCluster } from "./real-cluster.ts";
+
+// Three real nodes run in this process, on real sockets and disks. The test imports the library as a user does.
+
+const cluster = new RealCluster();
+const { addresses, folder, servers } = cluster;
+const start = (me: number) => cluster.start(me);
+const stop = (me: number) => cluster.stop(me);
+const leader = () => cluster.leader();
+
+afterAll(() => cluster.end());
+
+test("a cluster of three servers puts, gets and deletes, and returns bytes and text unchanged", async () => {
+  await cluster.startAll();
+  const client = makeKVClient(clientEndsOf(addresses));
+  await client.put("greeting", "hello");
+  expect(await client.get("greeting")).toBe("hello");
+  await client.put("greeting", "\ufeffwith a byte order mark");
+  expect(await client.get("greeting")).toBe("\ufeffwith a byte order mark");
+  const record = await client.getRecord("greeting");
+  expect(record).toMatchObject({ created: 2, modified: 3, count: 2 });
+  expect(await client.delete("greeting")).toBe(true);
+  expect(await client.delete("greeting")).toBe(false);
+  expect(await client.get("greeting")).toBeUndefined();
+  const bytes = new Uint8Array([0, 255, 128, 0]);
+  await client.put(new Uint8Array(0), bytes);
+  expect(await client.getBytes("")).toEqual(bytes);
+  const states = (await client.status()).map((node) => node.role).sort();
+  expect(states).toEqual(["follower", "follower", "leader"]);
+  await client.close();
+}, 10_000);
+
+test("getClientEnds() reads the client configuration of the example", async () => {
+  const path = join(folder, "client.yml");
+  const list = addresses.map(({ host, port }) => `  - ip: ${host}\n    port: ${port}\n`).join("");
+  writeFileSync(path, `servers:\n${list}`);
+  await using client = makeKVClient(getClientEnds(path));
+  await client.put("greeting", "hello");
+  expect(await client.get("greeting")).toBe("hello");
+});
+
+test("a client uses the timeout of its configuration file, unless its options have one", () => {
+  const path = join(folder, "timeout.yml");
+  writeFileSync(path, "servers: [{ip: 127.0.0.1, port: 1}]\ntimeout: 1m\n");
+  const timeoutOf = (options: object) => new ClientCore(getClientEnds(path), options).timeoutMs;
+  expect([timeoutOf({}), timeoutOf({ timeoutMs: 45 })]).toEqual([60_000, 45]);
+});
+
+test("a command that is too large for a message between members is refused, and the node continues", async () => {
+  await using client = makeKVClient(clientEndsOf(addresses), { timeoutMs: 10_000 });
+  const value = new Uint8Array(24 * 1024 * 1024 - 100);
+  const put = async () => (await client.put("large", value).catch((error: unknown) => error)) as KVError;
+  let error = await put();
+  // On a busy machine an attempt may get no answer in time. Then the client cannot know that this attempt was refused, too.
+  for (let tries = 1; tries < 4 && error.outcome === "unknown"; tries++) error = await put();
+  expect(error).toBeInstanceOf(KVError);
+  expect([error.outcome, error.code]).toEqual(["refused", "ErrTooLarge"]);
+  await client.put("small", "1");
+  expect(await client.get("small")).toBe("1");
+}, 50_000);
+
+test("each write is applied once when the leader stops among them, and no acknowledged write is lost", async () => {
+  const client = makeKVClient(clientEndsOf(addresses), { timeoutMs: 8000 });
+  const writes = 600;
+  const before = (await client.status()).find((node) => node.role === "leader")!.revision!;
+  const answers = Array.from({ length: writes }, (_, at) => client.put(`k${at % 50}`, `${at}`));
+  await answers[20];
+  const old = await leader();
+  await stop(old);
+  await Promise.all(answers);
+  for (let key = 0; key < 50; key++) expect(await client.get(`k${key}`)).toBe(`${writes - 50 + key}`);
+  const after = (await client.status()).find((node) => node.role === "leader")!.revision!;
+  expect(after - before).toBe(writes);
+  await start(old);
+  await client.put("last", "1");
+  const revision = after + 1;
+  for (let waited = 0; waited < 400; waited++) {
+    const nodes = await client.status();
+    if (nodes.every((node) => node.revision === revision)) break;
+    await sleep(10);
+  }
+  expect((await client.status()).map((node) => node.revision)).toEqual([revision, revision, revision]);
+  await client.close();
+}, 15_000);
+
+test("tryConnect() returns a connected end, or the reason why there is no connection", async () => {
+  const connected = await tryConnect(addresses[servers.keys().next().value!]!);
+  if (!connected.ok) throw new Error(connected.text);
+  expect(connected.end.isConnected).toBe(true);
+  await connected.end.close();
+
+  const port = freePort();
+  const refused = await tryConnect({ host: "127.0.0.1", port });
+  expect(refused).toMatchObject({ ok: false, reason: "unreachable" });
+  expect(refused.ok ? "" : refused.text).toContain(`Cannot reach 127.0.0.1:${port}`);
+});

@@ -1,0 +1,50 @@
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseClientConfig } from "../../../src/config/client-config.ts";
+import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/config.ts";
+import { parseServerConfig } from "../../../src/config/server-config.ts";
+
+const folder = join(import.meta.dir, "../../../config");
+const read = (name: string) => readFileSync(join(folder, name), "utf8");
+
+const local = [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port }));
+
+test("the files of the three servers differ only in me", () => {
+  for (const me of [0, 1, 2]) {
+    const { config, warnings } = parseServerConfig(read(`server${me + 1}.yml`), `server${me + 1}.yml`);
+    expect(warnings).toEqual([]);
+    expect(config).toEqual({
+      me,
+      servers: local,
+      dataDir: `data/server${me + 1}`,
+      timings: defaultTimings,
+      limits: defaultLimits,
+      history: defaultHistory,
+      logLevel: "info",
+    });
+  }
+});
+
+test("the file of the client names the same servers", () => {
+  expect(parseClientConfig(read("client.yml"), "client.yml")).toEqual({
+    servers: local,
+    clusterId: undefined,
+    timeoutMs: 5000,
+  });
+});
+
+test("the file of every option shows each key at its default", () => {
+  const text = read("every-option.yml");
+  const asShipped = parseServerConfig(text, "every-option.yml").config;
+  const uncommented = text.replaceAll(/^# ( *[a-zA-Z]+:( |$))/gm, "$1");
+  expect(parseServerConfig(uncommented, "every-option.yml").config).toEqual(asShipped);
+
+  const keys = ["me", "servers", "ip", "port", "dataDir", "timings", "limits", "logLevel", "levelMax"];
+  keys.push("history", "revisions", "age", "bytes");
+  keys.push(
+    ...Object.keys(defaultTimings).map((key) => key.replace(/Ms$/, "")),
+    ...Object.keys(defaultLimits),
+  );
+  for (const key of keys) expect(uncommented).toMatch(new RegExp(`^[ -]*${key}:`, "m"));
+});

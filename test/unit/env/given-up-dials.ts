@@ -1,0 +1,24 @@
+/**
+ * bun-net.test.ts runs this program in a network where 203.0.113.1 never answers. It counts the open descriptors
+ * before and after it cancels some attempts to connect.
+ */
+import { readdirSync } from "node:fs";
+import { BunNet } from "../../../src/env/net/bun-net.ts";
+
+const net = new BunNet();
+const handler = { data: () => {}, drain: () => {}, ended: () => {}, closed: () => {} };
+const descriptors = () => readdirSync("/proc/self/fd").length;
+
+// The first attempt opens some descriptors that all later attempts share.
+net.connect("203.0.113.1", 5001, () => handler, console.log).cancel();
+await Bun.sleep(50);
+const before = descriptors();
+const dials = Array.from({ length: 30 }, () => net.connect("203.0.113.1", 5001, () => handler, console.log));
+await Bun.sleep(100);
+const during = descriptors();
+for (const dial of dials) dial.cancel();
+await Bun.sleep(100);
+console.log(
+  `${during - before} more while they hang, ${descriptors() - before} more when they were given up`,
+);
+process.exit(0);

@@ -1,0 +1,54 @@
+import { expect, test } from "bun:test";
+import { type Command, encodeCommand, levelCommand } from "../../../src/kv/command.ts";
+import { nobody } from "../../../src/kv/command-head.ts";
+import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
+import { Replica } from "./replica.ts";
+
+function encoded(command: Command): Bytes {
+  const writer = new ByteWriter();
+  encodeCommand(writer, command);
+  return writer.take();
+}
+
+/** Returns how many microseconds of processor time the work takes. */
+function costOf(work: () => void): number {
+  const before = process.cpuUsage();
+  work();
+  const { user, system } = process.cpuUsage(before);
+  return user + system;
+}
+
+test("the leader finds an old revision without a look at deleted keys, of which there may be millions", () => {
+  const replica = new Replica();
+  replica.apply(levelCommand(2));
+  const head = { ...nobody, session: undefined };
+  const all = { start: emptyBytes, end: undefined };
+  const plain = { continuesAfterFailure: false, comparisons: [], ifFalse: [] };
+  for (let round = 0; round < 6; round++) {
+    const puts = Array.from({ length: 5_000 }, (_, at) => {
+      const key = toUtf8(`${round} ${at}`);
+      return { type: "put", key, value: emptyBytes, returnsPrevious: false } as const;
+    });
+    const clear = { type: "delete-range", range: all, returnsPrevious: false } as const;
+    for (const ifTrue of [puts, [clear]])
+      replica.apply(encoded({ type: "transaction", ...head, timeMs: 1, transaction: { ...plain, ifTrue } }));
+  }
+  for (let second = 1; second <= 100; second++)
+    replica.apply(
+      encoded({ type: "put", ...head, timeMs: second * 1000, key: toUtf8("z"), value: emptyBytes }),
+    );
+  const iterator = replica.db.newIterator();
+  const passing = costOf(() => iterator.seek(toUtf8("k")));
+  iterator.close();
+  let revision = 0;
+  const find = () => {
+    revision = replica.machine.revisionAt(50_000);
+  };
+  // The best round counts, because the compiler and the garbage collector add their time to some rounds.
+  const finding = Math.min(...Array.from({ length: 5 }, () => costOf(find)));
+  // A row of events begins with the first put, and the next one a minute later.
+  expect(revision).toBe(14);
+  expect(finding).toBeLessThan(passing / 2);
+  replica.db.close();
+});

@@ -1,0 +1,135 @@
+import { expect, test } from "bun:test";
+import { compactCommand, expireCommand } from "../../../src/kv/command.ts";
+import { nobody, writeHead } from "../../../src/kv/command-head.ts";
+import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
+import { wideLevel } from "../../../src/kv/level.ts";
+import { queryOf } from "../../../src/kv/query.ts";
+import { wideLeaseKeysMax } from "../../../src/kv/state-limits.ts";
+import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
+import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteReader } from "../../../src/lib/codec.ts";
+import {
+  bytesOf,
+  commandOf,
+  grant,
+  head,
+  leaseId,
+  put,
+  TimedReplica,
+  transactionOf,
+} from "./timed-replica.ts";
+
+const lease = leaseId(1);
+const range = rangeOfPrefix(toUtf8("k"));
+
+function filled(count) {
+  const replica = new TimedReplica(wideLevel);
+  replica.run(grant(lease, 1_000));
+  for (let first = 0; first < count; first += 10_000)
+    replica.run(...Array.from({ length: 10_000 }, (_, at) => put(`k${100_000 + first + at}`, { lease })));
+  return replica;
+}
+
+const largeCommands = {
+  clear: () => commandOf([{ type: "clear", range, returnsPrevious: false }]),
+  revoke: () => commandOf([{ type: "revoke", lease }]),
+  expire: () => expireCommand(0, 0, 256),
+  "overdue delete": () => bytesOf({ type: "delete", ...head, key: toUtf8("k100000") }),
+};
+
+for (const [name, commandFor] of Object.entries(largeCommands))
+  test(`${name}: 20,000 keys end in one revision and many slices, and no reader sees a part of it`, () => {
+    const replica = filled(20_000);
+    const { machine } = replica;
+    const { revision } = machine;
+    const command = commandFor();
+    writeHead(command, replica.nowMs + (["clear", "revoke"].includes(name) ? 0 : 1_000), nobody);
+    const heard = [];
+    machine.listen({
+      changed: () => heard.push("changed"),
+      compacting() {},
+      replaced: (old) => heard.push(old),
+    });
+    let writingSlices = 0;
+    for (
+      let result = machine.applyCommand(++replica.applied, command);
+      result === undefined;
+      result = machine.continueCommand()
+    ) {
+      writingSlices += Number(machine.isWriting);
+      expect([
+        machine.revision,
+        fromUtf8(machine.get(toUtf8("k100070"))),
+        replica.eventsAfter(revision),
+        heard,
+      ]).toEqual([revision, "v", [], []]);
+    }
+    expect(writingSlices).toBeGreaterThan(50);
+    expect([machine.revision, replica.rows("k"), replica.rows("a"), heard]).toEqual([
+      revision + 1,
+      0,
+      0,
+      [revision],
+    ]);
+    const events = replica.eventsAfter(revision);
+    expect([events.length, events]).toEqual([20_000, events.toSorted()]);
+  });
+
+test("a lease takes 100,000 keys and no more, and a query finds the oldest of them", () => {
+  const replica = filled(wideLeaseKeysMax);
+  expect(replica.run(put("more", { lease })).status).toBe("ErrLeaseLimit");
+  const query = { type: "query", query: queryOf(range, { sortBy: "created", isDescending: true, limit: 1 }) };
+  const { results } = decodeTransactionResult(
+    new ByteReader(replica.run(query).payload),
+    transactionOf([query]),
+  );
+  expect(results).toMatchObject([{ count: 100_000, hasMore: true, rows: [{ key: toUtf8("k190000") }] }]);
+  expect(replica.run({ type: "delete-range", range, returnsPrevious: false }).status).toBe("ErrTooMuch");
+  const again = Array.from({ length: 11 }, () => ({
+    type: "query",
+    query: queryOf(range, { reads: "count" }),
+  }));
+  expect(replica.run(put("a"), ...again).status).toBe("ErrTooMuch");
+  expect(replica.machine.get(toUtf8("a"))).toBeUndefined();
+});
+
+test("a query reads an old revision, and fails for one that is compacted or in the future", () => {
+  const replica = new TimedReplica(wideLevel);
+  for (const value of ["2", "3", "4"]) replica.run(put("k", { value: toUtf8(value) }));
+  replica.propose(compactCommand(3, 0));
+  const at = (revision) => ({ type: "query", query: queryOf(range, { revision }) });
+  for (const revision of [2, 5])
+    expect(replica.run(put("k"), at(revision))).toEqual({
+      status: "ErrRevision",
+      revision: 4,
+      payload: Uint8Array.of(revision),
+    });
+  const operations = [put("k"), at(3)];
+  const { results } = decodeTransactionResult(
+    new ByteReader(replica.run(...operations).payload),
+    transactionOf(operations),
+  );
+  expect(fromUtf8(results[1].rows[0].record.value)).toBe("3");
+});
+
+for (const [name, commandFor] of Object.entries(largeCommands))
+  test(`${name}: a replica that takes another's state in the middle of the command agrees with it`, () => {
+    const [replica, other] = [filled(10_000), filled(10_000)];
+    const command = commandFor();
+    writeHead(command, other.nowMs + (["clear", "revoke"].includes(name) ? 0 : 1_000), nobody);
+    const { machine } = replica;
+    machine.applyCommand(replica.applied + 1, command);
+    while (!machine.isWriting) machine.continueCommand();
+    for (let slice = 0; slice < 10; slice++) expect(machine.continueCommand()).toBeUndefined();
+    other.apply(command);
+    other.flush();
+    replica.takeStateOf(other);
+    for (const each of [replica, other]) each.run(put("k100001"));
+    const stateOf = (each) => [
+      each.machine.hash,
+      each.list(),
+      each.rows("a"),
+      each.eventsAfter(each.machine.revision - 2),
+    ];
+    expect(stateOf(replica)).toEqual(stateOf(other));
+  });

@@ -1,0 +1,28 @@
+import { expect, test } from "bun:test";
+import { encodeCommand } from "../../../src/kv/command.ts";
+import { nobody } from "../../../src/kv/command-head.ts";
+import { supportedLevel, testLevel } from "../../../src/kv/level.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
+import type { Message, NodeId } from "../../../src/raft/types.ts";
+import { checkEntries } from "../../../src/replica/entry-check.ts";
+
+/** Returns a message with one entry, which holds the command `test`. */
+function messageWith(change: (command: Uint8Array) => void = () => {}): Message {
+  const writer = new ByteWriter();
+  encodeCommand(writer, { type: "test", timeMs: 0, session: undefined, ...nobody });
+  const data = writer.take();
+  change(data);
+  return {
+    ...{ kind: "append-entries", from: "1".repeat(16) as NodeId, to: "2".repeat(16) as NodeId, term: 1 },
+    ...{ prev: { index: 6, term: 1 }, commit: 6, entries: [{ kind: "command", index: 7, term: 1, data }] },
+  } as Message;
+}
+
+test("a command of a higher level than the server supports does not enter the log, known or unknown", () => {
+  const tooOld = (level: number) =>
+    `entry 7 has a command of a higher level than ${level}; upgrade this server`;
+  expect(() => checkEntries(messageWith(), supportedLevel)).toThrow(tooOld(supportedLevel));
+  expect(() => checkEntries(messageWith(), testLevel)).not.toThrow();
+  const unknown = messageWith((command) => command.fill(200, 1, 2));
+  expect(() => checkEntries(unknown, testLevel)).toThrow(tooOld(testLevel));
+});

@@ -1,0 +1,139 @@
+import { expect, test } from "bun:test";
+import { encodeCommand } from "../../../src/kv/command.ts";
+import { nobody } from "../../../src/kv/command-head.ts";
+import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
+import { Replica } from "../kv/replica.ts";
+import { Bench, ids, put } from "./driver-bench.ts";
+
+// Goal: a transaction that takes longer than a turn of the event loop holds up neither heartbeats nor a state transfer, and
+// what stands behind it in the log is applied after it.
+
+function transaction(...ifTrue: Operation[]): Bytes {
+  const writer = new ByteWriter();
+  const body = { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
+  encodeCommand(writer, { type: "transaction", ...nobody, timeMs: 1, session: undefined, transaction: body });
+  return writer.take();
+}
+
+function manyPuts(count: number): Bytes {
+  const puts = Array.from({ length: count }, (_, at) => {
+    return { type: "put", key: toUtf8(`k${at}`), value: emptyBytes, returnsPrevious: false } as const;
+  });
+  return transaction(...puts);
+}
+
+const clear = transaction({
+  type: "delete-range",
+  range: { start: emptyBytes, end: undefined },
+  returnsPrevious: false,
+});
+
+/** A single node with 5,000 keys, which has begun to delete them all, with a put behind it, when `run` returns. */
+function benchWithLongCommand(): Bench {
+  const bench = new Bench(1, undefined, 16 << 20);
+  bench.lead();
+  bench.run(5);
+  bench.driver.start(manyPuts(5_000));
+  bench.run(20);
+  expect(bench.machine.revision).toBe(2);
+  bench.take();
+  // Each look at the clock takes so long that a turn has time for two slices.
+  bench.clock.costMs = 4;
+  bench.driver.start(clear);
+  bench.driver.start(put("after"));
+  bench.clock.run(0);
+  bench.disk.run();
+  return bench;
+}
+
+test("a long transaction takes several turns, and what stands behind it in the log waits", () => {
+  const bench = benchWithLongCommand();
+  const { index } = bench.driver.applied;
+  let turns = 0;
+  bench.turnEnded = () => {
+    if (bench.driver.applied.index > index) return;
+    turns++;
+    expect(bench.machine.get(toUtf8("k0"))).toBeDefined();
+    expect(bench.machine.get(toUtf8("after"))).toBeUndefined();
+  };
+  bench.run(100);
+  expect(turns).toBeGreaterThan(5);
+  expect(bench.take()).toEqual([`applied ${index + 1} OK`, `applied ${index + 2} OK`]);
+  expect(bench.machine.get(toUtf8("k0"))).toBeUndefined();
+  expect(bench.machine.get(toUtf8("after"))).toBeDefined();
+  expect(bench.machine.revision).toBe(4);
+});
+
+/** Lets a few turns pass, so that the long command has begun. */
+function runTurns(bench: Bench, count: number): void {
+  let turns = 0;
+  bench.turnEnded = () => {
+    if (++turns >= count) bench.driver.beginInstall(Number.MAX_SAFE_INTEGER);
+  };
+  bench.run(20);
+  bench.turnEnded = () => {};
+}
+
+test("a long transaction waits while another state is swapped in, and goes on when nothing comes of it", () => {
+  const bench = benchWithLongCommand();
+  const { index } = bench.driver.applied;
+  runTurns(bench, 3);
+  expect(bench.driver.applied.index).toBe(index);
+  bench.driver.abandonInstall();
+  // The entries that wait lead the state there by themselves.
+  expect(bench.driver.beginInstall(index + 2)).toBe(false);
+  bench.run(100);
+  expect(bench.take()).toEqual([`applied ${index + 1} OK`, `applied ${index + 2} OK`]);
+});
+
+test("another state takes the place of one in which a long transaction was not finished", () => {
+  const source = new Replica();
+  for (let at = 0; at < 50; at++) source.apply(put(`other${at}`));
+  source.flush();
+  const bench = benchWithLongCommand();
+  runTurns(bench, 3);
+  const install = bench.store.beginInstall({
+    consumed: () => {},
+    installed: () => bench.driver.installed({ incoming: ids.slice(0, 1), outgoing: [], learners: [] }),
+    refused: (error) => {
+      throw error;
+    },
+  });
+  const scan = source.db.scanDurable();
+  for (let rows = scan.read(4096); rows !== undefined; rows = scan.read(4096)) install.add(rows);
+  install.finish({ sequence: scan.sequence, applied: scan.applied });
+  bench.run(100);
+  expect(bench.failure).toBeUndefined();
+  expect(bench.driver.applied.index).toBe(50);
+  expect(bench.machine.revision).toBe(source.machine.revision);
+  expect(bench.machine.hash).toBe(source.machine.hash);
+  expect(bench.machine.get(toUtf8("k0"))).toBeUndefined();
+  expect(bench.take().filter((event) => event.startsWith("applied"))).toEqual([]);
+  bench.clock.costMs = 0;
+  bench.run(2_000);
+  expect(bench.driver.start(put("next"))).toMatchObject({ ok: true });
+  bench.run(20);
+  expect(bench.machine.get(toUtf8("next"))).toBeDefined();
+  scan.close();
+  source.db.close();
+});
+
+test("a node that stops during a long transaction stores the state before it, and applies it at the next start", () => {
+  const bench = benchWithLongCommand();
+  const { index } = bench.driver.applied;
+  let turns = 0;
+  bench.turnEnded = () => {
+    if (++turns === 3) bench.driver.stop();
+  };
+  bench.run(20);
+  expect(bench.driver.applied.index).toBe(index);
+  bench.driver.flushStore();
+  expect(bench.store.applied.index).toBe(index);
+  const again = new Bench(1, bench.disk.kill(), 16 << 20);
+  expect(again.machine.get(toUtf8("k0"))).toBeDefined();
+  again.run(1_000);
+  expect(again.machine.get(toUtf8("k0"))).toBeUndefined();
+  expect(again.machine.get(toUtf8("after"))).toBeDefined();
+});

@@ -1,0 +1,92 @@
+import { expect, test } from "bun:test";
+import type { NodeId } from "../../../src/raft/types.ts";
+import { MemberAddresses } from "../../../src/replica/members/member-addresses.ts";
+import type { Member } from "../../../src/replica/members/members.ts";
+import { ManualClock } from "../rpc/memory-net.ts";
+
+const [own, one, two] = ["1", "2", "3"].map((digit) => digit.repeat(16)) as [NodeId, NodeId, NodeId];
+
+class World {
+  readonly clock = new ManualClock();
+  members: Member[] = [own, one, two].map((nodeId, at) => ({
+    nodeId,
+    address: `a:${at + 1}`,
+    role: "voter",
+  }));
+  readonly isMet = new Set<NodeId>();
+  readonly said = new Map<NodeId, string>();
+  changes = 0;
+  readonly places: string[] = [];
+  readonly book = new MemberAddresses({
+    env: {
+      clock: this.clock,
+      net: {
+        listen: () => {
+          throw new Error("it does not listen");
+        },
+        connect: (host, port) => {
+          this.places.push(`${host}:${port}`);
+          return { cancel: () => {} };
+        },
+      },
+    },
+    clusterId: "c".repeat(16),
+    nodeId: own,
+    address: { host: "a", port: 9 },
+    listed: [9, 2, 7].map((port) => ({ host: "a", port })),
+    members: () => this.members,
+    isMet: (nodeId) => this.isMet.has(nodeId),
+    announcedAddress: (nodeId) => this.said.get(nodeId),
+    changed: () => this.changes++,
+  });
+
+  addresses(): string[] {
+    return this.members.map((member) => this.book.addressOf(member));
+  }
+}
+
+test("a member is dialled at the address that it announces, unless it answers at its old one", () => {
+  const world = new World();
+  world.book.met(one, "a:8");
+  // A node knows its own address.
+  expect(world.addresses()).toEqual(["a:9", "a:8", "a:3"]);
+  world.isMet.add(two);
+  world.book.met(two, "a:7");
+  world.book.met("f".repeat(16) as NodeId, "a:7");
+  world.book.met(one, "no address");
+  expect(world.addresses()).toEqual(["a:9", "a:8", "a:3"]);
+  expect(world.changes).toBe(1);
+  world.book.stop();
+});
+
+test("a node that answers a dial for another node is found there, and the missed node is dialled where it announced", () => {
+  const world = new World();
+  world.said.set(one, "a:3");
+  world.book.missed(one, "a:2", two);
+  expect(world.addresses()).toEqual(["a:9", "a:3", "a:2"]);
+  world.book.missed(one, "a:3", undefined);
+  expect(world.addresses()).toEqual(["a:9", "a:2", "a:2"]);
+  world.book.stop();
+});
+
+test("while a member is missed, addresses at which no member is dialled are searched", () => {
+  const world = new World();
+  world.isMet.add(one).add(two);
+  world.clock.run(2000);
+  expect(world.places).toEqual([]);
+  world.isMet.delete(two);
+  world.clock.run(600);
+  // a:1 is this node's former address, and a:7 stands only in the configuration file.
+  expect(world.places.toSorted()).toEqual(["a:1", "a:7"]);
+  world.book.stop();
+});
+
+test("a member that has dialled from a new address is not dead when its old address is empty", () => {
+  const world = new World();
+  expect(world.book.hasMoved(one, "a:2")).toBe(false);
+  world.said.set(one, "a:2");
+  expect(world.book.hasMoved(one, "a:2")).toBe(false);
+  world.said.set(one, "a:8");
+  expect(world.book.hasMoved(one, "a:2")).toBe(true);
+  world.book.stop();
+});

@@ -1,0 +1,226 @@
+/** Goal: a state that cannot be used is not fetched without end, and ends no process. */
+import { expect, test } from "bun:test";
+import { statusNumber } from "../../../src/kv/result-status.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
+import { SnapshotFetch, type SnapshotFetchOptions } from "../../../src/replica/snapshot-fetch.ts";
+import { method } from "../../../src/rpc/method.ts";
+import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
+import { encodeSnapshotHead, encodeSnapshotPiece } from "../../../src/rpc/snapshot-messages.ts";
+import { ManualClock } from "../rpc/memory-net.ts";
+
+const [one, two] = ["1".repeat(16), "2".repeat(16)] as [NodeId, NodeId];
+
+/** Returns a node whose source answers with the bytes that `write` writes. */
+function fetching(write: (number: number, body: ByteWriter) => void) {
+  const clock = new ManualClock();
+  const asked: string[] = [];
+  const lines: string[] = [];
+  const events: string[] = [];
+  const fetch = new SnapshotFetch({
+    clock,
+    level: 1,
+    store: {
+      sequence: 50,
+      beginInstall: () => ({
+        isFinishing: false,
+        add: () => {},
+        finish: () => events.push("finish"),
+        abandon: () => events.push("abandon"),
+      }),
+    },
+    driver: { applied: { index: 5, term: 1 }, beginInstall: () => true },
+    call: (from: string, number: number) => {
+      if (number === method.openSnapshot) asked.push(from);
+      const body = new ByteWriter();
+      write(number, body);
+      return Promise.resolve({ ok: true, body: body.take() });
+    },
+    log: (line: string) => lines.push(line),
+    tooOld: (error: Error) => events.push(error.message),
+    installed: () => {},
+  } as unknown as SnapshotFetchOptions);
+  const offer = async (from: NodeId, ms: number): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += 50) {
+      fetch.offered(from);
+      await new Promise((resolve) => setImmediate(resolve));
+      clock.run(50);
+    }
+  };
+  return { asked, lines, events, offer };
+}
+
+test("a damaged state is requested less and less often, but another source is asked at once", async () => {
+  const { asked, lines, offer } = fetching((_, body) =>
+    encodeRefusal(body, statusNumber("ErrLevelDB"), {
+      retryable: false,
+      wasProposed: false,
+      leader: "",
+      text: "a run is damaged",
+    }),
+  );
+  await offer(one, 60_000);
+  expect(asked.length).toBeGreaterThan(5);
+  expect(asked.length).toBeLessThan(15);
+  expect(lines.length).toBe(asked.length);
+  asked.length = 0;
+  await offer(two, 50);
+  expect(asked).toEqual([two]);
+});
+
+test("a newer state with a smaller revision is refused", async () => {
+  const { lines, events, offer } = fetching((number, body) => {
+    encodeAnswerHead(body, statusNumber("OK"), { term: 1, revision: 40 });
+    if (number === method.openSnapshot)
+      encodeSnapshotHead(body, { token: 1, index: 9, term: 1, revision: 40, bytes: 10, level: 1 });
+    else encodeSnapshotPiece(body, { rows: new Uint8Array(0), end: { rowCount: 0, crc: 0 } });
+  });
+  await offer(one, 50);
+  expect(events).toEqual(["abandon"]);
+  expect(lines.at(-1)).toContain("the offered state has revision 40, but this node already has revision 50");
+});
+
+test("a state with a higher level than this node supports is not fetched, and the node ends", async () => {
+  const { events, offer } = fetching((_, body) => {
+    encodeAnswerHead(body, statusNumber("OK"), { term: 1, revision: 60 });
+    encodeSnapshotHead(body, { token: 1, index: 9, term: 1, revision: 60, bytes: 10, level: 2 });
+  });
+  await offer(one, 50);
+  expect(events).toEqual([
+    "Cannot use the state of the cluster: it has level 2, and this build supports levels up to 1; use a newer build",
+  ]);
+});
+
+test("a state with a wrong checksum is dropped before anything is replaced", async () => {
+  for (const [crc, wanted] of [
+    [0, "finish"],
+    [1, "abandon"],
+  ] as const) {
+    const { lines, events, offer } = fetching((number, body) => {
+      encodeAnswerHead(body, statusNumber("OK"), { term: 1, revision: 60 });
+      if (number === method.openSnapshot)
+        encodeSnapshotHead(body, { token: 1, index: 9, term: 1, revision: 60, bytes: 10, level: 1 });
+      else encodeSnapshotPiece(body, { rows: new Uint8Array(0), end: { rowCount: 0, crc } });
+    });
+    await offer(one, 50);
+    expect(events[0]).toBe(wanted);
+    expect(lines.some((line) => line.includes("the checksum of the received rows is wrong"))).toBe(crc === 1);
+  }
+});
+
+const electionMs = 300;
+
+/**
+ * Returns a transfer from the source `one`, with `pieceMs` milliseconds for each piece. The sources in `silent` never
+ * answer.
+ */
+function slowFetching(pieceMs: number, pieceCount: number) {
+  const clock = new ManualClock();
+  const opened: { readonly from: string; readonly atMs: number }[] = [];
+  const silent = new Set<string>();
+  const gone = new Set<string>();
+  const lines: string[] = [];
+  let isFinished = false;
+  const answer = (from: string, number: number, write: (body: ByteWriter) => void): Uint8Array => {
+    const request = new ByteWriter();
+    write(request);
+    const body = new ByteWriter();
+    encodeAnswerHead(body, statusNumber("OK"), { term: 1, revision: 60 });
+    if (number === method.openSnapshot) {
+      opened.push({ from, atMs: clock.monotonicMs() });
+      encodeSnapshotHead(body, { token: 1, index: 9, term: 1, revision: 60, bytes: 10, level: 1 });
+      return body.take();
+    }
+    const isLast = request.take().at(-1) === pieceCount - 1;
+    encodeSnapshotPiece(body, {
+      rows: new Uint8Array(0),
+      end: isLast ? { rowCount: 0, crc: 0 } : undefined,
+    });
+    return body.take();
+  };
+  const fetch = new SnapshotFetch({
+    clock,
+    level: 1,
+    silentMs: electionMs,
+    store: {
+      sequence: 50,
+      beginInstall: () => ({
+        isFinishing: false,
+        add: () => {},
+        finish: () => {
+          isFinished = true;
+        },
+        abandon: () => {},
+      }),
+    },
+    driver: { applied: { index: 5, term: 1 }, beginInstall: () => true },
+    call: (from: string, number: number, write: (body: ByteWriter) => void, timeoutMs: number) =>
+      new Promise((resolve) => {
+        if (gone.has(from)) return resolve({ ok: false, text: "it cannot be reached" });
+        clock.after(pieceMs, () => {
+          if (!silent.has(from)) resolve({ ok: true, body: answer(from, number, write) });
+        });
+        clock.after(timeoutMs, () => resolve({ ok: false, text: "no answer" }));
+      }),
+    log: (line: string) => lines.push(line),
+    installed: () => {},
+  } as unknown as SnapshotFetchOptions);
+  /** Lets time pass. The leader of each moment offers the state with every heartbeat. */
+  const run = async (ms: number, leader: () => NodeId | undefined): Promise<void> => {
+    for (let passed = 0; passed < ms && !isFinished; passed += 10) {
+      const from = leader();
+      if (passed % 50 === 0 && from !== undefined) fetch.offered(from);
+      await new Promise((resolve) => setImmediate(resolve));
+      clock.run(10);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  };
+  return { clock, opened, silent, gone, lines, run, isFinished: () => isFinished };
+}
+
+test("a transfer from a paused source starts again at the new leader within an election timeout", async () => {
+  const { clock, opened, silent, run, isFinished } = slowFetching(20, 100);
+  await run(500, () => one);
+  silent.add(one);
+  // There is no leader for a while, so there is no other source.
+  await run(400, () => undefined);
+  expect(opened.length).toBe(1);
+  const electedMs = clock.monotonicMs();
+  await run(5000, () => two);
+  expect(opened.map(({ from }) => from)).toEqual([one, two]);
+  expect(opened[1]!.atMs - electedMs).toBeLessThan(electionMs);
+  expect(isFinished()).toBe(true);
+});
+
+test("a source that pauses before its first answer is replaced, too", async () => {
+  const { clock, opened, silent, run, isFinished } = slowFetching(20, 10);
+  silent.add(one);
+  await run(100, () => one);
+  const electedMs = clock.monotonicMs();
+  await run(5000, () => two);
+  expect(opened.map(({ from }) => from)).toEqual([two]);
+  expect(opened[0]!.atMs - electedMs).toBeLessThan(2 * electionMs);
+  expect(isFinished()).toBe(true);
+});
+
+test("a source that still answers is kept while the leadership changes, even if it is slow", async () => {
+  for (const pieceMs of [20, 250, 800]) {
+    const { clock, opened, run, isFinished } = slowFetching(pieceMs, 40);
+    await run(pieceMs * 4, () => one);
+    await run(60_000, () => (Math.floor(clock.monotonicMs() / 1000) % 2 === 0 ? two : one));
+    expect([pieceMs, opened.map(({ from }) => from)]).toEqual([pieceMs, [one]]);
+    expect(isFinished()).toBe(true);
+  }
+});
+
+test("a slow source that has ended is replaced as fast as a fast one", async () => {
+  const { clock, opened, gone, run, isFinished } = slowFetching(5_000, 4);
+  await run(12_000, () => one);
+  gone.add(one);
+  await run(4_000, () => undefined);
+  const electedMs = clock.monotonicMs();
+  await run(60_000, () => two);
+  expect(opened.map(({ from }) => from)).toEqual([one, two]);
+  expect(opened[1]!.atMs - electedMs).toBeLessThan(electionMs + 5_000 + 100);
+  expect(isFinished()).toBe(true);
+});
