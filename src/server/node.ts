@@ -82,7 +82,7 @@ export class Node {
     this.#options = options;
     const replica = new Replica({ ...options, services: this.#services() });
     this.replica = replica;
-    const { driver, machine, raft, store, log, members, time, freshness } = replica;
+    const { driver, machine, raft, log, members, time, freshness } = replica;
     const { env, config, identity, level } = options;
     const { clock } = env;
     const leaderAddress = () => replica.leaderAddress;
@@ -115,15 +115,7 @@ export class Node {
       markDirty,
     });
     this.#watchRequests = new WatchRequests({ watches: this.service.watches, replies, freshness, markDirty });
-    this.#snapshotRequests = new SnapshotRequests({
-      clock,
-      store,
-      driver,
-      replies,
-      level: () => machine.level,
-      logBytes: () => log.bytes,
-      problemOfBackup: () => problemOfBackup(env),
-    });
+    this.#snapshotRequests = this.#makeSnapshotRequests(replies);
     this.#memberRequests = new MemberRequests({
       ...{ clusterId: identity.clusterId, nodeId: identity.nodeId },
       profile: ownProfile(config, level),
@@ -190,6 +182,20 @@ export class Node {
     this.stop();
     this.replica.store.close();
     void this.replica.closed();
+  }
+
+  #makeSnapshotRequests(replies: Replies): SnapshotRequests {
+    const { env } = this.#options;
+    const { store, driver, machine, log } = this.replica;
+    return new SnapshotRequests({
+      clock: env.clock,
+      store,
+      driver,
+      replies,
+      level: () => machine.level,
+      logBytes: () => log.bytes,
+      problemOfBackup: () => problemOfBackup(env),
+    });
   }
 
   #makeRequestMeter(): RequestMeter {

@@ -18,8 +18,10 @@ import { until } from "./wait.ts";
 export interface Overrides {
   readonly timings?: Readonly<Record<string, string>>;
   readonly limits?: Readonly<Record<string, string | number>>;
-  readonly history?: Readonly<Record<string, string | number>>;
+  readonly history?: Readonly<Record<string, string | number | boolean>>;
   readonly logLevel?: string;
+  /** Opens the port for etcd's API, with these settings besides `listen`. */
+  readonly etcd?: Readonly<Record<string, string | number>>;
 }
 
 export interface ClusterOptions extends Overrides {
@@ -39,6 +41,7 @@ export class Cluster {
   readonly folder = temporaryFolder();
   readonly #ports: number[] = [];
   readonly #peerPorts = new Map<number, number>();
+  readonly #etcdPorts = new Map<number, number>();
   readonly #servers: ServerProcess[] = [];
   /** The number of servers that form the cluster. The others join it later. */
   readonly #founderCount: number;
@@ -102,8 +105,9 @@ export class Cluster {
     const security = tls && { tls: { cert: tls.cert, key: tls.key, clientCa: tls.ca }, peerTls: tls };
     const me = ports.length === 1 ? 0 : index;
     const config = { me, servers, dataDir: this.dataDir(index), timings, limits, history, logLevel };
+    const etcd = overrides.etcd && { listen: this.etcdAddress(index), ...overrides.etcd };
     // The file is JSON, which is also valid YAML.
-    writeFileSync(this.servers[index]!.configPath, JSON.stringify({ ...config, ...security }, null, 2));
+    writeFileSync(this.servers[index]!.configPath, JSON.stringify({ ...config, ...security, etcd }, null, 2));
   }
 
   dataDir(index: number): string {
@@ -112,6 +116,17 @@ export class Cluster {
 
   address(index: number): string {
     return `127.0.0.1:${this.ports[index]}`;
+  }
+
+  etcdAddress(index: number): string {
+    if (!this.#etcdPorts.has(index)) this.#etcdPorts.set(index, freePorts(1)[0]!);
+    return `127.0.0.1:${this.#etcdPorts.get(index)}`;
+  }
+
+  get etcdUrls(): string[] {
+    return this.ports.map(
+      (_, index) => `${this.tls === undefined ? "http" : "https"}://${this.etcdAddress(index)}`,
+    );
   }
 
   get endpoints(): string {
