@@ -66,3 +66,22 @@ export async function installDebianPackages(...packages: string[]) {
   };
   return { root, environment };
 }
+
+/**
+ * Installs packages of PyPI, such as `etcd3==0.12.0`, into a virtual environment of their own. Returns its folder of
+ * programs, in which `python` can import them.
+ */
+export async function installPythonPackages(...requirements: string[]): Promise<string> {
+  if (Bun.which("python3") === null)
+    throw new Error(
+      `Cannot install ${requirements.join(", ")}: there is no python3; install it with its module venv`,
+    );
+  const root = await installOnce(
+    `python-${Bun.hash(requirements.join(" ")).toString(36)}`,
+    async (folder) => {
+      await runInstaller("python3", "-m", "venv", folder);
+      await runInstaller(join(folder, "bin/pip"), "install", "--quiet", "--no-compile", ...requirements);
+    },
+  );
+  return join(root, "bin");
+}
