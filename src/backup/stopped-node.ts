@@ -7,7 +7,7 @@ import { OverlayDisk } from "../env/disk/overlay-disk.ts";
 import type { Env } from "../env/env.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
-import { LevelDB } from "../leveldb/level-db.ts";
+import { LevelDB } from "../leveldb/store.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Progress } from "../lib/examination.ts";

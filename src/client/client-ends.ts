@@ -2,7 +2,7 @@ import { parseClientConfig } from "../config/client-config.ts";
 import { configBytesMax } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import { readConfigFile } from "../env/disk/read-config-file.ts";
-import { supportedLevel } from "../kv/level.ts";
+import { supportedLevel } from "../kv/feature-level.ts";
 import type { Address } from "../lib/address.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";

@@ -1,7 +1,7 @@
 import type { Disk } from "../env/disk/disk.ts";
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
 import { corruption } from "../leveldb/corruption.ts";
-import type { LevelDB as Store } from "../leveldb/level-db.ts";
+import type { LevelDB as Store } from "../leveldb/store.ts";
 import type { Applied } from "../leveldb/manifest.ts";
 import type { LevelDBOptions as StoreOptions } from "../leveldb/options.ts";
 import { WriteBatch } from "../leveldb/write-batch.ts";

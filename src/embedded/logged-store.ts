@@ -1,5 +1,5 @@
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
-import { LevelDB as Store } from "../leveldb/level-db.ts";
+import { LevelDB as Store } from "../leveldb/store.ts";
 import type { LevelDBOptions as StoreOptions } from "../leveldb/options.ts";
 import type { WriteBatch } from "../leveldb/write-batch.ts";
 import { KvraftError } from "../lib/error.ts";

@@ -1,5 +1,5 @@
 import type { Timer } from "../env/clock.ts";
-import { wideLevel } from "../kv/level.ts";
+import { wideLevel } from "../kv/feature-level.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
 import { ownSource } from "../service/caller.ts";

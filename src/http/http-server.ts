@@ -14,7 +14,7 @@ import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
 import type { HttpHost } from "./http-host.ts";
 import { LocalClients } from "./local-clients.ts";
-import { hasCredentials, RequestAdmission } from "./request-admission.ts";
+import { hasCredentials, RequestAdmission } from "./request-guard.ts";
 
 /** The HTTP port of a server. It checks each request, and passes it to its route. */
 export class HttpServer {

@@ -6,7 +6,7 @@
  * none are known.
  */
 import type { Command } from "./command.ts";
-import { branchesLevel } from "./level.ts";
+import { branchesLevel } from "./feature-level.ts";
 import type { Result } from "./result.ts";
 import { statusNumber } from "./result-status.ts";
 

@@ -4,7 +4,7 @@ import { type KeyRange, rangeOfKey } from "./key-range.ts";
 import { encodeKeyRecord, encodeLife, type KeyRecord } from "./key-record.ts";
 import { userKey, userKeysEnd } from "./keys.ts";
 import { deletedRow, isList, pageEnd, type RangeRead, rangeReadBytes, recordRow } from "./range-read.ts";
-import type { Store, StoredRow } from "./store.ts";
+import type { Store, StoredRow } from "./state-store.ts";
 
 /** The size and time limits for one page of a range read. They are soft: every page visits at least one key. */
 export interface PageLimits {

@@ -12,7 +12,7 @@ import { executeBoots } from "./commands/boots.ts";
 import { executeClock } from "./commands/clock.ts";
 import { executeCompact } from "./commands/compact.ts";
 import { type DeleteCommand, executeDelete } from "./commands/delete.ts";
-import { executeLevel } from "./commands/level.ts";
+import { executeLevel } from "./commands/feature-level.ts";
 import { executePut, type PutCommand } from "./commands/put.ts";
 import { RenewExecution } from "./commands/renew.ts";
 import { executeSweep } from "./commands/sweep.ts";
@@ -38,14 +38,14 @@ import {
 } from "./keys.ts";
 import { writeLeasePage } from "./lease/lease-page.ts";
 import type { LeaseTable } from "./lease/lease-table.ts";
-import { checkLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./level.ts";
+import { checkLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
 import { type PageLimits, writePage } from "./page-writer.ts";
 import { isAboutLeases, type RangeRead } from "./range-read.ts";
 import { plainResult, type Result } from "./result.ts";
 import { isDecided, statusNumber } from "./result-status.ts";
 import { type Admission, SessionTable } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
-import type { AtSequence, Store } from "./store.ts";
+import type { AtSequence, Store } from "./state-store.ts";
 import { isStillPermitted, principalsLosingRights, resultForRetry } from "./users/apply-check.ts";
 import type { Users } from "./users/user-table.ts";
 

@@ -3,7 +3,7 @@ import type { Author } from "./command-head.ts";
 import { ExpiryIndex } from "./expiry/expiry-index.ts";
 import { EventLog } from "./history/event-log.ts";
 import { LeaseTable } from "./lease/lease-table.ts";
-import type { Store } from "./store.ts";
+import type { Store } from "./state-store.ts";
 import type { UserChange } from "./users/user-change.ts";
 import { UserTable } from "./users/user-table.ts";
 

@@ -1,6 +1,6 @@
 import { type Command, decodeCommand, levelOfType } from "../kv/command.ts";
 import { encodeKeyRecord, endless, type KeyRecord, withoutLifetimes } from "../kv/key-record.ts";
-import { leaseLevel } from "../kv/level.ts";
+import { leaseLevel } from "../kv/feature-level.ts";
 import { decodePage, decodeRangeRead, isList, type RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import { isDecided, type Status } from "../kv/result-status.ts";

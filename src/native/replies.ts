@@ -1,4 +1,4 @@
-import { usersLevel } from "../kv/level.ts";
+import { usersLevel } from "../kv/feature-level.ts";
 import { type DecidedStatus, isRetryable, type Status, statusNumber } from "../kv/result-status.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";

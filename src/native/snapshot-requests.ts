@@ -1,8 +1,8 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import { localPrefix, signingKeysKey } from "../kv/keys.ts";
-import { historyLevel } from "../kv/level.ts";
+import { historyLevel } from "../kv/feature-level.ts";
 import type { DurableScan } from "../leveldb/install/durable-scan.ts";
-import type { LevelDB } from "../leveldb/level-db.ts";
+import type { LevelDB } from "../leveldb/store.ts";
 import { crc32 } from "../lib/checksum.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";

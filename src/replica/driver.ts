@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
-import type { LevelDB } from "../leveldb/level-db.ts";
+import type { LevelDB } from "../leveldb/store.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
 import type { Raft } from "../raft/raft.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../env/clock.ts";
 import { sweepCommand } from "../kv/command.ts";
-import { overdueLevel } from "../kv/level.ts";
+import { overdueLevel } from "../kv/feature-level.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";

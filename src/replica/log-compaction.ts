@@ -1,5 +1,5 @@
 import type { Limits } from "../config/config.ts";
-import type { LevelDB } from "../leveldb/level-db.ts";
+import type { LevelDB } from "../leveldb/store.ts";
 import type { Index } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 

@@ -2,7 +2,7 @@ import type { Limits } from "../config/config.ts";
 import { formatSize } from "../config/units.ts";
 import type { Clock } from "../env/clock.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
-import type { LevelDB } from "../leveldb/level-db.ts";
+import type { LevelDB } from "../leveldb/store.ts";
 import { fileBytesOf } from "../leveldb/properties.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Driver } from "./driver.ts";

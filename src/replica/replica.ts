@@ -4,7 +4,7 @@ import type { Prng } from "../env/prng.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import type { Result } from "../kv/result.ts";
 import { StateMachine } from "../kv/state-machine.ts";
-import { LevelDB } from "../leveldb/level-db.ts";
+import { LevelDB } from "../leveldb/store.ts";
 import { parseFindableAddress } from "../lib/address.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
@@ -33,7 +33,7 @@ import {
 import type { Identity } from "./folder/identity.ts";
 import { Freshness } from "./freshness.ts";
 import { HistoryCompaction } from "./history/history-compaction.ts";
-import { ClusterLevel } from "./level-raiser.ts";
+import { ClusterLevel } from "./feature-level-raiser.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
 import { KnownMembers, storedMembers } from "./members/known-members.ts";

@@ -1,8 +1,8 @@
 import type { Clock } from "../env/clock.ts";
-import { problemOfLevel } from "../kv/level.ts";
+import { problemOfLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import type { Install } from "../leveldb/install/install.ts";
-import type { LevelDB } from "../leveldb/level-db.ts";
+import type { LevelDB } from "../leveldb/store.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";

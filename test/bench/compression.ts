@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { SqliteTables } from "../../src/env/tables/sqlite-tables.ts";
-import { LevelDB } from "../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../src/leveldb/store.ts";
 import type { Compression } from "../../src/leveldb/run/table-layout.ts";
 import { type Bytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { MemoryWorkers } from "../unit/leveldb/memory-workers.ts";

@@ -11,7 +11,7 @@ import { compactCommand, encodeCommand, levelCommand } from "../../src/kv/comman
 import { nobody } from "../../src/kv/command-head.ts";
 import { stateRetention } from "../../src/kv/history/state-retention.ts";
 import { StateMachine } from "../../src/kv/state-machine.ts";
-import { LevelDB } from "../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../src/leveldb/store.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
 

@@ -3,7 +3,7 @@
  * until all merges are done. `history` is the number of sequence numbers that stay readable; 0 for a store without history.
  */
 import { realEnv } from "../../src/env/real-env.ts";
-import { LevelDB } from "../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../src/leveldb/store.ts";
 import { endPart, partOptions } from "./store-child.ts";
 import { folderBytes, folderMark } from "./store-files.ts";
 import { Turns } from "./store-heartbeat.ts";

@@ -1,6 +1,6 @@
 /** A part of the store's benchmark: opens the store of another part, as a node does at its start. */
 import { realEnv } from "../../src/env/real-env.ts";
-import { LevelDB } from "../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../src/leveldb/store.ts";
 import { endPart, partOptions } from "./store-child.ts";
 
 export interface OpenFigures {

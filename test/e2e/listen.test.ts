@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { BunClock } from "../../src/env/bun-clock.ts";
 import { BunNet } from "../../src/env/net/bun-net.ts";
 import { Prng } from "../../src/env/prng.ts";
-import { supportedLevel } from "../../src/kv/level.ts";
+import { supportedLevel } from "../../src/kv/feature-level.ts";
 import { statusOf } from "../../src/kv/result-status.ts";
 import type { ByteWriter } from "../../src/lib/codec.ts";
 import { ClientEnd } from "../../src/rpc/client-end.ts";

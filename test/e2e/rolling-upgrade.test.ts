@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { NodeStatus } from "../../src/client/kv-client.ts";
-import { supportedLevel, testLevel } from "../../src/kv/level.ts";
+import { supportedLevel, testLevel } from "../../src/kv/feature-level.ts";
 import { binary } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { expectEqualStates } from "./node-states.ts";
@@ -68,7 +68,7 @@ test("three servers are upgraded one by one under load, and the level rises afte
 
 /** Builds a binary that supports one more level than the sources say. Returns its path. The sources do not change. */
 async function buildNewer(folder: string): Promise<string> {
-  const parts = readFileSync(join(root, "src/kv/level.ts"), "utf8").split(
+  const parts = readFileSync(join(root, "src/kv/feature-level.ts"), "utf8").split(
     `supportedLevel: number = ${supportedLevel};`,
   );
   expect(parts).toHaveLength(2);

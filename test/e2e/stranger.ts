@@ -1,5 +1,5 @@
 import type { Socket } from "bun";
-import { supportedLevel } from "../../src/kv/level.ts";
+import { supportedLevel } from "../../src/kv/feature-level.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
 import { beginFrame, endFrame, type FrameKind, FrameParser, frameKind } from "../../src/rpc/frame.ts";
 import {

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { operations } from "kvraft";
-import { supportedLevel } from "../../src/kv/level.ts";
+import { supportedLevel } from "../../src/kv/feature-level.ts";
 import { binary } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";

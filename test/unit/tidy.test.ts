@@ -164,8 +164,8 @@ test("every file is used", () => {
     "src/cli/program.ts",
     "src/cli/server/http-port.ts",
     "src/cli/server/etcd-port.ts",
-    "src/raft/invariants.ts",
-    "src/raft/describe.ts",
+    "test/unit/raft/invariants.ts",
+    "test/unit/raft/describe.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);
 });

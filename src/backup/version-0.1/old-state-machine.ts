@@ -9,7 +9,7 @@
 import type { SessionStamp } from "../../kv/command-head.ts";
 import { metaKey, sessionPrefix, userKey } from "../../kv/keys.ts";
 import { encodeMeta, readMeta } from "../../kv/state-machine.ts";
-import type { Store } from "../../kv/store.ts";
+import type { Store } from "../../kv/state-store.ts";
 import { type Bytes, toHex } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";

@@ -4,7 +4,7 @@ import type { Exchange } from "../../port/exchange.ts";
 import type { HttpResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { HttpHost } from "../http-host.ts";
-import type { Counted, RequestAdmission } from "../request-admission.ts";
+import type { Counted, RequestAdmission } from "../request-guard.ts";
 import type { Given, ParameterName } from "./parameters.ts";
 import type { SchemaName } from "./schemas.ts";
 

@@ -7,7 +7,7 @@
 
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
-import { wideLevel } from "../level.ts";
+import { wideLevel } from "../feature-level.ts";
 import type { Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import type { State } from "../state.ts";

@@ -3,7 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import { userKey } from "../keys.ts";
-import { historyLevel } from "../level.ts";
+import { historyLevel } from "../feature-level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 

@@ -7,7 +7,7 @@ import { type Execution, type OnChange, type Steps, stepBytes, writtenAtOnceMax 
 import { Overdue } from "../expiry/overdue.ts";
 import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { historyLevel, wideLevel } from "../level.ts";
+import { historyLevel, wideLevel } from "../feature-level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import { type State, wallMsAt } from "../state.ts";

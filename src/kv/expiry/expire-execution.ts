@@ -6,7 +6,7 @@ import { nameOf } from "../lease/lease-table.ts";
 import type { Result } from "../result.ts";
 import { type State, wallMsAt } from "../state.ts";
 import { expireBytesMax } from "../state-limits.ts";
-import type { StoreIterator } from "../store.ts";
+import type { StoreIterator } from "../state-store.ts";
 import { keyOfRow, rowCovers, timeOfRow } from "./expiry-index.ts";
 import { deleteExpired, endLease } from "./overdue.ts";
 

@@ -14,7 +14,7 @@ import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { expiryPrefix, userKey } from "../keys.ts";
 import { expireBytesMax, sweptRowsMax } from "../state-limits.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state-store.ts";
 
 const keyOffset = 9;
 /**

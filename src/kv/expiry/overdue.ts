@@ -3,7 +3,7 @@ import type { OnChange, Steps } from "../execution.ts";
 import { endless } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import { nameOf } from "../lease/lease-table.ts";
-import { overdueLevel } from "../level.ts";
+import { overdueLevel } from "../feature-level.ts";
 import { isAboutLeases, isList, type RangeRead } from "../range-read.ts";
 import type { State } from "../state.ts";
 import { expireBytesMax, expireCountMax } from "../state-limits.ts";

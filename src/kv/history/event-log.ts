@@ -1,6 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
-import type { Store, StoreIterator } from "../store.ts";
+import type { Store, StoreIterator } from "../state-store.ts";
 import { type Event, eventsFrom, lastRow, newEventIterator, rowOf } from "./event-reader.ts";
 import {
   changeBytes,

@@ -1,7 +1,7 @@
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
-import type { Store, StoreIterator } from "../store.ts";
+import type { Store, StoreIterator } from "../state-store.ts";
 import {
   type EventKind,
   eventKinds,

@@ -4,7 +4,7 @@ import { DecodeError } from "../../lib/codec.ts";
 import { writtenAtOnceMax } from "../execution.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { attachedOverheadBytes } from "../state-limits.ts";
-import type { Store, StoreIterator } from "../store.ts";
+import type { Store, StoreIterator } from "../state-store.ts";
 import type { KeySet } from "../users/key-set.ts";
 import { DeadlineHeap } from "./deadline-heap.ts";
 import { KeyFilter } from "./key-filter.ts";

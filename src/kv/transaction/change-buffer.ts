@@ -3,7 +3,7 @@ import type { OnChange } from "../execution.ts";
 import type { KeyRange } from "../key-range.ts";
 import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state-store.ts";
 import { type DeletedParts, StoredKeys } from "./stored-keys.ts";
 
 /** A key's lease and expiry, and whether the key is pinned to the lease. */

@@ -19,7 +19,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkTime } from "../command-head.ts";
 import { decodeTtl } from "../lease/lease-rows.ts";
-import { historyLevel, leaseLevel, wideLevel } from "../level.ts";
+import { historyLevel, leaseLevel, wideLevel } from "../feature-level.ts";
 
 /**
  * When a key expires:

@@ -1,7 +1,7 @@
 import { type Bytes, compareBytes, copyBetween } from "../../lib/bytes.ts";
 import type { KeyRange } from "../key-range.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
-import type { AtSequence, Store, StoreIterator } from "../store.ts";
+import type { AtSequence, Store, StoreIterator } from "../state-store.ts";
 
 /** A key range of the store that contains only tombstones, from `start` (inclusive) to `end` (exclusive). */
 interface DeletedPart {

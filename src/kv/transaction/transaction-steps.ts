@@ -6,7 +6,7 @@ import type { Overdue } from "../expiry/overdue.ts";
 import { isInRange } from "../key-range.ts";
 import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { wideLevel } from "../level.ts";
+import { wideLevel } from "../feature-level.ts";
 import { type Query, Selector } from "../query.ts";
 import { type Status, statusNumber } from "../result-status.ts";
 import type { State } from "../state.ts";
@@ -20,7 +20,7 @@ import {
   scannedKeysMax,
   visitedKeysMax,
 } from "../state-limits.ts";
-import type { AtSequence } from "../store.ts";
+import type { AtSequence } from "../state-store.ts";
 import { type BufferOwner, ChangeBuffer } from "./change-buffer.ts";
 import { type Comparison, isTrueFor, isValueTrue } from "./comparison.ts";
 import { addToNumber } from "./decimal-number.ts";

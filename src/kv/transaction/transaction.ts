@@ -29,7 +29,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 import { decodeTtl, noLease } from "../lease/lease-rows.ts";
-import { historyLevel, leaseLevel, wideLevel } from "../level.ts";
+import { historyLevel, leaseLevel, wideLevel } from "../feature-level.ts";
 import { decodeQuery, encodeQuery, type Query } from "../query.ts";
 import { transactionDepthMax, transactionPartsMax } from "../state-limits.ts";
 import { type Comparison, checkComparison, decodeComparison, encodeComparison } from "./comparison.ts";

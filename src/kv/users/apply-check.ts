@@ -1,6 +1,6 @@
 import { branchesOf, goneResult } from "../branches.ts";
 import type { Command } from "../command.ts";
-import { leaseLevel } from "../level.ts";
+import { leaseLevel } from "../feature-level.ts";
 import type { Result } from "../result.ts";
 import { levelOfTransaction } from "../transaction/transaction.ts";
 import { isPermitted, type Rights } from "./permissions.ts";

@@ -1,6 +1,6 @@
 import { usersPrefix } from "../keys.ts";
 import { type LeaseTable, rowsOf } from "../lease/lease-table.ts";
-import type { Store } from "../store.ts";
+import type { Store } from "../state-store.ts";
 import { adminRights, GrantedRights, noRights, serverRights } from "./granted-rights.ts";
 import { clusterLogin, type Login } from "./login.ts";
 import type { Rights } from "./permissions.ts";

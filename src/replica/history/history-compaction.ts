@@ -1,7 +1,7 @@
 import type { History } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import { compactCommand } from "../../kv/command.ts";
-import { historyLevel } from "../../kv/level.ts";
+import { historyLevel } from "../../kv/feature-level.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";

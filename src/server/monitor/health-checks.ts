@@ -1,6 +1,6 @@
 import type { Timings } from "../../config/config.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type StallWatch, stallParts } from "./stall-watch.ts";
+import { type StallWatch, stallParts } from "./stall-detector.ts";
 
 /** The parts of a `Node` that the checks read. */
 interface CheckedNode {

@@ -2,7 +2,7 @@ import type { Clock, Timer } from "../../env/clock.ts";
 import type { HistoryListener } from "../../kv/history/event-log.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
-import { historyLevel } from "../../kv/level.ts";
+import { historyLevel } from "../../kv/feature-level.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";

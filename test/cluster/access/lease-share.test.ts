@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { usersCommand } from "../../../src/kv/command.ts";
 import { writeHead } from "../../../src/kv/command-head.ts";
-import { wideLevel } from "../../../src/kv/level.ts";
+import { wideLevel } from "../../../src/kv/feature-level.ts";
 import { readerLeasesMax } from "../../../src/kv/state-limits.ts";
 import { commandOf, grant, leaseId, TimedReplica } from "../../unit/kv/timed-replica.ts";
 import { quickHash } from "../server/quick-passwords.ts";

@@ -3,7 +3,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { compactCommand, levelCommand, usersCommand } from "../../../src/kv/command.ts";
 import { nobody, writeHead } from "../../../src/kv/command-head.ts";
 import type { KeyRange } from "../../../src/kv/key-range.ts";
-import { usersLevel } from "../../../src/kv/level.ts";
+import { usersLevel } from "../../../src/kv/feature-level.ts";
 import { KeySet } from "../../../src/kv/users/key-set.ts";
 import { clusterLogin } from "../../../src/kv/users/login.ts";
 import type { UserChange } from "../../../src/kv/users/user-change.ts";

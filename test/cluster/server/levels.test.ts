@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
-import { supportedLevel, testLevel } from "../../../src/kv/level.ts";
+import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
 import { method } from "../../../src/rpc/method.ts";

@@ -11,7 +11,7 @@ import type { Clock, Timer } from "../../../src/env/clock.ts";
 import type { Env } from "../../../src/env/env.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../../src/env/net/net.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { supportedLevel } from "../../../src/kv/level.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import type { Address } from "../../../src/lib/address.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";

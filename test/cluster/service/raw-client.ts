@@ -1,6 +1,6 @@
 import { type Command, encodeCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
-import { supportedLevel } from "../../../src/kv/level.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { encodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
 import { isDecided, type Status, statusOf } from "../../../src/kv/result-status.ts";
 import { type Bytes, emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";

@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { TlsFiles } from "../../../src/env/crypto/tls-files.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { supportedLevel } from "../../../src/kv/level.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { Listener } from "../../../src/rpc/listener.ts";
 import { encodeJoin, type Join } from "../../../src/rpc/member-messages.ts";
 import { method } from "../../../src/rpc/method.ts";

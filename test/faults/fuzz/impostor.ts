@@ -5,7 +5,7 @@
  */
 import type { Prng } from "../../../src/env/prng.ts";
 import { encodeCommand } from "../../../src/kv/command.ts";
-import { supportedLevel } from "../../../src/kv/level.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../../src/lib/bytes.ts";
 import type { Entry, Message, NodeId } from "../../../src/raft/types.ts";
 import { encodeMembers } from "../../../src/replica/members/members.ts";

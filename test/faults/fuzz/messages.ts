@@ -18,7 +18,7 @@ import {
 import { userKey } from "../../../src/kv/keys.ts";
 import { writeLeasePage } from "../../../src/kv/lease/lease-page.ts";
 import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts";
-import { leaseLevel } from "../../../src/kv/level.ts";
+import { leaseLevel } from "../../../src/kv/feature-level.ts";
 import { writePage } from "../../../src/kv/page-writer.ts";
 import { decodePage, decodeRangeRead, encodeRangeRead } from "../../../src/kv/range-read.ts";
 import { decodeResult, encodeResult } from "../../../src/kv/result.ts";

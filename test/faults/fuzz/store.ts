@@ -9,7 +9,7 @@ import type { Disk } from "../../../src/env/disk/disk.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import type { Tables } from "../../../src/env/tables/tables.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { Applied } from "../../../src/leveldb/manifest.ts";
 import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";

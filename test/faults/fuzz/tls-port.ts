@@ -9,7 +9,7 @@ import * as nodeTls from "node:tls";
 import { realClientEnv } from "../../../src/env/client-env.ts";
 import { TlsFiles } from "../../../src/env/crypto/tls-files.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { supportedLevel } from "../../../src/kv/level.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { type Bytes, concatBytes } from "../../../src/lib/bytes.ts";
 import { type DialOutcome, dial } from "../../../src/rpc/dial.ts";
 import { FrameParser, frameKind } from "../../../src/rpc/frame.ts";

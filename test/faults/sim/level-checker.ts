@@ -1,5 +1,5 @@
 import { decodeCommand, levelOf, levelOfType } from "../../../src/kv/command.ts";
-import { supportedLevel } from "../../../src/kv/level.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Entry, Index } from "../../../src/raft/types.ts";
 

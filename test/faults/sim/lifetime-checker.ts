@@ -1,7 +1,7 @@
 import { type Command, levelOf } from "../../../src/kv/command.ts";
 import type { ExpireCommand } from "../../../src/kv/commands/expire.ts";
 import type { RenewCommand } from "../../../src/kv/commands/renew.ts";
-import { leaseLevel, overdueLevel } from "../../../src/kv/level.ts";
+import { leaseLevel, overdueLevel } from "../../../src/kv/feature-level.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import type { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { Transaction } from "../../../src/kv/transaction/transaction.ts";

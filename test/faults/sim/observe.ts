@@ -3,7 +3,7 @@ import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { Forwarder } from "../../../src/native/forwarder.ts";
-import { describeMessage } from "../../../src/raft/describe.ts";
+import { describeMessage } from "../../unit/raft/describe.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type {
   Configuration,

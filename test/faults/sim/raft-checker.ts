@@ -1,7 +1,7 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
-import { describeEntry, describeId, describeMessage } from "../../../src/raft/describe.ts";
-import { checkProgress, checkState, checkStep } from "../../../src/raft/invariants.ts";
+import { describeEntry, describeId, describeMessage } from "../../unit/raft/describe.ts";
+import { checkProgress, checkState, checkStep } from "../../unit/raft/invariants.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import type {

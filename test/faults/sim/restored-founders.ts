@@ -1,6 +1,6 @@
 import type { CheckedBackup } from "../../../src/backup/backup-reader.ts";
 import { restoredRevision, restoredState } from "../../../src/backup/restored-state.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { restoredEntry } from "../../../src/replica/folder/data-folder.ts";
 import { unstartedIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";

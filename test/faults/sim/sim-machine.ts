@@ -1,7 +1,7 @@
 import { defaultLimits, type ServerConfig } from "../../../src/config/config.ts";
 import type { Env } from "../../../src/env/env.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { supportedLevel, testLevel } from "../../../src/kv/level.ts";
+import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { type Address, formatAddresses } from "../../../src/lib/address.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";

@@ -1,6 +1,6 @@
 import type { MemberChange } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { historyLevel, leaseLevel, supportedLevel, testLevel } from "../../../src/kv/level.ts";
+import { historyLevel, leaseLevel, supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import type { StateMachine } from "../../../src/kv/state-machine.ts";
 import { formatAddress } from "../../../src/lib/address.ts";
@@ -13,7 +13,7 @@ import {
   describeMessage,
   describeState,
   describeWrite,
-} from "../../../src/raft/describe.ts";
+} from "../../unit/raft/describe.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type {
   Configuration,

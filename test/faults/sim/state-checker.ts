@@ -1,5 +1,5 @@
 import { type Command, decodeCommand } from "../../../src/kv/command.ts";
-import { historyLevel } from "../../../src/kv/level.ts";
+import { historyLevel } from "../../../src/kv/feature-level.ts";
 import { decodePage } from "../../../src/kv/range-read.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { isDecided } from "../../../src/kv/result-status.ts";

@@ -7,7 +7,7 @@ import { BackupWriter } from "../../../src/backup/backup-writer.ts";
 import { restoredState } from "../../../src/backup/restored-state.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
 import { levelCommand, usersCommand } from "../../../src/kv/command.ts";
-import { usersLevel, wideLevel } from "../../../src/kv/level.ts";
+import { usersLevel, wideLevel } from "../../../src/kv/feature-level.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { UserChange } from "../../../src/kv/users/user-change.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";

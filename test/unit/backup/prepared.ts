@@ -3,7 +3,7 @@ import { restore } from "../../../src/backup/restore.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
 import type { Disk } from "../../../src/env/disk/disk.ts";
 import type { BackupRow } from "../../../src/env/tables/sqlite-backup.ts";
-import { supportedLevel } from "../../../src/kv/level.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
 import { MemoryWorkers } from "../leveldb/memory-workers.ts";

@@ -21,7 +21,7 @@ import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { localPrefix } from "../../../src/kv/keys.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { Address } from "../../../src/lib/address.ts";
 import { examineDataFolder } from "../../../src/server/folder-examination.ts";
 import { type KVServer, startKVServer } from "../../../src/server/kv-server.ts";

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { defaultLimits, defaultTimings, type ServerConfig } from "../../../src/config/config.ts";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { replaceNodeAdvice } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";

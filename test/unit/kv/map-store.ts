@@ -1,5 +1,5 @@
 import { type KeyRecord, type Lifetime, withLifetime } from "../../../src/kv/key-record.ts";
-import type { Store, StoredRow } from "../../../src/kv/store.ts";
+import type { Store, StoredRow } from "../../../src/kv/state-store.ts";
 import { type Bytes, compareBytes, fromHex, toHex } from "../../../src/lib/bytes.ts";
 
 /** A store in a Map, which remembers its content at the last flush. It keeps only the present state. */

@@ -11,7 +11,7 @@ import {
   type PageRow,
   type RangeRead,
 } from "../../../src/kv/range-read.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { MemoryDisk } from "../leveldb/memory-disk.ts";

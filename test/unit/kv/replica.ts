@@ -1,7 +1,7 @@
 import { stateRetention } from "../../../src/kv/history/state-retention.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { MemoryDisk } from "../leveldb/memory-disk.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";

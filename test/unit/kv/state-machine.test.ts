@@ -6,7 +6,7 @@ import { metaKey, sessionKey, sessionNameOf } from "../../../src/kv/keys.ts";
 import { plainResult } from "../../../src/kv/result.ts";
 import { sessionLifeMs, sessionsMax } from "../../../src/kv/state-limits.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
-import type { Store } from "../../../src/kv/store.ts";
+import type { Store } from "../../../src/kv/state-store.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { eachSeed } from "../leveldb/seed.ts";

@@ -12,7 +12,7 @@ import {
   leaseKeysRead,
   leasesRead,
 } from "../../../src/kv/lease/lease-read.ts";
-import { leaseLevel } from "../../../src/kv/level.ts";
+import { leaseLevel } from "../../../src/kv/feature-level.ts";
 import { decodePage, decodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import type { Operation, PutOperation, Transaction } from "../../../src/kv/transaction/transaction.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { wideLevel } from "../../../src/kv/level.ts";
+import { wideLevel } from "../../../src/kv/feature-level.ts";
 import { queryOf } from "../../../src/kv/query.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";

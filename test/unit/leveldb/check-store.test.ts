@@ -7,7 +7,7 @@ import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { type CheckEnv, checkStore, type StoreCheck } from "../../../src/leveldb/check/check-store.ts";
 import { runName, runPath } from "../../../src/leveldb/folder-names.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import {
   emptyManifest,
   filesOf,

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { Snapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";

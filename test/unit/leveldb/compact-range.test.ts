@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { MemoryDisk } from "./memory-disk.ts";

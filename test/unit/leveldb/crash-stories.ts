@@ -4,7 +4,7 @@
  */
 import { expect } from "bun:test";
 import { hashKey } from "../../../src/leveldb/key-hash.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { type Manifest, readManifest } from "../../../src/leveldb/manifest.ts";
 import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";

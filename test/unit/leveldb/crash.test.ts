@@ -10,7 +10,7 @@
  * For a second crash the test tries at most 8 images for each step, evenly spaced.
  */
 import { beforeAll, expect, test } from "bun:test";
-import type { LevelDB } from "../../../src/leveldb/level-db.ts";
+import type { LevelDB } from "../../../src/leveldb/store.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";

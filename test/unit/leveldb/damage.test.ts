@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { emptyManifest, writeManifest } from "../../../src/leveldb/manifest.ts";
 import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
 import { equalBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";

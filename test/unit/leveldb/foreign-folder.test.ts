@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { ClassicLevel } from "classic-level";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { refuseServerFolder } from "../../../src/leveldb/foreign-folder.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
 import { contentOf } from "./folder-content.ts";
 import { failureOf } from "./text-store.ts";

@@ -7,7 +7,7 @@
  * the images of a second crash at any step of that open.
  */
 import { beforeAll, expect, test } from "bun:test";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { type Applied, filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { imagesOf } from "./crash-images.ts";

@@ -9,7 +9,7 @@ import type { DurableScan } from "../../../src/leveldb/install/durable-scan.ts";
 import type { Install } from "../../../src/leveldb/install/install.ts";
 import type { InstallState } from "../../../src/leveldb/install/install-messages.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { LevelDBOptions, Snapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import { decodeRecord } from "../../../src/leveldb/record.ts";

@@ -8,7 +8,7 @@ import { writeSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { RowChunkWriter } from "../../../src/leveldb/install/row-chunk.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { compareRows, putBytes } from "./rows.ts";

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { options, writeOf } from "./kill-writer.ts";
 import { eachSeedLater } from "./seed.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";

@@ -3,7 +3,7 @@
  * folders.
  */
 import { describe, expect, test } from "bun:test";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryDisk } from "./memory-disk.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { checkStore } from "../../../src/leveldb/check/check-store.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { text } from "./text-store.ts";

@@ -1,6 +1,6 @@
 /** The disk space of a store: limited during the fastest overwrites, and freed when there are few writes. */
 import { expect, test } from "bun:test";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";

@@ -6,7 +6,7 @@
 import { expect } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import { hashKey } from "../../../src/leveldb/key-hash.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { LevelDBOptions, ReadOptions, Snapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import type { KeyRecord } from "../../../src/leveldb/record.ts";

@@ -1,4 +1,4 @@
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { LevelDBOptions, Snapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";

@@ -1,7 +1,7 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
-import { describeEntry, describeMessage } from "../../../src/raft/describe.ts";
-import { checkProgress, checkState, checkStep } from "../../../src/raft/invariants.ts";
+import { describeEntry, describeMessage } from "./describe.ts";
+import { checkProgress, checkState, checkStep } from "./invariants.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import type {
   Configuration,

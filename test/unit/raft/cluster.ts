@@ -1,6 +1,6 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { describeEntry, describeId, describeRead, describeWrite } from "../../../src/raft/describe.ts";
+import { describeEntry, describeId, describeRead, describeWrite } from "./describe.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type { RaftOptions } from "../../../src/raft/raft-options.ts";
 import type {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { describeEntry, describeMessage, describeState, describeWrite } from "../../../src/raft/describe.ts";
+import { describeEntry, describeMessage, describeState, describeWrite } from "./describe.ts";
 import { Cluster } from "./cluster.ts";
 import {
   accepted,

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { checkProgress, checkState, checkStep } from "../../../src/raft/invariants.ts";
+import { checkProgress, checkState, checkStep } from "./invariants.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import {

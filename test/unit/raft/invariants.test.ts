@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { checkProgress, checkState, checkStep } from "../../../src/raft/invariants.ts";
+import { checkProgress, checkState, checkStep } from "./invariants.ts";
 import { Progress } from "../../../src/raft/progress.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import { n1, n2, n3 } from "./messages.ts";

@@ -1,5 +1,5 @@
 import { assert } from "../../../src/lib/assert.ts";
-import { describeMessage } from "../../../src/raft/describe.ts";
+import { describeMessage } from "./describe.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import type { Message, NodeId } from "../../../src/raft/types.ts";

@@ -1,5 +1,5 @@
 import { assert } from "../../../src/lib/assert.ts";
-import { describeEntry, describeMessage, describeState } from "../../../src/raft/describe.ts";
+import { describeEntry, describeMessage, describeState } from "./describe.ts";
 import type { Message, NodeId } from "../../../src/raft/types.ts";
 import { Cluster, entriesOf, logOf, type Tuning } from "./cluster.ts";
 import { describeConfiguration } from "./configuration-text.ts";

@@ -1,11 +1,11 @@
 /** The leader raises the level by one, once, and only when nothing is in the way. */
 import { expect, test } from "bun:test";
 import { decodeCommand } from "../../../src/kv/command.ts";
-import type { LevelCommand } from "../../../src/kv/commands/level.ts";
+import type { LevelCommand } from "../../../src/kv/commands/feature-level.ts";
 import type { Status } from "../../../src/kv/result-status.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { ClusterLevel } from "../../../src/replica/level-raiser.ts";
+import { ClusterLevel } from "../../../src/replica/feature-level-raiser.ts";
 import type { MemberRole } from "../../../src/replica/members/member-record.ts";
 import { type Member, membersOf } from "../../../src/replica/members/members.ts";
 

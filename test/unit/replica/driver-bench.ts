@@ -4,7 +4,7 @@ import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { LevelDB } from "../../../src/leveldb/level-db.ts";
+import { LevelDB } from "../../../src/leveldb/store.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";

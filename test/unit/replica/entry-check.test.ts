@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
-import { supportedLevel, testLevel } from "../../../src/kv/level.ts";
+import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import type { Message, NodeId } from "../../../src/raft/types.ts";
 import { checkEntries } from "../../../src/replica/entry-check.ts";

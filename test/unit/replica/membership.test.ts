@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
-import { supportedLevel } from "../../../src/kv/level.ts";
+import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { statusOf } from "../../../src/kv/result-status.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { ByteWriter } from "../../../src/lib/codec.ts";

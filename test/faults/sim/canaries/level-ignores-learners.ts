@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A leader raises the level although a learner is too old for it.",
   edits: [
     {
-      file: "src/replica/level-raiser.ts",
+      file: "src/replica/feature-level-raiser.ts",
       from: "    const { list } = members();",
       to: '    const list = members().list.filter(({ role }) => role !== "learner");',
     },

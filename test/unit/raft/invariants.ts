@@ -1,7 +1,7 @@
-import { assert } from "../lib/assert.ts";
-import type { Progress } from "./progress.ts";
-import type { RaftState } from "./raft-options.ts";
-import type { NodeId } from "./types.ts";
+import { assert } from "../../../src/lib/assert.ts";
+import type { Progress } from "../../../src/raft/progress.ts";
+import type { RaftState } from "../../../src/raft/raft-options.ts";
+import type { NodeId } from "../../../src/raft/types.ts";
 
 /**
  * Checks what must be true of the state of one node at any moment (paper figures 2 and 3). A simulator calls this and

@@ -4,7 +4,7 @@
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
-import { checkLevel, historyLevel } from "../level.ts";
+import { checkLevel, historyLevel } from "../feature-level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { raiseCompactRevision } from "./compact.ts";

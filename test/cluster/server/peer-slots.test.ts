@@ -3,7 +3,7 @@ import type { ConnectionInfo } from "../../../src/native/connection-info.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { Connection } from "../../../src/rpc/connection.ts";
 import type { HelloPurpose } from "../../../src/rpc/hello.ts";
-import { PeerAdmission } from "../../../src/server/peer-admission.ts";
+import { PeerAdmission } from "../../../src/server/peer-slots.ts";
 
 const idOf = (number: number) => number.toString(16).padStart(16, "0") as NodeId;
 
