@@ -10,9 +10,9 @@ import type { ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
 import { namesIn } from "../env/disk/names-in.ts";
 import type { Env } from "../env/env.ts";
+import { checkFeatureLevel, supportedLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
-import { checkLevel, supportedLevel } from "../kv/feature-level.ts";
-import { LevelDB } from "../leveldb/store.ts";
+import { Store } from "../leveldb/store.ts";
 import { formatAddresses } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -65,7 +65,7 @@ export async function restore(
 ): Promise<number> {
   const { env, config } = options;
   const { dataDir, me, servers } = config;
-  checkLevel("the backup", checked.level, options.level ?? supportedLevel);
+  checkFeatureLevel("the backup", checked.level, options.level ?? supportedLevel);
   const revision = restoredRevision(checked);
   env.disk.createFolder(dataDir, "private");
   const lock = takeLock(env, dataDir);
@@ -73,7 +73,7 @@ export async function restore(
     checkUnused(env, dataDir);
     const origin = { checksum: checked.checksum, servers: formatAddresses(servers), level: checked.level };
     writeIdentity(env.disk, dataDir, unstartedIdentity("restoring", me, origin));
-    LevelDB.destroy(env, `${dataDir}/store`);
+    Store.destroy(env, `${dataDir}/store`);
     await makeStore(`${dataDir}/store`, restoredState(checked, rows), revision, checked.bytes, options);
     writeIdentity(env.disk, dataDir, unstartedIdentity("prepared", me, origin));
     return revision;
@@ -112,7 +112,7 @@ async function makeStore(
   const outcome = Promise.withResolvers<void>();
   // The store's worker may reject this promise before it is awaited. An unhandled rejection would crash the process.
   outcome.promise.catch(() => {});
-  const store = LevelDB.open(env, folder, {
+  const store = Store.open(env, folder, {
     ...stateRetention,
     createIfMissing: true,
     failed: outcome.reject,

@@ -7,7 +7,7 @@ import { OverlayDisk } from "../env/disk/overlay-disk.ts";
 import type { Env } from "../env/env.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
-import { LevelDB } from "../leveldb/store.ts";
+import { Store } from "../leveldb/store.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Progress } from "../lib/examination.ts";
@@ -54,7 +54,7 @@ export class StoppedNode {
   readonly doubts: readonly string[];
   readonly #lock: DiskLock;
   readonly #log: Persister;
-  readonly #store: LevelDB;
+  readonly #store: Store;
   readonly #machine: Replay;
   /** The index of the last log entry to replay. */
   readonly #target: number;
@@ -101,7 +101,7 @@ export class StoppedNode {
     this.#log = Persister.open(disk, `${folder}/log`, identity, { segmentBytesMax }, report);
     try {
       const storeEnv = { disk, tables: env.tables, workers };
-      this.#store = LevelDB.open(storeEnv, `${folder}/store`, {
+      this.#store = Store.open(storeEnv, `${folder}/store`, {
         ...stateRetention,
         createIfMissing: true,
         report,

@@ -27,7 +27,9 @@ export function recordJson(key: Bytes, record: KeyRecord, encoding?: Encoding): 
   return {
     ...jsonField("key", key, encoding),
     ...jsonField("value", value, encoding),
-    ...{ created, modified, count },
+    created,
+    modified,
+    count,
     ...lifetimeFields(record),
   };
 }

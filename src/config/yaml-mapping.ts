@@ -112,8 +112,12 @@ export function parseMapping(
     problems.addText(lines.linePos(error.pos[0]).line, `not valid YAML: ${error.message}`);
   problems.throwIfAny();
   const source: Source = {
-    ...{ anchored: anchoredNodes(document), lines, problems, merged: new Map() },
-    ...{ given, place: undefined },
+    anchored: anchoredNodes(document),
+    lines,
+    problems,
+    merged: new Map(),
+    given,
+    place: undefined,
   };
   const root = document.contents;
   if (isMap(root)) return new Mapping(source, root, "", 1);

@@ -1,9 +1,9 @@
 /** `kvraft/leveldb`: a durable, ordered key-value database in a folder, with LevelDB's interface. It needs Bun. */
 import type { Clock } from "../env/clock.ts";
-import type { LevelDB as Store } from "../leveldb/store.ts";
 import type { ReadOptions as StoreReadOptions, Snapshot as StoreSnapshot } from "../leveldb/options.ts";
 import type { RepairReport } from "../leveldb/repair/repair-report.ts";
 import { repairStore } from "../leveldb/repair/repair-store.ts";
+import type { Store } from "../leveldb/store.ts";
 import { destroyFolder } from "../leveldb/store-folder.ts";
 import { WriteBatch } from "../leveldb/write-batch.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";

@@ -1,9 +1,9 @@
 import type { Disk } from "../env/disk/disk.ts";
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
 import { corruption } from "../leveldb/corruption.ts";
-import type { LevelDB as Store } from "../leveldb/store.ts";
 import type { Applied } from "../leveldb/manifest.ts";
-import type { LevelDBOptions as StoreOptions } from "../leveldb/options.ts";
+import type { StoreOptions } from "../leveldb/options.ts";
+import type { Store } from "../leveldb/store.ts";
 import { WriteBatch } from "../leveldb/write-batch.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";

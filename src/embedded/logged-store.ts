@@ -1,6 +1,6 @@
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
-import { LevelDB as Store } from "../leveldb/store.ts";
-import type { LevelDBOptions as StoreOptions } from "../leveldb/options.ts";
+import type { StoreOptions } from "../leveldb/options.ts";
+import { Store } from "../leveldb/store.ts";
 import type { WriteBatch } from "../leveldb/write-batch.ts";
 import { KvraftError } from "../lib/error.ts";
 import { withEmbeddedAdvice } from "./advice.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../env/clock.ts";
 import { type EmbeddedEnv, embeddedEnv } from "../env/embedded-env.ts";
-import type { LevelDBOptions as StoreOptions } from "../leveldb/options.ts";
+import type { StoreOptions } from "../leveldb/options.ts";
 import { wrongOption } from "../leveldb/settings.ts";
 import { KvraftError } from "../lib/error.ts";
 

@@ -1,8 +1,7 @@
 import type { KVClient } from "../client/kv-client.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Exchange } from "../port/exchange.ts";
-import { HttpError, httpErrorOf, refusalOf } from "../port/http-error.ts";
-import { jsonBytesMax, publicBodyBytesMax } from "../port/http-limits.ts";
+import { HttpError } from "../port/http-error.ts";
 import { HttpListener } from "../port/http-listener.ts";
 import type { RequestHead } from "../port/request-head.ts";
 import type { HttpResponse } from "../port/response.ts";
@@ -10,11 +9,13 @@ import { TurnBudget } from "../port/turn-budget.ts";
 import { type Given, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
+import { httpErrorOf, refusalOf } from "./api-errors.ts";
+import { jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
 import type { HttpHost } from "./http-host.ts";
 import { LocalClients } from "./local-clients.ts";
-import { hasCredentials, RequestAdmission } from "./request-guard.ts";
+import { hasCredentials, RequestGuard } from "./request-guard.ts";
 
 /** The HTTP port of a server. It checks each request, and passes it to its route. */
 export class HttpServer {
@@ -22,16 +23,20 @@ export class HttpServer {
   readonly #turns: TurnBudget;
   readonly #listener: HttpListener;
   readonly #clients: LocalClients;
-  readonly #admission: RequestAdmission;
+  readonly #guard: RequestGuard;
 
   /** Listens on the port. Throws a KvraftError when this is not possible. */
   constructor(host: HttpHost) {
     const { env, settings, limits, log, tls } = host;
     this.#host = host;
     this.#turns = new TurnBudget(env.clock);
-    this.#admission = new RequestAdmission(host);
+    this.#guard = new RequestGuard(host);
     this.#listener = new HttpListener({
-      ...{ env, log, tls, address: settings.listen, turns: this.#turns },
+      env,
+      log,
+      tls,
+      address: settings.listen,
+      turns: this.#turns,
       connectionsMax: host.gateway.connectionsMax,
       answered: (status) => host.monitor.portAnswered("http", status),
       bytesMax: limits.clientBytes,
@@ -64,14 +69,14 @@ export class HttpServer {
   }
 
   async #route(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
-    const [host, turns, clients, admission] = [this.#host, this.#turns, this.#clients, this.#admission];
+    const [host, turns, clients, guard] = [this.#host, this.#turns, this.#clients, this.#guard];
     // Some proxies ask "OPTIONS *" to see whether the server is there.
     if (head.path === "*") return { status: 200, headers: {}, body: "" };
-    const access = { usersOn: host.gateway.usersAreOn, writesAllowed: admission.allowsWrites };
+    const access = { usersOn: host.gateway.usersAreOn, writesAllowed: guard.allowsWrites };
     const file = consoleFile(head, access);
     if (file !== undefined) return { status: 200, ...file };
     const { route, ofPath } = findRoute(head);
-    const login = await admission.admit(head, exchange, route.isPublic === true);
+    const login = await guard.admit(head, exchange, route.isPublic === true);
     const given = await turns.run(
       () => parseParameters(ofPath, head.query, route.query ?? []),
       head.path.length + head.query.length,
@@ -80,13 +85,19 @@ export class HttpServer {
     checkNoCondition(route, head.headers);
     const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
-    const release = admission.reserve(route.counts ?? "requests", body.length);
+    const release = guard.reserve(route.counts ?? "requests", body.length);
     const arrivedMs = host.env.clock.monotonicMs();
     let client: KVClient | undefined;
     let refusal: Status | undefined;
     try {
       return await route.answer({
-        ...{ host, given, headers: head.headers, body, exchange, turns, admission },
+        host,
+        given,
+        headers: head.headers,
+        body,
+        exchange,
+        turns,
+        guard,
         get client() {
           client ??= clients.of(login, exchange);
           return client;

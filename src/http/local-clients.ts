@@ -2,8 +2,8 @@ import { clientEndsOf, KVClient } from "../client/kv-client.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Exchange } from "../port/exchange.ts";
-import { busy } from "../port/http-error.ts";
-import { callMsMax, clientIdleMsMax, clientsMax } from "../port/http-limits.ts";
+import { busy } from "./api-errors.ts";
+import { callMsMax, clientIdleMsMax, clientsMax } from "./api-limits.ts";
 import type { HttpHost } from "./http-host.ts";
 import { localDialer } from "./local-dialer.ts";
 

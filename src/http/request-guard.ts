@@ -1,9 +1,10 @@
 import type { Login } from "../kv/users/login.ts";
 import type { Credential } from "../kv/users/user-messages.ts";
 import type { Exchange } from "../port/exchange.ts";
-import { busy, HttpError } from "../port/http-error.ts";
-import { bodyShareMax, callMsMax, connectionShares } from "../port/http-limits.ts";
+import { HttpError } from "../port/http-error.ts";
 import type { RequestHead } from "../port/request-head.ts";
+import { busy } from "./api-errors.ts";
+import { bodyShareMax, callMsMax, connectionShares } from "./api-limits.ts";
 import { parseAuthorization, unauthenticated, usersUnknown } from "./authorization.ts";
 import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
 import type { HttpHost, LoggedIn } from "./http-host.ts";
@@ -15,7 +16,7 @@ import type { HttpHost, LoggedIn } from "./http-host.ts";
 export type Counted = keyof typeof connectionShares | "nothing";
 
 /** Decides whether an HTTP request may run, by checking its origin, its credentials and the concurrency limits. */
-export class RequestAdmission {
+export class RequestGuard {
   readonly #host: HttpHost;
   readonly #isOpenForWrites: boolean;
   readonly #underWay = new Map<Counted, number>();

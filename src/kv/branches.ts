@@ -5,14 +5,16 @@
  * The branches are the bits of one number, after a leading 1: 0b110 is `ifTrue` outside and `ifFalse` inside. 0 means that
  * none are known.
  */
+
 import type { Command } from "./command.ts";
+import type { FeatureLevel } from "./feature-level.ts";
 import { branchesLevel } from "./feature-level.ts";
 import type { Result } from "./result.ts";
 import { statusNumber } from "./result-status.ts";
 
 export const noBranches = 0;
 
-export function branchesOf(command: Command, { status, payload }: Result, level: number): number {
+export function branchesOf(command: Command, { status, payload }: Result, level: FeatureLevel): number {
   if (command.type !== "transaction" || status !== "OK" || level < branchesLevel) return noBranches;
   let branches = 1;
   for (let [{ transaction }, at] = [command, 0]; ; at += 2) {

@@ -26,13 +26,18 @@ import { ClockCommand, checkClock, encodeClock } from "./commands/clock.ts";
 import { CompactCommand, checkCompact, encodeCompact } from "./commands/compact.ts";
 import { checkDelete, DeleteCommand, encodeDelete } from "./commands/delete.ts";
 import { checkExpire, ExpireCommand, encodeExpire } from "./commands/expire.ts";
-import { checkLevelCommand, encodeLevelCommand, LevelCommand } from "./commands/feature-level.ts";
+import {
+  checkFeatureLevelCommand,
+  encodeFeatureLevelCommand,
+  FeatureLevelCommand,
+} from "./commands/feature-level.ts";
 import { checkPut, encodePut, PutCommand } from "./commands/put.ts";
 import { decodeRenewals, encodeRenew, type Renewal, RenewCommand } from "./commands/renew.ts";
 import { decodeSweptRows, encodeSweep, SweepCommand } from "./commands/sweep.ts";
 import { TestCommand } from "./commands/test.ts";
 import { encodeTransactionCommand, TransactionCommand } from "./commands/transaction.ts";
 import { UsersCommand } from "./commands/users.ts";
+import type { FeatureLevel } from "./feature-level.ts";
 import { leaseLevel, testLevel } from "./feature-level.ts";
 import { checkTransaction, levelOfTransaction, type Transaction } from "./transaction/transaction.ts";
 import { clusterLogin } from "./users/login.ts";
@@ -44,7 +49,7 @@ export type Command =
   | ClockCommand
   | BootsCommand
   | TransactionCommand
-  | LevelCommand
+  | FeatureLevelCommand
   | CompactCommand
   | RenewCommand
   | ExpireCommand
@@ -106,7 +111,7 @@ const typeLevels: Record<EncodedType, number> = {
 const levelsByNumber = levelsInOrder();
 
 /** Returns the feature level that a cluster must have reached before its log may contain this command. */
-export function levelOf(command: Command): number {
+export function levelOf(command: Command): FeatureLevel {
   return typeLevels[encodedTypeOf(command)];
 }
 
@@ -114,7 +119,7 @@ export function levelOf(command: Command): number {
  * Returns the feature level that a cluster needs before its log may contain this encoded command. Returns Infinity for a
  * type of command that this build does not know.
  */
-export function levelOfType(bytes: Bytes): number {
+export function levelOfType(bytes: Bytes): FeatureLevel {
   // If the command is too short or has an unknown version, its type cannot be read. Return 1, which every cluster allows.
   // `decodeCommand` rejects the command later, with a better error message.
   if (bytes.length <= typeOffset || bytes[0] !== commandVersion) return 1;
@@ -135,7 +140,7 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
     case "transaction":
       return encodeTransactionCommand(writer, command);
     case "level":
-      return encodeLevelCommand(writer, command);
+      return encodeFeatureLevelCommand(writer, command);
     case "compact":
       return encodeCompact(writer, command);
     case "renew":
@@ -154,7 +159,7 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
 }
 
 /** Returns an encoded command that raises the cluster's feature level to `level`. */
-export function levelCommand(level: number): Bytes {
+export function featureLevelCommand(level: FeatureLevel): Bytes {
   const writer = new ByteWriter(32);
   // Pass `timeMs: 0`, so that this command leaves the cluster's lease clock unchanged. A command's `timeMs` normally
   // advances that clock.
@@ -281,7 +286,7 @@ function decodeBody(type: EncodedType, reader: ByteReader): Command {
       return command;
     }
     case "level":
-      return new LevelCommand(reader);
+      return new FeatureLevelCommand(reader);
     case "compact":
       return new CompactCommand(reader);
     case "renew":
@@ -314,7 +319,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
     case "wide-transaction":
       return checkTransactionType(type, checkTransaction(reader));
     case "level":
-      return checkLevelCommand(reader);
+      return checkFeatureLevelCommand(reader);
     case "compact":
       return checkCompact(reader);
     case "renew":
@@ -341,7 +346,7 @@ function encodedTypeOf(command: Command): EncodedType {
   return level > leaseLevel ? "wide-transaction" : level === leaseLevel ? "timed-transaction" : "transaction";
 }
 
-function checkTransactionType(type: EncodedType, level: number): void {
+function checkTransactionType(type: EncodedType, level: FeatureLevel): void {
   if (typeLevels[type] !== level)
     throw new DecodeError(
       `a transaction with operations of level ${level} has the type ${typeNumbers[type]}`,

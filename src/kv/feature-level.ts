@@ -1,10 +1,10 @@
 import { KvraftError } from "../lib/error.ts";
 
-/**
- * The highest feature level that this build supports. A cluster's feature level says which commands and formats its log and
- * its state may contain. That level never falls: see DESIGN.md.
- */
-export const supportedLevel: number = 5;
+/** Says which commands and formats the log and the state of a cluster may contain. It never falls: see DESIGN.md. */
+export type FeatureLevel = number;
+
+/** The highest feature level that this build supports. */
+export const supportedLevel: FeatureLevel = 5;
 
 /** From this feature level on, the state machine keeps a history: the events and the old values of the keys. */
 export const historyLevel = 2;
@@ -25,14 +25,14 @@ export const wideLevel = 5;
 export const branchesLevel = 5;
 
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
-export const testLevel: number = supportedLevel + 1;
+export const testLevel: FeatureLevel = supportedLevel + 1;
 
 /**
  * Throws a KvraftError (LEVEL) if the feature level `level` is above `supported`. `what` is the subject for the error
  * message, for example "the stored state".
  */
-export function checkLevel(what: string, level: number, supported: number): void {
-  const problem = problemOfLevel(what, level, supported);
+export function checkFeatureLevel(what: string, level: FeatureLevel, supported: FeatureLevel): void {
+  const problem = problemOfFeatureLevel(what, level, supported);
   if (problem !== undefined) throw problem;
 }
 
@@ -40,7 +40,11 @@ export function checkLevel(what: string, level: number, supported: number): void
  * Returns a KvraftError (LEVEL) if the feature level `level` is above `supported`, otherwise undefined. `what` is the
  * subject for the error message, for example "the stored state".
  */
-export function problemOfLevel(what: string, level: number, supported: number): KvraftError | undefined {
+export function problemOfFeatureLevel(
+  what: string,
+  level: FeatureLevel,
+  supported: FeatureLevel,
+): KvraftError | undefined {
   if (level <= supported) return undefined;
   return new KvraftError(
     "LEVEL",

@@ -4,7 +4,7 @@ import { type KeyRange, rangeOfKey } from "./key-range.ts";
 import { encodeKeyRecord, encodeLife, type KeyRecord } from "./key-record.ts";
 import { userKey, userKeysEnd } from "./keys.ts";
 import { deletedRow, isList, pageEnd, type RangeRead, rangeReadBytes, recordRow } from "./range-read.ts";
-import type { Store, StoredRow } from "./state-store.ts";
+import type { StateStore, StoredRow } from "./state-store.ts";
 
 /** The size and time limits for one page of a range read. They are soft: every page visits at least one key. */
 export interface PageLimits {
@@ -31,7 +31,7 @@ const rowOverheadBytes = 24;
  */
 export function writePage(
   output: ByteWriter,
-  store: Store,
+  store: StateStore,
   read: RangeRead,
   revision: number,
   limits: PageLimits,
@@ -60,7 +60,7 @@ class PageWriter {
   /** The number of keys that were found. */
   count = 0;
   readonly #output: ByteWriter;
-  readonly #store: Store;
+  readonly #store: StateStore;
   readonly #read: RangeRead;
   readonly #sequence: { readonly sequence?: number };
   readonly #limits: PageLimits;
@@ -70,7 +70,7 @@ class PageWriter {
   /** `sequence` is the revision to read at; undefined for the current one. */
   constructor(
     output: ByteWriter,
-    store: Store,
+    store: StateStore,
     read: RangeRead,
     sequence: number | undefined,
     limits: PageLimits,

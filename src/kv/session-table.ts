@@ -93,14 +93,14 @@ const expiredPerOpening = 8;
  * - `duplicate`: it was applied before, and its client gets the same result again
  * - `refuse`: it is not applied, and its client gets the status
  */
-export type Admission =
+export type SessionVerdict =
   | { readonly kind: "apply" }
   | { readonly kind: "duplicate"; readonly result: Result }
   | { readonly kind: "refuse"; readonly status: "ErrSessionEnded" | "ErrOutOfOrder" };
 
-const apply: Admission = { kind: "apply" };
-const ended: Admission = { kind: "refuse", status: "ErrSessionEnded" };
-const outOfOrder: Admission = { kind: "refuse", status: "ErrOutOfOrder" };
+const apply: SessionVerdict = { kind: "apply" };
+const ended: SessionVerdict = { kind: "refuse", status: "ErrSessionEnded" };
+const outOfOrder: SessionVerdict = { kind: "refuse", status: "ErrOutOfOrder" };
 
 export class SessionTable {
   readonly #sessions = new Map<string, Session>();
@@ -140,7 +140,7 @@ export class SessionTable {
    * Returns what to do with a command now: apply it, refuse it, or repeat the result of a duplicate. `stamp` gives the
    * command's session and sequence number. Changes nothing.
    */
-  admit(stamp: SessionStamp, principal: number, clockMs: number): Admission {
+  admit(stamp: SessionStamp, principal: number, clockMs: number): SessionVerdict {
     const session = this.#sessions.get(stamp.name);
     if (session === undefined || isExpired(session, clockMs)) {
       if (!this.#mayOpen(stamp, clockMs)) return ended;

@@ -12,7 +12,7 @@ import { executeBoots } from "./commands/boots.ts";
 import { executeClock } from "./commands/clock.ts";
 import { executeCompact } from "./commands/compact.ts";
 import { type DeleteCommand, executeDelete } from "./commands/delete.ts";
-import { executeLevel } from "./commands/feature-level.ts";
+import { executeFeatureLevel } from "./commands/feature-level.ts";
 import { executePut, type PutCommand } from "./commands/put.ts";
 import { RenewExecution } from "./commands/renew.ts";
 import { executeSweep } from "./commands/sweep.ts";
@@ -23,6 +23,8 @@ import { type Execution, type OnChange, type Steps, stepBytes } from "./executio
 import { ExpireExecution } from "./expiry/expire-execution.ts";
 import type { OutdatedRows } from "./expiry/expiry-index.ts";
 import { Overdue } from "./expiry/overdue.ts";
+import type { FeatureLevel } from "./feature-level.ts";
+import { checkFeatureLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
 import type { HistoryListener } from "./history/event-log.ts";
 import type { Event } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
@@ -38,14 +40,13 @@ import {
 } from "./keys.ts";
 import { writeLeasePage } from "./lease/lease-page.ts";
 import type { LeaseTable } from "./lease/lease-table.ts";
-import { checkLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
 import { type PageLimits, writePage } from "./page-writer.ts";
 import { isAboutLeases, type RangeRead } from "./range-read.ts";
 import { plainResult, type Result } from "./result.ts";
 import { isDecided, statusNumber } from "./result-status.ts";
-import { type Admission, SessionTable } from "./session-table.ts";
+import { SessionTable, type SessionVerdict } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
-import type { AtSequence, Store } from "./state-store.ts";
+import type { AtSequence, StateStore } from "./state-store.ts";
 import { isStillPermitted, principalsLosingRights, resultForRetry } from "./users/apply-check.ts";
 import type { Users } from "./users/user-table.ts";
 
@@ -107,7 +108,7 @@ export class StateMachine {
    * Reads the state from the store. `applied` is the index of the last log entry that was applied to this state. Throws a
    * KvraftError: LEVEL if the state's feature level is above `supported`, CORRUPTION or FORMAT if the state is damaged.
    */
-  constructor(store: Store, applied: number, supported = supportedLevel) {
+  constructor(store: StateStore, applied: number, supported = supportedLevel) {
     this.#state = emptyState(store, supported);
     this.reload(applied);
   }
@@ -130,7 +131,7 @@ export class StateMachine {
     this.#applied = applied;
     try {
       const meta = readMeta(store, state.supportedLevel);
-      state.level = meta.level;
+      state.featureLevel = meta.level;
       state.revision = meta.revision;
       state.clockMs = meta.clockMs;
       state.wallOffsetMs = meta.wallMs - meta.clockMs;
@@ -174,8 +175,8 @@ export class StateMachine {
    * The cluster's feature level: a number that says which commands and formats the log and the state may contain. Commands
    * raise the level, and it never falls.
    */
-  get level(): number {
-    return this.#state.level;
+  get featureLevel(): FeatureLevel {
+    return this.#state.featureLevel;
   }
 
   /**
@@ -200,8 +201,8 @@ export class StateMachine {
 
   /** The oldest revision that can be read. The command `compact` raises it. */
   get compactRevision(): number {
-    const { level, revision, compactRevision } = this.#state;
-    return level < historyLevel ? revision : compactRevision;
+    const { featureLevel, revision, compactRevision } = this.#state;
+    return featureLevel < historyLevel ? revision : compactRevision;
   }
 
   /**
@@ -328,14 +329,14 @@ export class StateMachine {
     const clockMs = Math.max(state.clockMs, command.timeMs);
     const { session, principal } = command;
     if (session !== undefined) {
-      const admission = this.#sessions.admit(session, principal, clockMs);
-      if (admission.kind !== "apply") {
+      const verdict = this.#sessions.admit(session, principal, clockMs);
+      if (verdict.kind !== "apply") {
         this.#advance(index);
         state.clockMs = clockMs;
-        const isDuplicate = admission.kind === "duplicate";
+        const isDuplicate = verdict.kind === "duplicate";
         const answer = isDuplicate
-          ? resultForRetry(admission.result, command, state.users.rightsOf(command), state.level)
-          : plainResult(admission.status, state.revision);
+          ? resultForRetry(verdict.result, command, state.users.rightsOf(command), state.featureLevel)
+          : plainResult(verdict.status, state.revision);
         return this.#noteResult(data, answer);
       }
     }
@@ -405,9 +406,9 @@ export class StateMachine {
    */
   writePage(output: ByteWriter, read: RangeRead, limits: PageLimits, leaseMs = this.clockMs): void {
     if (isAboutLeases(read)) return writeLeasePage(output, this.#state, read, limits, leaseMs);
-    const { store, level, revision } = this.#state;
+    const { store, featureLevel, revision } = this.#state;
     // Feature level 1 does not allow reads of past revisions, so hide the old versions that the store may still have.
-    if (level < historyLevel) store.raiseHistoryFloor(revision);
+    if (featureLevel < historyLevel) store.raiseHistoryFloor(revision);
     writePage(
       output,
       store,
@@ -444,7 +445,7 @@ export class StateMachine {
    * Returns what to do with a command that may be a retry: apply it, refuse it, or repeat its saved result. Looks up the
    * command's sequence number in the client's session, and changes nothing. The leader calls this method before proposing.
    */
-  admit(stamp: SessionStamp, principal: number): Admission {
+  admit(stamp: SessionStamp, principal: number): SessionVerdict {
     return this.#sessions.admit(stamp, principal, this.#state.clockMs);
   }
 
@@ -454,16 +455,19 @@ export class StateMachine {
    */
   save(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     assert(this.#writing === undefined, "a state is saved only between two revisions");
-    const { store, level, revision, clockMs, wallOffsetMs, events } = this.#state;
+    const { store, featureLevel, revision, clockMs, wallOffsetMs, events } = this.#state;
     for (const { name, record } of this.#sessions.takeChanges(sessionsMax)) {
       if (record === undefined) store.delete(sessionKey(name), revision);
       else store.put(sessionKey(name), record, revision);
     }
     if (this.#sessions.hasChanges) return false;
-    if (level < historyLevel) store.raiseHistoryFloor(revision);
+    if (featureLevel < historyLevel) store.raiseHistoryFloor(revision);
     events.save(revision);
     const meta = {
-      ...{ level, revision, clockMs, wallMs: clockMs + wallOffsetMs },
+      level: featureLevel,
+      revision,
+      clockMs,
+      wallMs: clockMs + wallOffsetMs,
       bornFloorMs: this.#sessions.bornFloorMs,
       hash: this.#hash,
       compactRevision: this.compactRevision,
@@ -569,13 +573,20 @@ export class StateMachine {
   }
 
   #end({ index, data, command, execution }: Running, result: Result): Result {
-    const { clockMs, level } = this.#state;
+    const { clockMs, featureLevel } = this.#state;
     this.#running = undefined;
     this.#stepsLeft -= 1 + execution.finishSteps;
     const { session, principal } = command;
     // A transaction that has met too many overdue keys is not done. Its client repeats it with the same number.
     if (session !== undefined && isDecided(result.status))
-      this.#sessions.record(session, principal, index, clockMs, result, branchesOf(command, result, level));
+      this.#sessions.record(
+        session,
+        principal,
+        index,
+        clockMs,
+        result,
+        branchesOf(command, result, featureLevel),
+      );
     return this.#noteResult(data, result);
   }
 
@@ -604,7 +615,7 @@ function execute(state: State, command: Exclude<Command, LongCommand>): Result {
     case "boots":
       return executeBoots(state, command);
     case "level":
-      return executeLevel(state, command);
+      return executeFeatureLevel(state, command);
     case "compact":
       return executeCompact(state, command);
     case "users":
@@ -642,15 +653,22 @@ function decodeOrStop(index: number, data: Bytes): Command {
 }
 
 const emptyMeta: Meta = {
-  ...{ level: 1, revision: 1, clockMs: 0, wallMs: 0, bornFloorMs: 0, hash: 0 },
-  ...{ compactRevision: 1, historyBytes: 0, walkFrom: emptyBytes },
+  level: 1,
+  revision: 1,
+  clockMs: 0,
+  wallMs: 0,
+  bornFloorMs: 0,
+  hash: 0,
+  compactRevision: 1,
+  historyBytes: 0,
+  walkFrom: emptyBytes,
 };
 
 /** The version of the format in which the state machine stores its state. A build reads only its own version. */
 const stateVersion = 5;
 
 interface Meta {
-  readonly level: number;
+  readonly level: FeatureLevel;
   readonly revision: number;
   readonly clockMs: number;
   /** The cluster's date and time at the last applied command, in ms since 1970. */
@@ -697,7 +715,7 @@ export function encodeMeta(meta: Meta): Bytes {
  * Reads the state's metadata from the store, or returns `emptyMeta` if there is none. Throws LEVEL if the stored feature
  * level is above `supported`: a newer release wrote the record, and its format may be unknown.
  */
-export function readMeta(store: Pick<Store, "get">, supported = supportedLevel): Meta {
+export function readMeta(store: Pick<StateStore, "get">, supported = supportedLevel): Meta {
   const record = store.get(metaKey);
   if (record === undefined) return emptyMeta;
   const reader = new ByteReader(record);
@@ -708,10 +726,11 @@ export function readMeta(store: Pick<Store, "get">, supported = supportedLevel):
       `Cannot read the state: it has version ${version}, ${stateVersion} is known; use the version that wrote it`,
     );
   const level = reader.u16();
-  checkLevel("the stored state", level, supported);
+  checkFeatureLevel("the stored state", level, supported);
   const revision = reader.varint();
   const meta = {
-    ...{ level, revision },
+    level,
+    revision,
     clockMs: reader.varint(),
     wallMs: reader.varint(),
     bornFloorMs: reader.varint(),
@@ -724,7 +743,7 @@ export function readMeta(store: Pick<Store, "get">, supported = supportedLevel):
   return meta;
 }
 
-function* readSessions(store: Store): Generator<{ name: string; record: Bytes }> {
+function* readSessions(store: StateStore): Generator<{ name: string; record: Bytes }> {
   const iterator = store.newIterator();
   try {
     for (iterator.seek(sessionPrefix); iterator.valid(); iterator.next()) {

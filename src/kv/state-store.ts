@@ -3,8 +3,8 @@ import type { KeyVersion } from "../leveldb/read/key-versions.ts";
 import type { KeyRecord, Lifetime } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 
-/** The methods of LevelDB that the state machine uses. LevelDB's sequence numbers serve as the database's revisions. */
-export interface Store {
+/** The methods of `Store` that the state machine uses. Its sequence numbers serve as the database's revisions. */
+export interface StateStore {
   get(key: Bytes, options?: AtSequence): Bytes | undefined;
   getRecord(key: Bytes, options?: AtSequence): KeyRecord | undefined;
   getExpiry(key: Bytes): FoundExpiry;

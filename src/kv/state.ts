@@ -1,9 +1,10 @@
 import type { BootRow } from "./admitted-boots.ts";
 import type { Author } from "./command-head.ts";
 import { ExpiryIndex } from "./expiry/expiry-index.ts";
+import type { FeatureLevel } from "./feature-level.ts";
 import { EventLog } from "./history/event-log.ts";
 import { LeaseTable } from "./lease/lease-table.ts";
-import type { Store } from "./state-store.ts";
+import type { StateStore } from "./state-store.ts";
 import type { UserChange } from "./users/user-change.ts";
 import { UserTable } from "./users/user-table.ts";
 
@@ -23,11 +24,11 @@ export interface UsersListener {
 
 /** The part of the replicated state that commands read and change: all of it except the sessions. */
 export interface State {
-  readonly store: Store;
+  readonly store: StateStore;
   /** The highest feature level that this server supports. A level defines which commands and formats may be used. */
-  readonly supportedLevel: number;
+  readonly supportedLevel: FeatureLevel;
   /** The cluster's current feature level, which decides how commands are applied. It never decreases. */
-  level: number;
+  featureLevel: FeatureLevel;
   /** The revision of the database. It grows by 1 with each command that changes a key. An empty database has revision 1. */
   revision: number;
   /** The oldest revision that can be read. */
@@ -53,14 +54,22 @@ export interface State {
 }
 
 /** Returns the state of an empty database. It does not load anything from `store`. */
-export function emptyState(store: Store, supportedLevel: number): State {
+export function emptyState(store: StateStore, supportedLevel: FeatureLevel): State {
   const clocks = { clockMs: 0, wallOffsetMs: 0 };
   const leases = new LeaseTable(store);
   return Object.assign(clocks, {
-    ...{ store, supportedLevel, level: 1, revision: 1, compactRevision: 1 },
-    ...{ boots: new Map(), bootsChanges: 0, events: new EventLog(store, clocks) },
-    ...{ leases, expiries: new ExpiryIndex(store) },
-    ...{ users: new UserTable(store, leases), usersListener: undefined },
+    store,
+    supportedLevel,
+    featureLevel: 1,
+    revision: 1,
+    compactRevision: 1,
+    boots: new Map(),
+    bootsChanges: 0,
+    events: new EventLog(store, clocks),
+    leases,
+    expiries: new ExpiryIndex(store),
+    users: new UserTable(store, leases),
+    usersListener: undefined,
   });
 }
 

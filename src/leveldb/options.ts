@@ -4,7 +4,7 @@ import type { View } from "./read/view.ts";
 import type { DroppedRows, VersionedRange } from "./retention.ts";
 import type { Compression } from "./run/table-layout.ts";
 
-export interface LevelDBOptions {
+export interface StoreOptions {
   /** Creates the store if it does not exist. Default: false. */
   readonly createIfMissing?: boolean;
   /** If true, `open` throws EXISTS when the store already exists. Default: false. */

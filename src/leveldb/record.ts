@@ -12,7 +12,7 @@
  *
  * A put does not look up the key's older versions on disk. So `created` and `count` may at first be **partial**: they cover
  * only the puts in the same memtable, although older memtables or table files may contain earlier puts. A record is
- * **complete** when these fields cover all puts since the key was created. Merges and `LevelDB.getRecord` compute the
+ * **complete** when these fields cover all puts since the key was created. Merges and `Store.getRecord` compute the
  * complete values by combining the key's records (`foldLife`).
  */
 import { type Bytes, copyRange, emptyBytes, fromHex } from "../lib/bytes.ts";

@@ -2,7 +2,7 @@
  * Settings for which old versions a store keeps. They are plain data, so that they can be posted to the worker thread.
  *
  * The **history floor** is the oldest sequence number at which the store can be read. Only the owner of the store raises
- * it (`LevelDB.raiseHistoryFloor`).
+ * it (`Store.raiseHistoryFloor`).
  */
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";

@@ -1,5 +1,5 @@
 import { KvraftError } from "../lib/error.ts";
-import type { LevelDBOptions } from "./options.ts";
+import type { StoreOptions } from "./options.ts";
 import { type Compression, defaultLayout, type TableLayout } from "./run/table-layout.ts";
 
 /** The sizes and limits of a store: its validated options, with defaults filled in. */
@@ -19,8 +19,8 @@ const tablesPerMemtable = 8;
 const compressions: readonly Compression[] = ["none", "prefixes", "zstd"];
 
 /** Returns the settings for these options. Throws INVALID_ARGUMENT if an option is out of range. */
-export function settingsOf(options: LevelDBOptions): Settings {
-  const whole = (name: keyof LevelDBOptions, standard: number, least: number, most: number): number => {
+export function settingsOf(options: StoreOptions): Settings {
+  const whole = (name: keyof StoreOptions, standard: number, least: number, most: number): number => {
     const value = options[name] ?? standard;
     if (typeof value === "number" && Number.isInteger(value) && value >= least && value <= most) return value;
     throw wrongOption(name, value, `a whole number from ${least} to ${most}`);

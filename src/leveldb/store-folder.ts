@@ -1,4 +1,4 @@
-/** Locks, creates and checks a store's folder for `LevelDB.open`, and removes the store's files for `LevelDB.destroy`. */
+/** Locks, creates and checks a store's folder for `Store.open`, and removes the store's files for `Store.destroy`. */
 import type { DiskLock } from "../env/disk/disk.ts";
 import { KvraftError } from "../lib/error.ts";
 import { findingsOf } from "./check/check-store.ts";
@@ -6,18 +6,18 @@ import { corruption } from "./corruption.ts";
 import { lockPath } from "./folder-names.ts";
 import { refuseForeignFolder } from "./foreign-folder.ts";
 import { readManifest } from "./manifest.ts";
-import type { LevelDBOptions } from "./options.ts";
+import type { StoreOptions } from "./options.ts";
 import { isRepairName, RepairFiles } from "./repair/repair-files.ts";
 import { createStore, removeStore, type StoreEnv, storeExists, takeLock } from "./run/run-folder.ts";
 
 /**
  * Locks the folder, creates or checks the store as `options` ask, and then calls `open` with the lock. Releases the lock if
- * anything throws. `LevelDB.open` lists the errors.
+ * anything throws. `Store.open` lists the errors.
  */
 export function openFolder<Store>(
   env: StoreEnv,
   folder: string,
-  options: LevelDBOptions,
+  options: StoreOptions,
   open: (lock: DiskLock) => Store,
 ): Store {
   refuseForeignFolder(env.disk, folder, "open");
@@ -50,7 +50,7 @@ export function openFolder<Store>(
   }
 }
 
-/** Implements `LevelDB.destroy`. `removeOwnersFiles` lets the caller delete its own files while the folder is locked. */
+/** Implements `Store.destroy`. `removeOwnersFiles` lets the caller delete its own files while the folder is locked. */
 export function destroyFolder(env: StoreEnv, folder: string, removeOwnersFiles?: () => void): void {
   if (env.disk.list(folder).length === 0) return;
   refuseForeignFolder(env.disk, folder, "destroy");

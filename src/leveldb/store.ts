@@ -21,7 +21,7 @@ import { DurableScan, type ScanOptions } from "./install/durable-scan.ts";
 import type { Install, InstallHooks } from "./install/install.ts";
 import type { Applied } from "./manifest.ts";
 import { Memtable, MemtablePool } from "./memtable/memtable.ts";
-import { type IteratorOptions, type LevelDBOptions, type ReadOptions, Snapshot, viewOf } from "./options.ts";
+import { type IteratorOptions, type ReadOptions, Snapshot, type StoreOptions, viewOf } from "./options.ts";
 import { approximateSize, propertyOf, type Range, type StoreState } from "./properties.ts";
 import {
   expiryIn,
@@ -45,7 +45,7 @@ import { destroyFolder, openFolder } from "./store-folder.ts";
 import { UpkeepThread } from "./upkeep/upkeep-thread.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
-export class LevelDB {
+export class Store {
   readonly #upkeep: UpkeepThread;
   readonly #cache: BlockCache;
   readonly #pool: MemtablePool;
@@ -77,9 +77,9 @@ export class LevelDB {
    * unknown format or belongs to Google's LevelDB, and INVALID_ARGUMENT for a wrong option. After an error the store in the
    * folder is unchanged.
    */
-  static open(env: StoreEnv, folder: string, options: LevelDBOptions = {}): LevelDB {
+  static open(env: StoreEnv, folder: string, options: StoreOptions = {}): Store {
     const settings = settingsOf(options);
-    return openFolder(env, folder, options, (lock) => new LevelDB(env, folder, lock, options, settings));
+    return openFolder(env, folder, options, (lock) => new Store(env, folder, lock, options, settings));
   }
 
   /**
@@ -94,7 +94,7 @@ export class LevelDB {
     env: StoreEnv,
     folder: string,
     lock: DiskLock,
-    options: LevelDBOptions,
+    options: StoreOptions,
     settings: Settings,
   ) {
     const { memtableBytesMax, memtableBytesMin, cacheBytesMax, ...forWorker } = settings;
@@ -396,7 +396,7 @@ export class LevelDB {
 
   /**
    * Starts reading the store's flushed data in chunks, to copy it to another store. Close the scan to release its files.
-   * The scan skips temporary rows (keys with the prefix `LevelDBOptions.dropped`), unless `options.withHistory` is set.
+   * The scan skips temporary rows (keys with the prefix `StoreOptions.dropped`), unless `options.withHistory` is set.
    */
   scanDurable(options: ScanOptions = {}): DurableScan {
     this.#checkOpen();

@@ -1,6 +1,7 @@
 import { type Command, decodeCommand, levelOfType } from "../kv/command.ts";
-import { encodeKeyRecord, endless, type KeyRecord, withoutLifetimes } from "../kv/key-record.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { leaseLevel } from "../kv/feature-level.ts";
+import { encodeKeyRecord, endless, type KeyRecord, withoutLifetimes } from "../kv/key-record.ts";
 import { decodePage, decodeRangeRead, isList, type RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import { isDecided, type Status } from "../kv/result-status.ts";
@@ -32,7 +33,7 @@ export interface ClientRequestsOptions {
   readonly forwarder: Forwarder;
   readonly replies: Replies;
   /** The highest feature level that this node supports. Commands that need a higher one are refused. */
-  readonly level: number;
+  readonly level: FeatureLevel;
   /** Whether this node leads and has applied all entries of earlier leaders. */
   readonly isReady: () => boolean;
   /** `host:port` of the leader. Empty when this node knows no leader. */

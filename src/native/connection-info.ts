@@ -1,3 +1,4 @@
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
@@ -38,7 +39,7 @@ export interface ConnectionInfo {
   /** The `host:port` at which the peer accepts clients, as announced in its handshake. */
   readonly clientAddress?: string | undefined;
   /** The highest feature level that the connected client or peer supports. */
-  readonly level: number;
+  readonly level: FeatureLevel;
   /** The name in the client's certificate, if the server has verified one. */
   readonly certificateName?: string | undefined;
   /**

@@ -1,8 +1,9 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import { localPrefix, signingKeysKey } from "../kv/keys.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { historyLevel } from "../kv/feature-level.ts";
+import { localPrefix, signingKeysKey } from "../kv/keys.ts";
 import type { DurableScan } from "../leveldb/install/durable-scan.ts";
-import type { LevelDB } from "../leveldb/store.ts";
+import type { Store } from "../leveldb/store.ts";
 import { crc32 } from "../lib/checksum.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -66,11 +67,11 @@ interface Opening {
 
 export interface SnapshotRequestsOptions {
   readonly clock: Clock;
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly driver: Driver;
   readonly replies: Replies;
   /** Returns the cluster's feature level, according to the log entries that this node has applied. */
-  readonly level: () => number;
+  readonly level: () => FeatureLevel;
   /** Returns the size of the log on disk in bytes. */
   readonly logBytes: () => number;
   /** Returns why this server cannot afford a snapshot for a client now, or undefined if it can. */
@@ -234,9 +235,15 @@ export class SnapshotRequests {
     const scan = store.scanDurable({ limit, withHistory });
     const token = ++this.#tokens;
     this.#readings.set(token, {
-      ...{ scan, peer: peerOf(replyTo), connection: replyTo.connection, lostAtMs: undefined },
-      ...{ sentBytes: 0, readAtMs: nowMs },
-      ...{ number: -1, piece: undefined, crc: 0 },
+      scan,
+      peer: peerOf(replyTo),
+      connection: replyTo.connection,
+      lostAtMs: undefined,
+      sentBytes: 0,
+      readAtMs: nowMs,
+      number: -1,
+      piece: undefined,
+      crc: 0,
     });
     const { applied, sequence: revision, bytes } = scan;
     const historyFloor = withHistory ? scan.historyFloor : undefined;

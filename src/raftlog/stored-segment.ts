@@ -35,10 +35,6 @@ export class StoredSegment {
     this.to = header.firstIndex;
   }
 
-  get markCount(): number {
-    return this.#markOffsets.length;
-  }
-
   /** Records that the file holds a complete batch at bytes [offset, limit), whose first entry has the log index `index`. */
   addBatch(index: Index, offset: number, limit: number): void {
     assert(offset >= this.contentBytes, "batches are added in the order of the file");

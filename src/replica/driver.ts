@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
-import type { LevelDB } from "../leveldb/store.ts";
+import type { Store } from "../leveldb/store.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -60,7 +60,7 @@ export interface DriverOptions {
   readonly raft: Raft;
   readonly persister: Persister;
   readonly machine: StateMachine;
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly compaction: LogCompaction;
   readonly tickMs: number;
   /**
@@ -90,7 +90,7 @@ const saveSliceSessions = 512;
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
- * When the store's flushes or merges fall behind, `LevelDB.pressure` rises from 0 towards 1. The driver then applies fewer
+ * When the store's flushes or merges fall behind, `Store.pressure` rises from 0 towards 1. The driver then applies fewer
  * entries: at most `(1 - pressure) * pressedTickBytesMax` bytes per tick.
  */
 const pressedTickBytesMax = 512 * 1024;

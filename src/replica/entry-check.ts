@@ -1,4 +1,5 @@
 import { checkCommand, levelOfType } from "../kv/command.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { Entry, Message } from "../raft/types.ts";
 import { decodeMembers, type Members } from "./members/members.ts";
@@ -9,12 +10,12 @@ import { commandBytesMax, membersMax } from "./replica-limits.ts";
  * them. Such an entry in the log would stop the node at every start.
  * `level` is the highest feature level that this node supports.
  */
-export function checkEntries(message: Message, level: number): void {
+export function checkEntries(message: Message, level: FeatureLevel): void {
   if (message.kind !== "append-entries") return;
   for (const entry of message.entries) checkEntry(entry, level);
 }
 
-function checkEntry({ kind, index, data }: Entry, level: number): void {
+function checkEntry({ kind, index, data }: Entry, level: FeatureLevel): void {
   if (data.length > commandBytesMax)
     throw new DecodeError(`entry ${index} has ${data.length} bytes, at most ${commandBytesMax} are allowed`);
   if (kind === "command" && levelOfType(data) > level)

@@ -44,7 +44,7 @@ export class ExpirySweep {
   /** Called several times a second. */
   check(): void {
     const { clock, machine, driver, time, quota } = this.#options;
-    if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || machine.level < overdueLevel) return;
+    if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || machine.featureLevel < overdueLevel) return;
     if (!time.isRunning || machine.isWriting || driver.applied.index < this.#proposedIndex) return;
     if (this.#next === undefined) {
       const pauseMs = restMs + (quota.isTight ? 0 : this.#keptCount * restMsPerRow);

@@ -1,4 +1,5 @@
-import { levelCommand } from "../kv/command.ts";
+import { featureLevelCommand } from "../kv/command.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -8,16 +9,16 @@ import type { Member, Members } from "./members/members.ts";
 import { isJoint } from "./members/membership.ts";
 import { titleOf } from "./members/profile.ts";
 
-export interface ClusterLevelOptions {
+export interface FeatureLevelRaiserOptions {
   /** The highest feature level to which this server, as the leader, may raise the cluster. */
-  readonly levelMax: number;
+  readonly levelMax: FeatureLevel;
   /**
    * The feature level that the cluster had when it was created. A server that joined later does not know that level, and
    * uses 1.
    */
-  readonly firstLevel: number;
+  readonly firstLevel: FeatureLevel;
   readonly raft: Pick<Raft, "term" | "isSettled">;
-  readonly machine: Pick<StateMachine, "level">;
+  readonly machine: Pick<StateMachine, "featureLevel">;
   readonly driver: Pick<Driver, "isReady" | "applied" | "start" | "sealUpTo">;
   /** Returns the members in the newest configuration, which may not be committed yet. */
   readonly members: () => Members;
@@ -31,16 +32,16 @@ export interface ClusterLevelOptions {
  * level by one when every member, learners included, is connected and supports the next level. It does not raise the level
  * above the setting `levelMax`.
  */
-export class ClusterLevel {
-  readonly #options: ClusterLevelOptions;
+export class FeatureLevelRaiser {
+  readonly #options: FeatureLevelRaiserOptions;
   /** This node's last proposal to raise the feature level: the term of the proposal, and the new level. */
   #proposed = { term: 0, level: 1 };
   /** The cluster's feature level at the last check, or at startup. Used to log a message only when the level has changed. */
   #told: number;
 
-  constructor(options: ClusterLevelOptions) {
+  constructor(options: FeatureLevelRaiserOptions) {
     this.#options = options;
-    this.#told = options.machine.level;
+    this.#told = options.machine.featureLevel;
   }
 
   /**
@@ -50,7 +51,7 @@ export class ClusterLevel {
   get inLog(): number {
     const { raft, machine } = this.#options;
     const { term, level } = this.#proposed;
-    return term === raft.term ? Math.max(level, machine.level) : machine.level;
+    return term === raft.term ? Math.max(level, machine.featureLevel) : machine.featureLevel;
   }
 
   /**
@@ -60,24 +61,24 @@ export class ClusterLevel {
   check(): void {
     const { driver, raft, machine } = this.#options;
     this.#noticeRise();
-    const level = machine.level + 1;
+    const level = machine.featureLevel + 1;
     if (!driver.isReady || this.inLog >= level || this.#obstacleTo(level) !== undefined) return;
-    if (driver.start(levelCommand(level)).ok) this.#proposed = { term: raft.term, level };
+    if (driver.start(featureLevelCommand(level)).ok) this.#proposed = { term: raft.term, level };
   }
 
   /**
    * Returns the error for a request that needs a higher feature level than the cluster has. The status is ErrLevel if an
    * operator must upgrade a member or raise `levelMax`. Otherwise it is ErrBusy, and the client retries.
    */
-  refusalOf(level: number): { status: Status; text: string } {
+  refusalOf(level: FeatureLevel): { status: Status; text: string } {
     const obstacle = this.#obstacleTo(level);
     const why = obstacle?.text ?? "the level rises in a moment: try again";
-    const text = `The request needs level ${level}, and the cluster has level ${this.#options.machine.level}: ${why}`;
+    const text = `The request needs level ${level}, and the cluster has level ${this.#options.machine.featureLevel}: ${why}`;
     return { status: obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
   }
 
   /** Returns why the cluster's feature level cannot be raised to `level` now, or undefined if it can. */
-  #obstacleTo(level: number): Obstacle | undefined {
+  #obstacleTo(level: FeatureLevel): Obstacle | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();
     // Find the members that do not support the feature level `level`. If a member is not connected, take its highest
@@ -94,13 +95,13 @@ export class ClusterLevel {
 
   #noticeRise(): void {
     const { machine, driver, log, firstLevel } = this.#options;
-    if (machine.level === this.#told) return;
-    this.#told = machine.level;
-    log(`The cluster has level ${machine.level} now: older servers cannot join it any more`);
+    if (machine.featureLevel === this.#told) return;
+    this.#told = machine.featureLevel;
+    log(`The cluster has level ${machine.featureLevel} now: older servers cannot join it any more`);
     // Flush the store, so that the new feature level is on disk. An older kvraft release then sees the level, and refuses to
     // start on this data folder. The cluster's initial level (`firstLevel`) needs no flush, because the first log entries
     // already contain it.
-    if (machine.level > firstLevel) driver.sealUpTo(driver.applied.index);
+    if (machine.featureLevel > firstLevel) driver.sealUpTo(driver.applied.index);
   }
 }
 

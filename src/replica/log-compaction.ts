@@ -1,11 +1,11 @@
 import type { Limits } from "../config/config.ts";
-import type { LevelDB } from "../leveldb/store.ts";
+import type { Store } from "../leveldb/store.ts";
 import type { Index } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 
 export interface LogCompactionOptions {
   readonly persister: Persister;
-  readonly store: LevelDB;
+  readonly store: Store;
   /**
    * How much of the Raft log is kept so that a lagging follower can catch up without a snapshot. Do not cache these limits:
    * they may change while the server runs.

@@ -2,8 +2,8 @@ import type { Limits } from "../config/config.ts";
 import { formatSize } from "../config/units.ts";
 import type { Clock } from "../env/clock.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
-import type { LevelDB } from "../leveldb/store.ts";
 import { fileBytesOf } from "../leveldb/properties.ts";
+import type { Store } from "../leveldb/store.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Driver } from "./driver.ts";
 
@@ -11,7 +11,7 @@ export interface QuotaOptions {
   readonly clock: Clock;
   /** The server's limits. Do not cache the values, because `quotaBytes` may change while the server runs. */
   readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly machine: Pick<StateMachine, "freedCount">;
   readonly persister: Pick<Persister, "bytes">;
   readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;

@@ -1,10 +1,11 @@
 import type { ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import type { Result } from "../kv/result.ts";
 import { StateMachine } from "../kv/state-machine.ts";
-import { LevelDB } from "../leveldb/store.ts";
+import { Store } from "../leveldb/store.ts";
 import { parseFindableAddress } from "../lib/address.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
@@ -23,6 +24,7 @@ import { Driver, type DriverOwner } from "./driver.ts";
 import { checkEntries } from "./entry-check.ts";
 import { Expiry } from "./expiry.ts";
 import { ExpirySweep } from "./expiry-sweep.ts";
+import { FeatureLevelRaiser } from "./feature-level-raiser.ts";
 import {
   checkApplied,
   type DataFolder,
@@ -33,7 +35,6 @@ import {
 import type { Identity } from "./folder/identity.ts";
 import { Freshness } from "./freshness.ts";
 import { HistoryCompaction } from "./history/history-compaction.ts";
-import { ClusterLevel } from "./feature-level-raiser.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
 import { KnownMembers, storedMembers } from "./members/known-members.ts";
@@ -81,7 +82,7 @@ export interface AcceptedConnections extends AcceptedPeers {
    * Returns the highest feature level that a peer's process supports. `bootId` identifies the process. The peer sends its
    * level when it connects to this node, so the result is undefined while there is no such connection.
    */
-  readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
+  readonly levelOf: (nodeId: NodeId, bootId: string) => FeatureLevel | undefined;
 }
 
 /** The services on top of a replica, which answer requests. */
@@ -110,7 +111,7 @@ export interface ReplicaOptions {
   readonly env: Env;
   readonly config: ServerConfig;
   /** The highest feature level that this server supports. */
-  readonly level: number;
+  readonly level: FeatureLevel;
   readonly identity: Identity;
   readonly folder: DataFolder;
   readonly prng: Prng;
@@ -131,7 +132,7 @@ export interface ReplicaOptions {
  */
 export class Replica {
   readonly identity: Identity;
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly log: Persister;
   readonly machine: StateMachine;
   readonly raft: Raft;
@@ -141,7 +142,7 @@ export class Replica {
   readonly time: ClusterTime;
   readonly expiry: Expiry;
   readonly sweep: ExpirySweep;
-  readonly level: ClusterLevel;
+  readonly levelRaiser: FeatureLevelRaiser;
   readonly history: HistoryCompaction;
   readonly freshness: Freshness;
   readonly quota: Quota;
@@ -163,7 +164,7 @@ export class Replica {
     // Open the store before the Raft log. Opening the log writes to disk, and two things must happen before that:
     // - The store takes its own lock. No other process can then write here, even if the data folder's lock file was deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
-    this.store = LevelDB.open(env, folder.storeFolder, {
+    this.store = Store.open(env, folder.storeFolder, {
       ...stateRetention,
       createIfMissing: true,
       memtableBytesMax: config.limits.memtableBytes,
@@ -176,24 +177,36 @@ export class Replica {
       this.machine = this.#openMachine();
       this.raft = this.#makeRaft();
       this.members = new KnownMembers({
-        ...{ nodeId: identity.nodeId, dataDir: config.dataDir, raft: this.raft, machine: this.machine },
+        nodeId: identity.nodeId,
+        dataDir: config.dataDir,
+        raft: this.raft,
+        machine: this.machine,
         addresses: () => this.addresses,
       });
       this.driver = this.#makeDriver();
       this.boots = this.#makeBoots();
       this.time = this.#makeTime();
       this.expiry = new Expiry({ machine: this.machine, driver: this.driver, time: this.time });
-      this.level = this.#makeLevel();
+      this.levelRaiser = this.#makeLevelRaiser();
       this.quota = new Quota({
-        ...{ clock: env.clock, limits: config.limits, log: options.log },
-        ...{ store: this.store, persister: this.log, driver: this.driver },
+        clock: env.clock,
+        limits: config.limits,
+        log: options.log,
+        store: this.store,
+        persister: this.log,
+        driver: this.driver,
         machine: this.machine,
       });
       const { machine, driver, time, quota } = this;
       this.sweep = new ExpirySweep({ clock: env.clock, machine, driver, time, quota });
       this.history = new HistoryCompaction({
-        ...{ clock: env.clock, history: config.history, quota: this.quota },
-        ...{ machine: this.machine, raft: this.raft, driver: this.driver, time: this.time },
+        clock: env.clock,
+        history: config.history,
+        quota: this.quota,
+        machine: this.machine,
+        raft: this.raft,
+        driver: this.driver,
+        time: this.time,
         log: (line) => options.log("error", line),
       });
       this.freshness = this.#makeFreshness();
@@ -382,12 +395,14 @@ export class Replica {
     });
   }
 
-  #makeLevel(): ClusterLevel {
+  #makeLevelRaiser(): FeatureLevelRaiser {
     const { config, identity, accepted, level, log } = this.#options;
-    return new ClusterLevel({
+    return new FeatureLevelRaiser({
       levelMax: config.levelMax ?? Number.POSITIVE_INFINITY,
       firstLevel: foundingLevel(identity.members),
-      ...{ raft: this.raft, machine: this.machine, driver: this.driver },
+      raft: this.raft,
+      machine: this.machine,
+      driver: this.driver,
       members: () => this.members.inForce,
       supportedBy: (id) =>
         id === identity.nodeId ? level : accepted.levelOf(id, this.boots.admittedBoot(id) ?? ""),
@@ -457,7 +472,12 @@ export class Replica {
     const { env, config, folder, log, failed, accepted } = this.#options;
     folder.failed = (error) => failed(new KvraftError("IO_ERROR", messageOf(error)));
     return new MemberBoots({
-      ...{ clock: env.clock, nodeId: this.identity.nodeId, dataDir: config.dataDir, folder, log, failed },
+      clock: env.clock,
+      nodeId: this.identity.nodeId,
+      dataDir: config.dataDir,
+      folder,
+      log,
+      failed,
       raft: this.raft,
       machine: this.machine,
       driver: () => this.driver,
@@ -527,7 +547,11 @@ export class Replica {
     const { env, config } = this.#options;
     const { clusterId, nodeId } = this.identity;
     return new MemberAddresses({
-      ...{ env, clusterId, nodeId, address: config.servers[config.me]!, listed: config.servers },
+      env,
+      clusterId,
+      nodeId,
+      address: config.servers[config.me]!,
+      listed: config.servers,
       members: () => this.members.inForce.list,
       isMet: (id) => this.peers.isMet(id),
       announcedAddress: this.announcedAddress,
@@ -542,8 +566,12 @@ export class Replica {
     const { env, config, identity, prng, log, level, failed } = this.#options;
     const profile = ownProfile(config, level);
     return new Peers({
-      ...{ env, clusterId: identity.clusterId, nodeId: identity.nodeId },
-      ...{ address: peerAddressIn(profile), clientAddress: profile.address, level },
+      env,
+      clusterId: identity.clusterId,
+      nodeId: identity.nodeId,
+      address: peerAddressIn(profile),
+      clientAddress: profile.address,
+      level,
       chance: prng.fork(),
       peers: this.members.others,
       start: this.boots.start,

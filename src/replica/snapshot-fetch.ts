@@ -1,8 +1,9 @@
 import type { Clock } from "../env/clock.ts";
-import { problemOfLevel } from "../kv/feature-level.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
+import { problemOfFeatureLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import type { Install } from "../leveldb/install/install.ts";
-import type { LevelDB } from "../leveldb/store.ts";
+import type { Store } from "../leveldb/store.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -23,7 +24,7 @@ import { snapshotPieceBytes, snapshotPiecesAheadMax } from "./replica-limits.ts"
 
 export interface SnapshotFetchOptions {
   readonly clock: Clock;
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly driver: Driver;
   readonly call: (
     from: NodeId,
@@ -38,7 +39,7 @@ export interface SnapshotFetchOptions {
   readonly silentMs: number;
   readonly log: (line: string) => void;
   /** The highest feature level that this node supports. */
-  readonly level: number;
+  readonly level: FeatureLevel;
   /** Called when the offered snapshot needs a higher feature level than this build supports. */
   readonly tooOld: (error: KvraftError) => void;
   /** Called when the fetched snapshot has replaced the store's data, and is durable. */
@@ -193,7 +194,7 @@ class Transfer {
     const { driver, store, log, level, tooOld } = this.#options;
     const head = await this.#ask(method.openSnapshot, (body) => body.u8(0), decodeSnapshotHead);
     if (typeof head === "string") return head;
-    const problem = problemOfLevel("the state of the cluster", head.level, level);
+    const problem = problemOfFeatureLevel("the state of the cluster", head.level, level);
     if (problem !== undefined) {
       tooOld(problem);
       return problem.message;

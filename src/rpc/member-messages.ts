@@ -124,7 +124,8 @@ export function decodeJoin(reader: ByteReader): Join {
   const [nodeId, address] = [reader.id(), reader.text(addressBytesMax)];
   const [peerAddress, level, name] = [reader.text(addressBytesMax), reader.u16(), reader.text(nameBytesMax)];
   return {
-    ...{ nodeId, address },
+    nodeId,
+    address,
     ...(peerAddress !== "" && { peerAddress }),
     ...(level > 1 && { level }),
     ...(name !== "" && { name }),

@@ -1,3 +1,4 @@
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Message, NodeId } from "../raft/types.ts";
@@ -71,7 +72,7 @@ export class AcceptedPeers implements AcceptedConnections {
     return this.#of(nodeId, bootId, "control")?.context?.clientAddress;
   }
 
-  levelOf(nodeId: NodeId, bootId: string): number | undefined {
+  levelOf(nodeId: NodeId, bootId: string): FeatureLevel | undefined {
     return this.#of(nodeId, bootId, "control")?.context?.level;
   }
 

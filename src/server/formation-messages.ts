@@ -10,6 +10,7 @@
  * - `prepare` is 1 when the request proposes a cluster. Otherwise it is 0, and the fields in brackets are absent.
  * - `state`, `accepted`, `text` and `level` are explained at FormReply.
  */
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { FormationState } from "../replica/folder/identity.ts";
@@ -49,7 +50,7 @@ export interface FormReply {
    * The highest feature level that the answering server supports. A feature level says which commands and formats a cluster
    * may use (kv/DESIGN.md).
    */
-  readonly level: number;
+  readonly level: FeatureLevel;
 }
 
 const states: readonly FormationState[] = ["alone", "forming", "formed"];

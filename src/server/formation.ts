@@ -2,6 +2,7 @@ import { type ListedServer, peerAddressOf } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Disk } from "../env/disk/disk.ts";
 import type { Net } from "../env/net/net.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { formatAddress } from "../lib/address.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -25,7 +26,7 @@ export interface FormationOptions {
   readonly servers: readonly ListedServer[];
   readonly identity: Identity;
   /** The highest feature level (kv/DESIGN.md) that this server allows for the new cluster. */
-  readonly level: number;
+  readonly level: FeatureLevel;
   /** Returns a random id for a new cluster. */
   readonly newId: () => string;
   /** Logs which servers are still missing, and why. A new cluster needs all its servers. */
@@ -356,7 +357,7 @@ function clashingFolders(folder: string): KvraftError {
 export function answerFormed(
   servers: readonly ListedServer[],
   identity: Identity,
-  level: number,
+  level: FeatureLevel,
   request: FormRequest,
 ): FormReply {
   const { place, nodeId, clusterId } = identity;

@@ -39,7 +39,7 @@ export function refusalOf(hello: Hello, replica: Replica | undefined): Greeting[
     return { code: "node", text: `Node ${hello.nodeId} is not a member of cluster ${own}` };
   if (hello.start === undefined)
     return { code: "version", text: "A member says when its process was started; upgrade it" };
-  const { level } = replica.machine;
+  const level = replica.machine.featureLevel;
   if ((hello.level ?? 1) < level) {
     const text = `Cluster ${own} has level ${level}, and node ${hello.nodeId} supports less; upgrade that server`;
     return { code: "level", text };

@@ -1,5 +1,6 @@
 import type { ListedServer } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
@@ -27,7 +28,7 @@ export interface JoiningOptions {
   /** The addresses and the name of this node, from its configuration. */
   readonly address: ListedServer;
   /** The highest feature level that this node supports (see kv/DESIGN.md). */
-  readonly level: number;
+  readonly level: FeatureLevel;
   readonly log: (line: string) => void;
 }
 

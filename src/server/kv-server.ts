@@ -1,5 +1,5 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
-import type { ListedServer, SecurityConfig, ServerConfig } from "../config/config.ts";
+import type { ListedServer, LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
 import type { Timer } from "../env/clock.ts";
 import { appendTo } from "../env/disk/appended-file.ts";
@@ -7,6 +7,7 @@ import type { DiskLock } from "../env/disk/disk.ts";
 import type { Env } from "../env/env.ts";
 import { Prng } from "../env/prng.ts";
 import { realEnv } from "../env/real-env.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
 import type { Address } from "../lib/address.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -41,14 +42,12 @@ import { Joining } from "./joining.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
-import { PeerAdmission } from "./peer-slots.ts";
+import { PeerSlots } from "./peer-slots.ts";
 import { readResetMark } from "./reset-mark.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
 import { refusesJoin } from "./security/join-check.ts";
 import { ServerSecurity } from "./security/server-security.ts";
 import { describePorts, ServerPorts } from "./server-ports.ts";
-
-export type LogLevel = "error" | "warn" | "info" | "debug";
 
 export interface KVServerOptions {
   readonly log?: (level: LogLevel, line: string) => void;
@@ -57,7 +56,7 @@ export interface KVServerOptions {
   /** The address of any member of the cluster to join. A server that already belongs to a cluster stays in that cluster. */
   readonly join?: Address;
   /** Overrides the highest feature level that the server supports (see kv/DESIGN.md). Only tests set it. */
-  readonly level?: number;
+  readonly level?: FeatureLevel;
   /** Replaces the function that reads the files named in the setting `clusterKey`. Only simulations set this option. */
   readonly readFile?: ReadFile;
 }
@@ -94,7 +93,7 @@ export class KVServer {
 
   readonly gateway: Gateway;
   readonly #config: ServerConfig;
-  readonly #level: number;
+  readonly #level: FeatureLevel;
   readonly #env: Env;
   readonly #log: (level: LogLevel, line: string) => void;
   readonly #folder: DataFolder;
@@ -106,7 +105,7 @@ export class KVServer {
     each: (visit) => this.#ports.each("peer", visit),
     closeWhere: (mustClose, text) => this.#ports.closeWhere("peer", mustClose, text),
   });
-  readonly #admission = new PeerAdmission();
+  readonly #peerSlots = new PeerSlots();
   readonly #audit: AuditLog | undefined;
   #formation: Formation | undefined;
   #joining: Joining | undefined;
@@ -176,7 +175,10 @@ export class KVServer {
       this.#watchFolder();
       const { version } = packageJson;
       this.monitor = new Monitor({
-        ...{ env, config, version, ports: this.#ports },
+        env,
+        config,
+        version,
+        ports: this.#ports,
         node: () => this.#node,
         isStopping: () => this.#isStopping,
         certificates: () => security.expiries(),
@@ -369,7 +371,12 @@ export class KVServer {
     const leader = this.#node?.replica.leaderAddress ?? "";
     const timeMs = this.#node?.replica.time.leaseMs ?? 0;
     const welcome = {
-      ...{ clusterId, nodeId, timeMs, keyBytesMax: keyBytes, valueBytesMax: valueBytes, leader },
+      clusterId,
+      nodeId,
+      timeMs,
+      keyBytesMax: keyBytes,
+      valueBytesMax: valueBytes,
+      leader,
       bootId: this.#folder.boots.boot.id,
       servers: this.#node?.replica.serverAddresses.join(" ") ?? "",
       ...(this.#node && { start: this.#node.replica.boots.start }),
@@ -413,7 +420,7 @@ export class KVServer {
   ): string | undefined {
     const nodeId = hello.nodeId as NodeId;
     const isAdmitted = this.#node?.replica.boots.isAdmitted(nodeId, bootId) ?? false;
-    return this.#admission.admit(
+    return this.#peerSlots.admit(
       connection,
       { nodeId, purpose: hello.purpose, isAdmitted, isMember },
       this.#ports.unknownPeersMax,
@@ -479,7 +486,7 @@ export class KVServer {
   }
 
   #closed(connection: Connection<ConnectionInfo>, closing: Closing): void {
-    this.#admission.gone(connection);
+    this.#peerSlots.gone(connection);
     this.#node?.left(connection, closing.cause === "ended");
     this.#acceptedPeers.gone(connection);
     this.#log("debug", `the connection from ${connection.remote} is gone: ${closing.text}`);

@@ -167,7 +167,10 @@ export class NodeUsers {
       ended?.(status);
     };
     const caller: Caller = {
-      ...{ source: ownSource, login: clusterLogin, remainingMs: proposalMs, mayForward: true },
+      source: ownSource,
+      login: clusterLogin,
+      remainingMs: proposalMs,
+      mayForward: true,
       done: ({ status }) => end(status),
       refused: end,
       unknown: () => end("CommitTimeout"),

@@ -26,11 +26,11 @@ import { KvService } from "../service/kv-service.ts";
 import { RequestMeter } from "../service/request-meter.ts";
 import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
-import { ClusterWatch } from "./monitor/outage-detector.ts";
 import { ageProblemOf } from "./monitor/health-checks.ts";
+import { OutageDetector } from "./monitor/outage-detector.ts";
 import { summaryOf } from "./monitor/request-summary.ts";
 import { slowRequestLine } from "./monitor/slow-request.ts";
-import { StallWatch, stallParts } from "./monitor/stall-detector.ts";
+import { StallDetector, stallParts } from "./monitor/stall-detector.ts";
 import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { sidePortTitles } from "./side-ports.ts";
@@ -63,8 +63,8 @@ export class Node {
   readonly users: NodeUsers;
   readonly nativeSeries: SeriesByMethod;
   readonly requestMeter: RequestMeter;
-  readonly stalls: StallWatch;
-  readonly cluster: ClusterWatch;
+  readonly stalls: StallDetector;
+  readonly cluster: OutageDetector;
   /** Counts the bytes sent to and received from all clients. */
   readonly clientTraffic = new Traffic();
   readonly #options: NodeOptions;
@@ -89,20 +89,17 @@ export class Node {
     this.requestMeter = this.#makeRequestMeter();
     this.nativeSeries = seriesByMethod(this.requestMeter.byProtocol.get("native")!);
     this.#garbage = new GarbagePacer(env, [this.clientTraffic, replica.peers.traffic]);
-    this.stalls = new StallWatch({ clock, meter: driver.meter, dataDir: config.dataDir, log: options.log });
-    this.cluster = new ClusterWatch(clock, replica, (line) => options.log("warn", line));
+    this.stalls = new StallDetector({
+      clock,
+      meter: driver.meter,
+      dataDir: config.dataDir,
+      log: options.log,
+    });
+    this.cluster = new OutageDetector(clock, replica, (line) => options.log("warn", line));
 
     const leader = () => (raft.leader === identity.nodeId ? undefined : raft.leader);
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
-    this.service = new KvService({
-      ...{ clock, machine, driver, time, freshness, forwarder, level: replica.level },
-      expiry: replica.expiry,
-      quota: replica.quota,
-      revisionsInUse: replica.history.inUse,
-      limits: config.limits,
-      audit: options.audit,
-      isJoining: () => identity.state === "joined" && !members.hasAppliedOwnMembership,
-    });
+    this.service = this.#makeService(forwarder);
     this.db = new KeyValues(clock, this.service, machine, raft);
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     const replies = new Replies({
@@ -117,11 +114,16 @@ export class Node {
     this.#watchRequests = new WatchRequests({ watches: this.service.watches, replies, freshness, markDirty });
     this.#snapshotRequests = this.#makeSnapshotRequests(replies);
     this.#memberRequests = new MemberRequests({
-      ...{ clusterId: identity.clusterId, nodeId: identity.nodeId },
+      clusterId: identity.clusterId,
+      nodeId: identity.nodeId,
       profile: ownProfile(config, level),
-      ...{ clock, raft, driver, replies, leaderAddress },
+      clock,
+      raft,
+      driver,
+      replies,
+      leaderAddress,
       gate: this.service.gate,
-      levelInLog: () => replica.level.inLog,
+      levelInLog: () => replica.levelRaiser.inLog,
       members: () => members.inForce,
       logBytesAfter: (index) => log.bytesAfter(index),
       stateSentTo: (nodeId) => this.#snapshotRequests.sentTo(nodeId),
@@ -130,7 +132,11 @@ export class Node {
     this.users = new NodeUsers(options, replica, this.service, replies);
     const loginRequests = new LoginRequests(this.users.logins, replies);
     this.#requests = new ClientRequests({
-      ...{ service: this.service, forwarder, replies, leaderAddress, level },
+      service: this.service,
+      forwarder,
+      replies,
+      leaderAddress,
+      level,
       isReady: () => driver.isReady,
       others: (replyTo, reader, head) =>
         loginRequests.dispatch(replyTo, reader, head) ||
@@ -139,12 +145,7 @@ export class Node {
         this.#snapshotRequests.dispatch(replyTo, reader, head.remainingMs),
       statusJson: () => JSON.stringify(this.#status()),
     });
-    this.#ownAddress = new OwnAddress({
-      ...{ env, clusterId: identity.clusterId, nodeId: identity.nodeId },
-      ...{ address: config.servers[config.me]!, level, listed: config.servers, join: options.join },
-      others: () => replica.addresses.clientAddresses,
-      ...{ log: options.log, failed: options.failed },
-    });
+    this.#ownAddress = this.#makeOwnAddress();
     try {
       this.#ownAddress.check(members.inForce.list);
       this.#expire();
@@ -192,9 +193,50 @@ export class Node {
       store,
       driver,
       replies,
-      level: () => machine.level,
+      level: () => machine.featureLevel,
       logBytes: () => log.bytes,
       problemOfBackup: () => problemOfBackup(env),
+    });
+  }
+
+  #makeService(forwarder: Forwarder): KvService {
+    const { replica } = this;
+    const options = this.#options;
+    const { config, identity } = options;
+    const { clock } = options.env;
+    const { driver, machine, members, time, freshness } = replica;
+    return new KvService({
+      clock,
+      machine,
+      driver,
+      time,
+      freshness,
+      forwarder,
+      level: replica.levelRaiser,
+      expiry: replica.expiry,
+      quota: replica.quota,
+      revisionsInUse: replica.history.inUse,
+      limits: config.limits,
+      audit: options.audit,
+      isJoining: () => identity.state === "joined" && !members.hasAppliedOwnMembership,
+    });
+  }
+
+  #makeOwnAddress(): OwnAddress {
+    const { replica } = this;
+    const options = this.#options;
+    const { env, config, identity, level } = options;
+    return new OwnAddress({
+      env,
+      clusterId: identity.clusterId,
+      nodeId: identity.nodeId,
+      address: config.servers[config.me]!,
+      level,
+      listed: config.servers,
+      join: options.join,
+      others: () => replica.addresses.clientAddresses,
+      log: options.log,
+      failed: options.failed,
     });
   }
 
@@ -256,7 +298,7 @@ export class Node {
     this.cluster.check();
     this.replica.quota.check();
     this.replica.time.check();
-    this.replica.level.check();
+    this.replica.levelRaiser.check();
     this.replica.history.check();
     this.replica.sweep.check();
     this.service.expire();

@@ -1,6 +1,7 @@
 import type { ListedServer } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Net } from "../env/net/net.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -15,7 +16,7 @@ export interface OwnAddressOptions {
   /** This node's own entry in the setting `servers`. */
   readonly address: ListedServer;
   /** The highest feature level that this node supports (kv/DESIGN.md). */
-  readonly level: number;
+  readonly level: FeatureLevel;
   /** All servers in the configuration of this node. */
   readonly listed: readonly ListedServer[];
   /** Returns the addresses at which clients find the other members. */

@@ -21,7 +21,7 @@ export interface Applicant {
  *
  * When a peer exceeds its limit, this class closes the peer's oldest connection, which has probably hung.
  */
-export class PeerAdmission {
+export class PeerSlots {
   /**
    * The incoming connections of peers, in groups, oldest first. Connections are in the same group if they have the same node
    * id, purpose and `isAdmitted`. When a group has too many connections, its oldest one is closed.

@@ -152,7 +152,10 @@ export class ServerPorts {
     const { env, config, openRequestsMax } = this.#options;
     const { limits } = config;
     const options: ListenerOptions = {
-      ...{ host, port, ...roles, connectionsMax },
+      host,
+      port,
+      ...roles,
+      connectionsMax,
       security: {
         ...this.#options.security.ofPort(roles.roles),
         address: formatAddress(peerAddressOf(config.servers[config.me]!)),

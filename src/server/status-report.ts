@@ -18,7 +18,7 @@ export function statusOf(
     term,
     commit,
     applied: driver.applied.index,
-    level: machine.level,
+    level: machine.featureLevel,
     supportedLevel,
     revision: machine.revision,
     firstIndex,
@@ -36,7 +36,10 @@ export function statusOf(
 export function countersOf({ driver, peers }: Replica, clients: Traffic): Record<string, number> {
   const { turns, logWrites, logEntries, appends } = driver.meter;
   return {
-    ...{ turns, logWrites, logEntries, appends },
+    turns,
+    logWrites,
+    logEntries,
+    appends,
     socketWrites: clients.writes + peers.traffic.writes,
     socketBytes: clients.sentBytes + peers.traffic.sentBytes,
     peerSocketWrites: peers.traffic.writes,

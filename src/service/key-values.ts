@@ -8,6 +8,7 @@ import {
   transactionCommand,
   usersCommand,
 } from "../kv/command.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { Selection } from "../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { decodeLeasePage, type ListedLease, leasesRead } from "../kv/lease/lease-read.ts";
@@ -86,8 +87,8 @@ export class KeyValues {
     return Math.max(this.#machine.revision, this.#answeredRevision);
   }
 
-  get featureLevel(): number {
-    return this.#machine.level;
+  get featureLevel(): FeatureLevel {
+    return this.#machine.featureLevel;
   }
 
   get term(): number {

@@ -13,9 +13,9 @@ import type { EntryId } from "../raft/types.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
 import type { Expiry } from "../replica/expiry.ts";
+import type { FeatureLevelRaiser } from "../replica/feature-level-raiser.ts";
 import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
-import type { ClusterLevel } from "../replica/feature-level-raiser.ts";
 import type { Quota } from "../replica/quota.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { AuditLog } from "./access/audit-log.ts";
@@ -41,7 +41,7 @@ export interface KvServiceOptions {
     "prepare" | "isAhead" | "nextStampMs" | "leaseMs" | "wallMs" | "correctedIndex"
   >;
   readonly expiry: Pick<Expiry, "proposeIfDue">;
-  readonly level: Pick<ClusterLevel, "refusalOf">;
+  readonly level: Pick<FeatureLevelRaiser, "refusalOf">;
   readonly freshness: Pick<Freshness, "ageMs">;
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly forwarder: Forwarding;
@@ -297,7 +297,7 @@ export class KvService {
   #giveTime(reads: readonly Read[]): number | undefined {
     const { machine, time } = this.#options;
     const hasTtls = machine.firstExpiryMs !== Number.POSITIVE_INFINITY;
-    if (machine.level < overdueLevel || (!hasTtls && machine.leases.size === 0)) return 0;
+    if (machine.featureLevel < overdueLevel || (!hasTtls && machine.leases.size === 0)) return 0;
     if (hasTtls && !time.prepare()) return undefined;
     const { leaseMs } = time;
     for (const read of reads) read.leaseMs = leaseMs;
@@ -419,17 +419,17 @@ export class KvService {
       caller.refused("ErrSessionEnded", text);
       return true;
     }
-    const admission = this.#options.machine.admit(session, caller.login?.principal ?? nobody.principal);
-    if (admission.kind === "duplicate")
+    const verdict = this.#options.machine.admit(session, caller.login?.principal ?? nobody.principal);
+    if (verdict.kind === "duplicate")
       caller.done(
         resultForRetry(
-          admission.result,
+          verdict.result,
           command,
           this.gate.rightsOf(caller.login),
-          this.#options.machine.level,
+          this.#options.machine.featureLevel,
         ),
       );
-    else if (admission.kind === "refuse" && admission.status === "ErrSessionEnded")
+    else if (verdict.kind === "refuse" && verdict.status === "ErrSessionEnded")
       caller.refused("ErrSessionEnded", `The session ${session.name} has ended; open another one`);
     else return false;
     return true;
@@ -442,7 +442,7 @@ export class KvService {
   #problemOf(command: KeyCommand, bytes: number): Problem | undefined {
     const { machine, level, limits, quota } = this.#options;
     const wanted = levelOf(command);
-    if (wanted > machine.level) {
+    if (wanted > machine.featureLevel) {
       const problem = level.refusalOf(wanted);
       // A client has an older form of such a transaction. It must not wait for a member that is away.
       return command.type === "transaction" && wanted === wideLevel

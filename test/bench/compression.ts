@@ -10,8 +10,8 @@ import { tmpdir } from "node:os";
 import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { SqliteTables } from "../../src/env/tables/sqlite-tables.ts";
-import { LevelDB } from "../../src/leveldb/store.ts";
 import type { Compression } from "../../src/leveldb/run/table-layout.ts";
+import { Store } from "../../src/leveldb/store.ts";
 import { type Bytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { MemoryWorkers } from "../unit/leveldb/memory-workers.ts";
 
@@ -54,7 +54,7 @@ function measure(rows: readonly [Bytes, Bytes][], compression: Compression): num
   const folder = mkdtempSync(`${tmpdir()}/kvraft-compression-`);
   const files = { disk: new BunDisk(), tables: new SqliteTables() };
   const options = { createIfMissing: true, cacheBytesMax: 0, blockBytes, compression };
-  const store = LevelDB.open({ ...files, workers: new MemoryWorkers(files) }, folder, options);
+  const store = Store.open({ ...files, workers: new MemoryWorkers(files) }, folder, options);
   try {
     for (const [key, value] of rows) store.put(key, value);
     const flush = microsecondsOf(keys, () => store.flush({ index: 1, term: 1 }));

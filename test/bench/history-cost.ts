@@ -7,11 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultHistory, defaultLimits } from "../../src/config/config.ts";
 import { realEnv } from "../../src/env/real-env.ts";
-import { compactCommand, encodeCommand, levelCommand } from "../../src/kv/command.ts";
+import { compactCommand, encodeCommand, featureLevelCommand } from "../../src/kv/command.ts";
 import { nobody } from "../../src/kv/command-head.ts";
 import { stateRetention } from "../../src/kv/history/state-retention.ts";
 import { StateMachine } from "../../src/kv/state-machine.ts";
-import { LevelDB } from "../../src/leveldb/store.ts";
+import { Store } from "../../src/leveldb/store.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
 
@@ -31,7 +31,7 @@ const commands = Array.from({ length: keys }, (_, key) => putCommand((key * 7919
 
 /** A state in a store with its own worker thread, as a server has it. */
 class State {
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly machine: StateMachine;
   #index = 0;
 
@@ -41,7 +41,7 @@ class State {
       createIfMissing: true,
       memtableBytesMax: defaultLimits.memtableBytes,
     };
-    this.store = LevelDB.open(realEnv(), folder, options);
+    this.store = Store.open(realEnv(), folder, options);
     this.machine = new StateMachine(this.store, 0);
   }
 
@@ -71,7 +71,7 @@ function median(values: readonly number[]): number {
 
 const folder = mkdtempSync(join(tmpdir(), "kvraft-bench-"));
 const [without, withHistory] = [new State(join(folder, "1")), new State(join(folder, "2"))];
-withHistory.apply(levelCommand(2));
+withHistory.apply(featureLevelCommand(2));
 const [plain, kept]: [number[], number[]] = [[], []];
 for (let at = 0; at < rounds; at++) {
   plain.push(await round(without));

@@ -3,7 +3,7 @@
  * until all merges are done. `history` is the number of sequence numbers that stay readable; 0 for a store without history.
  */
 import { realEnv } from "../../src/env/real-env.ts";
-import { LevelDB } from "../../src/leveldb/store.ts";
+import { Store } from "../../src/leveldb/store.ts";
 import { endPart, partOptions } from "./store-child.ts";
 import { folderBytes, folderMark } from "./store-files.ts";
 import { Turns } from "./store-heartbeat.ts";
@@ -27,7 +27,7 @@ const batch = new StoreBatch(new StoreWorkload(seed));
 const turns = new Turns();
 let index = 0;
 
-const db = LevelDB.open(realEnv(), folder, {
+const db = Store.open(realEnv(), folder, {
   createIfMissing: true,
   memtableBytesMax,
   versioned: history === 0 ? undefined : { start: new Uint8Array(0) },

@@ -3,7 +3,7 @@
  * random order, waits until all merges are done, and reads them again.
  */
 import { realEnv } from "../../src/env/real-env.ts";
-import { LevelDB } from "../../src/leveldb/store.ts";
+import { Store } from "../../src/leveldb/store.ts";
 import { endPart, endProgress, partOptions, progress } from "./store-child.ts";
 import { folderBytes, folderMark } from "./store-files.ts";
 import { Heartbeat, nowMs, type Span, type Stops, Turns } from "./store-heartbeat.ts";
@@ -67,7 +67,7 @@ const mergeSpans: Span[] = [];
 let index = 0;
 
 const rssBeforeBytes = process.memoryUsage().rss;
-const db = LevelDB.open(realEnv(), folder, {
+const db = Store.open(realEnv(), folder, {
   createIfMissing: true,
   memtableBytesMax,
   failed: (error) => {

@@ -1,6 +1,6 @@
 /** A part of the store's benchmark: opens the store of another part, as a node does at its start. */
 import { realEnv } from "../../src/env/real-env.ts";
-import { LevelDB } from "../../src/leveldb/store.ts";
+import { Store } from "../../src/leveldb/store.ts";
 import { endPart, partOptions } from "./store-child.ts";
 
 export interface OpenFigures {
@@ -11,7 +11,7 @@ export interface OpenFigures {
 const { folder, memtableBytesMax } = partOptions();
 const env = realEnv();
 const beganMs = performance.now();
-const db = LevelDB.open(env, folder, { memtableBytesMax });
+const db = Store.open(env, folder, { memtableBytesMax });
 const openMs = performance.now() - beganMs;
 const files = Number(db.getProperty("kvraft.files"));
 db.close();

@@ -152,7 +152,7 @@ test("only env and cli touch the world", () => {
 
 test("every file is used", () => {
   const used = new Set(files.flatMap((file) => importsOf(file).map(({ target }) => target)));
-  // The program, the library, and what is there for simulators and tests.
+  // The program, the library, and what they load on demand.
   const roots = [
     "src/main.ts",
     "src/embedded/kvraft-level.ts",
@@ -164,8 +164,6 @@ test("every file is used", () => {
     "src/cli/program.ts",
     "src/cli/server/http-port.ts",
     "src/cli/server/etcd-port.ts",
-    "test/unit/raft/invariants.ts",
-    "test/unit/raft/describe.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);
 });

@@ -9,7 +9,7 @@
 import type { SessionStamp } from "../../kv/command-head.ts";
 import { metaKey, sessionPrefix, userKey } from "../../kv/keys.ts";
 import { encodeMeta, readMeta } from "../../kv/state-machine.ts";
-import type { Store } from "../../kv/state-store.ts";
+import type { StateStore } from "../../kv/state-store.ts";
 import { type Bytes, toHex } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -22,12 +22,12 @@ const deleteType = 2;
 
 export class OldStateMachine {
   revision = 0;
-  readonly #store: Store;
+  readonly #store: StateStore;
   readonly #sessions: OldSessions;
   #clockMs = 0;
 
   /** Throws CORRUPTION if the store does not hold a state of version 0.1. */
-  constructor(store: Store) {
+  constructor(store: StateStore) {
     this.#store = store;
     this.#sessions = decoding("the state", () => new OldSessions(this.#readMeta(), sessionsIn(store)));
   }
@@ -64,7 +64,7 @@ export class OldStateMachine {
 }
 
 /** Yields the stored sessions. Their names are in hexadecimal digits, like those of `decodeCommand`. */
-function* sessionsIn(store: Store): Generator<[string, Bytes]> {
+function* sessionsIn(store: StateStore): Generator<[string, Bytes]> {
   const iterator = store.newIterator();
   try {
     for (iterator.seek(sessionPrefix); iterator.valid(); iterator.next()) {

@@ -24,7 +24,9 @@ export async function makeAuthority(name: string, validity: Validity): Promise<K
   const keys = await newKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     name: subjectOf(`${name} ${randomBytes(4).toString("hex")}`),
-    ...{ keys, signingAlgorithm: algorithm, ...validity },
+    keys,
+    signingAlgorithm: algorithm,
+    ...validity,
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
@@ -53,7 +55,10 @@ export async function issue(
       : ({ type: "ip", value: certifiedIp(host) } as const),
   );
   const certificate = await x509.X509CertificateGenerator.create({
-    ...{ subject: subjectOf(name), publicKey: keys.publicKey, notBefore: validity.notBefore, ...signer },
+    subject: subjectOf(name),
+    publicKey: keys.publicKey,
+    notBefore: validity.notBefore,
+    ...signer,
     notAfter: validity.notAfter < issuer.notAfter ? validity.notAfter : issuer.notAfter,
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
@@ -91,7 +96,10 @@ export async function revoke(ca: KeyPair, certificates: readonly string[], befor
   // Always give a revocation reason. Otherwise the X.509 library writes an empty extension list, which BoringSSL refuses.
   const reason = x509.X509CrlReason.privilegeWithdrawn;
   const list = await x509.X509CrlGenerator.create({
-    ...{ ...signer, thisUpdate, nextUpdate: issuer.notAfter, extensions: keyId },
+    ...signer,
+    thisUpdate,
+    nextUpdate: issuer.notAfter,
+    extensions: keyId,
     entries: [...dates].map(([serialNumber, revocationDate]) => ({ serialNumber, revocationDate, reason })),
   });
   return [list, ...foreign]

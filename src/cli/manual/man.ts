@@ -25,12 +25,19 @@ function manualPage(groups: readonly CommandGroup[]): string {
   return [
     `.TH KVRAFT 1 "" "kvraft ${programVersion()}"`,
     // Turn off hyphenation and justification. An inserted hyphen would look like part of a flag or a path.
-    ...[".nh", ".ad l"],
-    ...[".SH NAME", "kvraft \\- a replicated key-value database"],
-    ...[".SH SYNOPSIS", ".B kvraft", "<command> [arguments] [flags]"],
-    ...[".SH OPTIONS", ...flagList(globalFlags), ...paragraphs(endpointsHelp)],
+    ".nh",
+    ".ad l",
+    ".SH NAME",
+    "kvraft \\- a replicated key-value database",
+    ".SH SYNOPSIS",
+    ".B kvraft",
+    "<command> [arguments] [flags]",
+    ".SH OPTIONS",
+    ...flagList(globalFlags),
+    ...paragraphs(endpointsHelp),
     ...groups.flatMap(({ title, commands }) => [`.SH ${title.toUpperCase()}`, ...commands.flatMap(section)]),
-    ...[".SH EXIT STATUS", ...paragraphs(exitStatusHelp)],
+    ".SH EXIT STATUS",
+    ...paragraphs(exitStatusHelp),
     "",
   ].join("\n");
 }
@@ -41,7 +48,11 @@ function section(command: Command): string[] {
     roff(`${command.summary}.`),
     ...paragraphs(command.details?.split("\n") ?? []),
     ...flagList(command.flags),
-    ...[".PP", "Examples:", ".RS", ...command.examples.flatMap((line) => [roff(line), ".br"]), ".RE"],
+    ".PP",
+    "Examples:",
+    ".RS",
+    ...command.examples.flatMap((line) => [roff(line), ".br"]),
+    ".RE",
   ];
 }
 

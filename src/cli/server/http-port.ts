@@ -25,7 +25,13 @@ export function openHttpPort(
 ): HttpServer {
   const { gateway, monitor, address } = server;
   const port = new HttpServer({
-    ...{ env, limits, log, address, gateway, monitor, parseTransaction },
+    env,
+    limits,
+    log,
+    address,
+    gateway,
+    monitor,
+    parseTransaction,
     settings: http,
     tls: server.security.tls,
     build: buildOfProgram(),

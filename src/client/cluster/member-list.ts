@@ -91,7 +91,13 @@ function memberOf(value: unknown): MemberStatus | undefined {
   const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
   const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];
   return {
-    ...{ nodeId, address, role, match, lag, lagBytes, behind },
+    nodeId,
+    address,
+    role,
+    match,
+    lag,
+    lagBytes,
+    behind,
     ...(name !== undefined && { name }),
     ...(peerAddress !== undefined && { peerAddress }),
     isActive: isKnown ? isActive === true : undefined,

@@ -3,8 +3,8 @@
  * MiB of JSON escapes. Encoding them at once took 137 ms, which is close to an election timeout.
  */
 import { toUtf8 } from "../../lib/bytes.ts";
-import { jsonPieceLength } from "../../port/http-limits.ts";
 import { type BodyStream, type HeaderFields, type HttpResponse, jsonResponse } from "../../port/response.ts";
+import { jsonPieceLength } from "../api-limits.ts";
 import type { ApiCall } from "./route.ts";
 
 /** Returns the result of `make` as a JSON response. A large result is encoded and streamed in pieces. */

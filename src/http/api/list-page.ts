@@ -1,5 +1,5 @@
-import { listBytesMax, listRowsDefault } from "../../port/http-limits.ts";
 import type { HeaderFields, HttpResponse } from "../../port/response.ts";
+import { listBytesMax, listRowsDefault } from "../api-limits.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import type { ApiCall } from "./route.ts";
 

@@ -5,7 +5,7 @@ import { parseDuration } from "../../config/units.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { type Bytes, fromHex, fromUtf8Strict } from "../../lib/bytes.ts";
 import { badRequest, quoted } from "../../port/http-error.ts";
-import { listRowsDefault, listRowsMax } from "../../port/http-limits.ts";
+import { listRowsDefault, listRowsMax } from "../api-limits.ts";
 
 interface Parameter<Value> {
   readonly description: string;

@@ -4,7 +4,7 @@ import type { Exchange } from "../../port/exchange.ts";
 import type { HttpResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { HttpHost } from "../http-host.ts";
-import type { Counted, RequestAdmission } from "../request-guard.ts";
+import type { Counted, RequestGuard } from "../request-guard.ts";
 import type { Given, ParameterName } from "./parameters.ts";
 import type { SchemaName } from "./schemas.ts";
 
@@ -15,7 +15,7 @@ export interface ApiCall {
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Bytes;
   readonly exchange: Exchange;
-  readonly admission: RequestAdmission;
+  readonly guard: RequestGuard;
   readonly turns: TurnBudget;
   /** A KVClient connected to this server, logged in as the request's user. It is opened on first access. */
   readonly client: KVClient;

@@ -1,6 +1,7 @@
-import { HttpError, quoted, wrongMethod } from "../../port/http-error.ts";
+import { HttpError, quoted } from "../../port/http-error.ts";
 import type { RequestHead } from "../../port/request-head.ts";
 import { jsonResponse } from "../../port/response.ts";
+import { wrongMethod } from "../api-errors.ts";
 import { clusterRoutes } from "./cluster-routes.ts";
 import { healthRoutes } from "./health-routes.ts";
 import { keyRoutes } from "./key-routes.ts";

@@ -17,12 +17,12 @@ export const userRoutes: readonly Route[] = [
     responses: { 200: "Auth" },
     isPublic: true,
     counts: "nothing",
-    answer: async ({ admission, host, headers, exchange }) => {
-      const visitor = await admission.identify(headers, exchange).catch((error: unknown) => {
+    answer: async ({ guard, host, headers, exchange }) => {
+      const visitor = await guard.identify(headers, exchange).catch((error: unknown) => {
         if (!(error instanceof HttpError && error.status === 401)) throw error;
       });
       const user = visitor?.name || undefined;
-      return jsonResponse({ usersOn: host.gateway.usersAreOn, user, writesAllowed: admission.allowsWrites });
+      return jsonResponse({ usersOn: host.gateway.usersAreOn, user, writesAllowed: guard.allowsWrites });
     },
   },
   {
@@ -36,10 +36,7 @@ export const userRoutes: readonly Route[] = [
     counts: "nothing",
     answer: async (call) => {
       const { user, password } = await textsOf(call, ["user", "password"]);
-      const { token, lifeMs, isUnsure } = await call.admission.logIn(
-        passwordOf(user, password),
-        call.exchange,
-      );
+      const { token, lifeMs, isUnsure } = await call.guard.logIn(passwordOf(user, password), call.exchange);
       if (isUnsure) throw usersUnknown();
       if (token === "")
         throw unauthenticated("There is no such user. Users are off, so requests need no token");

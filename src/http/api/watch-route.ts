@@ -12,9 +12,10 @@ import type { Watch, WatchUpdate } from "../../client/kv-client.ts";
 import { eventJson } from "../../client/record-json.ts";
 import type { Timer } from "../../env/clock.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
-import { badRequest, HttpError, httpErrorOf, quoted } from "../../port/http-error.ts";
-import { callMsMax, keepAliveEveryMs } from "../../port/http-limits.ts";
+import { badRequest, HttpError, quoted } from "../../port/http-error.ts";
 import type { BodyStream, HttpResponse } from "../../port/response.ts";
+import { httpErrorOf } from "../api-errors.ts";
+import { callMsMax, keepAliveEveryMs } from "../api-limits.ts";
 import { isOnePiece, jsonLineStream } from "./large-json.ts";
 import type { ApiCall, Route } from "./route.ts";
 

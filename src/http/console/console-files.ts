@@ -1,6 +1,6 @@
 import { bundleConsole } from "../../../web/bundle.ts" with { type: "macro" };
-import { wrongMethod } from "../../port/http-error.ts";
 import type { RequestHead } from "../../port/request-head.ts";
+import { wrongMethod } from "../api-errors.ts";
 
 const { page, script, version, styleHash } = bundleConsole();
 

@@ -41,7 +41,7 @@ export function checkCompact(reader: ByteReader): void {
 export function executeCompact(state: State, command: CompactCommand): Result {
   const revision = command.revision === 0 ? state.revision : command.revision;
   const isPossible = revision >= state.compactRevision && revision <= state.revision;
-  const isRepeated = revision === state.compactRevision && state.level >= wideLevel;
+  const isRepeated = revision === state.compactRevision && state.featureLevel >= wideLevel;
   if (isPossible) raiseCompactRevision(state, revision);
   const status: Status = isPossible ? "OK" : "ErrRevision";
   const payload = new ByteWriter(8);

@@ -2,8 +2,8 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
-import { userKey } from "../keys.ts";
 import { historyLevel } from "../feature-level.ts";
+import { userKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
@@ -31,6 +31,6 @@ export function executeDelete(state: State, command: DeleteCommand): Result {
   if (state.store.get(key) === undefined) return plainResult("ErrNoKey", state.revision);
   state.store.delete(key, ++state.revision);
   state.leases.detach(command.key, state.revision);
-  if (state.level >= historyLevel) state.events.add(state.revision, "delete", command.key, 0, true);
+  if (state.featureLevel >= historyLevel) state.events.add(state.revision, "delete", command.key, 0, true);
   return plainResult("OK", state.revision);
 }

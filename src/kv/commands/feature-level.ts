@@ -2,17 +2,19 @@
  * The encoding and execution of the `level` command. Its body is the new feature level, a u16. The command belongs to no
  * client session, because it comes from the leader itself, not from a client.
  */
+
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
-import { checkLevel, historyLevel } from "../feature-level.ts";
+import type { FeatureLevel } from "../feature-level.ts";
+import { checkFeatureLevel, historyLevel } from "../feature-level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { raiseCompactRevision } from "./compact.ts";
 
 /** Raises the cluster's feature level. A higher level allows newer commands in the log, and newer formats in the state. */
-export class LevelCommand extends CommandHead {
+export class FeatureLevelCommand extends CommandHead {
   readonly type = "level";
-  readonly level: number;
+  readonly level: FeatureLevel;
 
   constructor(reader: ByteReader) {
     super(reader);
@@ -20,11 +22,11 @@ export class LevelCommand extends CommandHead {
   }
 }
 
-export function encodeLevelCommand(writer: ByteWriter, command: LevelCommand): void {
+export function encodeFeatureLevelCommand(writer: ByteWriter, command: FeatureLevelCommand): void {
   writer.u16(command.level);
 }
 
-export function checkLevelCommand(reader: ByteReader): void {
+export function checkFeatureLevelCommand(reader: ByteReader): void {
   readLevel(reader);
 }
 
@@ -32,14 +34,14 @@ export function checkLevelCommand(reader: ByteReader): void {
  * Raises the cluster's feature level, and never lowers it. Each level turns on new features: for example, `historyLevel`
  * keeps old revisions. If this build does not support the level, throws the error LEVEL, which stops the node.
  */
-export function executeLevel(state: State, { level }: LevelCommand): Result {
-  checkLevel("the state of the cluster", level, state.supportedLevel);
-  if (state.level < historyLevel && level >= historyLevel) raiseCompactRevision(state, state.revision);
-  state.level = Math.max(state.level, level);
+export function executeFeatureLevel(state: State, { level }: FeatureLevelCommand): Result {
+  checkFeatureLevel("the state of the cluster", level, state.supportedLevel);
+  if (state.featureLevel < historyLevel && level >= historyLevel) raiseCompactRevision(state, state.revision);
+  state.featureLevel = Math.max(state.featureLevel, level);
   return plainResult("OK", state.revision);
 }
 
-function readLevel(reader: ByteReader): number {
+function readLevel(reader: ByteReader): FeatureLevel {
   const level = reader.u16();
   if (level === 0) throw new DecodeError("a level is at least 1, found 0");
   return level;

@@ -2,8 +2,8 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
-import { userKey } from "../keys.ts";
 import { historyLevel } from "../feature-level.ts";
+import { userKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
@@ -36,6 +36,6 @@ export function executePut(state: State, command: PutCommand): Result {
   const lease = state.leases.pinnedLeaseOf(key);
   state.store.put(userKey(key), value, ++state.revision, lease === undefined ? undefined : { lease });
   if (lease === undefined) state.leases.detach(key, state.revision);
-  if (state.level >= historyLevel) state.events.put(state.revision, key, value.length);
+  if (state.featureLevel >= historyLevel) state.events.put(state.revision, key, value.length);
   return plainResult("OK", state.revision);
 }

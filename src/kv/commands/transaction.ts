@@ -5,9 +5,9 @@ import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import { type Execution, type OnChange, type Steps, stepBytes, writtenAtOnceMax } from "../execution.ts";
 import { Overdue } from "../expiry/overdue.ts";
+import { historyLevel, wideLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { historyLevel, wideLevel } from "../feature-level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import { type State, wallMsAt } from "../state.ts";
@@ -59,7 +59,7 @@ export class TransactionExecution implements Execution {
     this.#circumstances = {
       wallMs: wallMsAt(state, timeMs),
       revision: state.revision + 1,
-      leaseLimits: state.level < wideLevel ? firstLimits : isReader ? readerLimits : wideLimits,
+      leaseLimits: state.featureLevel < wideLevel ? firstLimits : isReader ? readerLimits : wideLimits,
       overdue: Overdue.at(state, timeMs),
     };
     this.#steps = new TransactionSteps(state, this.#circumstances);
@@ -112,7 +112,7 @@ export class TransactionExecution implements Execution {
     leases.writeGrants(state.clockMs, state.revision);
     noteLifetimes(state, changes);
     if (buffer.clearances.length > 0) yield* writeWithClearances(state, buffer, changes, changed);
-    else if (state.level >= historyLevel) noteChanges(state, changes);
+    else if (state.featureLevel >= historyLevel) noteChanges(state, changes);
     leases.writeRevocations(state.revision);
     return { status, revision: state.revision, payload: payloadOf(this.#steps) };
   }

@@ -14,7 +14,7 @@ import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { expiryPrefix, userKey } from "../keys.ts";
 import { expireBytesMax, sweptRowsMax } from "../state-limits.ts";
-import type { Store } from "../state-store.ts";
+import type { StateStore } from "../state-store.ts";
 
 const keyOffset = 9;
 /**
@@ -29,11 +29,11 @@ export const expiryIndexStart: Bytes = expiryRowKey(0, emptyBytes);
 export class ExpiryIndex {
   /** How many rows this process has removed. Not replicated. */
   removedCount = 0;
-  readonly #store: Store;
+  readonly #store: StateStore;
   #walkFrom: Bytes = emptyBytes;
   #firstMs = Number.POSITIVE_INFINITY;
 
-  constructor(store: Store) {
+  constructor(store: StateStore) {
     this.#store = store;
   }
 

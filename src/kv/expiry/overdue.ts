@@ -1,9 +1,9 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { OnChange, Steps } from "../execution.ts";
+import { overdueLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import { nameOf } from "../lease/lease-table.ts";
-import { overdueLevel } from "../feature-level.ts";
 import { isAboutLeases, isList, type RangeRead } from "../range-read.ts";
 import type { State } from "../state.ts";
 import { expireBytesMax, expireCountMax } from "../state-limits.ts";
@@ -32,7 +32,7 @@ export class Overdue {
     const isAnyDue =
       state.expiries.firstMs <= leaseMs + state.wallOffsetMs ||
       (state.leases.first?.deadlineMs ?? Number.POSITIVE_INFINITY) <= leaseMs;
-    return isAnyDue && state.level >= overdueLevel ? new Overdue(state, leaseMs) : undefined;
+    return isAnyDue && state.featureLevel >= overdueLevel ? new Overdue(state, leaseMs) : undefined;
   }
 
   private constructor(state: State, leaseMs: number) {

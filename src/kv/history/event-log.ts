@@ -1,6 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
-import type { Store, StoreIterator } from "../state-store.ts";
+import type { StateStore, StoreIterator } from "../state-store.ts";
 import { type Event, eventsFrom, lastRow, newEventIterator, rowOf } from "./event-reader.ts";
 import {
   changeBytes,
@@ -68,7 +68,7 @@ export interface HistoryListener {
  */
 export class EventLog {
   listener: HistoryListener | undefined = undefined;
-  readonly #store: Store;
+  readonly #store: StateStore;
   readonly #clocks: Clocks;
   /**
    * A buffer that collects the newest events in encoded form. They are written to the store together, under one key, as one
@@ -90,7 +90,7 @@ export class EventLog {
   /** True if all events in `#row` are written to the store. */
   #isSaved = true;
 
-  constructor(store: Store, clocks: Clocks) {
+  constructor(store: StateStore, clocks: Clocks) {
     this.#store = store;
     this.#clocks = clocks;
   }

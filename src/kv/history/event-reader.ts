@@ -1,7 +1,7 @@
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
-import type { Store, StoreIterator } from "../state-store.ts";
+import type { StateStore, StoreIterator } from "../state-store.ts";
 import {
   type EventKind,
   eventKinds,
@@ -36,12 +36,12 @@ export interface EventRow {
  * Returns an iterator over the stored events. The iterator stops at tombstones instead of skipping them. In the store,
  * millions of deleted client keys may follow the last event, and skipping them all could take seconds.
  */
-export function newEventIterator(store: Store): StoreIterator {
+export function newEventIterator(store: StateStore): StoreIterator {
   return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
 }
 
 /** Returns the newest row (batch of events) in the store, or undefined if there is none. */
-export function lastRow(store: Store): EventRow | undefined {
+export function lastRow(store: StateStore): EventRow | undefined {
   const iterator = newEventIterator(store);
   try {
     seekBefore(iterator, eventsEnd);

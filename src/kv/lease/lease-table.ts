@@ -4,7 +4,7 @@ import { DecodeError } from "../../lib/codec.ts";
 import { writtenAtOnceMax } from "../execution.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { attachedOverheadBytes } from "../state-limits.ts";
-import type { Store, StoreIterator } from "../state-store.ts";
+import type { StateStore, StoreIterator } from "../state-store.ts";
 import type { KeySet } from "../users/key-set.ts";
 import { DeadlineHeap } from "./deadline-heap.ts";
 import { KeyFilter } from "./key-filter.ts";
@@ -59,7 +59,7 @@ class HeldLease implements Lease {
 export class LeaseTable {
   /** Metrics counters since this process started; not replicated. Each `grant` counts as both `granted` and `extended`. */
   readonly counts = { granted: 0, extended: 0, ended: 0 };
-  readonly #store: Store;
+  readonly #store: StateStore;
   readonly #byId = new Map<string, HeldLease>();
   readonly #byKey = new Map<string, HeldLease>();
   readonly #large = new Set<HeldLease>();
@@ -69,7 +69,7 @@ export class LeaseTable {
   #deadlines = new DeadlineHeap<HeldLease>();
   #attachedBytes = 0;
 
-  constructor(store: Store) {
+  constructor(store: StateStore) {
     this.#store = store;
   }
 
@@ -265,7 +265,7 @@ function keyOf(name: string): Bytes {
  * Scans the rows whose key begins with the byte `prefix`, and skips deleted ones. For each row, it yields the same iterator
  * object, positioned on that row.
  */
-export function* rowsOf(store: Store, prefix: number): Generator<StoreIterator> {
+export function* rowsOf(store: StateStore, prefix: number): Generator<StoreIterator> {
   const iterator = store.newIterator({ showsDeletions: true });
   try {
     for (

@@ -3,7 +3,7 @@ import type { OnChange } from "../execution.ts";
 import type { KeyRange } from "../key-range.ts";
 import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
-import type { Store } from "../state-store.ts";
+import type { StateStore } from "../state-store.ts";
 import { type DeletedParts, StoredKeys } from "./stored-keys.ts";
 
 /** A key's lease and expiry, and whether the key is pinned to the lease. */
@@ -68,7 +68,7 @@ interface Undo {
  * The store itself changes only in `write`.
  */
 export class ChangeBuffer {
-  readonly #store: Store;
+  readonly #store: StateStore;
   /** The revision that the changes will have. */
   readonly #revision: number;
   readonly #owner: BufferOwner;
@@ -79,7 +79,7 @@ export class ChangeBuffer {
   #readBytes = 0;
   #changesMade = 0;
 
-  constructor(store: Store, revision: number, owner: BufferOwner) {
+  constructor(store: StateStore, revision: number, owner: BufferOwner) {
     this.#store = store;
     this.#revision = revision;
     this.#owner = owner;

@@ -18,8 +18,9 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkTime } from "../command-head.ts";
-import { decodeTtl } from "../lease/lease-rows.ts";
+import type { FeatureLevel } from "../feature-level.ts";
 import { historyLevel, leaseLevel, wideLevel } from "../feature-level.ts";
+import { decodeTtl } from "../lease/lease-rows.ts";
 
 /**
  * When a key expires:
@@ -59,7 +60,7 @@ const [ttlFlag, atFlag, expiryFlags] = [16, 32, 48];
 const pinnedFlag = 64;
 const knownFlags = 127;
 
-export function levelOfPut({ lease, expiry, isPinned }: PutOperation): number {
+export function levelOfPut({ lease, expiry, isPinned }: PutOperation): FeatureLevel {
   if (isPinned === true) return wideLevel;
   return lease !== undefined || expiry !== undefined ? leaseLevel : historyLevel;
 }

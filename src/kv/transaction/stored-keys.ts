@@ -1,7 +1,7 @@
 import { type Bytes, compareBytes, copyBetween } from "../../lib/bytes.ts";
 import type { KeyRange } from "../key-range.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
-import type { AtSequence, Store, StoreIterator } from "../state-store.ts";
+import type { AtSequence, StateStore, StoreIterator } from "../state-store.ts";
 
 /** A key range of the store that contains only tombstones, from `start` (inclusive) to `end` (exclusive). */
 interface DeletedPart {
@@ -72,7 +72,7 @@ export class StoredKeys {
   #rowStart: Bytes | undefined;
   #rowKeys = 0;
 
-  constructor(store: Store, start: Bytes, deleted: DeletedParts) {
+  constructor(store: StateStore, start: Bytes, deleted: DeletedParts) {
     this.#iterator = store.newIterator({ showsDeletions: true });
     this.#deleted = deleted;
     this.#iterator.seek(start);
@@ -123,7 +123,11 @@ export class StoredKeys {
 /**
  * Yields the clients' keys in a range of the store, at a revision or at the present one. Undefined stands for a tombstone.
  */
-export function* storedKeysIn(store: Store, range: KeyRange, at?: AtSequence): Generator<Bytes | undefined> {
+export function* storedKeysIn(
+  store: StateStore,
+  range: KeyRange,
+  at?: AtSequence,
+): Generator<Bytes | undefined> {
   const end = range.end === undefined ? userKeysEnd : userKey(range.end);
   const iterator = store.newIterator({ showsDeletions: true, ...at });
   try {

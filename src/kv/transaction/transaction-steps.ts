@@ -3,10 +3,10 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { Steps } from "../execution.ts";
 import type { Overdue } from "../expiry/overdue.ts";
+import { wideLevel } from "../feature-level.ts";
 import { isInRange } from "../key-range.ts";
 import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { wideLevel } from "../feature-level.ts";
 import { type Query, Selector } from "../query.ts";
 import { type Status, statusNumber } from "../result-status.ts";
 import type { State } from "../state.ts";
@@ -269,8 +269,8 @@ export class TransactionSteps {
    */
   *#revoke({ lease }: RevokeOperation): Steps<Status> {
     if (!this.leases.has(lease)) return "ErrNoLease";
-    const { leases, level } = this.#state;
-    const listedMax = level >= wideLevel ? listedKeysMax : Number.POSITIVE_INFINITY;
+    const { leases, featureLevel } = this.#state;
+    const listedMax = featureLevel >= wideLevel ? listedKeysMax : Number.POSITIVE_INFINITY;
     let [count, cleared] = [0, 0];
     for (const key of this.leases.keysEverOf(lease)) {
       yield;

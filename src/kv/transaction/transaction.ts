@@ -27,9 +27,10 @@
 import { unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import type { FeatureLevel } from "../feature-level.ts";
+import { historyLevel, leaseLevel, wideLevel } from "../feature-level.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 import { decodeTtl, noLease } from "../lease/lease-rows.ts";
-import { historyLevel, leaseLevel, wideLevel } from "../feature-level.ts";
 import { decodeQuery, encodeQuery, type Query } from "../query.ts";
 import { transactionDepthMax, transactionPartsMax } from "../state-limits.ts";
 import { type Comparison, checkComparison, decodeComparison, encodeComparison } from "./comparison.ts";
@@ -181,14 +182,14 @@ export function decodeTransaction(reader: ByteReader, size = new Size()): Transa
 }
 
 /** Returns the lowest feature level that has all operations of both branches. */
-export function levelOfTransaction({ ifTrue, ifFalse }: Transaction): number {
+export function levelOfTransaction({ ifTrue, ifFalse }: Transaction): FeatureLevel {
   let level = historyLevel;
   for (const operation of ifTrue) level = Math.max(level, levelOfOperation(operation));
   for (const operation of ifFalse) level = Math.max(level, levelOfOperation(operation));
   return level;
 }
 
-function levelOfOperation(operation: Operation): number {
+function levelOfOperation(operation: Operation): FeatureLevel {
   if (operation.type === "transaction") return levelOfTransaction(operation.transaction);
   if (operation.type === "put") return levelOfPut(operation);
   if (operation.type === "query" || operation.type === "clear") return wideLevel;

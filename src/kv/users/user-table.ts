@@ -1,6 +1,6 @@
 import { usersPrefix } from "../keys.ts";
 import { type LeaseTable, rowsOf } from "../lease/lease-table.ts";
-import type { Store } from "../state-store.ts";
+import type { StateStore } from "../state-store.ts";
 import { adminRights, GrantedRights, noRights, serverRights } from "./granted-rights.ts";
 import { clusterLogin, type Login } from "./login.ts";
 import type { Rights } from "./permissions.ts";
@@ -35,11 +35,11 @@ export class UserTable {
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
   readonly #accounts = new Map<number, Account>();
-  readonly #store: Store;
+  readonly #store: StateStore;
   readonly #leases: LeaseTable;
   #bytes = 0;
 
-  constructor(store: Store, leases: LeaseTable) {
+  constructor(store: StateStore, leases: LeaseTable) {
     this.#store = store;
     this.#leases = leases;
   }

@@ -1,6 +1,6 @@
 /**
  * Verifies a closed store without changing it. Reads MANIFEST and every row of every file, and checks that a lookup would
- * find each key. Unlike `LevelDB.open`, it continues after damage and reports all of it.
+ * find each key. Unlike `Store.open`, it continues after damage and reports all of it.
  */
 import type { Disk } from "../../env/disk/disk.ts";
 import type { Tables } from "../../env/tables/tables.ts";

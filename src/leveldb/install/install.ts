@@ -5,7 +5,7 @@ import type { TableFile } from "../manifest.ts";
 import type { InstallOrder, InstallReport, InstallState } from "./install-messages.ts";
 
 /**
- * Callbacks of an install, which replaces the whole state of a store. The caller of `LevelDB.beginInstall` implements
+ * Callbacks of an install, which replaces the whole state of a store. The caller of `Store.beginInstall` implements
  * them. They run from the event loop, or during any store method that waits for the worker, such as `flushSealed`.
  */
 export interface InstallHooks {

@@ -133,7 +133,7 @@ export class MergingIterator {
   }
 
   /**
-   * The current value with its metadata, as `LevelDB.getRecord` returns it. The caller may keep it and must not change
+   * The current value with its metadata, as `Store.getRecord` returns it. The caller may keep it and must not change
    * its bytes. Requires a key that is not deleted.
    */
   record(): KeyRecord {

@@ -3,7 +3,7 @@ import { findingsOf } from "../check/check-store.ts";
 import { isRunName, manifestName, manifestPath, runName } from "../folder-names.ts";
 import { refuseForeignFolder, refuseServerFolder } from "../foreign-folder.ts";
 import { filesOf, type Manifest, readManifest } from "../manifest.ts";
-import type { LevelDBOptions } from "../options.ts";
+import type { StoreOptions } from "../options.ts";
 import { holdsRun } from "../run/own-runs.ts";
 import { type StoreEnv, takeLock } from "../run/run-folder.ts";
 import { type Settings, settingsOf } from "../settings.ts";
@@ -45,7 +45,7 @@ const noLog: OwnerLog = {
 export function repairStore(
   env: StoreEnv,
   folder: string,
-  options: LevelDBOptions = {},
+  options: StoreOptions = {},
   log = noLog,
 ): RepairReport {
   const { disk } = env;

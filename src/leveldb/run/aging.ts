@@ -3,7 +3,7 @@
  * floor, which is the oldest readable sequence number. As the floor rises, two kinds of rows become garbage:
  *
  * - old versions of a key that has a newer version in the same file
- * - rows whose key has the prefix given in `LevelDBOptions.dropped`
+ * - rows whose key has the prefix given in `StoreOptions.dropped`
  */
 
 /** A part of a file, of size `bytes`, that becomes garbage once the oldest readable sequence number reaches `floor`. */

@@ -208,9 +208,9 @@ function removeOrphans(disk: Disk, folder: string, manifest: Manifest, report: (
 
 /**
  * Removes the files that a crash left in a store's folder. This lets a server free space on a full disk before it calls
- * `LevelDB.open`.
+ * `Store.open`.
  *
- * Does nothing if there is no store. If the store is damaged, removes nothing and throws as `LevelDB.open` does.
+ * Does nothing if there is no store. If the store is damaged, removes nothing and throws as `Store.open` does.
  */
 export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (line: string) => void): void {
   if (!env.disk.exists(manifestPath(folder))) return;

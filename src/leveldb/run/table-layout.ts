@@ -7,7 +7,7 @@
  */
 export type Compression = "none" | "prefixes" | "zstd";
 
-/** Settings for writing table files. Reading does not depend on them. `LevelDBOptions` explains the fields. */
+/** Settings for writing table files. Reading does not depend on them. `StoreOptions` explains the fields. */
 export interface TableLayout {
   readonly blockBytes: number;
   readonly filterBitsPerKey: number;

@@ -115,7 +115,12 @@ export class TableWriter {
     const { rows, smallest, largest, sample } = footer;
     const { sequenceMin, sequenceMax } = footer;
     return {
-      ...{ number: this.#number, rows, blocks: this.#blocks, checksum, smallest, largest },
+      number: this.#number,
+      rows,
+      blocks: this.#blocks,
+      checksum,
+      smallest,
+      largest,
       ...(this.#builder.hasPacked && { isPacked: true }),
       aging: this.#aging.take().map(({ floor, bytes }) => ({ floor, bytes: Math.floor(bytes * shrunk) })),
       sample: { ...sample, sequenceMin, sequenceMax },

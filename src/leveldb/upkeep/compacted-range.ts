@@ -1,5 +1,5 @@
 /**
- * Rearranges runs for `LevelDB.compactRange`. A merge takes only whole runs, so the key range is first isolated:
+ * Rearranges runs for `Store.compactRange`. A merge takes only whole runs, so the key range is first isolated:
  *
  * 1. Split each file whose key range crosses a boundary of the range. A run has at most two such files.
  * 2. Move the files inside the range into separate runs. Put these runs last in the run list, where the oldest runs are.

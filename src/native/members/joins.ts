@@ -1,3 +1,4 @@
+import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { Status } from "../../kv/result-status.ts";
 import { parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -19,7 +20,7 @@ export interface JoinsOptions extends MemberProgressOptions {
    * Returns the highest feature level that the Raft log sets, including its unapplied entries. A joining server must support
    * this level. The result is valid only on the leader.
    */
-  readonly levelInLog: () => number;
+  readonly levelInLog: () => FeatureLevel;
   /**
    * Returns the address for peer connections that the node `nodeId` announced in its handshake. Returns undefined while that
    * node is not connected.

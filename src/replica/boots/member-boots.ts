@@ -2,6 +2,7 @@ import type { Clock } from "../../env/clock.ts";
 import { type BootRow, encodeBoots } from "../../kv/admitted-boots.ts";
 import { encodeCommand } from "../../kv/command.ts";
 import { nobody } from "../../kv/command-head.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -32,7 +33,7 @@ export interface MemberBootsOptions {
    * Returns the highest feature level that the peer's process `bootId` supports. Undefined if that process has no incoming
    * connection to this node.
    */
-  readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
+  readonly levelOf: (nodeId: NodeId, bootId: string) => FeatureLevel | undefined;
   readonly links: ProcessLinks;
   /** Called when a peer has passed the check for a copied or rolled-back data folder. Its Raft messages are now accepted. */
   readonly admitted: (nodeId: NodeId, bootId: string) => void;
@@ -105,12 +106,16 @@ export class MemberBoots {
     const { term, last } = raft.getState();
     this.start = { boot: folder.boots.boot, term, index: last.index };
     this.#admission = new Admission({
-      ...{ clock, boots: folder.boots, memory: folder.memory, silenceMs, isMember },
+      clock,
+      boots: folder.boots,
+      memory: folder.memory,
+      silenceMs,
+      isMember,
       send: (nodeId, bootId, message) => links.send(nodeId, bootId, message),
       isConnected: (nodeId, bootId) => links.isConnected(nodeId, bootId),
       hangUp: (nodeId, bootId) => links.hangUp(nodeId, (id) => id === bootId, "the node has started again"),
       mayAskRelease: (nodeId, bootId) =>
-        Math.max(options.machine.level, options.levelOf(nodeId, bootId) ?? 0) >= releaseLevel,
+        Math.max(options.machine.featureLevel, options.levelOf(nodeId, bootId) ?? 0) >= releaseLevel,
       replicated: (nodeId) => this.#replicated(nodeId),
       ended: (nodeId) => this.#ended(nodeId),
       admitted: (nodeId, boot) => this.#admitted(nodeId, boot),

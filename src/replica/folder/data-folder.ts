@@ -2,12 +2,13 @@ import type { ServerConfig } from "../../config/config.ts";
 import type { Disk } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import type { Env } from "../../env/env.ts";
-import { levelCommand } from "../../kv/command.ts";
-import { checkLevel, supportedLevel } from "../../kv/feature-level.ts";
+import { featureLevelCommand } from "../../kv/command.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
+import { checkFeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
 import { manifestPath } from "../../leveldb/folder-names.ts";
-import type { LevelDB } from "../../leveldb/store.ts";
 import { type Applied, readManifest } from "../../leveldb/manifest.ts";
 import { removeStoreLeftovers } from "../../leveldb/run/run-folder.ts";
+import type { Store } from "../../leveldb/store.ts";
 import { formatAddresses } from "../../lib/address.ts";
 import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -207,7 +208,7 @@ export function openDataFolder(
   const found = readIdentity(env.disk, dataDir);
   if (found !== undefined) {
     checkIdentity(config, found);
-    checkLevel(`"${dataDir}"`, found.origin?.level ?? 1, level);
+    checkFeatureLevel(`"${dataDir}"`, found.origin?.level ?? 1, level);
     if (isJoining) checkMayJoin(dataDir, found, report);
     if (found.state === "formed") checkHasLog(env.disk, dataDir);
     if (found.origin !== undefined && found.state !== "formed") checkPrepared(env.disk, config, found);
@@ -239,7 +240,7 @@ export function openDataFolder(
  * Completes the installation of a snapshot if a crash has interrupted it. An installation first replaces the store's
  * content, and then resets the log to begin after the snapshot. This function does the second step if it is missing.
  */
-export function followStore(log: Persister, { logStart, applied }: LevelDB): void {
+export function followStore(log: Persister, { logStart, applied }: Store): void {
   const isLatest = logStart.index === applied.index && logStart.index >= log.firstIndex - 1;
   if (isLatest && log.term(logStart.index) !== logStart.term) log.restartSync(logStart);
 }
@@ -277,7 +278,7 @@ export function corruptLog(dataDir: string, why: string): KvraftError {
 export const restoredEntry: Applied = { index: 1, term: 1 };
 
 /** Returns the feature level of a new cluster: the highest that all its founding members support. */
-export function foundingLevel({ list }: Members): number {
+export function foundingLevel({ list }: Members): FeatureLevel {
   return list.length === 0 ? 1 : Math.min(...list.map(({ level = 1 }) => level));
 }
 
@@ -288,7 +289,8 @@ export function foundingLevel({ list }: Members): number {
 function foundingEntries(members: Members, index: Index): Entry[] {
   const entries: Entry[] = [{ kind: "config", term: 1, index, data: encodeMembers(members) }];
   const level = foundingLevel(members);
-  if (level > 1) entries.push({ kind: "command", term: 1, index: index + 1, data: levelCommand(level) });
+  if (level > 1)
+    entries.push({ kind: "command", term: 1, index: index + 1, data: featureLevelCommand(level) });
   return entries;
 }
 
@@ -401,13 +403,13 @@ function checkIdentity(config: ServerConfig, identity: FolderIdentity): void {
 }
 
 /** Throws if the Raft log lacks the last entry that the store has applied. */
-export function checkApplied(log: Persister, store: LevelDB, dataDir: string): void {
+export function checkApplied(log: Persister, store: Store, dataDir: string): void {
   const problem = appliedProblem(log, store);
   if (problem !== undefined) throw corruptLog(dataDir, problem);
 }
 
 /** Describes the problem if the log lacks the last entry that the store has applied. Otherwise returns undefined. */
-export function appliedProblem(log: Persister, store: LevelDB): string | undefined {
+export function appliedProblem(log: Persister, store: Store): string | undefined {
   const { index, term } = store.applied;
   if (log.term(index) === term) return undefined;
   return (

@@ -20,8 +20,10 @@
  *     4B 56 49 44  05  06  01  00 00 00 00 00 00 00 00  00 00 00 00 00 00 00 00  04 00 00
  *     01  04 61 31 62 32  07 61 3A 31 20 62 3A 31  01 00  crc
  */
+
 import type { Disk } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError, readU32 } from "../../lib/codec.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
@@ -55,7 +57,7 @@ export interface Origin {
   /** The addresses of the new cluster's servers, as configured when the backup was restored. */
   readonly servers: string;
   /** The feature level of the backup. A server may start on the restored folder only if it supports this level. */
-  readonly level: number;
+  readonly level: FeatureLevel;
 }
 
 export interface Identity<State extends FolderState = FormationState> {

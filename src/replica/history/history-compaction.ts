@@ -82,7 +82,7 @@ export class HistoryCompaction {
    * such field.
    */
   stamp(message: Message): void {
-    if (message.kind !== "heartbeat-reply" || this.#options.machine.level < historyLevel) return;
+    if (message.kind !== "heartbeat-reply" || this.#options.machine.featureLevel < historyLevel) return;
     const { oldest } = this.inUse;
     if (oldest !== Number.POSITIVE_INFINITY) message.revisionInUse = oldest;
   }
@@ -105,7 +105,7 @@ export class HistoryCompaction {
    */
   check(): void {
     const { clock, history, machine, raft, driver, time } = this.#options;
-    if (machine.level < historyLevel) return;
+    if (machine.featureLevel < historyLevel) return;
     const nowMs = clock.monotonicMs();
     this.#freeSpace(nowMs);
     if (!driver.isReady || (history.automatic === false && this.#options.quota?.staysExceeded !== true))

@@ -11,6 +11,7 @@
  *
  * Example, a voter: 1D 01 08 0011223344556677 02 0E "127.0.0.1:5001" 04 01 00.
  */
+import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { parseAddress } from "../../lib/address.ts";
 import { type Bytes, concatBytes, fromHex, fromUtf8Strict, toHex, toUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
@@ -88,7 +89,8 @@ export function readRecord(reader: ByteReader): MemberRecord {
   const level = levelOf(values.get(tags.level));
   const name = nameOf(values.get(tags.name));
   return {
-    ...{ nodeId, address },
+    nodeId,
+    address,
     ...(peerAddress !== undefined && { peerAddress }),
     ...(role !== undefined && { role }),
     ...(level !== undefined && { level }),
@@ -116,7 +118,7 @@ function roleOf(value: Bytes | undefined): MemberRole | undefined {
   return role;
 }
 
-function levelOf(value: Bytes | undefined): number | undefined {
+function levelOf(value: Bytes | undefined): FeatureLevel | undefined {
   if (value !== undefined && value.length !== 2) throw new DecodeError("the level of a member is no u16");
   return value && new ByteReader(value).u16();
 }

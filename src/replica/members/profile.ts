@@ -1,4 +1,5 @@
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { formatAddress } from "../../lib/address.ts";
 
 /** The addresses, supported feature level and name that a node publishes in the list of members. */
@@ -8,7 +9,7 @@ export interface Profile {
   /** The `host:port` at which other members connect to this node. If absent, they use the same address as clients. */
   readonly peerAddress?: string;
   /** The highest feature level that the node supports. Absent for level 1. */
-  readonly level?: number;
+  readonly level?: FeatureLevel;
   /** The name that people use for the node. Absent when the settings of the server have none. */
   readonly name?: string;
 }
@@ -17,7 +18,7 @@ export interface Profile {
  * Returns the profile (addresses, name and level) of a server. `level` is the highest feature level that the server
  * supports.
  */
-export function profileOf(server: ListedServer, level: number): Profile {
+export function profileOf(server: ListedServer, level: FeatureLevel): Profile {
   const { peerPort, name } = server;
   return {
     address: formatAddress(server),
@@ -31,7 +32,7 @@ export function profileOf(server: ListedServer, level: number): Profile {
  * Returns the profile (addresses, name and level) of the server with these settings. `level` is the highest feature level
  * that it supports.
  */
-export function ownProfile({ servers, me }: ServerConfig, level: number): Profile {
+export function ownProfile({ servers, me }: ServerConfig, level: FeatureLevel): Profile {
   return profileOf(servers[me]!, level);
 }
 

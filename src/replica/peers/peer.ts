@@ -1,5 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
@@ -32,7 +33,7 @@ export interface PeerOptions {
    */
   readonly start?: ProcessStart;
   /** The highest feature level that this node supports. The default is 1. */
-  readonly level?: number;
+  readonly level?: FeatureLevel;
   readonly chance: Chance;
   readonly log: (line: string) => void;
   /**

@@ -1,11 +1,11 @@
 import type { Timings } from "../../config/config.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { type StallWatch, stallParts } from "./stall-detector.ts";
+import { type StallDetector, stallParts } from "./stall-detector.ts";
 
 /** The parts of a `Node` that the checks read. */
 interface CheckedNode {
   readonly replica: Replica;
-  readonly stalls: StallWatch;
+  readonly stalls: StallDetector;
 }
 
 /** The result of one check of /livez or /readyz. */

@@ -140,7 +140,7 @@ function writeStore(out: Exposition, { store }: Replica): void {
 }
 
 function writeState(out: Exposition, { replica: { machine }, service: { watches } }: Node): void {
-  out.gauge("level", "The feature level of the cluster.", machine.level);
+  out.gauge("level", "The feature level of the cluster.", machine.featureLevel);
   out.gauge("revision", "The revision of the database.", machine.revision);
   out.gauge("compact_revision", "History before this revision is gone.", machine.compactRevision);
   out.gauge("sessions", "Sessions of clients that the cluster remembers.", machine.sessionCount);

@@ -5,7 +5,7 @@ import type { Replica } from "../../replica/replica.ts";
 const absentMsMax = 5_000;
 
 /** Counts leader changes. Warns once per outage if the cluster stays without a leader or a member stays unreachable. */
-export class ClusterWatch {
+export class OutageDetector {
   /** Counts leader changes: it rises by 1 for each term in which this node sees a leader. */
   leaderChanges = 0;
   readonly #clock: Clock;

@@ -12,7 +12,7 @@ const stallMsMin = 1_000;
  */
 const loopStallShownMs = 3_000;
 
-export interface StallWatchOptions {
+export interface StallDetectorOptions {
   readonly clock: Clock;
   readonly meter: Pick<DriverMeter, "writeBeganMs" | "storeHeldUpMs">;
   readonly dataDir: string;
@@ -23,7 +23,7 @@ export interface StallWatchOptions {
  * Detects when the event loop, the Raft log or the store makes no progress. This class only reports such stalls. The Raft
  * core decides separately whether a stalled leader steps down (raft/stalls.ts and `Raft.overslept`).
  */
-export class StallWatch {
+export class StallDetector {
   /**
    * How long the event loop, the log and the store have each been stalled, in ms, as of the last `check`. 0 for no stall.
    */
@@ -31,12 +31,12 @@ export class StallWatch {
   readonly counts: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
   /** The total time, in ms, that the event loop, the log and the store have each spent in stalls (without progress). */
   readonly sumsMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
-  readonly #options: StallWatchOptions;
+  readonly #options: StallDetectorOptions;
   #checkedMs: number;
   /** When the last stall of the event loop ended. */
   #resumedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: StallWatchOptions) {
+  constructor(options: StallDetectorOptions) {
     this.#options = options;
     this.#checkedMs = options.clock.monotonicMs();
   }

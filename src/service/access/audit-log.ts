@@ -74,7 +74,10 @@ export class AuditLog {
     return {
       changed: ({ change }, user) =>
         this.record({
-          ...{ event: "change", change: change.type, number: users.meta.revision, user },
+          event: "change",
+          change: change.type,
+          number: users.meta.revision,
+          user,
           ...("user" in change && { name: change.user }),
           ...("role" in change && { role: change.role }),
           ...("range" in change && {

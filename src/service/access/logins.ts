@@ -83,7 +83,10 @@ export class Logins {
       else if (user === undefined && !service.gate.isEnabled) done({ ...anonymous, isUnsure: !isCurrent });
       else
         this.#options.checks.check({
-          ...{ name: credential.user, user, password: credential.password, host: hostOf(origin) },
+          name: credential.user,
+          user,
+          password: credential.password,
+          host: hostOf(origin),
           done: (isRight) =>
             settle(typeof isRight === "boolean" ? this.#byPassword(isRight ? user : undefined) : isRight),
         });

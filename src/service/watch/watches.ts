@@ -1,8 +1,8 @@
 import type { Clock, Timer } from "../../env/clock.ts";
+import { historyLevel } from "../../kv/feature-level.ts";
 import type { HistoryListener } from "../../kv/history/event-log.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
-import { historyLevel } from "../../kv/feature-level.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
@@ -420,8 +420,9 @@ export class Watches implements HistoryListener {
   #refusalOf(source: Source, selection: Selection, from: number): Ending | undefined {
     const { start, end } = selection.range;
     const { machine, limits } = this.#options;
-    if (machine.level < historyLevel) {
-      const text = `A watch needs level ${historyLevel}, and this node has level ${machine.level}; upgrade all servers`;
+    if (machine.featureLevel < historyLevel) {
+      const { featureLevel } = machine;
+      const text = `A watch needs level ${historyLevel}, and this node has level ${featureLevel}; upgrade all servers`;
       return { status: "ErrLevel", text };
     }
     if (end !== undefined && compareBytes(start, end) >= 0)

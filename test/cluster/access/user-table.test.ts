@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
-import { compactCommand, levelCommand, usersCommand } from "../../../src/kv/command.ts";
+import { compactCommand, featureLevelCommand, usersCommand } from "../../../src/kv/command.ts";
 import { nobody, writeHead } from "../../../src/kv/command-head.ts";
-import type { KeyRange } from "../../../src/kv/key-range.ts";
 import { usersLevel } from "../../../src/kv/feature-level.ts";
+import type { KeyRange } from "../../../src/kv/key-range.ts";
 import { KeySet } from "../../../src/kv/users/key-set.ts";
 import { clusterLogin } from "../../../src/kv/users/login.ts";
 import type { UserChange } from "../../../src/kv/users/user-change.ts";
@@ -19,7 +19,7 @@ import { commandOf, prefix, put, range } from "./users-stage.ts";
 const seed = Number(process.env["SEED"] ?? 1);
 
 class UsersReplica extends Replica {
-  readonly log = [levelCommand(usersLevel)];
+  readonly log = [featureLevelCommand(usersLevel)];
 
   constructor() {
     super();

@@ -3,7 +3,7 @@ import type { ConnectionInfo } from "../../../src/native/connection-info.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { Connection } from "../../../src/rpc/connection.ts";
 import type { HelloPurpose } from "../../../src/rpc/hello.ts";
-import { PeerAdmission } from "../../../src/server/peer-slots.ts";
+import { PeerSlots } from "../../../src/server/peer-slots.ts";
 
 const idOf = (number: number) => number.toString(16).padStart(16, "0") as NodeId;
 
@@ -23,7 +23,7 @@ class FakeConnection {
 }
 
 function come(
-  admission: PeerAdmission,
+  admission: PeerSlots,
   nodeId: NodeId,
   purpose: HelloPurpose,
   isMember: boolean,
@@ -37,7 +37,7 @@ function come(
 }
 
 test("only the newest three control connections of a node stay open", () => {
-  const admission = new PeerAdmission();
+  const admission = new PeerSlots();
   const all = Array.from({ length: 5 }, () => come(admission, idOf(1), "control", true));
   expect(all.map(({ problem }) => problem)).toEqual(new Array(5).fill(undefined));
   expect(all.map(({ connection }) => connection.isClosed)).toEqual([true, true, false, false, false]);
@@ -48,7 +48,7 @@ test("only the newest three control connections of a node stay open", () => {
 });
 
 test("even many processes that are not admitted close no connection of the admitted process", () => {
-  const admission = new PeerAdmission();
+  const admission = new PeerSlots();
   const own = [1, 2, 3].map(() => come(admission, idOf(1), "control", true));
   const copies = Array.from({ length: 9 }, () => come(admission, idOf(1), "control", true, false));
   expect(own.map(({ connection }) => connection.isClosed)).toEqual([false, false, false]);
@@ -56,7 +56,7 @@ test("even many processes that are not admitted close no connection of the admit
 });
 
 test("nodes that are not members share a few connections, and members still find places", () => {
-  const admission = new PeerAdmission();
+  const admission = new PeerSlots();
   const strangers = Array.from({ length: 9 }, (_, at) => come(admission, idOf(at), "control", false));
   expect(strangers.map(({ problem }) => problem).filter((problem) => problem !== undefined)).toEqual([
     "8 connections of nodes that are not members are open already",
@@ -67,7 +67,7 @@ test("nodes that are not members share a few connections, and members still find
 });
 
 test("at most sixteen servers may ask about forming a cluster", () => {
-  const admission = new PeerAdmission();
+  const admission = new PeerSlots();
   const asking = Array.from({ length: 17 }, () => come(admission, idOf(1), "form", false));
   expect(asking.filter(({ problem }) => problem !== undefined)).toHaveLength(1);
   asking[0]!.go();

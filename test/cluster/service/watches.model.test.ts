@@ -1,7 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { selectionOf, type WatchOptions } from "../../../src/client/watch/watch-options.ts";
 import type { Prng } from "../../../src/env/prng.ts";
-import { compactCommand, encodeCommand, levelCommand } from "../../../src/kv/command.ts";
+import { compactCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { EventPage } from "../../../src/kv/history/watch-messages.ts";
 import type { Operation } from "../../../src/kv/transaction/transaction.ts";
@@ -59,7 +59,7 @@ class Scene {
   });
 
   constructor() {
-    this.apply(levelCommand(2));
+    this.apply(featureLevelCommand(2));
   }
 
   apply(command: Bytes): void {

@@ -9,6 +9,7 @@ import { readUserList } from "../../../src/client/users/user-list.ts";
 import { readNotice } from "../../../src/client/watch/watch-connection.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { checkCommand, decodeCommand, encodeCommand, usersCommand } from "../../../src/kv/command.ts";
+import { leaseLevel } from "../../../src/kv/feature-level.ts";
 import {
   decodeEventPage,
   decodeOrders,
@@ -18,10 +19,8 @@ import {
 import { userKey } from "../../../src/kv/keys.ts";
 import { writeLeasePage } from "../../../src/kv/lease/lease-page.ts";
 import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts";
-import { leaseLevel } from "../../../src/kv/feature-level.ts";
 import { writePage } from "../../../src/kv/page-writer.ts";
 import { decodePage, decodeRangeRead, encodeRangeRead } from "../../../src/kv/range-read.ts";
-import { decodeResult, encodeResult } from "../../../src/kv/result.ts";
 import { isDecided, statuses, statusOf } from "../../../src/kv/result-status.ts";
 import { emptyState } from "../../../src/kv/state.ts";
 import { decodeUserChange } from "../../../src/kv/users/user-change.ts";
@@ -96,7 +95,6 @@ import {
   randomMessage,
   randomRangeRead,
   randomRefusal,
-  randomResult,
 } from "./values.ts";
 import { randomEventPage, randomNotice, randomOrders } from "./watch-values.ts";
 
@@ -420,12 +418,6 @@ const decoders: readonly Decoder[] = [
     decode: (bytes) => readNotice(new ByteReader(bytes)),
     again: undefined,
   },
-  pair(
-    "result",
-    randomResult,
-    (result) => encoded((writer) => encodeResult(writer, result)),
-    (bytes) => decodeResult(new ByteReader(bytes)),
-  ),
   pair(
     "question of formation",
     randomFormRequest,

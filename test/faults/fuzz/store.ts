@@ -9,11 +9,11 @@ import type { Disk } from "../../../src/env/disk/disk.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import type { Tables } from "../../../src/env/tables/tables.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { Applied } from "../../../src/leveldb/manifest.ts";
-import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, equalBytes, toHex } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { MemoryDisk } from "../../unit/leveldb/memory-disk.ts";
@@ -91,7 +91,7 @@ function writeStore(prng: Prng, place: Place): Written {
   const keys = Array.from({ length: prng.int(1, 30) }, (_, at) =>
     Uint8Array.of(at, ...randomBytes(prng, prng.pick([0, 3, 200]))),
   );
-  const store = LevelDB.open(place.env, place.folder, {
+  const store = Store.open(place.env, place.folder, {
     createIfMissing: true,
     runsMax: prng.int(2, 6),
     compression: prng.pick(["none", "zstd"] as const),
@@ -119,7 +119,7 @@ function writeStore(prng: Prng, place: Place): Written {
 
 /** Opens a damaged store, reads every key, and merges all runs at the end. */
 function readStore(place: Place, { history, applied, sequence }: Written): void {
-  const store = LevelDB.open(place.env, place.folder, { runsMax: 1, tableBytesMax: 3000 });
+  const store = Store.open(place.env, place.folder, { runsMax: 1, tableBytesMax: 3000 });
   try {
     ensureEqual(store.applied, applied, "a store knows up to where the log is applied");
     ensure(store.sequence === sequence, "a store knows its last sequence number");
@@ -142,7 +142,7 @@ function readStore(place: Place, { history, applied, sequence }: Written): void 
 }
 
 /** Scans the store in both directions. The keys must be in order, and the values must be correct. */
-function scan(store: LevelDB, history: History): void {
+function scan(store: Store, history: History): void {
   const seen: string[] = [];
   const iterator = store.newIterator();
   for (iterator.seekToFirst(); iterator.valid(); iterator.next()) {
@@ -181,7 +181,7 @@ function checkRepair(place: Place, { history }: Written, story: string): void {
       `a repair keeps ${name} (${story})`,
     );
   const lost = report.damagedFiles.flatMap(({ lostKeys }) => lostKeys);
-  const store = LevelDB.open(place.env, place.folder, { acceptsRepaired: true, paranoidChecks: true });
+  const store = Store.open(place.env, place.folder, { acceptsRepaired: true, paranoidChecks: true });
   store.compactRange();
   for (const { key, values } of history.values()) {
     const isAffected = lost.some(
@@ -208,7 +208,7 @@ function runCase(prng: Prng, makePlace: (files: Files) => Place, rounds: number)
     const { files, story } = damage(prng, pristine, () => copyName(prng));
     if (round % 2 === 0) checkRepair(makePlace(files), written, story);
     const place = makePlace(files);
-    const isRefused = refusalOf(story, () => LevelDB.open(place.env, place.folder, quiet).close());
+    const isRefused = refusalOf(story, () => Store.open(place.env, place.folder, quiet).close());
     if (isRefused) {
       ensureEqual(place.files(), files, `a store that is refused is left as it is (${story})`);
       place.remove();
@@ -223,7 +223,7 @@ function runCase(prng: Prng, makePlace: (files: Files) => Place, rounds: number)
   whole.remove();
 }
 
-const quiet: LevelDBOptions = { runsMax: 100 };
+const quiet: StoreOptions = { runsMax: 100 };
 
 /** Returns whether `run` was refused. The error must have one of the documented codes of the store. */
 function refusalOf(story: string, run: () => void): boolean {

@@ -3,8 +3,6 @@ import type { Prng } from "../../../src/env/prng.ts";
 import type { Command } from "../../../src/kv/command.ts";
 import type { SessionStamp } from "../../../src/kv/command-head.ts";
 import type { RangeRead } from "../../../src/kv/range-read.ts";
-import type { Result } from "../../../src/kv/result.ts";
-import { statuses } from "../../../src/kv/result-status.ts";
 import { commandTimeMsMax, sessionNameBytesMax } from "../../../src/kv/state-limits.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
@@ -149,10 +147,6 @@ function randomSession(prng: Prng): SessionStamp {
     acknowledged: Math.min(sequence - 1, randomNumber(prng)),
     bornMs: randomNumber(prng),
   };
-}
-
-export function randomResult(prng: Prng): Result {
-  return { status: prng.pick(statuses), revision: randomNumber(prng), payload: randomBytes(prng, 20) };
 }
 
 const entryKinds: readonly EntryKind[] = ["noop", "command", "config"];

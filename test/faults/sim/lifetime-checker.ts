@@ -72,7 +72,7 @@ export class LifetimeChecker {
     model.clockMs = machine.clockMs;
     model.wallMs = machine.clockMs + machine.wallOffsetMs;
     if (this.#isInUse) this.#checkDue();
-    if (this.#isInUse && machine.level >= overdueLevel) this.#checkUnseen(command, result);
+    if (this.#isInUse && machine.featureLevel >= overdueLevel) this.#checkUnseen(command, result);
     if (command.type === "put") model.put(fromUtf8(command.key), new Uint8Array(command.value));
     else if (command.type === "delete") model.delete(fromUtf8(command.key));
     else if (command.type === "transaction") this.#run(command.transaction, result);
@@ -98,7 +98,7 @@ export class LifetimeChecker {
     const model = this.#model;
     const ended = new Map<string, undefined>();
     const isOfClient = command.type === "put" || command.type === "delete" || command.type === "transaction";
-    if (!this.#isInUse || !isOfClient || machine.level < overdueLevel) return ended;
+    if (!this.#isInUse || !isOfClient || machine.featureLevel < overdueLevel) return ended;
     const { clockMs, wallOffsetMs } = machine;
     if (machine.revision > model.revision)
       for (const { kind, key } of machine.eventsFrom(model.revision + 1))
@@ -178,7 +178,8 @@ export class LifetimeChecker {
       for (const reader = new ByteReader(ids); reader.remaining > 0; ) {
         const id = reader.id();
         // A renewal without a user can be under way while users are turned on. It must renew nothing.
-        const isOverdue = machine.level >= overdueLevel && (leases.get(id)?.deadlineMs ?? 0) <= clockMs;
+        const isOverdue =
+          machine.featureLevel >= overdueLevel && (leases.get(id)?.deadlineMs ?? 0) <= clockMs;
         const ttlMs = isOverdue || (usersAreOn && principal === 0) ? 0 : (leases.get(id)?.ttlMs ?? 0);
         assert(told.shift() === ttlMs, "a renewal succeeds if and only if the lease exists");
         this.counts[ttlMs === 0 ? "lateRenewals" : "renewals"]++;

@@ -3,7 +3,6 @@ import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { Forwarder } from "../../../src/native/forwarder.ts";
-import { describeMessage } from "../../unit/raft/describe.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type {
   Configuration,
@@ -20,6 +19,7 @@ import { isForwarded } from "../../../src/rpc/request.ts";
 import type { IndexRead, Read } from "../../../src/service/caller.ts";
 import { KvService } from "../../../src/service/kv-service.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
+import { describeMessage } from "../../unit/raft/describe.ts";
 
 /** Watches the cores and the state machines of a run from outside. An error that an observer throws ends the run. */
 export interface Observer {

@@ -1,7 +1,5 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
-import { describeEntry, describeId, describeMessage } from "../../unit/raft/describe.ts";
-import { checkProgress, checkState, checkStep } from "../../unit/raft/invariants.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import type {
@@ -16,7 +14,9 @@ import type {
   Write,
 } from "../../../src/raft/types.ts";
 import { decodeMembers, type Members, noMembers, wasRemoved } from "../../../src/replica/members/members.ts";
+import { describeEntry, describeId, describeMessage } from "../../unit/raft/describe.ts";
 import { dumbQuorum } from "../../unit/raft/dumb-quorum.ts";
+import { checkProgress, checkState, checkStep } from "../../unit/raft/invariants.ts";
 import { Majorities } from "../../unit/raft/majorities.ts";
 import { ChangeChecker } from "./change-checker.ts";
 import { DurableLog } from "./durable-log.ts";

@@ -1,6 +1,6 @@
 import type { CheckedBackup } from "../../../src/backup/backup-reader.ts";
 import { restoredRevision, restoredState } from "../../../src/backup/restored-state.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { restoredEntry } from "../../../src/replica/folder/data-folder.ts";
 import { unstartedIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
@@ -47,7 +47,7 @@ export function preparedFiles(dataDir: string, place: number, servers: string): 
   const tables = new MemoryTables(disk);
   const workers = new MemoryWorkers({ disk, tables });
   disk.createFolder(dataDir);
-  const store = LevelDB.open({ disk, tables, workers }, `${dataDir}/store`, { createIfMissing: true });
+  const store = Store.open({ disk, tables, workers }, `${dataDir}/store`, { createIfMissing: true });
   let isInstalled = false;
   const install = store.beginInstall({
     consumed: () => {},

@@ -7,13 +7,6 @@ import { formatAddress } from "../../../src/lib/address.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
-import {
-  describeEntry,
-  describeId,
-  describeMessage,
-  describeState,
-  describeWrite,
-} from "../../unit/raft/describe.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type {
   Configuration,
@@ -26,6 +19,13 @@ import type {
 } from "../../../src/raft/types.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
 import type { IndexRead } from "../../../src/service/caller.ts";
+import {
+  describeEntry,
+  describeId,
+  describeMessage,
+  describeState,
+  describeWrite,
+} from "../../unit/raft/describe.ts";
 import type { DatabaseOperation } from "../history/database-operation.ts";
 import { LockHistory, lockPrefix } from "../history/lock-workload.ts";
 import type { Operation } from "../history/operation.ts";
@@ -452,7 +452,7 @@ export class Simulation implements Observer {
     this.#loop.until(`${names} are equal, or know that they were removed`, this.#calmMsMax, () =>
       this.#isConverged(core),
     );
-    this.#checkLevel(core);
+    this.#checkFeatureLevel(core);
     this.#checkExpiry(core);
     for (const machine of core) {
       // A removed node need not have the latest state, even if it has not learned of its removal.
@@ -486,13 +486,13 @@ export class Simulation implements Observer {
   }
 
   /** All machines support the next level by now. If no member is lost, the level rises without help. */
-  #checkLevel(core: readonly SimMachine[]): void {
+  #checkFeatureLevel(core: readonly SimMachine[]): void {
     const prober = this.#prober;
     const { incoming = [], learners = [] } = this.#raft.members ?? {};
     const live = core.map((machine) => this.#idOf(machine));
     if (prober === undefined || ![...incoming, ...learners].every((id) => live.includes(id))) return;
     this.#loop.until("the level rises after the last upgrade", this.#calmMsMax, () => {
-      const levels = core.map((machine) => this.#stateMachines.get(machine)?.level);
+      const levels = core.map((machine) => this.#stateMachines.get(machine)?.featureLevel);
       return this.#levels.level === testLevel && levels.includes(testLevel);
     });
     const { done } = prober;

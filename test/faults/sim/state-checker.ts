@@ -117,7 +117,7 @@ export class StateChecker {
       mark.compactRevision >= before && mark.compactRevision <= mark.revision,
       `the oldest revision that can be read changes from ${before} to ${mark.compactRevision} at revision ${mark.revision}`,
     );
-    if (machine.level >= historyLevel && mark.compactRevision > before) this.compactions++;
+    if (machine.featureLevel >= historyLevel && mark.compactRevision > before) this.compactions++;
   }
 
   /**

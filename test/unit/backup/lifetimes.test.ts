@@ -6,7 +6,7 @@ import { BackupReader } from "../../../src/backup/backup-reader.ts";
 import { BackupWriter } from "../../../src/backup/backup-writer.ts";
 import { restoredState } from "../../../src/backup/restored-state.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
-import { levelCommand, usersCommand } from "../../../src/kv/command.ts";
+import { featureLevelCommand, usersCommand } from "../../../src/kv/command.ts";
 import { usersLevel, wideLevel } from "../../../src/kv/feature-level.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import type { UserChange } from "../../../src/kv/users/user-change.ts";
@@ -120,7 +120,7 @@ test("each change of a saved lease or expiry is found", () => {
 
 test("a restored cluster has the users and roles of its backup, and not the keys that sign tokens", () => {
   const old = timedState();
-  old.apply(levelCommand(usersLevel));
+  old.apply(featureLevelCommand(usersLevel));
   const changes: UserChange[] = [
     { type: "add-user", user: "root", hash: quickHash("a") },
     { type: "grant-role", user: "root", role: "admin" },

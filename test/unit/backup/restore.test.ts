@@ -21,7 +21,7 @@ import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { localPrefix } from "../../../src/kv/keys.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import type { Address } from "../../../src/lib/address.ts";
 import { examineDataFolder } from "../../../src/server/folder-examination.ts";
 import { type KVServer, startKVServer } from "../../../src/server/kv-server.ts";
@@ -232,7 +232,7 @@ test("a node that crashed during the installation of a snapshot can be backed up
   expect(await firstClient.get("a")).toBe("1");
   await stop(first);
   const env = realEnv();
-  const store = LevelDB.open(env, join(config.dataDir, "store"));
+  const store = Store.open(env, join(config.dataDir, "store"));
   const scan = store.scanDurable({ limit: localPrefix });
   await new Promise<void>((installed, refused) => {
     const install = store.beginInstall({ consumed: () => {}, installed, refused });

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { defaultLimits, defaultTimings, type ServerConfig } from "../../../src/config/config.ts";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { replaceNodeAdvice } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
@@ -63,7 +63,7 @@ beforeAll(async () => {
     data.bootstrap(identity, (error) => (error ? reject(error) : resolve())),
   );
   data.close(true);
-  const store = LevelDB.open(env, data.storeFolder, { createIfMissing: true });
+  const store = Store.open(env, data.storeFolder, { createIfMissing: true });
   for (let at = 0; at < 50; at++) store.put(toUtf8(`kkey ${at}`), new Uint8Array(300).fill(at), 1);
   store.flush({ index: 1, term: 1 });
   store.close();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type Command, encodeCommand, levelCommand } from "../../../src/kv/command.ts";
+import { type Command, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { metaKey } from "../../../src/kv/keys.ts";
 import { decodePage } from "../../../src/kv/range-read.ts";
@@ -29,7 +29,7 @@ class State {
   }
 
   rise(): void {
-    this.machine.applyCommand(++this.#index, levelCommand(2));
+    this.machine.applyCommand(++this.#index, featureLevelCommand(2));
   }
 
   /** Returns the status and the oldest revision of the result. */

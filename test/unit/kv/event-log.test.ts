@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type Command, encodeCommand, levelCommand } from "../../../src/kv/command.ts";
+import { type Command, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
@@ -21,7 +21,7 @@ function costOf(work: () => void): number {
 
 test("the leader finds an old revision without a look at deleted keys, of which there may be millions", () => {
   const replica = new Replica();
-  replica.apply(levelCommand(2));
+  replica.apply(featureLevelCommand(2));
   const head = { ...nobody, session: undefined };
   const all = { start: emptyBytes, end: undefined };
   const plain = { continuesAfterFailure: false, comparisons: [], ifFalse: [] };

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { type Command, compactCommand, encodeCommand, levelCommand } from "../../../src/kv/command.ts";
+import { type Command, compactCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { userKey } from "../../../src/kv/keys.ts";
 import type { Operation } from "../../../src/kv/transaction/transaction.ts";
@@ -127,7 +127,7 @@ test("the events are those of a simple list, also after restarts and state trans
     for (let step = 0; step < 250; step++) {
       if (step === risesAt) {
         model.firstRevision = model.revision + 1;
-        apply(levelCommand(2));
+        apply(featureLevelCommand(2));
       }
       const changes = drawChanges(prng);
       const data = commandOf(changes, 1_000_000 + step, prng);

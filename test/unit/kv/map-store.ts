@@ -1,9 +1,9 @@
 import { type KeyRecord, type Lifetime, withLifetime } from "../../../src/kv/key-record.ts";
-import type { Store, StoredRow } from "../../../src/kv/state-store.ts";
+import type { StateStore, StoredRow } from "../../../src/kv/state-store.ts";
 import { type Bytes, compareBytes, fromHex, toHex } from "../../../src/lib/bytes.ts";
 
 /** A store in a Map, which remembers its content at the last flush. It keeps only the present state. */
-export class MapStore implements Store {
+export class MapStore implements StateStore {
   #records: Map<string, KeyRecord>;
   #flushed: ReadonlyMap<string, KeyRecord> = new Map();
 
@@ -29,12 +29,12 @@ export class MapStore implements Store {
     return this.#records.get(toHex(key));
   }
 
-  getExpiry(key: Bytes): ReturnType<Store["getExpiry"]> {
+  getExpiry(key: Bytes): ReturnType<StateStore["getExpiry"]> {
     const record = this.getRecord(key);
     return { expires: record?.expires, valueBytes: record?.value.length ?? 0 };
   }
 
-  versions(key: Bytes): ReturnType<Store["versions"]> {
+  versions(key: Bytes): ReturnType<StateStore["versions"]> {
     const record = this.getRecord(key);
     return record === undefined ? [] : [{ ...record, sequence: record.modified, isDeleted: false }];
   }
@@ -61,7 +61,7 @@ export class MapStore implements Store {
 
   raiseHistoryFloor(): void {}
 
-  newIterator(): ReturnType<Store["newIterator"]> {
+  newIterator(): ReturnType<StateStore["newIterator"]> {
     const records = this.#records;
     const keys = [...records.keys()].map((key) => fromHex(key)!).sort(compareBytes);
     let at = keys.length;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { sweepCommand } from "../../../src/kv/command.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { overdueLevel } from "../../../src/kv/feature-level.ts";
+import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { expireCountMax } from "../../../src/kv/state-limits.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";

@@ -11,7 +11,7 @@ import {
   type PageRow,
   type RangeRead,
 } from "../../../src/kv/range-read.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { MemoryDisk } from "../leveldb/memory-disk.ts";
@@ -26,7 +26,7 @@ import { eachSeed } from "../leveldb/seed.ts";
 type State = ReadonlyMap<string, KeyRecord>;
 
 class Scene {
-  readonly db: LevelDB;
+  readonly db: Store;
   /** The state at each revision. */
   readonly states: State[] = [new Map(), new Map()];
   readonly #prng: Prng;
@@ -37,7 +37,7 @@ class Scene {
     const tables = new MemoryTables(disk);
     const workers = new MemoryWorkers({ disk, tables });
     const options = { createIfMissing: true, runsMax: 2, ...stateRetention };
-    this.db = LevelDB.open({ disk, tables, workers }, "data", options);
+    this.db = Store.open({ disk, tables, workers }, "data", options);
     // Rows before and after the keys of clients, which no read may show.
     for (const key of ["b", "m", "session", "x"]) this.db.put(toUtf8(key), toUtf8("other"), 1);
   }

@@ -1,7 +1,7 @@
 import { stateRetention } from "../../../src/kv/history/state-retention.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { MemoryDisk } from "../leveldb/memory-disk.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
@@ -64,9 +64,9 @@ export class Replica {
     this.machine.reload(this.applied);
   }
 
-  #open(): LevelDB {
+  #open(): Store {
     const options = { ...stateRetention, createIfMissing: true, runsMax: 2, memtableBytesMax: 1 << 20 };
     const env = { disk: this.disk, tables: this.#tables, workers: this.#workers };
-    return LevelDB.open(env, "data", options);
+    return Store.open(env, "data", options);
   }
 }

@@ -6,7 +6,7 @@ import { metaKey, sessionKey, sessionNameOf } from "../../../src/kv/keys.ts";
 import { plainResult } from "../../../src/kv/result.ts";
 import { sessionLifeMs, sessionsMax } from "../../../src/kv/state-limits.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
-import type { Store } from "../../../src/kv/state-store.ts";
+import type { StateStore } from "../../../src/kv/state-store.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { eachSeed } from "../leveldb/seed.ts";
@@ -206,7 +206,7 @@ function drawCommand(prng: Prng, sessions: SessionStamp[], clockMs: number): Byt
 }
 
 /** Returns everything that a client can see now or later. */
-function stateOf(machine: StateMachine, store: Store): unknown {
+function stateOf(machine: StateMachine, store: StateStore): unknown {
   const records: unknown[] = [];
   for (let at = 0; at < 8; at++) records.push(machine.getRecord(toUtf8(`key${at}`)));
   machine.save();
@@ -268,14 +268,14 @@ test("a level command raises the level and never lowers it, and the level surviv
   const machine = new StateMachine(store, 0, 5);
   const raise = (level: number) =>
     encoded({ type: "level", timeMs: 0, session: undefined, ...nobody, level });
-  const seen = [machine.level];
+  const seen = [machine.featureLevel];
   for (const [at, level] of [3, 2, 4].entries()) {
     machine.applyCommand(at + 1, raise(level));
-    seen.push(machine.level);
+    seen.push(machine.featureLevel);
   }
   expect(seen).toEqual([1, 3, 3, 4]);
   machine.save();
-  expect(new StateMachine(store, 3, 4).level).toBe(4);
+  expect(new StateMachine(store, 3, 4).featureLevel).toBe(4);
   const tooHigh = "it has level 4, and this build supports levels up to 3; use a newer build";
   expect(() => new StateMachine(store, 3, 3)).toThrow(tooHigh);
   expect(() => new StateMachine(new MapStore(), 0, 3).applyCommand(1, raise(4))).toThrow(tooHigh);

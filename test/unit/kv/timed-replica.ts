@@ -2,17 +2,17 @@ import {
   type Command,
   encodeCommand,
   expireCommand,
-  levelCommand,
+  featureLevelCommand,
   renewCommand,
 } from "../../../src/kv/command.ts";
 import { nobody, writeHead } from "../../../src/kv/command-head.ts";
+import { leaseLevel } from "../../../src/kv/feature-level.ts";
 import {
   decodeLeasePage,
   type ListedLease,
   leaseKeysRead,
   leasesRead,
 } from "../../../src/kv/lease/lease-read.ts";
-import { leaseLevel } from "../../../src/kv/feature-level.ts";
 import { decodePage, decodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import type { Operation, PutOperation, Transaction } from "../../../src/kv/transaction/transaction.ts";
@@ -63,7 +63,7 @@ export class TimedReplica extends Replica {
 
   constructor(level = leaseLevel) {
     super();
-    this.propose(levelCommand(level));
+    this.propose(featureLevelCommand(level));
     this.setWall(1_800_000_000_000);
   }
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { compactCommand, expireCommand } from "../../../src/kv/command.ts";
 import { nobody, writeHead } from "../../../src/kv/command-head.ts";
-import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { wideLevel } from "../../../src/kv/feature-level.ts";
+import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { queryOf } from "../../../src/kv/query.ts";
 import { wideLeaseKeysMax } from "../../../src/kv/state-limits.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";

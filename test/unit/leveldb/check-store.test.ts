@@ -7,7 +7,6 @@ import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { type CheckEnv, checkStore, type StoreCheck } from "../../../src/leveldb/check/check-store.ts";
 import { runName, runPath } from "../../../src/leveldb/folder-names.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import {
   emptyManifest,
   filesOf,
@@ -18,6 +17,7 @@ import {
 import { checksumBytes, sealBlock } from "../../../src/leveldb/run/block.ts";
 import { decodeFooter, encodeFooter, metaBlocks } from "../../../src/leveldb/run/table-footer.ts";
 import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import type { Finding } from "../../../src/lib/examination.ts";
@@ -172,7 +172,7 @@ describe("every flipped bit", () => {
     const at = join(root, "flips");
     const value = "v".repeat(300);
     const content = Array.from({ length: 40 }, (_, place) => `key ${place + 10}=${value}`);
-    const store = LevelDB.open(env, at, { createIfMissing: true });
+    const store = Store.open(env, at, { createIfMissing: true });
     for (const pair of content) store.put(toUtf8(pair.split("=")[0]!), toUtf8(value));
     store.flush({ index: 1, term: 1 });
     store.close();
@@ -205,8 +205,8 @@ class UnsyncedDisk extends BunDisk {
   override syncFolder(): void {}
 }
 
-function contentOf(env: Parameters<typeof LevelDB.open>[0], at: string): string[] {
-  const store = LevelDB.open(env, at);
+function contentOf(env: Parameters<typeof Store.open>[0], at: string): string[] {
+  const store = Store.open(env, at);
   try {
     const found: string[] = [];
     const iterator = store.newIterator();

@@ -10,10 +10,10 @@ import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import type { Snapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { type Bytes, compareBytes } from "../../../src/lib/bytes.ts";
 import { repetitions } from "../../faults/repetitions.ts";
@@ -77,7 +77,7 @@ class Twins {
   readonly #work: () => Promise<void> | void;
   readonly #keys: readonly Bytes[];
   readonly #theirs: Classic;
-  #ours: LevelDB;
+  #ours: Store;
   #snapshots: Snapshots[] = [];
   #iterators: Iterators[] = [];
 
@@ -102,8 +102,8 @@ class Twins {
   }
 
   /** This store flushes by itself, and on close. */
-  #open(): LevelDB {
-    return LevelDB.open(this.#env, this.#path, {
+  #open(): Store {
+    return Store.open(this.#env, this.#path, {
       createIfMissing: true,
       autoFlush: true,
       memtableBytesMax: this.#prng.pick([500, 5000]),

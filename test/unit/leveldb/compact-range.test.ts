@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
@@ -48,7 +48,7 @@ test("a power cut at any step of compactRange leaves the same content", () => {
   expect(images.size).toBeGreaterThan(50);
   for (const disk of images.values()) {
     const tables = new MemoryTables(disk);
-    const store = LevelDB.open({ disk, tables, workers: new MemoryWorkers({ disk, tables }) }, folder, {
+    const store = Store.open({ disk, tables, workers: new MemoryWorkers({ disk, tables }) }, folder, {
       paranoidChecks: true,
     });
     store.compactRange(toUtf8("150"), toUtf8("170"));

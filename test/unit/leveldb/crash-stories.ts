@@ -4,9 +4,9 @@
  */
 import { expect } from "bun:test";
 import { hashKey } from "../../../src/leveldb/key-hash.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import { type Manifest, readManifest } from "../../../src/leveldb/manifest.ts";
-import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions } from "../../../src/leveldb/options.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
@@ -26,7 +26,7 @@ export interface Moment {
 export interface Story {
   readonly name: string;
   readonly rounds: number;
-  readonly options: LevelDBOptions;
+  readonly options: StoreOptions;
   writes(round: number): readonly Write[];
   play(stage: Stage): void;
 }
@@ -69,12 +69,12 @@ function eachWrite(story: Story, round: number, write: (write: Write, sequence: 
 export function openStore(story: Story, disk: MemoryDisk, createIfMissing: boolean): OpenStore {
   const env = { disk, tables: new MemoryTables(disk) };
   const workers = new MemoryWorkers(env);
-  const store = LevelDB.open({ ...env, workers }, folder, { ...story.options, createIfMissing });
+  const store = Store.open({ ...env, workers }, folder, { ...story.options, createIfMissing });
   return { store, workers };
 }
 
 export interface OpenStore {
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly workers: MemoryWorkers;
 }
 
@@ -99,7 +99,7 @@ export class Stage {
     };
   }
 
-  get store(): LevelDB {
+  get store(): Store {
     return this.#open!.store;
   }
 

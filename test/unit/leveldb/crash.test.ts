@@ -10,8 +10,8 @@
  * For a second crash the test tries at most 8 images for each step, evenly spaced.
  */
 import { beforeAll, expect, test } from "bun:test";
-import type { LevelDB } from "../../../src/leveldb/store.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
+import type { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { isThorough, repetitions } from "../../faults/repetitions.ts";
@@ -217,7 +217,7 @@ class Recovery {
   readonly #seen = new Set<string>();
   /** The model's content as text, by sequence number. Thousands of images have the same content. */
   readonly #contents: string[] = [];
-  #last: { store: LevelDB; disk: MemoryDisk; work: () => void; where: string; isNew: boolean } | undefined;
+  #last: { store: Store; disk: MemoryDisk; work: () => void; where: string; isNew: boolean } | undefined;
 
   constructor(story: Story) {
     this.#story = story;
@@ -233,7 +233,7 @@ class Recovery {
   }
 
   /** The store must contain exactly the state of one flush. */
-  open(disk: MemoryDisk, { wasOpened }: Moment, where: string): { store: LevelDB } {
+  open(disk: MemoryDisk, { wasOpened }: Moment, where: string): { store: Store } {
     const { store, workers } = openStore(this.#story, disk, !wasOpened);
     this.opens++;
     expect(store.sequence, where).toBe(lastSequenceOf(store.applied.index));
@@ -266,7 +266,7 @@ class Recovery {
   }
 
   /** Checks that the keys, the values and the history floor are those of a flush. */
-  #expectPresent(store: LevelDB, where: string): void {
+  #expectPresent(store: Store, where: string): void {
     const { sequence } = store;
     expect(describeIterator(store.newIterator()), where).toBe(this.#contentAt(sequence));
     const floor = this.#story.options.versioned === undefined ? sequence : floorOf(store.applied.index);
@@ -274,7 +274,7 @@ class Recovery {
   }
 
   /** Checks the metadata of all keys, and the content at every earlier sequence number that can be read. */
-  #expectHistory(store: LevelDB, where: string): void {
+  #expectHistory(store: Store, where: string): void {
     const model = this.#model;
     const { sequence } = store;
     const length = model.lengthAt(sequence);

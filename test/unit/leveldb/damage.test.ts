@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import { emptyManifest, writeManifest } from "../../../src/leveldb/manifest.ts";
 import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { equalBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
@@ -32,9 +32,9 @@ function valueAt(place: number): Uint8Array {
 }
 
 /** Opens the store and uses it. Returns the error, if there is one. */
-function failureOf(use: (store: LevelDB) => unknown): KvraftError | undefined {
+function failureOf(use: (store: Store) => unknown): KvraftError | undefined {
   try {
-    const store = LevelDB.open(env, folder);
+    const store = Store.open(env, folder);
     try {
       use(store);
     } finally {
@@ -49,7 +49,7 @@ function failureOf(use: (store: LevelDB) => unknown): KvraftError | undefined {
 
 /** A store with one run of many blocks, and a copy of it. */
 beforeAll(() => {
-  const store = LevelDB.open(env, folder, { createIfMissing: true });
+  const store = Store.open(env, folder, { createIfMissing: true });
   for (let place = 0; place < keyCount; place++) store.put(keyOf(place), valueAt(place));
   store.flush({ index: 1, term: 1 });
   store.close();
@@ -62,7 +62,7 @@ beforeEach(() => {
 });
 
 /** Reads everything and checks each answer. Returns the number of answers. */
-function readAll(store: LevelDB, where: string): number {
+function readAll(store: Store, where: string): number {
   const iterator = store.newIterator();
   let count = 0;
   for (iterator.seekToFirst(); iterator.valid(); iterator.next()) {
@@ -96,7 +96,7 @@ function writeBlocks(path: string, blocks: readonly Uint8Array[]): void {
   expect(readFileSync(path).length).toBe(size);
 }
 
-const uses: [string, (store: LevelDB) => unknown][] = [
+const uses: [string, (store: Store) => unknown][] = [
   ["get", (store) => store.get(keyOf(5))],
   ["getRecord", (store) => store.getRecord(keyOf(5))],
   ["seekToFirst", (store) => store.newIterator().seekToFirst()],
@@ -170,9 +170,9 @@ describe("a damaged run", () => {
     writeFileSync(run, bytes);
     const expected = `Cannot read run "${run}": the file is damaged (the checksum of block 0 does not match)`;
     for (const use of [
-      (store: LevelDB) => store.get(keyOf(5)),
-      (store: LevelDB) => store.getRecord(keyOf(5)),
-      (store: LevelDB) => store.get(keyOf(6)),
+      (store: Store) => store.get(keyOf(5)),
+      (store: Store) => store.getRecord(keyOf(5)),
+      (store: Store) => store.get(keyOf(6)),
     ]) {
       const failure = failureOf(use);
       expect(failure?.code).toBe("CORRUPTION");
@@ -187,7 +187,7 @@ describe("a damaged run", () => {
   test("blocks in the wrong place, or from another run, are CORRUPTION and never wrong rows", () => {
     const blocks = blocksOf(run);
     const stranger = join(root, "stranger");
-    const store = LevelDB.open(env, stranger, { createIfMissing: true });
+    const store = Store.open(env, stranger, { createIfMissing: true });
     store.flush({ index: 1, term: 1 });
     store.put(keyOf(0), valueAt(99));
     store.flush({ index: 2, term: 1 });
@@ -221,7 +221,7 @@ describe("a damaged run", () => {
 
   test("an older file of the same number and size in place of a run is CORRUPTION, not an older value", () => {
     const other = join(root, "twin");
-    const store = LevelDB.open(env, other, { createIfMissing: true });
+    const store = Store.open(env, other, { createIfMissing: true });
     for (let place = 0; place < keyCount; place++) store.put(keyOf(place), valueAt(place + 1));
     store.flush({ index: 1, term: 1 });
     store.close();
@@ -231,7 +231,7 @@ describe("a damaged run", () => {
 
   test("the file of another run, of the same size, in place of a run is CORRUPTION, not an older value", () => {
     const other = join(root, "swapped");
-    const store = LevelDB.open(env, other, { createIfMissing: true });
+    const store = Store.open(env, other, { createIfMissing: true });
     for (const [index, value] of ["old", "new"].entries()) {
       store.put(keyOf(1), toUtf8(value));
       store.flush({ index: index + 1, term: 1 });
@@ -240,7 +240,7 @@ describe("a damaged run", () => {
     const [first, second] = [join(other, "000001.run"), join(other, "000003.run")];
     expect(readFileSync(first).length).toBe(readFileSync(second).length);
     copyFileSync(first, second);
-    expect(() => LevelDB.open(env, other)).toThrow(`Cannot read run "${second}": the file is damaged (`);
+    expect(() => Store.open(env, other)).toThrow(`Cannot read run "${second}": the file is damaged (`);
   });
 
   test("is CORRUPTION for a merge, which is not tried again and removes nothing", () => {
@@ -249,7 +249,7 @@ describe("a damaged run", () => {
     bytes[place] = bytes[place]! ^ 0x10;
     writeFileSync(run, bytes);
     const failures: KvraftError[] = [];
-    const store = LevelDB.open(env, folder, { runsMax: 1, failed: (error) => failures.push(error) });
+    const store = Store.open(env, folder, { runsMax: 1, failed: (error) => failures.push(error) });
     store.put(keyOf(1), toUtf8("new"));
     store.flush({ index: 2, term: 1 });
     env.workers.settle();
@@ -260,7 +260,7 @@ describe("a damaged run", () => {
     expect(store.get(keyOf(1000))).toEqual(valueAt(1000));
     store.close();
     expect(readFileSync(run)).toEqual(bytes);
-    const again = LevelDB.open(env, folder);
+    const again = Store.open(env, folder);
     expect(again.applied.index).toBe(2);
     again.close();
   });
@@ -279,7 +279,7 @@ test("a damaged record in a valid block is CORRUPTION for reads of its key, and 
   const whole = { ...file, bytes: readFileSync(path).length };
   const runs = [{ id: 2, parts: [{ file: whole, from: undefined }] }];
   writeManifest(files.disk, other, { ...emptyManifest, nextNumber: 3, sequence: 1, runs });
-  const store = LevelDB.open(env, other);
+  const store = Store.open(env, other);
   const expected = `Cannot read run "${path}": the file is damaged (record format 110 is unknown)`;
   expect(() => store.get(keyOf(5))).toThrow(expected);
   expect(() => store.getRecord(keyOf(5))).toThrow(expected);

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { ClassicLevel } from "classic-level";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { refuseServerFolder } from "../../../src/leveldb/foreign-folder.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { contentOf } from "./folder-content.ts";
 import { failureOf } from "./text-store.ts";
 
@@ -22,10 +22,10 @@ test("a folder of Google's LevelDB is refused and stays as it is, also without i
     env.disk.remove(`${folder}/${lost}`);
     const before = contentOf(env.disk, folder);
     for (const use of [
-      () => LevelDB.open(env, folder),
-      () => LevelDB.open(env, folder, { createIfMissing: true }),
+      () => Store.open(env, folder),
+      () => Store.open(env, folder, { createIfMissing: true }),
       () => repairStore(env, folder),
-      () => LevelDB.destroy(env, folder),
+      () => Store.destroy(env, folder),
     ])
       expect(failureOf(use)).toMatchObject({
         code: "FORMAT",
@@ -36,7 +36,7 @@ test("a folder of Google's LevelDB is refused and stays as it is, also without i
 });
 
 test("a repair refuses the folders of a server, also through a link", () => {
-  LevelDB.open(env, `${root}/node/store`, { createIfMissing: true }).close();
+  Store.open(env, `${root}/node/store`, { createIfMissing: true }).close();
   symlinkSync(`${root}/node/store`, `${root}/link`);
   // A program may have two databases with the names "identity" and "store".
   mkdirSync(`${root}/node/identity`);

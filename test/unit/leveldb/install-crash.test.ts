@@ -7,8 +7,8 @@
  * the images of a second crash at any step of that open.
  */
 import { beforeAll, expect, test } from "bun:test";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import { type Applied, filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { imagesOf } from "./crash-images.ts";
 import type { Moment } from "./crash-stories.ts";
@@ -40,12 +40,12 @@ const moments: Moment[] = [];
 const lines: string[] = [];
 let chunks: readonly Bytes[] = [];
 
-function open(disk: MemoryDisk, createIfMissing = false): { store: LevelDB; workers: MemoryWorkers } {
+function open(disk: MemoryDisk, createIfMissing = false): { store: Store; workers: MemoryWorkers } {
   const env = { disk, tables: new MemoryTables(disk) };
   const workers = new MemoryWorkers(env);
   const report = (line: string) => lines.push(line);
   return {
-    store: LevelDB.open({ ...env, workers }, folder, { ...options, createIfMissing, report }),
+    store: Store.open({ ...env, workers }, folder, { ...options, createIfMissing, report }),
     workers,
   };
 }
@@ -61,7 +61,7 @@ function sourceChunks(): Bytes[] {
   return taken;
 }
 
-function stateOf(store: LevelDB, applied = store.applied): State {
+function stateOf(store: Store, applied = store.applied): State {
   const { sequence, logStart } = store;
   return { shown: describeIterator(store.newIterator()), sequence, applied, logStart };
 }
@@ -69,7 +69,7 @@ function stateOf(store: LevelDB, applied = store.applied): State {
 /** Plays the story of this file. */
 class Play {
   readonly disk = new MemoryDisk();
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly workers: MemoryWorkers;
   #round = 0;
 
@@ -171,7 +171,7 @@ test("the story includes the cases that this file is about", () => {
 });
 
 /** Checks that the store has exactly one of the two possible states. Returns the place of this state. */
-function expectState(disk: MemoryDisk, store: LevelDB, { applied: known }: Moment, where: string): number {
+function expectState(disk: MemoryDisk, store: Store, { applied: known }: Moment, where: string): number {
   const from = states.findIndex(({ applied }) => applied.index === known);
   const place = states.findIndex(({ applied }) => applied.index === store.applied.index);
   expect([from, from + 1], where).toContain(place);
@@ -184,7 +184,7 @@ function expectState(disk: MemoryDisk, store: LevelDB, { applied: known }: Momen
 }
 
 /** Checks that the store still works: its merges end, and another state can be installed. */
-function goOn(disk: MemoryDisk, store: LevelDB, workers: MemoryWorkers, place: number, where: string): void {
+function goOn(disk: MemoryDisk, store: Store, workers: MemoryWorkers, place: number, where: string): void {
   store.rest(true);
   workers.settle();
   expect(describeIterator(store.newIterator()), where).toBe(states[place]!.shown);

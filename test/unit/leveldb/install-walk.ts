@@ -9,11 +9,11 @@ import type { DurableScan } from "../../../src/leveldb/install/durable-scan.ts";
 import type { Install } from "../../../src/leveldb/install/install.ts";
 import type { InstallState } from "../../../src/leveldb/install/install-messages.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
-import type { LevelDBOptions, Snapshot } from "../../../src/leveldb/options.ts";
+import type { Snapshot, StoreOptions } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import { decodeRecord } from "../../../src/leveldb/record.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
 
@@ -43,7 +43,7 @@ const term = 1;
 
 /** A store with its model. The walk changes both at random. */
 class Side {
-  store: LevelDB;
+  store: Store;
   /** The durable state, and the sealed states after it, oldest first. */
   stored: Stored[] = [{ index: 0, changes: [] }];
   changes: Change[] = [];
@@ -51,7 +51,7 @@ class Side {
   readonly #env: StoreEnv;
   readonly #folder: string;
   readonly #prng: Prng;
-  readonly #options: LevelDBOptions;
+  readonly #options: StoreOptions;
   readonly #readers: Reader[] = [];
 
   constructor(env: StoreEnv, folder: string, prng: Prng) {
@@ -68,7 +68,7 @@ class Side {
         throw error;
       },
     };
-    this.store = LevelDB.open(env, folder, this.#options);
+    this.store = Store.open(env, folder, this.#options);
   }
 
   write(): void {
@@ -179,7 +179,7 @@ class Side {
   reopen(coming?: Stored): void {
     const { index } = this.store.applied;
     this.close();
-    this.store = LevelDB.open(this.#env, this.#folder, this.#options);
+    this.store = Store.open(this.#env, this.#folder, this.#options);
     const applied = this.store.applied.index;
     expect(applied).toBeGreaterThanOrEqual(index);
     this.become(coming?.index === applied ? coming : this.storedAt(applied));

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { Install, InstallHooks } from "../../../src/leveldb/install/install.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { filesOf } from "../../../src/leveldb/manifest.ts";
-import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { AssertionError } from "../../../src/lib/assert.ts";
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
@@ -43,7 +43,7 @@ function source(): TextStore {
   return db;
 }
 
-function target(options: LevelDBOptions = {}): TextStore {
+function target(options: StoreOptions = {}): TextStore {
   const db = new TextStore({ tableBytesMax: 1000, ...options });
   for (const [key, value] of [
     ["a", "old"],

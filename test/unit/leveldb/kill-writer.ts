@@ -8,13 +8,13 @@ import { writeSync } from "node:fs";
 import { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { RowChunkWriter } from "../../../src/leveldb/install/row-chunk.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
-import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions } from "../../../src/leveldb/options.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { compareRows, putBytes } from "./rows.ts";
 
 /** The memtable is small, so that there are hundreds of flushes in a second, and merges with many steps. */
-export const options: LevelDBOptions = {
+export const options: StoreOptions = {
   createIfMissing: true,
   memtableBytesMax: 16 * 1024,
   tableBytesMax: 8 * 1024,
@@ -59,7 +59,7 @@ class Content {
   }
 }
 
-async function install(store: LevelDB, content: Content, sequence: number): Promise<void> {
+async function install(store: Store, content: Content, sequence: number): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const install = store.beginInstall({ consumed: () => {}, installed: resolve, refused: reject });
     for (const chunk of content.chunks(2000)) install.add(chunk);
@@ -69,7 +69,7 @@ async function install(store: LevelDB, content: Content, sequence: number): Prom
 
 async function main(folder: string, seed: number): Promise<void> {
   const prng = new Prng(seed);
-  const store = LevelDB.open(realEnv(), folder, options);
+  const store = Store.open(realEnv(), folder, options);
   writeSync(1, "open\n");
   const content = new Content();
   for (let number = 1; number <= store.sequence; number++) content.add(number);

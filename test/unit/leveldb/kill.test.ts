@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { options, writeOf } from "./kill-writer.ts";
 import { eachSeedLater } from "./seed.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
@@ -39,7 +39,7 @@ test("after a kill at any moment the store has its first writes, and at least al
         lines.filter((line) => !/^(open|durable \d+|installed \d+)$/.test(line)),
         where,
       ).toEqual([]);
-      const store = LevelDB.open(realEnv(), path, options);
+      const store = Store.open(realEnv(), path, options);
       // Writes that an earlier writer called durable must also stay.
       const before = model.length;
       const known = Math.max(before, durable.at(-1) ?? 0, installed.at(-1) ?? 0);
@@ -62,7 +62,7 @@ test("after a kill at any moment the store has its first writes, and at least al
   });
 });
 
-function expectSame(store: LevelDB, model: StoreModel, where: string): void {
+function expectSame(store: Store, model: StoreModel, where: string): void {
   expect(describeIterator(store.newIterator()), where).toBe(describeState(model));
   for (const [key, record] of model.state()) expect(store.getRecord(key), where).toEqual(record);
 }

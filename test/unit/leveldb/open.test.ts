@@ -3,7 +3,7 @@
  * folders.
  */
 import { describe, expect, test } from "bun:test";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryDisk } from "./memory-disk.ts";
@@ -17,16 +17,16 @@ describe("open, close and destroy", () => {
     disk.createFolder("data");
     const files = { disk, tables: new MemoryTables(disk) };
     const env = { ...files, workers: new MemoryWorkers(files) };
-    const missing = failureOf(() => LevelDB.open(env, folder));
+    const missing = failureOf(() => Store.open(env, folder));
     expect(missing.code).toBe("NOT_FOUND");
     expect(missing.message).toBe(
       `Cannot open "${folder}": the database does not exist (createIfMissing is false)`,
     );
     expect(disk.exists(folder)).toBe(false);
-    LevelDB.open(env, folder, { createIfMissing: true, errorIfExists: true }).close();
-    LevelDB.open(env, folder).close();
-    LevelDB.open(env, folder, { createIfMissing: true }).close();
-    const exists = failureOf(() => LevelDB.open(env, folder, { createIfMissing: true, errorIfExists: true }));
+    Store.open(env, folder, { createIfMissing: true, errorIfExists: true }).close();
+    Store.open(env, folder).close();
+    Store.open(env, folder, { createIfMissing: true }).close();
+    const exists = failureOf(() => Store.open(env, folder, { createIfMissing: true, errorIfExists: true }));
     expect(exists.code).toBe("EXISTS");
     expect(exists.message).toBe(`Cannot open "${folder}": the database exists (errorIfExists is true)`);
   });
@@ -80,7 +80,7 @@ describe("open, close and destroy", () => {
     db.store.close();
     const moments: MemoryDisk[] = [];
     db.disk.beforeStep = () => void moments.push(db.disk.fork());
-    LevelDB.destroy(db, folder);
+    Store.destroy(db, folder);
     const listings = moments.flatMap((disk) => [...disk.images()]).map((image) => image.list(folder));
     const withRuns = listings.filter((names) => names.some((name) => name.endsWith(".run")));
     expect(withRuns.length).toBeGreaterThan(0);
@@ -91,14 +91,14 @@ describe("open, close and destroy", () => {
     const db = new TextStore();
     db.put("a", "1");
     db.flush();
-    expect(failureOf(() => LevelDB.destroy(db, folder)).code).toBe("LOCKED");
+    expect(failureOf(() => Store.destroy(db, folder)).code).toBe("LOCKED");
     db.store.close();
     db.disk.open(`${folder}/notes.txt`, "create");
-    LevelDB.destroy(db, folder);
+    Store.destroy(db, folder);
     expect(db.disk.list(folder)).toEqual(["notes.txt"]);
     expect(failureOf(() => db.open()).code).toBe("NOT_FOUND");
-    LevelDB.destroy(db, folder);
-    LevelDB.destroy(db, "data/never there");
+    Store.destroy(db, folder);
+    Store.destroy(db, "data/never there");
     expect(db.disk.exists("data/never there")).toBe(false);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
-import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { packRows } from "../../../src/leveldb/run/packed-block.ts";
 import { defaultLayout } from "../../../src/leveldb/run/table-layout.ts";
 import { fromHex, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -14,7 +14,7 @@ const bytesOf = (db: TextStore) => Number(db.store.getProperty("kvraft.file-byte
 const formatOf = (db: TextStore) => db.disk.read(`${folder}/MANIFEST`)![8];
 const firstFile = (db: TextStore) => filesOf(readManifest(db.disk, folder))[0]!;
 
-function filled(options: LevelDBOptions = {}): TextStore {
+function filled(options: StoreOptions = {}): TextStore {
   const db = new TextStore(options);
   for (let number = 0; number < 2000; number++)
     db.put(keyOf(number), `{"state":"delivered","price":${number}}`);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { checkStore } from "../../../src/leveldb/check/check-store.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { text } from "./text-store.ts";
@@ -27,7 +27,7 @@ test("memtables are stored and merged beside the event loop during reads, and a 
   const folder = join(root, "store");
   const lines: string[] = [];
   const options = { memtableBytesMax: 200_000, runsMax: 4, report: (line: string) => lines.push(line) };
-  const store = LevelDB.open(env, folder, { createIfMissing: true, ...options });
+  const store = Store.open(env, folder, { createIfMissing: true, ...options });
   const values = new Map<string, string>();
   const snapshots = [];
   for (let round = 0; round < 12; round++) {
@@ -55,7 +55,7 @@ test("memtables are stored and merged beside the event loop during reads, and a 
   store.compactRange();
   expect(lines.some((line) => line.startsWith("Merged "))).toBe(true);
   expect(store.getProperty("kvraft.runs")).toBe("1");
-  const check = (db: LevelDB) => {
+  const check = (db: Store) => {
     const found = new Map<string, string>();
     const iterator = db.newIterator();
     for (iterator.seekToFirst(); iterator.valid(); iterator.next())
@@ -66,7 +66,7 @@ test("memtables are stored and merged beside the event loop during reads, and a 
   check(store);
   await until(() => runFiles(folder).length === Number(store.getProperty("kvraft.files")));
   store.close();
-  const again = LevelDB.open(env, folder, options);
+  const again = Store.open(env, folder, options);
   check(again);
   again.close();
 });
@@ -74,14 +74,14 @@ test("memtables are stored and merged beside the event loop during reads, and a 
 test("with autoFlush a store limits writers that are faster than its worker, and keeps all writes", () => {
   const folder = join(root, "auto");
   const options = { createIfMissing: true, autoFlush: true, memtableBytesMax: 50_000 };
-  const store = LevelDB.open(env, folder, options);
+  const store = Store.open(env, folder, options);
   for (let place = 0; place < 5000; place++) {
     store.put(toUtf8(keyOf(place)), toUtf8("x".repeat(100)));
     if (place % 100 === 0)
       expect(Number(store.getProperty("kvraft.sealed-memtables"))).toBeLessThanOrEqual(2);
   }
   store.close();
-  const again = LevelDB.open(env, folder, options);
+  const again = Store.open(env, folder, options);
   for (let place = 0; place < 5000; place++) expect(again.get(toUtf8(keyOf(place)))?.length).toBe(100);
   again.close();
 });
@@ -89,7 +89,7 @@ test("with autoFlush a store limits writers that are faster than its worker, and
 test("a failed disk is reported to the owner once, in its own event loop turn, and by every later flush", async () => {
   const folder = join(root, "gone");
   const failures: KvraftError[] = [];
-  const store = LevelDB.open(env, folder, { createIfMissing: true, failed: (error) => failures.push(error) });
+  const store = Store.open(env, folder, { createIfMissing: true, failed: (error) => failures.push(error) });
   store.put(toUtf8("a"), toUtf8("1"));
   store.flush({ index: 1, term: 1 });
   renameSync(folder, `${folder} elsewhere`);
@@ -109,7 +109,7 @@ test("a failed disk is reported to the owner once, in its own event loop turn, a
   expect([store.get(toUtf8("a")), store.get(toUtf8("b"))].map(text)).toEqual(["1", "2"]);
   store.close();
   renameSync(`${folder} elsewhere`, folder);
-  const again = LevelDB.open(env, folder);
+  const again = Store.open(env, folder);
   expect(again.applied.index).toBe(1);
   expect([again.get(toUtf8("a")), again.get(toUtf8("b"))].map(text)).toEqual(["1", undefined]);
   expect(failures.length).toBe(1);
@@ -118,10 +118,9 @@ test("a failed disk is reported to the owner once, in its own event loop turn, a
 
 test("one store's state is copied into another in chunks, beside the event loop, and both stores are whole", async () => {
   const options = { createIfMissing: true, memtableBytesMax: 200_000, tableBytesMax: 50_000 };
-  const source = LevelDB.open(env, join(root, "source"), options);
-  const target = LevelDB.open(env, join(root, "target"), options);
-  const put = (store: LevelDB, place: number, value: string) =>
-    store.put(toUtf8(keyOf(place)), toUtf8(value));
+  const source = Store.open(env, join(root, "source"), options);
+  const target = Store.open(env, join(root, "target"), options);
+  const put = (store: Store, place: number, value: string) => store.put(toUtf8(keyOf(place)), toUtf8(value));
   for (let place = 0; place < 9000; place++) put(source, place, `${place} ${"x".repeat(place % 300)}`);
   for (let place = 0; place < 9000; place += 3) source.delete(toUtf8(keyOf(place)));
   source.flush({ index: 9, term: 2 });
@@ -159,7 +158,7 @@ test("one store's state is copied into another in chunks, beside the event loop,
   expect(chunks).toBeGreaterThan(50);
   expect(bytesTaken).toBeLessThan(scan.bytes);
   scan.close();
-  const check = (store: LevelDB) => {
+  const check = (store: Store) => {
     expect([store.sequence, store.applied, store.logStart]).toEqual([sequence, applied, applied]);
     for (let place = 0; place < 9000; place++) {
       const value = place % 3 === 0 ? undefined : `${place} ${"x".repeat(place % 300)}`;
@@ -172,7 +171,7 @@ test("one store's state is copied into another in chunks, beside the event loop,
   await until(() => runFiles(join(root, "target")).length === Number(target.getProperty("kvraft.files")));
   target.close();
   source.close();
-  const again = LevelDB.open(env, join(root, "target"), options);
+  const again = Store.open(env, join(root, "target"), options);
   check(again);
   again.close();
   const examination = checkStore(env, join(root, "target"));
@@ -184,7 +183,7 @@ test("one store's state is copied into another in chunks, beside the event loop,
 
 test("an abandoned or refused install leaves no files, even if the store has not heard of them", async () => {
   const folder = join(root, "given up");
-  const store = LevelDB.open(env, folder, { createIfMissing: true, tableBytesMax: 10_000 });
+  const store = Store.open(env, folder, { createIfMissing: true, tableBytesMax: 10_000 });
   for (let place = 0; place < 2000; place++) store.put(toUtf8(keyOf(place)), toUtf8("x".repeat(100)));
   store.flush({ index: 1, term: 1 });
   const scan = store.scanDurable();

@@ -6,11 +6,11 @@ import type { Disk } from "../../../src/env/disk/disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import type { Tables } from "../../../src/env/tables/tables.ts";
 import { checkStore } from "../../../src/leveldb/check/check-store.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
 import { readManifest } from "../../../src/leveldb/manifest.ts";
-import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
@@ -28,7 +28,7 @@ function envOf(disk: Disk, tables: Tables = new MemoryTables(disk)): StoreEnv {
 }
 
 function pairsOf(env: StoreEnv, path = folder): string[] {
-  const store = LevelDB.open(env, path, { acceptsRepaired: true, paranoidChecks: true });
+  const store = Store.open(env, path, { acceptsRepaired: true, paranoidChecks: true });
   const pairs: string[] = [];
   const iterator = store.newIterator();
   for (iterator.seekToFirst(); iterator.valid(); iterator.next()) pairs.push(at(iterator));
@@ -39,9 +39,9 @@ function pairsOf(env: StoreEnv, path = folder): string[] {
 const real = envOf(new BunDisk(), new SqliteTables());
 
 /** Makes a store on the real disk with 2,000 rows in 000001.run. Returns its folder. */
-function realStore(options: LevelDBOptions = {}, seed = 0): string {
+function realStore(options: StoreOptions = {}, seed = 0): string {
   const path = mkdtempSync(`${root}/`);
-  const store = LevelDB.open(real, path, { createIfMissing: true, autoFlush: true, ...options });
+  const store = Store.open(real, path, { createIfMissing: true, autoFlush: true, ...options });
   for (let key = 1000; key < 3000; key++)
     store.put(toUtf8(`${key}`), toUtf8(`${Bun.hash(`${key}`, seed)}`.padEnd(60)));
   store.close();
@@ -123,11 +123,11 @@ test("a repair leaves a store alone that is sound, open, missing, or of a newer 
 test("a repaired store is refused with the options of a server, also after later writes and merges", () => {
   const env = envOf(damagedDisk(true));
   repairStore(env, folder);
-  const store = LevelDB.open(env, folder, { acceptsRepaired: true, autoFlush: true });
+  const store = Store.open(env, folder, { acceptsRepaired: true, autoFlush: true });
   store.put(toUtf8("e"), toUtf8("5"));
   store.compactRange();
   store.close();
-  expect(failureOf(() => LevelDB.open(env, folder)).message).toContain("the store was repaired");
+  expect(failureOf(() => Store.open(env, folder)).message).toContain("the store was repaired");
   const check = checkStore(env, folder);
   let step = check.next();
   while (step.done !== true) step = check.next();
@@ -146,7 +146,7 @@ test("a second repair keeps the files of the first, and destroy removes all of t
   expect(env.disk.list(folder).filter((name) => name.includes(".lost-"))).toEqual(
     [...first.keptFiles, ...second.keptFiles].sort(),
   );
-  LevelDB.destroy(env, folder);
+  Store.destroy(env, folder);
   expect(env.disk.list(folder)).toEqual([]);
 });
 
@@ -192,7 +192,7 @@ test.each([true, false])(
       const env = envOf(image);
       if (isUnfinished(image))
         expect(
-          failureOf(() => LevelDB.open(env, folder, { acceptsRepaired: true, createIfMissing: true })).code,
+          failureOf(() => Store.open(env, folder, { acceptsRepaired: true, createIfMissing: true })).code,
         ).toBe("CORRUPTION");
       repairStore(env, folder);
       expect(contentOf(image, folder)).toEqual(wanted);

@@ -1,6 +1,6 @@
 /** The disk space of a store: limited during the fastest overwrites, and freed when there are few writes. */
 import { expect, test } from "bun:test";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
@@ -23,7 +23,7 @@ test.each([0, 12])(
       disk.createFolder("data");
       const tables = new MemoryTables(disk);
       const workers = new MemoryWorkers({ disk, tables });
-      const store = LevelDB.open({ disk, tables, workers }, folder, {
+      const store = Store.open({ disk, tables, workers }, folder, {
         createIfMissing: true,
         memtableBytesMax: 1_000_000,
       });

@@ -6,12 +6,12 @@
 import { expect } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import { hashKey } from "../../../src/leveldb/key-hash.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
-import type { LevelDBOptions, ReadOptions, Snapshot } from "../../../src/leveldb/options.ts";
+import type { ReadOptions, Snapshot, StoreOptions } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import type { KeyRecord } from "../../../src/leveldb/record.ts";
 import { isInRange, type VersionedRange } from "../../../src/leveldb/retention.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
 import { type Bytes, compareBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { describeIterator, describeState, StoreModel } from "./store-model.ts";
@@ -58,8 +58,8 @@ export class StoreWalk {
   #raisedFloor = 0;
   readonly #snapshots: { snapshot: Snapshot; view: number }[] = [];
   readonly #iterators: HeldIterator[] = [];
-  #options: LevelDBOptions;
-  #store: LevelDB;
+  #options: StoreOptions;
+  #store: Store;
   /** The durable state, and the sealed states after it, oldest first. */
   #flushed: Flushed[] = [{ applied: 0, length: 0, floor: 0 }];
 
@@ -74,7 +74,7 @@ export class StoreWalk {
     const [start, end] = [prng.pick(this.#keys), prng.pick(this.#keys)].sort(compareBytes);
     this.#versioned = prng.pick([undefined, { start: new Uint8Array(0) }, { start: start!, end }]);
     this.#options = this.#randomOptions();
-    this.#store = LevelDB.open(env, folder, this.#options);
+    this.#store = Store.open(env, folder, this.#options);
   }
 
   async run(steps: number): Promise<void> {
@@ -112,7 +112,7 @@ export class StoreWalk {
   }
 
   /** Options that may change from one open to the next. */
-  #randomOptions(): LevelDBOptions {
+  #randomOptions(): StoreOptions {
     const { int, pick } = { int: this.#prng.int.bind(this.#prng), pick: this.#prng.pick.bind(this.#prng) };
     return {
       createIfMissing: true,
@@ -336,7 +336,7 @@ export class StoreWalk {
     this.#snapshots.length = 0;
     this.#iterators.length = 0;
     this.#options = this.#randomOptions();
-    this.#store = LevelDB.open(this.#env, this.#folder, this.#options);
+    this.#store = Store.open(this.#env, this.#folder, this.#options);
     const applied = this.#store.applied.index;
     expect(applied).toBeGreaterThanOrEqual(known);
     const found = this.#flushed.find((flushed) => flushed.applied === applied);

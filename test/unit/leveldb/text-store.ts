@@ -1,6 +1,6 @@
-import { LevelDB } from "../../../src/leveldb/store.ts";
-import type { LevelDBOptions, Snapshot } from "../../../src/leveldb/options.ts";
+import type { Snapshot, StoreOptions } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { MemoryDisk } from "./memory-disk.ts";
@@ -20,18 +20,18 @@ export class TextStore {
   readonly workers = new MemoryWorkers(this);
   readonly lines: string[] = [];
   readonly failures: KvraftError[] = [];
-  readonly #options: LevelDBOptions;
-  store: LevelDB;
+  readonly #options: StoreOptions;
+  store: Store;
   #applied = 0;
 
-  constructor(options: LevelDBOptions = {}) {
+  constructor(options: StoreOptions = {}) {
     this.#options = options;
     this.disk.createFolder("data");
     this.store = this.open({ createIfMissing: true });
   }
 
-  open(options: LevelDBOptions = {}): LevelDB {
-    return LevelDB.open(this, folder, {
+  open(options: StoreOptions = {}): Store {
+    return Store.open(this, folder, {
       report: (line) => this.lines.push(line),
       failed: (error) => this.failures.push(error),
       ...this.#options,

@@ -1,6 +1,6 @@
 import { expect } from "bun:test";
 import { type Manifest, readManifest } from "../../../src/leveldb/manifest.ts";
-import type { LevelDBOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { folder, TextStore } from "./text-store.ts";
 
 export function keyOf(place: number): string {
@@ -16,7 +16,7 @@ export class TwinStore {
   readonly db: TextStore;
   readonly values = new Map<string, string>();
 
-  constructor(options: LevelDBOptions = {}) {
+  constructor(options: StoreOptions = {}) {
     this.db = new TextStore(options);
   }
 

@@ -1,7 +1,5 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
-import { describeEntry, describeMessage } from "./describe.ts";
-import { checkProgress, checkState, checkStep } from "./invariants.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import type {
   Configuration,
@@ -15,7 +13,9 @@ import type {
 } from "../../../src/raft/types.ts";
 import type { Node } from "./cluster.ts";
 import { decodeConfiguration, describeConfiguration } from "./configuration-text.ts";
+import { describeEntry, describeMessage } from "./describe.ts";
 import { dumbQuorum } from "./dumb-quorum.ts";
+import { checkProgress, checkState, checkStep } from "./invariants.ts";
 import { MajorityChecker } from "./majority-checker.ts";
 
 /** A committed entry, and the term of the leader that committed it first. */

@@ -1,6 +1,5 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { describeEntry, describeId, describeRead, describeWrite } from "./describe.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type { RaftOptions } from "../../../src/raft/raft-options.ts";
 import type {
@@ -16,6 +15,7 @@ import type {
 } from "../../../src/raft/types.ts";
 import { ClusterChecker } from "./cluster-checker.ts";
 import { configurationOf, decodeConfiguration, encodeConfiguration } from "./configuration-text.ts";
+import { describeEntry, describeId, describeRead, describeWrite } from "./describe.ts";
 import { MemoryLog } from "./memory-log.ts";
 
 /** One node. After a crash the content of its disk remains, but `raft` and the write in flight are lost. */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { describeEntry, describeMessage, describeState, describeWrite } from "./describe.ts";
 import { Cluster } from "./cluster.ts";
+import { describeEntry, describeMessage, describeState, describeWrite } from "./describe.ts";
 import {
   accepted,
   appendEntries,

@@ -1,7 +1,15 @@
 import { unreachable } from "../../../src/lib/assert.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
-import type { Entry, EntryId, Message, NodeId, ReadState, RequestVote, Write } from "../../../src/raft/types.ts";
+import type {
+  Entry,
+  EntryId,
+  Message,
+  NodeId,
+  ReadState,
+  RequestVote,
+  Write,
+} from "../../../src/raft/types.ts";
 
 /**
  * Describes a message in one line: `n1→n2 append-entries term 2 prev 4/1 entries 5..7 commit 3`. Here `4/1` is the

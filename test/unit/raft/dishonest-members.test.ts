@@ -1,7 +1,6 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { checkProgress, checkState, checkStep } from "./invariants.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import {
@@ -14,6 +13,7 @@ import {
 } from "../../../src/raft/types.ts";
 import { logOf } from "./cluster.ts";
 import { configurationOf, decodeConfiguration, encodeConfiguration } from "./configuration-text.ts";
+import { checkProgress, checkState, checkStep } from "./invariants.ts";
 import { MemoryLog } from "./memory-log.ts";
 import {
   accepted,

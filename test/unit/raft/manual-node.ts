@@ -1,9 +1,9 @@
 import { assert } from "../../../src/lib/assert.ts";
-import { describeMessage } from "./describe.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
 import type { Message, NodeId } from "../../../src/raft/types.ts";
 import { Cluster, logOf, type Tuning } from "./cluster.ts";
+import { describeMessage } from "./describe.ts";
 import { n1, voteReply } from "./messages.ts";
 
 /**

@@ -1,10 +1,10 @@
 import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import { describeMessage, describeState } from "./describe.ts";
 import { members } from "../../../src/raft/quorum.ts";
 import type { EntryId, Index, Message, NodeId } from "../../../src/raft/types.ts";
 import { Cluster, type Node, type Tuning } from "./cluster.ts";
 import { describeConfiguration } from "./configuration-text.ts";
+import { describeMessage, describeState } from "./describe.ts";
 import { type MemberFaults, RandomMembers } from "./random-members.ts";
 import { RandomSnapshots } from "./random-snapshots.ts";
 

@@ -1,8 +1,8 @@
 import { assert } from "../../../src/lib/assert.ts";
-import { describeEntry, describeMessage, describeState } from "./describe.ts";
 import type { Message, NodeId } from "../../../src/raft/types.ts";
 import { Cluster, entriesOf, logOf, type Tuning } from "./cluster.ts";
 import { describeConfiguration } from "./configuration-text.ts";
+import { describeEntry, describeMessage, describeState } from "./describe.ts";
 
 /**
  * Runs a script against a cluster and returns the script with the output. A script is a list of stanzas, each followed

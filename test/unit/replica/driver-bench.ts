@@ -4,7 +4,7 @@ import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { LevelDB } from "../../../src/leveldb/store.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
@@ -36,7 +36,7 @@ export class CostlyClock extends ManualClock {
 export class Bench {
   readonly clock = new CostlyClock();
   readonly disk: CrashDisk;
-  readonly store: LevelDB;
+  readonly store: Store;
   readonly raft: Raft;
   readonly machine: StateMachine;
   /** Called when the driver has finished a turn. */
@@ -62,7 +62,7 @@ export class Bench {
     const tables = new MemoryTables(disk);
     const workers = new MemoryWorkers({ disk, tables }, (run) => this.#workLater(run));
     this.#workers = workers;
-    this.store = LevelDB.open({ disk, tables, workers }, "store", {
+    this.store = Store.open({ disk, tables, workers }, "store", {
       createIfMissing: true,
       memtableBytesMax,
       failed: (error) => {

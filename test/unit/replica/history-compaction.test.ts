@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { defaultHistory, type History } from "../../../src/config/config.ts";
-import { decodeCommand, encodeCommand, levelCommand } from "../../../src/kv/command.ts";
+import { decodeCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { CompactCommand } from "../../../src/kv/commands/compact.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
@@ -25,7 +25,7 @@ class Leader {
 
   constructor(history: Partial<History>) {
     this.history = { ...defaultHistory, ...history };
-    this.replica.apply(levelCommand(2));
+    this.replica.apply(featureLevelCommand(2));
     const { machine } = this.replica;
     const leader = this;
     this.compaction = new HistoryCompaction({

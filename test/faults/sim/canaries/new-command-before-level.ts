@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/kv-service.ts",
-      from: "if (wanted > machine.level) {",
+      from: "if (wanted > machine.featureLevel) {",
       to: "if (wanted > 9) {",
     },
   ],

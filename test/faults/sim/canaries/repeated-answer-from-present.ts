@@ -6,9 +6,9 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/kv-service.ts",
-      from: 'if (admission.kind === "duplicate")',
-      to: `if (admission.kind === "duplicate")
-      caller.done({ ...admission.result, revision: this.#options.machine.revision });
+      from: 'if (verdict.kind === "duplicate")',
+      to: `if (verdict.kind === "duplicate")
+      caller.done({ ...verdict.result, revision: this.#options.machine.revision });
     else if (false)`,
     },
   ],

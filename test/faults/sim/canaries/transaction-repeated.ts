@@ -5,13 +5,13 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/kv-service.ts",
-      from: 'if (admission.kind === "duplicate")',
-      to: 'if (admission.kind === "duplicate") return false;\n    if (false)',
+      from: 'if (verdict.kind === "duplicate")',
+      to: 'if (verdict.kind === "duplicate") return false;\n    if (false)',
     },
     {
       file: "src/kv/state-machine.ts",
-      from: '      if (admission.kind !== "apply") {',
-      to: '      if (admission.kind !== "apply" && !(admission.kind === "duplicate" && command.type === "transaction")) {',
+      from: '      if (verdict.kind !== "apply") {',
+      to: '      if (verdict.kind !== "apply" && !(verdict.kind === "duplicate" && command.type === "transaction")) {',
     },
     {
       file: "src/kv/session-table.ts",

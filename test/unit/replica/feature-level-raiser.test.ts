@@ -1,11 +1,11 @@
 /** The leader raises the level by one, once, and only when nothing is in the way. */
 import { expect, test } from "bun:test";
 import { decodeCommand } from "../../../src/kv/command.ts";
-import type { LevelCommand } from "../../../src/kv/commands/feature-level.ts";
+import type { FeatureLevelCommand } from "../../../src/kv/commands/feature-level.ts";
 import type { Status } from "../../../src/kv/result-status.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { ClusterLevel } from "../../../src/replica/feature-level-raiser.ts";
+import { FeatureLevelRaiser } from "../../../src/replica/feature-level-raiser.ts";
 import type { MemberRole } from "../../../src/replica/members/member-record.ts";
 import { type Member, membersOf } from "../../../src/replica/members/members.ts";
 
@@ -26,16 +26,16 @@ class Leader {
   readonly lines: string[] = [];
   readonly sealed: number[] = [];
   readonly raft = { term: 5, isSettled: true };
-  readonly machine = { level: 1 };
+  readonly machine = { featureLevel: 1 };
   isReady = true;
   isBusy = false;
   roles: readonly MemberRole[] = ["voter", "voter", "learner"];
-  readonly level: ClusterLevel;
+  readonly level: FeatureLevelRaiser;
 
   constructor(levelMax = 9) {
     const take = (command: Bytes) => this.#start(command);
     const leader = this;
-    this.level = new ClusterLevel({
+    this.level = new FeatureLevelRaiser({
       ...{ levelMax, firstLevel: 1 },
       raft: this.raft,
       machine: this.machine,
@@ -63,9 +63,9 @@ class Leader {
     }));
   }
 
-  #start(command: Bytes): ReturnType<ConstructorParameters<typeof ClusterLevel>[0]["driver"]["start"]> {
+  #start(command: Bytes): ReturnType<ConstructorParameters<typeof FeatureLevelRaiser>[0]["driver"]["start"]> {
     if (this.isBusy) return { ok: false, reason: "busy", leader: one };
-    this.proposed.push((decodeCommand(command) as LevelCommand).level);
+    this.proposed.push((decodeCommand(command) as FeatureLevelCommand).level);
     return { ok: true, index: 41, term: this.raft.term };
   }
 }
@@ -74,9 +74,9 @@ test("the leader raises the level by one, and goes on when that is applied", () 
   const leader = new Leader();
   for (let times = 0; times < 3; times++) leader.level.check();
   expect([leader.proposed, leader.level.inLog]).toEqual([[2], 2]);
-  leader.machine.level = 2;
+  leader.machine.featureLevel = 2;
   leader.level.check();
-  leader.machine.level = 3;
+  leader.machine.featureLevel = 3;
   leader.level.check();
   expect(leader.proposed).toEqual([2, 3]);
   expect(leader.lines).toEqual([

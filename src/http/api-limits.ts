@@ -1,0 +1,43 @@
+/** The maximum size of a JSON body, in bytes. Parsing a body blocks the event loop, so a large one would delay Raft. */
+export const jsonBytesMax = 256 * 1024;
+/** The maximum body size for routes that need no login, in bytes. It fits a login with the longest name and password. */
+export const publicBodyBytesMax = 16 * 1024;
+/** Large JSON responses are encoded in pieces of about this many characters. One piece takes up to 2 ms. */
+export const jsonPieceLength = 128 * 1024;
+
+/** The time limit of a call to the cluster, in ms. It is long enough for several elections. */
+export const callMsMax = 5_000;
+/**
+ * The fraction of the HTTP connection limit that each kind of work may use. The remaining connections stay free for health
+ * checks.
+ *
+ * Every kind gets at least one connection, even with the fraction 0. So backups run one at a time, which is intended: each
+ * needs a thread and much disk space.
+ */
+export const connectionShares = {
+  requests: 1 / 2,
+  "event streams": 1 / 4,
+  "checks of passwords": 1 / 8,
+  backups: 0,
+};
+/**
+ * The fraction of the memory limit for clients (`limits.clientBytes`) that the bodies of all pending requests may use
+ * together. The fraction is low, because the server copies each body a few times.
+ */
+export const bodyShareMax = 1 / 4;
+/** The interval, in ms, between progress events on a watch stream. They keep proxies from closing a quiet stream. */
+export const keepAliveEveryMs = 15_000;
+
+/** The default and the maximum of the query parameter `limit`, the number of rows in a list response. */
+export const listRowsDefault = 1_000;
+export const listRowsMax = 10_000;
+/** The server stops adding rows to a list response once their keys and values total this many bytes. */
+export const listBytesMax = 1024 * 1024;
+
+/**
+ * The maximum number of in-process KVClients that execute HTTP requests. Each pair of login and remote host gets its own
+ * KVClient.
+ */
+export const clientsMax = 1024;
+/** An internal KVClient (local-clients.ts) is closed when no HTTP request has used it for this many milliseconds. */
+export const clientIdleMsMax = 60_000;
