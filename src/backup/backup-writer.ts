@@ -1,7 +1,7 @@
 import { type BackupRow, type OtherRow, SqliteBackupWriter } from "../env/tables/sqlite-backup.ts";
 import { keyOfRow, rowCovers } from "../kv/expiry/expiry-index.ts";
 import { expiryPrefix, leasePrefix } from "../kv/keys.ts";
-import { readMeta } from "../kv/state-machine.ts";
+import { readMeta } from "../kv/meta.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";

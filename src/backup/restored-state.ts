@@ -2,7 +2,7 @@ import { checkTime } from "../kv/command-head.ts";
 import { expiryIndexStart } from "../kv/expiry/expiry-index.ts";
 import { leasePrefix, metaKey, userKey } from "../kv/keys.ts";
 import { decodeLeaseTimes, encodeLeaseTimes } from "../kv/lease/lease-rows.ts";
-import { encodeMeta, readMeta } from "../kv/state-machine.ts";
+import { encodeMeta, readMeta } from "../kv/meta.ts";
 import { encodeRecord } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";

@@ -21,17 +21,15 @@ import { entryOverheadBytes } from "../raftlog/records.ts";
 import { DriverMeter } from "./driver-meter.ts";
 import type { LogCompaction } from "./log-compaction.ts";
 
-/** The callbacks of `Driver`. `turnBegins` and `turnEnds` may call back into the driver, for example to propose commands. */
+/**
+ * The replica, as the driver sees it. `turnBegins` and `turnEnds` may call back into the driver, for example to propose
+ * commands.
+ */
 export interface DriverOwner {
   /** Sends a message now. Returns false when that is not possible. */
   send(message: Message): boolean;
   /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
-  /**
-   * Called when the reads that were registered with `readIndex(context)` may be answered: the log is now applied up to their
-   * read index.
-   */
-  readable(context: number): void;
   /** Called when Raft has switched to a new membership configuration, which may not be committed yet. */
   configured(): void;
   /** Called after a committed configuration entry (a change of the members) was applied. */
@@ -53,6 +51,18 @@ export interface DriverOwner {
   turnEnds(): void;
   /** The driver has stopped because of this error. */
   failed(error: KvraftError): void;
+}
+
+/** Gets the result of each applied command. That is the key-value service, in which the proposers wait. */
+export type Results = Pick<DriverOwner, "applied">;
+
+/** What answers requests. Its turn begins before that of the owner, and ends after it. */
+export interface Answerer extends Pick<DriverOwner, "turnBegins" | "turnEnds" | "lostLeadership"> {
+  /**
+   * Called when the reads that were registered with `readIndex(context)` may be answered: the log is now applied up to their
+   * read index.
+   */
+  readable(context: number): void;
 }
 
 export interface DriverOptions {
@@ -114,6 +124,8 @@ export class Driver {
   readonly #options: DriverOptions;
   readonly #owner: DriverOwner;
   readonly #raft: Raft;
+  #results!: Results;
+  #answerer!: Answerer;
   #isScheduled = false;
   #isStopped = false;
   #timer: Timer | undefined;
@@ -181,6 +193,12 @@ export class Driver {
     this.#tickedAtMs = options.clock.monotonicMs();
     this.#timer = options.clock.after(options.tickMs, () => this.#onTimer());
     this.schedule();
+  }
+
+  /** Call this in the turn in which the driver is made. Both parts need the driver, so the constructor cannot take them. */
+  serve(results: Results, answerer: Answerer): void {
+    this.#results = results;
+    this.#answerer = answerer;
   }
 
   get applied(): EntryId {
@@ -336,6 +354,7 @@ export class Driver {
     this.#hasDrained = true;
     if (this.#isStopped) return;
     this.#guard(() => {
+      this.#answerer.turnBegins();
       this.#owner.turnBegins();
       this.#checkRole();
       this.#checkConfiguration();
@@ -347,6 +366,7 @@ export class Driver {
       if (this.#appliedIndex !== appliedIndex) this.meter.applyEnded(this.#appliedIndex - appliedIndex);
       this.#answerReads();
       this.#owner.turnEnds();
+      this.#answerer.turnEnds();
     });
   };
 
@@ -452,6 +472,7 @@ export class Driver {
     if (this.#ledTerm !== 0) {
       this.#unreadable = [];
       this.#owner.lostLeadership();
+      this.#answerer.lostLeadership();
     }
     this.#ledTerm = term;
   }
@@ -566,8 +587,10 @@ export class Driver {
     this.#appliedTerm = entry.term;
     this.#pressedBytes += data.length;
     this.#unsealedBytes += data.length + entryOverheadBytes;
-    if (result !== undefined) this.#owner.applied(entry, result);
-    else if (kind === "config") this.#owner.configurationApplied();
+    if (result !== undefined) {
+      this.#owner.applied(entry, result);
+      this.#results.applied(entry, result);
+    } else if (kind === "config") this.#owner.configurationApplied();
     else if (this.#raft.isLeader && entry.term === this.#raft.term) this.#readyTerm = entry.term;
     this.#owner.reached(index);
     return true;
@@ -576,7 +599,7 @@ export class Driver {
   #answerReads(): void {
     for (const read of this.#raft.takeReads()) this.#unreadable.push(read);
     while (this.#unreadable.length > 0 && this.#unreadable[0]!.index <= this.#appliedIndex)
-      this.#owner.readable(this.#unreadable.shift()!.context);
+      this.#answerer.readable(this.#unreadable.shift()!.context);
   }
 
   /**

@@ -3,7 +3,6 @@ import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
-import type { Result } from "../kv/result.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { parseFindableAddress } from "../lib/address.ts";
@@ -11,7 +10,7 @@ import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
 import { isVoter } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
-import type { EntryId, Index, Message, NodeId } from "../raft/types.ts";
+import type { Index, Message, NodeId } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Frame } from "../rpc/frame.ts";
 import type { ProcessStart } from "../rpc/hello.ts";
@@ -85,28 +84,6 @@ export interface AcceptedConnections extends AcceptedPeers {
   readonly levelOf: (nodeId: NodeId, bootId: string) => FeatureLevel | undefined;
 }
 
-/** The services on top of a replica, which answer requests. */
-export interface ReplicaServices {
-  /** Called after the state machine has applied the command in the log entry `id`. */
-  applied(id: EntryId, result: Result): void;
-  /**
-   * Called when the reads that were started with `Driver.readIndex(context)` may be answered: this node has applied the log
-   * up to their read index.
-   */
-  readable(context: number): void;
-  turnBegins(): void;
-  /** Called when the driver has finished its work for this turn of the event loop. Replies may be sent now. */
-  turnEnds(): void;
-  lostLeadership(): void;
-  /** Called after a configuration entry was applied or a snapshot was installed. `removed` lists the newly removed nodes. */
-  membersChanged(removed: readonly NodeId[]): void;
-  /**
-   * The log index of the oldest snapshot that a member is fetching from this node, or Infinity if there is none. The entries
-   * after this index must stay in the log, because that member needs them next.
-   */
-  readonly heldIndex: Index;
-}
-
 export interface ReplicaOptions {
   readonly env: Env;
   readonly config: ServerConfig;
@@ -119,7 +96,13 @@ export interface ReplicaOptions {
   /** Called when the replica cannot go on because of this error. */
   readonly failed: (error: KvraftError) => void;
   readonly accepted: AcceptedConnections;
-  readonly services: ReplicaServices;
+  /** Called after a configuration entry was applied or a snapshot was installed. `removed` lists the newly removed nodes. */
+  readonly membersChanged: (removed: readonly NodeId[]) => void;
+  /**
+   * The log index of the oldest snapshot that a member is fetching from this node, or Infinity if there is none. The entries
+   * after this index must stay in the log, because that member needs them next.
+   */
+  readonly heldIndex: () => Index;
 }
 
 /**
@@ -127,7 +110,7 @@ export interface ReplicaOptions {
  * together like this:
  *
  *     peers, listener --messages--> Replica.message --> boots (is the sender's process admitted?) --> driver --> raft
- *     driver --> log (writes), machine and store (committed entries), peers (messages), services (results and reads)
+ *     driver --> log (writes), machine and store (committed entries), peers (messages), those of `Driver.serve`
  *     snapshotFetch --> store (another node's snapshot) --> driver and machine, which continue from that snapshot
  */
 export class Replica {
@@ -411,7 +394,6 @@ export class Replica {
   }
 
   #driverOwner(): DriverOwner {
-    const { services } = this.#options;
     return {
       send: (message) => {
         this.time.stamp(message);
@@ -422,11 +404,7 @@ export class Replica {
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },
-      applied: (id, result) => {
-        this.expiry.applied(id.index, result);
-        services.applied(id, result);
-      },
-      readable: (context) => services.readable(context),
+      applied: (id, result) => this.expiry.applied(id.index, result),
       configured: () => this.peers.update(this.members.others),
       configurationApplied: () => this.#configurationApplied(),
       reached: (index) => this.#corruptionCheck.applied(index, this.machine.hash),
@@ -435,17 +413,10 @@ export class Replica {
         this.freshness.lostLeadership();
         this.expiry.lostLeadership();
         this.sweep.lostLeadership();
-        services.lostLeadership();
       },
-      turnBegins: () => {
-        services.turnBegins();
-        this.expiry.turnBegins();
-      },
+      turnBegins: () => this.expiry.turnBegins(),
       messagesSent: () => this.peers.flush(),
-      turnEnds: () => {
-        this.boots.turn();
-        services.turnEnds();
-      },
+      turnEnds: () => this.boots.turn(),
       failed: (error) => this.#options.failed(error),
     };
   }
@@ -496,7 +467,7 @@ export class Replica {
       store: this.store,
       limits: this.#options.config.limits,
       isShortOfSpace: () => this.quota.isTight,
-      heldIndex: () => this.#options.services.heldIndex,
+      heldIndex: this.#options.heldIndex,
     });
   }
 
@@ -611,7 +582,7 @@ export class Replica {
   }
 
   #configurationApplied(): void {
-    this.#options.services.membersChanged(this.members.configurationApplied());
+    this.#options.membersChanged(this.members.configurationApplied());
     if (this.members.isRemoved(this.identity.nodeId)) this.#wasRemoved("the cluster's members were changed");
   }
 

@@ -10,44 +10,24 @@ import { realEnv } from "../env/real-env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
 import type { Address } from "../lib/address.ts";
-import { DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
-import type { ConnectionInfo } from "../native/connection-info.ts";
-import { answerUnformed } from "../native/unformed-requests.ts";
-import type { NodeId } from "../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
 import type { Identity } from "../replica/folder/identity.ts";
 import { newId } from "../replica/folder/ids.ts";
-import { ownProfile, profileOf } from "../replica/members/profile.ts";
-import type { Closing } from "../rpc/byte-link.ts";
-import type { Connection } from "../rpc/connection.ts";
-import { type Frame, frameKind } from "../rpc/frame.ts";
-import { firstServers, type Hello } from "../rpc/hello.ts";
-import { type Greeting, refuse } from "../rpc/listener.ts";
-import { clientMethodMax, method } from "../rpc/method.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
-import { openRequestsMax } from "../service/service-limits.ts";
-import { AcceptedPeers } from "./accepted-peers.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
 import { answerFormed, Formation } from "./formation.ts";
-import {
-  decodeFormRequest,
-  encodeFormReply,
-  type FormReply,
-  type FormRequest,
-} from "./formation-messages.ts";
-import { Gateway } from "./gateway.ts";
-import { refusalOf } from "./hello-refusal.ts";
+import type { FormReply, FormRequest } from "./formation-messages.ts";
+import type { Gateway } from "./gateway.ts";
 import { Joining } from "./joining.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
-import { PeerSlots } from "./peer-slots.ts";
+import { Reception } from "./reception.ts";
 import { readResetMark } from "./reset-mark.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
-import { refusesJoin } from "./security/join-check.ts";
 import { ServerSecurity } from "./security/server-security.ts";
-import { describePorts, ServerPorts } from "./server-ports.ts";
+import { describePorts, type ServerPorts } from "./server-ports.ts";
 
 export interface KVServerOptions {
   readonly log?: (level: LogLevel, line: string) => void;
@@ -76,12 +56,10 @@ export async function startKVServer(config: ServerConfig, options: KVServerOptio
 }
 
 /**
- * One server process. It handles three things:
+ * One server process. `Reception` handles its connections, and this class its life:
  *
  * - Start: if the data folder belongs to a member, the server runs a `Node` at once. Otherwise it first forms a new cluster
  *   (`Formation`), or joins one if `join` is set (`Joining`).
- * - Connections: `#greet` accepts or refuses each one. `#frame` passes its frames to the `Node`, or to `Formation` while
- *   there is no node yet.
  * - End: `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call `#disconnect` and `#end`,
  *   and then `stopped` resolves.
  */
@@ -98,21 +76,15 @@ export class KVServer {
   readonly #log: (level: LogLevel, line: string) => void;
   readonly #folder: DataFolder;
   readonly #ended = Promise.withResolvers<KvraftError | undefined>();
+  readonly #reception: Reception;
   readonly #ports: ServerPorts;
   readonly #portsClosed = Promise.withResolvers<void>();
   readonly #otherPortsClosed: Promise<void>[] = [];
-  readonly #acceptedPeers = new AcceptedPeers({
-    each: (visit) => this.#ports.each("peer", visit),
-    closeWhere: (mustClose, text) => this.#ports.closeWhere("peer", mustClose, text),
-  });
-  readonly #peerSlots = new PeerSlots();
   readonly #audit: AuditLog | undefined;
   #formation: Formation | undefined;
   #joining: Joining | undefined;
   #node: Node | undefined;
   #isStopping = false;
-  /** Whether frames that arrive are ignored, because the server is stopping. */
-  #ignoresFrames = false;
   #folderWatch: Timer | undefined;
 
   static start(config: ServerConfig, options: KVServerOptions): KVServer {
@@ -161,8 +133,17 @@ export class KVServer {
         this.#audit = new AuditLog(env.clock, appendTo(config.auditLog, "auditLog"), (line) =>
           log("warn", line),
         );
-      this.#ports = this.#openPorts();
-      this.gateway = new Gateway(this.#ports, () => this.#node);
+      this.#reception = new Reception({
+        env,
+        config: this.#config,
+        level,
+        log,
+        security,
+        folder,
+        formReply: (request) => this.#formReply(request),
+      });
+      this.#ports = this.#reception.ports;
+      this.gateway = this.#reception.gateway;
     } catch (error) {
       folder.close(false);
       throw error;
@@ -218,8 +199,8 @@ export class KVServer {
       this.#joining?.stop();
       await this.#node?.replica.handOver();
       // Close the server, unless a fatal error during `handOver` (the leadership transfer) has already closed it.
-      if (!this.#ignoresFrames) {
-        this.#ignoresFrames = true;
+      if (!this.#reception.ignoresFrames) {
+        this.#reception.ignoresFrames = true;
         this.#node?.stop();
         // The flush blocks the event loop. Disconnect first, so that no client waits for the disk of this server.
         await this.#disconnect();
@@ -244,28 +225,6 @@ export class KVServer {
     for (const key of liveLimits) Object.assign(this.#config.limits, { [key]: limits[key] });
   }
 
-  #openPorts(): ServerPorts {
-    return new ServerPorts(
-      {
-        env: this.#env,
-        config: this.#config,
-        security: this.security,
-        memberCount: () => this.#node?.replica.serverAddresses.length ?? 0,
-        openRequestsMax: () => this.#node?.service.openRequestsMax ?? openRequestsMax,
-      },
-      {
-        greet: (hello, connection) => this.#greet(hello, connection),
-        frame: (connection, frame) => this.#frame(connection, frame),
-        refuseLarge: (connection, method, requestId) =>
-          !this.#ignoresFrames &&
-          this.#node?.users.strangers.refuseLarge({ connection, method, requestId }) === true,
-        hasRoomAgain: (connection) => this.#node?.service.hasRoomAgain(connection),
-        closed: (connection, closing) => this.#closed(connection, closing),
-        log: (line) => this.#log("warn", line),
-      },
-    );
-  }
-
   #startNode(identity: Identity, join?: Address): void {
     const seed = this.#env.random32();
     this.#node = new Node({
@@ -281,35 +240,13 @@ export class KVServer {
       eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,
       failed: (error) => this.#fail(error),
-      membersChanged: (removed) => {
-        if (removed.length > 0) this.#closeConnectionsOf(removed);
-        this.security.recheckPeers();
-        this.#sendServersToClients();
-        this.#ports.checkDescriptors();
-      },
-      accepted: this.#acceptedPeers,
+      membersChanged: (removed) => this.#reception.membersChanged(removed),
+      accepted: this.#reception.acceptedPeers,
     });
+    this.#reception.node = this.#node;
     // Disconnect the clients that connected before this server was in a cluster. When they reconnect, the handshake gives
     // them the cluster id and the members.
     this.#ports.closeWhere("client", () => true, "the server is a member of a cluster now");
-  }
-
-  /** Sends the addresses of the members to all connected clients. */
-  #sendServersToClients(): void {
-    const servers = firstServers(this.#node?.replica.serverAddresses.join(" ") ?? "");
-    this.#ports.each("client", (connection) => {
-      const body = connection.begin(frameKind.message, method.servers, 0);
-      if (body === undefined) return;
-      body.text(servers);
-      connection.end();
-      connection.flush();
-    });
-  }
-
-  #closeConnectionsOf(nodeIds: readonly NodeId[]): void {
-    const isRemoved = ({ context }: Connection<ConnectionInfo>) =>
-      context?.peer !== undefined && nodeIds.includes(context.peer);
-    this.#ports.closeWhere("peer", isRemoved, "the node was removed from the cluster");
   }
 
   #form(): void {
@@ -360,114 +297,6 @@ export class KVServer {
       .catch((error: unknown) => this.#fail(asKvraftError(error)));
   }
 
-  // ---- Handling incoming connections and their frames ----
-
-  /** Answers a hello, the first message on a connection. The connection is refused when the answer has a `refusal`. */
-  #greet(hello: Hello, connection: Connection<ConnectionInfo>): Greeting {
-    const distrust = this.security.problemOf(connection, hello);
-    if (distrust !== undefined) return refuse("credentials", distrust);
-    const { nodeId, clusterId } = this.#node?.replica.identity ?? this.#folder.identity;
-    const { keyBytes, valueBytes } = this.#config.limits;
-    const leader = this.#node?.replica.leaderAddress ?? "";
-    const timeMs = this.#node?.replica.time.leaseMs ?? 0;
-    const welcome = {
-      clusterId,
-      nodeId,
-      timeMs,
-      keyBytesMax: keyBytes,
-      valueBytesMax: valueBytes,
-      leader,
-      bootId: this.#folder.boots.boot.id,
-      servers: this.#node?.replica.serverAddresses.join(" ") ?? "",
-      ...(this.#node && { start: this.#node.replica.boots.start }),
-    };
-    const refusal = refusalOf(hello, this.#node?.replica);
-    if (refusal !== undefined) return { ...welcome, refusal };
-    const isPeer = hello.purpose === "control" || hello.purpose === "bulk";
-    const peer = isPeer ? (hello.nodeId as NodeId) : undefined;
-    const isMember = peer !== undefined && this.#node?.replica.members.isMember(peer) === true;
-    const bootId = hello.start?.boot.id ?? "";
-    const problem = hello.role === "peer" && this.#admit(connection, hello, bootId, isMember);
-    if (problem) return { ...welcome, refusal: { code: "busy", text: problem } };
-    const { purpose, address, clientAddress = address, level = 1 } = hello;
-    connection.link.traffic = isPeer ? this.#node?.replica.peers.traffic : this.#node?.clientTraffic;
-    const certificateName = hello.role === "client" ? connection.socket.certificate?.name : undefined;
-    connection.context = {
-      purpose,
-      peer,
-      bootId,
-      address,
-      clientAddress,
-      level,
-      certificateName,
-      isDirty: false,
-    };
-    if (!isPeer) connection.context.series = this.#node?.nativeSeries;
-    this.gateway.greeted(connection);
-    if (peer !== undefined && hello.start !== undefined) {
-      this.#acceptedPeers.add(peer, bootId, hello.purpose, connection);
-      this.#node?.replica.cameBack(peer, hello.start, hello.address);
-    }
-    return { ...welcome, isMember };
-  }
-
-  /** Counts a peer's new connection against the connection limits. Returns an error text if it must be refused. */
-  #admit(
-    connection: Connection<ConnectionInfo>,
-    hello: Hello,
-    bootId: string,
-    isMember: boolean,
-  ): string | undefined {
-    const nodeId = hello.nodeId as NodeId;
-    const isAdmitted = this.#node?.replica.boots.isAdmitted(nodeId, bootId) ?? false;
-    return this.#peerSlots.admit(
-      connection,
-      { nodeId, purpose: hello.purpose, isAdmitted, isMember },
-      this.#ports.unknownPeersMax,
-    );
-  }
-
-  /**
-   * Dispatches a received frame. Throws DecodeError if this kind of connection may not carry it, for example a Raft
-   * message from a client.
-   */
-  #frame(connection: Connection<ConnectionInfo>, frame: Frame): void {
-    if (this.#ignoresFrames) return;
-    const info = connection.context!;
-    if (frame.kind === frameKind.message && info.peer !== undefined && this.#node !== undefined)
-      this.#node.replica.message(info.peer, info.bootId, frame, "accepted");
-    else if (frame.kind === frameKind.request && info.purpose === "client") this.#request(connection, frame);
-    else if (frame.kind === frameKind.request && info.peer !== undefined && isForPeers(frame.method))
-      this.#request(connection, frame);
-    else if (frame.kind === frameKind.request && info.purpose === "join" && frame.method === method.join)
-      this.#request(connection, frame);
-    else if (frame.kind === frameKind.request && frame.method === method.form)
-      this.#formRequest(connection, frame);
-    else throw new DecodeError(`a ${info.purpose} connection does not carry frames of this kind`);
-  }
-
-  #request(connection: Connection<ConnectionInfo>, frame: Frame): void {
-    if (frame.method === method.join && refusesJoin(this.security, connection, frame)) return;
-    if (this.#node !== undefined) this.#node.request(connection, frame);
-    else answerUnformed(connection, frame, this.#folder.identity, ownProfile(this.#config, this.#level));
-  }
-
-  #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
-    const request = decodeFormRequest(frame.reader());
-    // A request with `prepare` proposes a new cluster. Only the first server in `servers` may do that, so check that the
-    // sender's certificate matches that server.
-    const first = profileOf(this.#config.servers[0]!, this.#level);
-    const problem = request.prepare && this.security.problemOfClaim(connection, request.nodeId, first);
-    if (problem !== undefined) throw new DecodeError(problem);
-    const reply = this.#formReply(request);
-    if (reply === undefined) return;
-    const body = connection.begin(frameKind.reply, frame.method, frame.requestId);
-    if (body === undefined) return;
-    encodeFormReply(body, reply);
-    connection.end();
-    connection.flush();
-  }
-
   /**
    * Answers a server that wants to form a cluster. If saving the proposed cluster to disk fails, stops this server and
    * returns undefined.
@@ -485,15 +314,6 @@ export class KVServer {
     }
   }
 
-  #closed(connection: Connection<ConnectionInfo>, closing: Closing): void {
-    this.#peerSlots.gone(connection);
-    this.#node?.left(connection, closing.cause === "ended");
-    this.#acceptedPeers.gone(connection);
-    this.#log("debug", `the connection from ${connection.remote} is gone: ${closing.text}`);
-  }
-
-  // ---- Shutdown and fatal errors ----
-
   /** Periodically measures the free disk space, and stops the server if its data folder was removed or replaced. */
   #watchFolder(): void {
     this.#folderWatch = this.#env.clock.after(watchFolderEveryMs, () => {
@@ -507,7 +327,7 @@ export class KVServer {
   /** Ends all that a failed start has begun. The caller gets no server, so nobody else could stop it. */
   #abandon(): void {
     this.#isStopping = true;
-    this.#ignoresFrames = true;
+    this.#reception.ignoresFrames = true;
     this.#folderWatch?.cancel();
     this.security.stop();
     this.#formation?.stop();
@@ -519,9 +339,9 @@ export class KVServer {
 
   /** Stops the server after a fatal error. Nothing more is written to the data folder. */
   #fail(error: KvraftError): void {
-    if (this.#ignoresFrames) return;
+    if (this.#reception.ignoresFrames) return;
     this.#isStopping = true;
-    this.#ignoresFrames = true;
+    this.#reception.ignoresFrames = true;
     this.#log("error", error.message);
     this.#formation?.stop();
     this.#joining?.stop();
@@ -569,14 +389,6 @@ export class KVServer {
     this.#folder.close(error === undefined);
     this.#ended.resolve(error);
   }
-}
-
-/**
- * Whether a peer may send a request with this method number. Peers may use the client methods up to `clientMethodMax`. They
- * need these methods to forward clients' requests and to download snapshots.
- */
-function isForPeers(number: number): boolean {
-  return number <= clientMethodMax;
 }
 
 function lockFolder(env: Env, folder: string): DiskLock {

@@ -5,8 +5,6 @@ import { clusterLogin } from "../kv/users/login.ts";
 import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { Replies } from "../native/replies.ts";
-import { type EachClient, Strangers } from "../native/strangers.ts";
 import type { Replica, ReplicaOptions } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
@@ -18,7 +16,6 @@ import { isFresh, type ResetMark, resetMarkName } from "./reset-mark.ts";
 
 export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
   readonly audit?: AuditLog | undefined;
-  readonly eachClient: EachClient;
   /** The content of the file `auth-reset`, if the data folder has one. */
   readonly resetMark: ResetMark | undefined;
 }
@@ -40,7 +37,6 @@ const flushEveryMs = 1000;
  */
 export class NodeUsers {
   readonly logins: Logins;
-  readonly strangers: Strangers;
   readonly audit: AuditLog | undefined;
   readonly #options: NodeUsersOptions;
   readonly #replica: Replica;
@@ -51,7 +47,7 @@ export class NodeUsers {
   #flushed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
   #owesWarning: boolean;
 
-  constructor(options: NodeUsersOptions, replica: Replica, service: KvService, replies: Replies) {
+  constructor(options: NodeUsersOptions, replica: Replica, service: KvService) {
     const { env, config, audit } = options;
     const { machine, time } = replica;
     this.audit = audit;
@@ -70,7 +66,6 @@ export class NodeUsers {
       warn: (line) => options.log("warn", line),
       checksPeers,
     });
-    this.strangers = new Strangers(env.clock, service.gate, replies);
     this.#mark = options.resetMark;
     if (audit !== undefined) machine.listenToUsers(audit.listenerFor(machine.users));
   }
@@ -83,7 +78,6 @@ export class NodeUsers {
     if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
     if (byName.size === 0) return;
     this.#service.gate.wallMs = time.wallMs;
-    this.strangers.sweep(this.#options.eachClient);
     if (meta.isEnabled) this.#flushChanges(meta.revision);
     const isKeyDue =
       signingKeys.length === 0 || machine.clockMs - signingKeys[0]!.madeAtMs > signingKeyLifeMs;

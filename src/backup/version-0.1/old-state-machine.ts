@@ -8,7 +8,7 @@
  */
 import type { SessionStamp } from "../../kv/command-head.ts";
 import { metaKey, sessionPrefix, userKey } from "../../kv/keys.ts";
-import { encodeMeta, readMeta } from "../../kv/state-machine.ts";
+import { encodeMeta, readMeta } from "../../kv/meta.ts";
 import type { StateStore } from "../../kv/state-store.ts";
 import { type Bytes, toHex } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";

@@ -1,11 +1,11 @@
 import type { NodeId } from "../../raft/types.ts";
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
-import type { AdmissionOptions } from "./admission-options.ts";
+import type { BootList } from "./boot-list.ts";
+import type { BootMemory } from "./boot-memory.ts";
 import type { BootMessage, ReleaseAnswer } from "./boot-messages.ts";
 import { type BootProblem, bootsToProve, problemOfStart, type Remembered } from "./boot-rules.ts";
 import { duplicateText, nameOf, refusalText } from "./boot-texts.ts";
-import { askEveryMs } from "./life-check.ts";
-import { MemberQuestions } from "./member-questions.ts";
+import { askEveryMs, type LifeCheckOptions } from "./life-check.ts";
 import {
   type Applicant,
   addWaiting,
@@ -15,6 +15,42 @@ import {
   noProcesses,
   type Undo,
 } from "./node-processes.ts";
+
+/** The parts of the node that `Admission` uses, and the callbacks through which it reports to the node. */
+export interface AdmissionOptions extends LifeCheckOptions {
+  readonly boots: BootList;
+  readonly memory: BootMemory;
+  /**
+   * Whether the member `nodeId`, running as process `bootId`, is new enough to understand the message `ask-release`. That
+   * message asks the member to stop accepting the old process of a restarted peer. A member with an older kvraft version
+   * gets `ask-member` instead, which only asks what the member remembers about that peer.
+   */
+  readonly mayAskRelease: (nodeId: NodeId, bootId: string) => boolean;
+  /** Returns a node's latest boot (process start) as recorded in the replicated state. */
+  readonly replicated: (nodeId: NodeId) => Boot | undefined;
+  readonly isMember: (nodeId: NodeId) => boolean;
+  /**
+   * Closes the connections to the peer process that `bootId` identifies. If that process still runs, it reconnects, and this
+   * node checks its data folder again.
+   */
+  readonly hangUp: (nodeId: NodeId, bootId: string) => void;
+  /**
+   * Called when this node stops accepting Raft messages from a peer's process, because the process was refused or has
+   * probably exited. Raft must forget that peer's replication progress.
+   */
+  readonly ended: (nodeId: NodeId) => void;
+  /** Called when this node has checked the data folder of a peer's new process, and begins to accept its Raft messages. */
+  readonly admitted: (nodeId: NodeId, boot: Boot) => void;
+  /** Called when this node refuses a process, because its data folder is a copy or was rolled back to an earlier state. */
+  readonly refused: (nodeId: NodeId, bootId: string, text: string) => void;
+  /**
+   * Called when the member `by` tells this process to wait. That member is still connected to an earlier process with the
+   * same node id, and ignores this process until the earlier one ends.
+   */
+  readonly waits: (by: NodeId) => void;
+  /** Called when two running processes claim the same node id. `text` is a warning for the operator. */
+  readonly isDuplicate: (nodeId: NodeId, text: string) => void;
+}
 
 /**
  * The number of peers that this node tracks before it frees memory. With more peers than this, it forgets those that are
@@ -32,12 +68,10 @@ const nodesMax = 256;
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #nodes = new Map<NodeId, NodeProcesses>();
-  readonly #questions: MemberQuestions;
   #isScheduled = false;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
-    this.#questions = new MemberQuestions(options, this.#nodes);
   }
 
   isAdmitted(nodeId: NodeId, bootId: string): boolean {
@@ -107,17 +141,15 @@ export class Admission {
         // to `ask-release`), or if `from` does not understand `ask-release`.
         const isOpen =
           this.#options.mayAskRelease(from, bootId) && !this.#nodes.get(nodeId)?.releasedBy.has(from);
-        const remembered = isOpen
-          ? this.#questions.rememberedBefore(nodeId)
-          : this.#questions.remembered(nodeId);
+        const remembered = isOpen ? this.#rememberedBefore(nodeId) : this.#remembered(nodeId);
         send(from, bootId, { kind: "member-answer", nodeId, remembered });
         return;
       }
       case "ask-release": {
         const isReleased = this.#release(message.nodeId, message.bootId);
         const remembered = isReleased
-          ? this.#questions.remembered(message.nodeId)
-          : this.#questions.rememberedBefore(message.nodeId);
+          ? this.#remembered(message.nodeId)
+          : this.#rememberedBefore(message.nodeId);
         send(from, bootId, { ...message, kind: "release-answer", isReleased, remembered });
         return;
       }
@@ -132,7 +164,7 @@ export class Admission {
         // `member-answer` is the reply to `ask-member`. Ignore it while this node waits for the sender's reply to
         // `ask-release` about the same peer. `#memberAnswered` does not distinguish the two replies, and would stop waiting
         // for the sender too early.
-        if (!this.#questions.awaitsRelease(message.nodeId, from))
+        if (!this.#awaitsRelease(message.nodeId, from))
           this.#memberAnswered(from, bootId, message.nodeId, message.remembered);
         break;
       case "waiting":
@@ -177,7 +209,7 @@ export class Admission {
 
   #advance(nodeId: NodeId, node: NodeProcesses): void {
     this.#askForLateProofs(nodeId, node);
-    this.#questions.askAgain(nodeId, node);
+    this.#askAgain(nodeId, node);
     if (node.waiting.length > 0) this.#startNext(nodeId, node);
     else if (node.applicant !== undefined) this.#returnToEarlier(nodeId, node, node.applicant);
     const { applicant } = node;
@@ -413,7 +445,7 @@ export class Admission {
     // has the data that the old process acknowledged. If the old process could acknowledge another entry after that check,
     // the new process might lack that entry.
     this.#stopCounting(nodeId, node);
-    if (this.#passes(nodeId, node, applicant.start, this.#questions.remembered(nodeId), applicant.toProve))
+    if (this.#passes(nodeId, node, applicant.start, this.#remembered(nodeId), applicant.toProve))
       this.#awaitFolder(nodeId, applicant);
   }
 
@@ -447,10 +479,9 @@ export class Admission {
 
   #askMembers(nodeId: NodeId, applicant: Applicant): void {
     applicant.phase = "members";
-    applicant.strangersDueMs = this.#questions.answerDueMs;
+    applicant.strangersDueMs = this.#answerDueMs;
     for (const other of this.#nodes.keys())
-      if (other !== nodeId && this.#questions.ask(other, nodeId))
-        applicant.awaited.set(other, this.#questions.answerDueMs);
+      if (other !== nodeId && this.#ask(other, nodeId)) applicant.awaited.set(other, this.#answerDueMs);
     this.#awaitMembers(nodeId, applicant);
   }
 
@@ -475,13 +506,13 @@ export class Admission {
     if (applicant !== undefined && applicant.phase !== "earlier") {
       const { number, id } = applicant.start.boot;
       const hasRestarted = boot.number > number && !this.#options.isConnected(nodeId, id);
-      if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.#questions.remembered(nodeId));
+      if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.#remembered(nodeId));
     }
     // Check again whether the accepted process (`admitted`) runs on a rolled-back data folder, now using the peer's last
     // recorded start (`boot`). Skip this if `boot` is later than the start of `admitted`: the peer has restarted, and its
     // new process is checked when it connects.
     if (node.admitted === undefined || boot.number > node.admitted.boot.number) return;
-    this.#proveLater(nodeId, node, node.admitted, this.#questions.remembered(nodeId));
+    this.#proveLater(nodeId, node, node.admitted, this.#remembered(nodeId));
   }
 
   #proveFirst(nodeId: NodeId, node: NodeProcesses, applicant: Applicant, remembered: Remembered): void {
@@ -501,7 +532,7 @@ export class Admission {
     const { admitted, lateProofs } = node;
     if (admitted === undefined || lateProofs.size === 0 || clock.monotonicMs() < node.lateProofsDueMs) return;
     if (send(nodeId, admitted.boot.id, { kind: "ask-folder", boots: [...lateProofs.values()] }))
-      node.lateProofsDueMs = this.#questions.answerDueMs;
+      node.lateProofsDueMs = this.#answerDueMs;
   }
 
   #admit(nodeId: NodeId, { start, life, undo }: Applicant): void {
@@ -520,10 +551,10 @@ export class Admission {
     // when it reaches this phase.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
-      if (!this.#questions.ask(nodeId, other) || applicant?.phase !== "members") continue;
+      if (!this.#ask(nodeId, other) || applicant?.phase !== "members") continue;
       applicant.awaited.set(
         nodeId,
-        this.#options.isMember(nodeId) ? this.#questions.answerDueMs : applicant.strangersDueMs,
+        this.#options.isMember(nodeId) ? this.#answerDueMs : applicant.strangersDueMs,
       );
     }
   }
@@ -591,5 +622,73 @@ export class Admission {
     }
     node.refused = { bootId: boot.id, text };
     this.#options.refused(nodeId, boot.id, text);
+  }
+
+  /**
+   * Returns what this node remembers about a peer: its last boot (process start), term and log index. If the peer restarts
+   * with an older state than this, it has lost data.
+   */
+  #remembered(nodeId: NodeId): Remembered {
+    const known = this.#options.memory.of(nodeId);
+    return {
+      admitted: known?.boot,
+      replicated: this.#options.replicated(nodeId),
+      term: known?.term ?? 0,
+      index: known?.index ?? 0,
+    };
+  }
+
+  /**
+   * Like `remembered`, but if this node may still undo saving the peer's newest boot (process start), returns the previously
+   * saved boot as `admitted`. The undo is possible until this node accepts a Raft message from the peer's new process.
+   * Pre-vote requests do not count.
+   */
+  #rememberedBefore(nodeId: NodeId): Remembered {
+    const node = this.#nodes.get(nodeId);
+    const undo = node?.applicant?.undo ?? (node?.admitted && node.undo);
+    return { ...this.#remembered(nodeId), ...(undo && { admitted: undo.savedBefore }) };
+  }
+
+  /**
+   * Asks `member` for the last process start, term and log index that it remembers of the node `about`. This node uses the
+   * answer to check the data folder of `about`. Returns false if the request cannot be sent.
+   */
+  #ask(member: NodeId, about: NodeId): boolean {
+    const { send, mayAskRelease } = this.#options;
+    const boot = this.#nodes.get(member)?.admitted?.boot;
+    const { unanswered, applicant, admitted, releasedBy } = this.#nodes.get(about) ?? noProcesses();
+    if (this.#options.isMember(member)) unanswered.set(member, this.#answerDueMs);
+    else unanswered.delete(member);
+    if (boot === undefined) return false;
+    if (admitted !== undefined && !releasedBy.has(member) && mayAskRelease(member, boot.id))
+      return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: admitted.boot.id });
+    if (applicant?.phase !== "members" || !mayAskRelease(member, boot.id))
+      return send(member, boot.id, { kind: "ask-member", nodeId: about });
+    applicant.askedToRelease.add(member);
+    return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: applicant.start.boot.id });
+  }
+
+  /**
+   * Repeats the question "What do you remember about the peer `nodeId`?" to the members that have not answered yet. The peer
+   * has already passed its check. But a member that was unreachable during the check may know that the peer has lost data.
+   */
+  #askAgain(nodeId: NodeId, { admitted, unanswered }: NodeProcesses): void {
+    const { clock, isConnected } = this.#options;
+    if (admitted === undefined || unanswered.size === 0 || !isConnected(nodeId, admitted.boot.id)) return;
+    for (const [member, dueMs] of unanswered) if (clock.monotonicMs() >= dueMs) this.#ask(member, nodeId);
+  }
+
+  /**
+   * Whether this node has asked `member` to stop accepting the old process of the peer `about` (`ask-release`), and still
+   * collects the members' answers about that peer (the phase `members` of the peer's check).
+   */
+  #awaitsRelease(about: NodeId, member: NodeId): boolean {
+    const applicant = this.#nodes.get(about)?.applicant;
+    return applicant?.phase === "members" && applicant.askedToRelease.has(member);
+  }
+
+  /** The deadline for the answer to a request that is sent now. */
+  get #answerDueMs(): number {
+    return this.#options.clock.monotonicMs() + this.#options.silenceMs;
   }
 }

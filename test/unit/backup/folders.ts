@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Backup } from "../../../src/backup/backup.ts";
 import { BackupWriter } from "../../../src/backup/backup-writer.ts";
 import type { StateRow } from "../../../src/backup/state-row.ts";
-import { encodeMeta, readMeta } from "../../../src/kv/state-machine.ts";
+import { encodeMeta, readMeta } from "../../../src/kv/meta.ts";
 import { concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 
 /** Returns a new folder. `cleanUp` removes it, so a test file must call `cleanUp` after its tests. */

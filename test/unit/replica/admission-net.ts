@@ -1,8 +1,8 @@
 /** Several real `Admission` objects in virtual time. Their links keep the order of messages, and delay them at random. */
 import { Prng } from "../../../src/env/prng.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
+import type { AdmissionOptions } from "../../../src/replica/boots/admission.ts";
 import { Admission } from "../../../src/replica/boots/admission.ts";
-import type { AdmissionOptions } from "../../../src/replica/boots/admission-options.ts";
 import type { BootList } from "../../../src/replica/boots/boot-list.ts";
 import type { BootMemory } from "../../../src/replica/boots/boot-memory.ts";
 import type { BootMessage } from "../../../src/replica/boots/boot-messages.ts";

@@ -103,21 +103,29 @@ export class Bench {
       },
       {
         send: (message) => this.sent.push(message) > 0,
-        applied: (id: EntryId, result: Result) => this.events.push(`applied ${id.index} ${result.status}`),
-        readable: (context) => this.events.push(`readable ${context}`),
-        lostLeadership: () => this.events.push("lost"),
+        applied: () => {},
+        lostLeadership: () => {},
         configured: () => {},
         configurationApplied: () => {},
         reached: () => {},
         snapshotOffered: () => {},
         turnBegins: () => {},
         messagesSent: () => {},
+        turnEnds: () => {},
+        failed: (error) => {
+          this.failure = error;
+        },
+      },
+    );
+    this.driver.serve(
+      { applied: (id: EntryId, result: Result) => this.events.push(`applied ${id.index} ${result.status}`) },
+      {
+        readable: (context) => this.events.push(`readable ${context}`),
+        lostLeadership: () => this.events.push("lost"),
+        turnBegins: () => {},
         turnEnds: () => {
           this.events.push("turn");
           this.turnEnded();
-        },
-        failed: (error) => {
-          this.failure = error;
         },
       },
     );

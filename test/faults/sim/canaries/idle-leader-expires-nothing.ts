@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/replica.ts",
-      from: "this.expiry.turnBegins();",
-      to: "",
+      from: "this.expiry.turnBegins()",
+      to: "{}",
     },
   ],
   hasLeases: true,

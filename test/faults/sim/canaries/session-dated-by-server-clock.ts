@@ -5,9 +5,9 @@ export const canary: Canary = {
     "Servers tell clients their own wall clocks instead of lease time, and a refused session gets such a date again.",
   edits: [
     {
-      file: "src/server/kv-server.ts",
-      from: "this.#node?.replica.time.leaseMs ?? 0",
-      to: "this.#env.clock.wallMs()",
+      file: "src/server/reception.ts",
+      from: "this.node?.replica.time.leaseMs ?? 0",
+      to: "this.#options.env.clock.wallMs()",
     },
     {
       file: "src/client/writes/write-queue.ts",

@@ -1,0 +1,98 @@
+import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import { ByteReader, ByteWriter } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { FeatureLevel } from "./feature-level.ts";
+import { checkFeatureLevel, historyLevel, leaseLevel, supportedLevel } from "./feature-level.ts";
+import { metaKey } from "./keys.ts";
+import type { StateStore } from "./state-store.ts";
+
+const emptyMeta: Meta = {
+  level: 1,
+  revision: 1,
+  clockMs: 0,
+  wallMs: 0,
+  bornFloorMs: 0,
+  hash: 0,
+  compactRevision: 1,
+  historyBytes: 0,
+  walkFrom: emptyBytes,
+};
+
+/** The version of the format in which the state machine stores its state. A build reads only its own version. */
+const stateVersion = 5;
+
+interface Meta {
+  readonly level: FeatureLevel;
+  readonly revision: number;
+  readonly clockMs: number;
+  /** The cluster's date and time at the last applied command, in ms since 1970. */
+  readonly wallMs: number;
+  readonly bornFloorMs: number;
+  readonly hash: number;
+  /** The oldest revision that can be read. */
+  readonly compactRevision: number;
+  /** The approximate total size of all key changes ever recorded, in bytes. Discarding old history does not lower it. */
+  readonly historyBytes: number;
+  /** The key of the expiry index at which the next scan for expired keys starts. All rows before it are tombstones. */
+  readonly walkFrom: Bytes;
+}
+
+/**
+ * Encodes `Meta`, the record in which the store keeps the state machine's feature level, revision, clocks and hash:
+ *
+ *     meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
+ *                hash u32, [history], [expiry]
+ *     history := compactRevision varint, historyBytes varint            from level 2 on
+ *     expiry  := walkFrom bytes                                         from level 3 on
+ *
+ * `history` and `expiry` are written only after the cluster has reached their feature level. Until then, older builds that
+ * do not know these fields can still read the record.
+ */
+export function encodeMeta(meta: Meta): Bytes {
+  const writer = new ByteWriter(32);
+  writer.u8(stateVersion);
+  writer.u16(meta.level);
+  writer.varint(meta.revision);
+  writer.varint(meta.clockMs);
+  writer.varint(meta.wallMs);
+  writer.varint(meta.bornFloorMs);
+  writer.u32(meta.hash);
+  if (meta.level >= historyLevel) {
+    writer.varint(meta.compactRevision);
+    writer.varint(meta.historyBytes);
+  }
+  if (meta.level >= leaseLevel) writer.bytes(meta.walkFrom);
+  return writer.take();
+}
+
+/**
+ * Reads the state's metadata from the store, or returns `emptyMeta` if there is none. Throws LEVEL if the stored feature
+ * level is above `supported`: a newer release wrote the record, and its format may be unknown.
+ */
+export function readMeta(store: Pick<StateStore, "get">, supported = supportedLevel): Meta {
+  const record = store.get(metaKey);
+  if (record === undefined) return emptyMeta;
+  const reader = new ByteReader(record);
+  const version = reader.u8();
+  if (version !== stateVersion)
+    throw new KvraftError(
+      "FORMAT",
+      `Cannot read the state: it has version ${version}, ${stateVersion} is known; use the version that wrote it`,
+    );
+  const level = reader.u16();
+  checkFeatureLevel("the stored state", level, supported);
+  const revision = reader.varint();
+  const meta = {
+    level,
+    revision,
+    clockMs: reader.varint(),
+    wallMs: reader.varint(),
+    bornFloorMs: reader.varint(),
+    hash: reader.u32(),
+    compactRevision: level < historyLevel ? revision : reader.varint(),
+    historyBytes: level < historyLevel ? 0 : reader.varint(),
+    walkFrom: level < leaseLevel ? emptyBytes : reader.bytes(),
+  };
+  reader.end();
+  return meta;
+}

@@ -1,0 +1,155 @@
+import type { Clock } from "../env/clock.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
+import type { Profile } from "../replica/members/profile.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { Connection } from "../rpc/connection.ts";
+import type { Frame } from "../rpc/frame.ts";
+import type { Logins } from "../service/access/logins.ts";
+import type { KvService } from "../service/kv-service.ts";
+import type { RequestMeter } from "../service/request-meter.ts";
+import { ClientRequests } from "./client-requests.ts";
+import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "./connection-info.ts";
+import { DirtyConnections } from "./dirty-connections.ts";
+import type { Forwarder } from "./forwarder.ts";
+import { LoginRequests } from "./login-requests.ts";
+import { MemberRequests } from "./member-requests.ts";
+import { Replies } from "./replies.ts";
+import { SnapshotRequests } from "./snapshot-requests.ts";
+import { type EachClient, Strangers } from "./strangers.ts";
+import { WatchRequests } from "./watch-requests.ts";
+
+export interface NativeRequestsOptions {
+  readonly clock: Clock;
+  readonly replica: Replica;
+  readonly service: KvService;
+  readonly forwarder: Forwarder;
+  readonly logins: Logins;
+  readonly meter: RequestMeter;
+  readonly profile: Profile;
+  /** The highest feature level that this node supports. */
+  readonly level: FeatureLevel;
+  readonly eachClient: EachClient;
+  /** Says why this node cannot serve a backup now, or returns undefined. */
+  readonly problemOfBackup: () => string | undefined;
+  readonly statusJson: () => string;
+}
+
+/**
+ * The native protocol of one member.
+ *
+ *     a request --> ClientRequests --> KvService, or LoginRequests, WatchRequests, MemberRequests, SnapshotRequests
+ *     an answer --> Replies --> its connection, at the end of the turn
+ */
+export class NativeRequests {
+  readonly series: SeriesByMethod;
+  readonly strangers: Strangers;
+  readonly members: MemberRequests;
+  readonly snapshots: SnapshotRequests;
+  readonly #options: NativeRequestsOptions;
+  readonly #clients: ClientRequests;
+  readonly #watches: WatchRequests;
+  readonly #dirty: DirtyConnections;
+
+  constructor(options: NativeRequestsOptions) {
+    this.#options = options;
+    const { clock, replica, service, meter } = options;
+    const { driver, machine, raft, time, freshness } = replica;
+    const leaderAddress = () => replica.leaderAddress;
+    const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
+    this.series = seriesByMethod(meter.byProtocol.get("native")!);
+    this.#dirty = new DirtyConnections(() => driver.schedule());
+    const replies = new Replies({
+      meter,
+      term: () => raft.term,
+      revision: () => machine.revision,
+      leaseMs: () => time.leaseMs,
+      wallMs: () => (machine.firstExpiryMs === Number.POSITIVE_INFINITY ? undefined : time.wallMs),
+      leaderAddress,
+      markDirty,
+    });
+    this.strangers = new Strangers(clock, service.gate, replies);
+    this.#watches = new WatchRequests({ watches: service.watches, replies, freshness, markDirty });
+    this.snapshots = new SnapshotRequests({
+      clock,
+      store: replica.store,
+      driver,
+      replies,
+      level: () => machine.featureLevel,
+      logBytes: () => replica.log.bytes,
+      problemOfBackup: options.problemOfBackup,
+    });
+    this.members = this.#makeMemberRequests(replies);
+    const logins = new LoginRequests(options.logins, replies);
+    this.#clients = new ClientRequests({
+      service,
+      forwarder: options.forwarder,
+      replies,
+      leaderAddress,
+      level: options.level,
+      isReady: () => driver.isReady,
+      others: (replyTo, reader, head) =>
+        logins.dispatch(replyTo, reader, head) ||
+        this.#watches.dispatch(replyTo, reader) ||
+        this.members.dispatch(replyTo, reader, head) ||
+        this.snapshots.dispatch(replyTo, reader, head.remainingMs),
+      statusJson: options.statusJson,
+    });
+  }
+
+  /** Handles a client's request, received directly or forwarded by a peer. */
+  handle(connection: Connection<ConnectionInfo>, frame: Frame): void {
+    this.#clients.handle(connection, frame);
+  }
+
+  /** Drops what a closed connection has asked for. `isInOrder` is true when the other side has closed it normally. */
+  left(connection: Connection<ConnectionInfo>, isInOrder: boolean): void {
+    this.snapshots.left(connection, isInOrder);
+    this.#options.service.left(connection);
+  }
+
+  turnBegins(): void {
+    this.#dirty.turnBegins();
+  }
+
+  /** Sends the replies of this turn. Call it after the service has ended the turn. */
+  turnEnds(): void {
+    this.#watches.turnEnds();
+    this.members.turn();
+    this.#dirty.flush();
+  }
+
+  /** Ends the requests and connections whose time is over. */
+  expire(): void {
+    this.strangers.sweep(this.#options.eachClient);
+    this.members.expire();
+    this.snapshots.expire();
+  }
+
+  /** Sends the last replies. Call it after the service has answered its waiting requests. */
+  stop(): void {
+    this.snapshots.stop();
+    this.members.lostLeadership();
+    this.#dirty.flush();
+  }
+
+  #makeMemberRequests(replies: Replies): MemberRequests {
+    const { clock, replica, service, profile } = this.#options;
+    const { identity, raft, driver } = replica;
+    return new MemberRequests({
+      clusterId: identity.clusterId,
+      nodeId: identity.nodeId,
+      profile,
+      clock,
+      raft,
+      driver,
+      replies,
+      leaderAddress: () => replica.leaderAddress,
+      gate: service.gate,
+      levelInLog: () => replica.levelRaiser.inLog,
+      members: () => replica.members.inForce,
+      logBytesAfter: (index) => replica.log.bytesAfter(index),
+      stateSentTo: (nodeId) => this.snapshots.sentTo(nodeId),
+      announcedAddress: replica.announcedAddress,
+    });
+  }
+}

@@ -1,0 +1,241 @@
+import type { LogLevel, ServerConfig } from "../config/config.ts";
+import type { Env } from "../env/env.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
+import { DecodeError } from "../lib/codec.ts";
+import type { ConnectionInfo } from "../native/connection-info.ts";
+import { answerUnformed } from "../native/unformed-requests.ts";
+import type { NodeId } from "../raft/types.ts";
+import type { DataFolder } from "../replica/folder/data-folder.ts";
+import { ownProfile, profileOf } from "../replica/members/profile.ts";
+import type { Closing } from "../rpc/byte-link.ts";
+import type { Connection } from "../rpc/connection.ts";
+import { type Frame, frameKind } from "../rpc/frame.ts";
+import { firstServers, type Hello } from "../rpc/hello.ts";
+import { type Greeting, refuse } from "../rpc/listener.ts";
+import { clientMethodMax, method } from "../rpc/method.ts";
+import { openRequestsMax } from "../service/service-limits.ts";
+import { AcceptedPeers } from "./accepted-peers.ts";
+import {
+  decodeFormRequest,
+  encodeFormReply,
+  type FormReply,
+  type FormRequest,
+} from "./formation-messages.ts";
+import { Gateway } from "./gateway.ts";
+import { refusalOf } from "./hello-refusal.ts";
+import type { Node } from "./node.ts";
+import { PeerSlots } from "./peer-slots.ts";
+import { refusesJoin } from "./security/join-check.ts";
+import type { ServerSecurity } from "./security/server-security.ts";
+import { ServerPorts } from "./server-ports.ts";
+
+export interface ReceptionOptions {
+  readonly env: Env;
+  readonly config: ServerConfig;
+  /** The highest feature level that this server supports. */
+  readonly level: FeatureLevel;
+  readonly log: (level: LogLevel, line: string) => void;
+  readonly security: ServerSecurity;
+  readonly folder: DataFolder;
+  /** Answers a server that wants to form a cluster. Without a reply, that server gets no answer. */
+  readonly formReply: (request: FormRequest) => FormReply | undefined;
+}
+
+/**
+ * The native ports of a server. It accepts or refuses each connection, and passes its frames to the part that they are for.
+ */
+export class Reception {
+  readonly ports: ServerPorts;
+  readonly gateway: Gateway;
+  /** Undefined until the server belongs to a cluster. */
+  node: Node | undefined;
+  /** Whether frames that arrive are ignored, because the server is stopping. */
+  ignoresFrames = false;
+  readonly acceptedPeers = new AcceptedPeers({
+    each: (visit) => this.ports.each("peer", visit),
+    closeWhere: (mustClose, text) => this.ports.closeWhere("peer", mustClose, text),
+  });
+  readonly #peerSlots = new PeerSlots();
+  readonly #options: ReceptionOptions;
+
+  constructor(options: ReceptionOptions) {
+    this.#options = options;
+    this.ports = this.#openPorts();
+    this.gateway = new Gateway(this.ports, () => this.node);
+  }
+
+  membersChanged(removed: readonly NodeId[]): void {
+    if (removed.length > 0) this.#closeConnectionsOf(removed);
+    this.#options.security.recheckPeers();
+    this.#sendServersToClients();
+    this.ports.checkDescriptors();
+  }
+
+  #openPorts(): ServerPorts {
+    return new ServerPorts(
+      {
+        env: this.#options.env,
+        config: this.#options.config,
+        security: this.#options.security,
+        memberCount: () => this.node?.replica.serverAddresses.length ?? 0,
+        openRequestsMax: () => this.node?.service.openRequestsMax ?? openRequestsMax,
+      },
+      {
+        greet: (hello, connection) => this.#greet(hello, connection),
+        frame: (connection, frame) => this.#frame(connection, frame),
+        refuseLarge: (connection, method, requestId) =>
+          !this.ignoresFrames &&
+          this.node?.native.strangers.refuseLarge({ connection, method, requestId }) === true,
+        hasRoomAgain: (connection) => this.node?.service.hasRoomAgain(connection),
+        closed: (connection, closing) => this.#closed(connection, closing),
+        log: (line) => this.#options.log("warn", line),
+      },
+    );
+  }
+
+  /** Sends the addresses of the members to all connected clients. */
+  #sendServersToClients(): void {
+    const servers = firstServers(this.node?.replica.serverAddresses.join(" ") ?? "");
+    this.ports.each("client", (connection) => {
+      const body = connection.begin(frameKind.message, method.servers, 0);
+      if (body === undefined) return;
+      body.text(servers);
+      connection.end();
+      connection.flush();
+    });
+  }
+
+  #closeConnectionsOf(nodeIds: readonly NodeId[]): void {
+    const isRemoved = ({ context }: Connection<ConnectionInfo>) =>
+      context?.peer !== undefined && nodeIds.includes(context.peer);
+    this.ports.closeWhere("peer", isRemoved, "the node was removed from the cluster");
+  }
+
+  /** Answers a hello, the first message on a connection. The connection is refused when the answer has a `refusal`. */
+  #greet(hello: Hello, connection: Connection<ConnectionInfo>): Greeting {
+    const distrust = this.#options.security.problemOf(connection, hello);
+    if (distrust !== undefined) return refuse("credentials", distrust);
+    const { nodeId, clusterId } = this.node?.replica.identity ?? this.#options.folder.identity;
+    const { keyBytes, valueBytes } = this.#options.config.limits;
+    const leader = this.node?.replica.leaderAddress ?? "";
+    const timeMs = this.node?.replica.time.leaseMs ?? 0;
+    const welcome = {
+      clusterId,
+      nodeId,
+      timeMs,
+      keyBytesMax: keyBytes,
+      valueBytesMax: valueBytes,
+      leader,
+      bootId: this.#options.folder.boots.boot.id,
+      servers: this.node?.replica.serverAddresses.join(" ") ?? "",
+      ...(this.node && { start: this.node.replica.boots.start }),
+    };
+    const refusal = refusalOf(hello, this.node?.replica);
+    if (refusal !== undefined) return { ...welcome, refusal };
+    const isPeer = hello.purpose === "control" || hello.purpose === "bulk";
+    const peer = isPeer ? (hello.nodeId as NodeId) : undefined;
+    const isMember = peer !== undefined && this.node?.replica.members.isMember(peer) === true;
+    const bootId = hello.start?.boot.id ?? "";
+    const problem = hello.role === "peer" && this.#admit(connection, hello, bootId, isMember);
+    if (problem) return { ...welcome, refusal: { code: "busy", text: problem } };
+    const { purpose, address, clientAddress = address, level = 1 } = hello;
+    connection.link.traffic = isPeer ? this.node?.replica.peers.traffic : this.node?.clientTraffic;
+    const certificateName = hello.role === "client" ? connection.socket.certificate?.name : undefined;
+    connection.context = {
+      purpose,
+      peer,
+      bootId,
+      address,
+      clientAddress,
+      level,
+      certificateName,
+      isDirty: false,
+    };
+    if (!isPeer) connection.context.series = this.node?.native.series;
+    this.gateway.greeted(connection);
+    if (peer !== undefined && hello.start !== undefined) {
+      this.acceptedPeers.add(peer, bootId, hello.purpose, connection);
+      this.node?.replica.cameBack(peer, hello.start, hello.address);
+    }
+    return { ...welcome, isMember };
+  }
+
+  /** Counts a peer's new connection against the connection limits. Returns an error text if it must be refused. */
+  #admit(
+    connection: Connection<ConnectionInfo>,
+    hello: Hello,
+    bootId: string,
+    isMember: boolean,
+  ): string | undefined {
+    const nodeId = hello.nodeId as NodeId;
+    const isAdmitted = this.node?.replica.boots.isAdmitted(nodeId, bootId) ?? false;
+    return this.#peerSlots.admit(
+      connection,
+      { nodeId, purpose: hello.purpose, isAdmitted, isMember },
+      this.ports.unknownPeersMax,
+    );
+  }
+
+  /**
+   * Dispatches a received frame. Throws DecodeError if this kind of connection may not carry it, for example a Raft
+   * message from a client.
+   */
+  #frame(connection: Connection<ConnectionInfo>, frame: Frame): void {
+    if (this.ignoresFrames) return;
+    const info = connection.context!;
+    if (frame.kind === frameKind.message && info.peer !== undefined && this.node !== undefined)
+      this.node.replica.message(info.peer, info.bootId, frame, "accepted");
+    else if (frame.kind === frameKind.request && info.purpose === "client") this.#request(connection, frame);
+    else if (frame.kind === frameKind.request && info.peer !== undefined && isForPeers(frame.method))
+      this.#request(connection, frame);
+    else if (frame.kind === frameKind.request && info.purpose === "join" && frame.method === method.join)
+      this.#request(connection, frame);
+    else if (frame.kind === frameKind.request && frame.method === method.form)
+      this.#formRequest(connection, frame);
+    else throw new DecodeError(`a ${info.purpose} connection does not carry frames of this kind`);
+  }
+
+  #request(connection: Connection<ConnectionInfo>, frame: Frame): void {
+    if (frame.method === method.join && refusesJoin(this.#options.security, connection, frame)) return;
+    if (this.node !== undefined) this.node.native.handle(connection, frame);
+    else
+      answerUnformed(
+        connection,
+        frame,
+        this.#options.folder.identity,
+        ownProfile(this.#options.config, this.#options.level),
+      );
+  }
+
+  #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
+    const request = decodeFormRequest(frame.reader());
+    // A request with `prepare` proposes a new cluster. Only the first server in `servers` may do that, so check that the
+    // sender's certificate matches that server.
+    const first = profileOf(this.#options.config.servers[0]!, this.#options.level);
+    const problem =
+      request.prepare && this.#options.security.problemOfClaim(connection, request.nodeId, first);
+    if (problem !== undefined) throw new DecodeError(problem);
+    const reply = this.#options.formReply(request);
+    if (reply === undefined) return;
+    const body = connection.begin(frameKind.reply, frame.method, frame.requestId);
+    if (body === undefined) return;
+    encodeFormReply(body, reply);
+    connection.end();
+    connection.flush();
+  }
+
+  #closed(connection: Connection<ConnectionInfo>, closing: Closing): void {
+    this.#peerSlots.gone(connection);
+    this.node?.native.left(connection, closing.cause === "ended");
+    this.acceptedPeers.gone(connection);
+    this.#options.log("debug", `the connection from ${connection.remote} is gone: ${closing.text}`);
+  }
+}
+
+/**
+ * Whether a peer may send a request with this method number. Peers may use the client methods up to `clientMethodMax`. They
+ * need these methods to forward clients' requests and to download snapshots.
+ */
+function isForPeers(number: number): boolean {
+  return number <= clientMethodMax;
+}
