@@ -15,7 +15,7 @@ import { LoginRequests } from "./login-requests.ts";
 import { MemberRequests } from "./member-requests.ts";
 import { Replies } from "./replies.ts";
 import { SnapshotRequests } from "./snapshot-requests.ts";
-import { type EachClient, Strangers } from "./strangers.ts";
+import { Strangers } from "./strangers.ts";
 import { WatchRequests } from "./watch-requests.ts";
 
 export interface NativeRequestsOptions {
@@ -28,7 +28,6 @@ export interface NativeRequestsOptions {
   readonly profile: Profile;
   /** The highest feature level that this node supports. */
   readonly level: FeatureLevel;
-  readonly eachClient: EachClient;
   /** Says why this node cannot serve a backup now, or returns undefined. */
   readonly problemOfBackup: () => string | undefined;
   readonly statusJson: () => string;
@@ -118,9 +117,8 @@ export class NativeRequests {
     this.#dirty.flush();
   }
 
-  /** Ends the requests and connections whose time is over. */
+  /** Ends the requests whose time is over. */
   expire(): void {
-    this.strangers.sweep(this.#options.eachClient);
     this.members.expire();
     this.snapshots.expire();
   }

@@ -5,6 +5,7 @@ import { clusterLogin } from "../kv/users/login.ts";
 import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
+import type { EachClient, Strangers } from "../native/strangers.ts";
 import type { Replica, ReplicaOptions } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
@@ -16,6 +17,7 @@ import { isFresh, type ResetMark, resetMarkName } from "./reset-mark.ts";
 
 export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
   readonly audit?: AuditLog | undefined;
+  readonly eachClient: EachClient;
   /** The content of the file `auth-reset`, if the data folder has one. */
   readonly resetMark: ResetMark | undefined;
 }
@@ -71,13 +73,14 @@ export class NodeUsers {
   }
 
   /** Does the periodic work for authentication, such as rotating the signing key. Called several times a second. */
-  tick(): void {
+  tick(strangers: Strangers): void {
     const { machine, time } = this.#replica;
     const { byName, signingKeys, meta } = machine.users;
     this.audit?.tick();
     if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
     if (byName.size === 0) return;
     this.#service.gate.wallMs = time.wallMs;
+    strangers.sweep(this.#options.eachClient);
     if (meta.isEnabled) this.#flushChanges(meta.revision);
     const isKeyDue =
       signingKeys.length === 0 || machine.clockMs - signingKeys[0]!.madeAtMs > signingKeyLifeMs;

@@ -3,7 +3,6 @@ import type { Timer } from "../env/clock.ts";
 import type { Address } from "../lib/address.ts";
 import { Forwarder } from "../native/forwarder.ts";
 import { NativeRequests } from "../native/native-requests.ts";
-import type { EachClient } from "../native/strangers.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Answerer } from "../replica/driver.ts";
 import { ownProfile } from "../replica/members/profile.ts";
@@ -28,7 +27,6 @@ import { countersOf, statusOf } from "./status-report.ts";
 const expireEveryMs = 50;
 
 export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUsersOptions {
-  readonly eachClient: EachClient;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
 }
@@ -93,7 +91,6 @@ export class Node implements Answerer {
       meter: this.requestMeter,
       profile: ownProfile(config, level),
       level,
-      eachClient: options.eachClient,
       problemOfBackup: () => problemOfBackup(env),
       statusJson: () => JSON.stringify(this.#status()),
     });
@@ -219,7 +216,7 @@ export class Node implements Answerer {
     this.replica.history.check();
     this.replica.sweep.check();
     this.service.expire();
-    this.users.tick();
+    this.users.tick(this.native.strangers);
     this.service.watches.sweep();
     this.native.expire();
     this.replica.boots.tick();
