@@ -13,15 +13,13 @@ TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 # These tests only compute, and no real clock limits them. So they can use the processor time that other tests leave over.
 SEARCHES := test/faults/sim/ \
 	$(patsubst %,test/%.test.ts,faults/history/linearizability unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
-# Only the searches run beside these: they measure memory, or use the default ports.
-IN_TURN := $(patsubst %,test/e2e/%.test.ts,client-memory dev large-inputs readme)
-# Nothing runs beside these: they measure time.
-ALONE := $(patsubst %,test/e2e/%.test.ts,bursts crash handover)
+# Only the searches run beside these: they measure memory or processor time, or use the default ports.
+IN_TURN := $(patsubst %,test/e2e/%.test.ts,bursts client-memory dev large-inputs readme)
 # These install and run programs of others, so `make test` leaves them out.
 OUTSIDE := test/e2e/outside/
 
 .DEFAULT_GOAL := help
-.PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-watch bench-leases bench-scrapes bench-locks bench-security bench-operations clean
+.PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format clean
 
 help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -94,14 +92,12 @@ release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGE
 NOT_UNIT := test/e2e/ test/faults/chaos/ test/faults/programs/ $(SEARCHES)
 UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT))
 E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faults/programs \
-	$(addprefix --path-ignore-patterns=,$(IN_TURN) $(ALONE) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(IN_TURN)
-E2E_ALONE = $(TEST) --timeout 120000 $(ALONE)
+	$(addprefix --path-ignore-patterns=,$(IN_TURN) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(IN_TURN)
 SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES)
 WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
 
 test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
 	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
-	$(E2E_ALONE)
 
 .PHONY: test-outside
 test-outside: build ## kvraft with programs of others, such as nginx, which it installs below node_modules (needs Debian): ONLY=nginx
@@ -122,7 +118,6 @@ searches: $(STAMP) ## The simulator with its canaries, and crashes at every step
 
 e2e: build ## Tests of the built binary and the package: kill -9, damage, the README's commands
 	$(E2E)
-	$(E2E_ALONE)
 
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/faults/sim/main.ts
@@ -133,7 +128,7 @@ canaries: $(STAMP) ## How many seeds the simulator needs to find each deliberate
 fuzz: $(STAMP) ## Random bytes into everything that reads bytes: SECONDS=60 for each target, TARGET=name for one
 	@$(BUN) test/faults/fuzz/main.ts $(TARGET) --seconds $(or $(SECONDS),60)
 
-.PHONY: fuzz-http bench-http
+.PHONY: fuzz-http
 SCHEMATHESIS ?= $(CURDIR)/node_modules/.schemathesis/bin/schemathesis
 
 $(SCHEMATHESIS): | $(STAMP)
@@ -157,66 +152,54 @@ check: $(STAMP) ## Types, lint and format
 format: $(STAMP) ## Rewrite the sources in the house format
 	$(BIOME) check --write
 
-bench: dist/kvraft ## Most benchmarks, one after the other; of the peers, only those that are built already
-	$(BUN) test/bench/simulation.ts
-	$(BUN) test/bench/linearizability.ts
-	$(BUN) test/bench/store.ts
-	$(BUN) test/bench/peers/main.ts
-	$(BUN) test/bench/data.ts
-	$(BUN) test/bench/watch.ts
-	$(BUN) test/bench/locks.ts
-	$(BUN) test/bench/operations.ts
-	$(BUN) test/bench/leases.ts
-
+# `make bench NAME=x` runs test/bench/x.ts. The lines below are the list that it prints.
+#bench peers: kvraft in turns with dragonboat, etcd, NATS, rqlite, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
+#bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
+#bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
+#bench profile: The top functions and the counters of leader and follower: ONLY=put,get,scan, SECONDS=5, TOP=20
+#bench store: The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
+#bench compression: What the compression of the embedded store saves and costs: KEYS=300000, BLOCK=4096
+#bench data: Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
+#bench leases: Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
+#bench watch: Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
+#bench scrapes: The processor time of a scrape of /metrics
+#bench http: 64 curl loops and 100 event streams beside 64 native clients: SECONDS=20 for each of three parts
+#bench security: What TLS, users and logins cost, and how soon a revocation holds: ROUNDS=5, OPERATIONS=40000
+#bench locks: A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500
+#bench operations: What transfers, compaction, a lost leader, restarts cost: ONLY=kills,stops, BYTES, KILLS, PUTS, ENTRIES
+#bench console: How fast the pages of the web console load in Chromium: ROUNDS=11, SCREENSHOTS=folder
+#bench simulation: The speed of the simulator
+#bench linearizability: The speed of the checker of histories
+BENCHMARKS := $(shell sed -n 's/^\#bench \([a-z-]*\):.*/\1/p' Makefile)
+WITHOUT_BINARY := store compression simulation linearizability
 # The other stores are built into this folder, outside of the project.
 export PEERS ?= ../kvraft-peers
-.PHONY: bench-peers bench-large bench-growth profile
-bench-peers: dist/kvraft ## kvraft in turns with dragonboat, etcd, NATS, rqlite, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
+
+.PHONY: bench bench-list profile $(BENCHMARKS:%=bench-%)
+# Some shells export a NAME of their own.
+BENCHMARK := $(if $(filter command line,$(origin NAME)),$(NAME))
+bench: $(if $(BENCHMARK),$(if $(filter $(BENCHMARK),$(BENCHMARKS) list),bench-$(BENCHMARK),bench-unknown),bench-most) ## One benchmark: NAME=store. NAME=list names them all. Without NAME, most of them run
+
+.PHONY: bench-most bench-unknown
+bench-list:
+	@sed -n 's/^#bench \([a-z-]*\): /\1\t/p' Makefile | awk -F'\t' '{printf "  %-16s %s\n", $$1, $$2}'
+
+bench-unknown:
+	@echo 'Cannot run the benchmark "$(BENCHMARK)": there is none with this name; choose one of $(BENCHMARKS)' >&2; exit 2
+
+# Of the peers, only those run that are built already.
+bench-most: dist/kvraft
+	set -e; for name in simulation linearizability store peers/main data watch locks operations leases; do $(BUN) test/bench/$$name.ts; done
+
+$(patsubst %,bench-%,$(filter-out $(WITHOUT_BINARY),$(BENCHMARKS))): dist/kvraft
+$(patsubst %,bench-%,$(filter-out peers,$(BENCHMARKS))): bench-%: $(STAMP)
+	@$(BUN) test/bench/$*.ts $(if $(filter http,$*),$(SECONDS))
+
+bench-peers:
 	@test/bench/peers/build "$(PEERS)"
 	@$(BUN) test/bench/peers/main.ts
 
-bench-large: dist/kvraft ## Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
-	@$(BUN) test/bench/large.ts
-
-bench-growth: dist/kvraft ## Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
-	@$(BUN) test/bench/growth.ts
-
-profile: dist/kvraft ## The top functions and the counters of leader and follower: ONLY=put,get,scan, SECONDS=5, TOP=20
-	@$(BUN) test/bench/profile.ts
-
-bench-store: $(STAMP) ## The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
-	@$(BUN) test/bench/store.ts
-
-bench-compression: $(STAMP) ## What the compression of the embedded store saves and costs: KEYS=300000, BLOCK=4096
-	@$(BUN) test/bench/compression.ts
-
-bench-data: dist/kvraft ## Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
-	@$(BUN) test/bench/data.ts
-
-bench-leases: dist/kvraft ## Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
-	@$(BUN) test/bench/leases.ts
-
-bench-watch: dist/kvraft ## Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
-	@$(BUN) test/bench/watch.ts
-
-bench-scrapes: dist/kvraft ## The processor time of a scrape of /metrics
-	$(BUN) test/bench/scrapes.ts
-
-bench-http: dist/kvraft ## 64 curl loops and 100 event streams beside 64 native clients: SECONDS=20 for each of three parts
-	@$(BUN) test/bench/http.ts $(SECONDS)
-
-bench-security: dist/kvraft ## What TLS, users and logins cost, and how soon a revocation holds: ROUNDS=5, OPERATIONS=40000
-	@$(BUN) test/bench/security.ts
-
-bench-locks: dist/kvraft ## A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500
-	@$(BUN) test/bench/locks.ts
-
-bench-operations: dist/kvraft ## What transfers, compaction, a lost leader, restarts cost: ONLY=kills,stops, BYTES, KILLS, PUTS, ENTRIES
-	@$(BUN) test/bench/operations.ts
-
-.PHONY: bench-console
-bench-console: dist/kvraft ## How fast the pages of the web console load in Chromium: ROUNDS=11, SCREENSHOTS=folder
-	@$(BUN) test/bench/console.ts
+profile: bench-profile
 
 clean: ## Remove what was built and installed
 	rm -rf dist node_modules

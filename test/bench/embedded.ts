@@ -1,4 +1,4 @@
-/** The second table of `make bench-store`: the embedded database with its log, beside other embedded databases. */
+/** The second table of `make bench NAME=store`: the embedded database with its log, beside other embedded databases. */
 import { isInstalled, subjects } from "./embedded-subjects.ts";
 import type { Parts } from "./store-parts.ts";
 import { count, median } from "./store-report.ts";

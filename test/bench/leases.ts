@@ -1,5 +1,5 @@
 /**
- * `make bench-leases` measures leases and expiry on three nodes of the built binary. Figures are medians of the rounds.
+ * `make bench NAME=leases` measures leases and expiry on three nodes of the built binary. Figures are medians of the rounds.
  *
  * Options in the environment: ROUNDS [5]; LEASES [100000]; KEYS [100000]; ONLY=leases or ONLY=expiry.
  */

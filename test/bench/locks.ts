@@ -1,5 +1,5 @@
 /**
- * `make bench-locks` measures locks on three nodes of the built binary. Figures are medians of the rounds.
+ * `make bench NAME=locks` measures locks on three nodes of the built binary. Figures are medians of the rounds.
  *
  * Options in the environment: ROUNDS [5]; LOCKS [500], how often a round acquires each lock; USES [20000], how many other
  * processes have acquired the much-used lock before.

@@ -1,5 +1,5 @@
 /**
- * `make bench-operations` measures what the operation of a cluster costs its clients. Three nodes of the built binary run
+ * `make bench NAME=operations` measures what the operation of a cluster costs its clients. Three nodes of the built binary run
  * with the default timings. The parts are: a transfer of the state, compaction of the log, a leader that is killed or
  * stopped, a restart, the size of the data folder, and a follower that comes back. Each figure is printed with its limit,
  * and with a figure for comparison from the same run.

@@ -1,4 +1,4 @@
-/** The options of the benchmarks are environment variables, as in `make bench-peers ROUNDS=1 ONLY=kvraft,etcd`. */
+/** The options of the benchmarks are environment variables, as in `make bench NAME=peers ROUNDS=1 ONLY=kvraft,etcd`. */
 
 export function numbersOption(name: string, usual: readonly number[]): readonly number[] {
   const numbers = process.env[name]?.split(",").map(Number) ?? usual;

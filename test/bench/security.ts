@@ -1,5 +1,5 @@
 /**
- * `make bench-security`: what TLS, users and logins cost. Three clusters of three nodes run side by side: a plain one, one
+ * `make bench NAME=security`: what TLS, users and logins cost. Three clusters of three nodes run side by side: a plain one, one
  * with mutual TLS on all connections, and one with users. They take turns, so a busy machine slows all of them alike.
  *
  * Options in the environment: ROUNDS [5], OPERATIONS in each round [40000].

@@ -1,5 +1,5 @@
 /**
- * `make bench-store` compares the store (src/leveldb) with plain SQLite, LevelDB itself (classic-level) and a Map. They
+ * `make bench NAME=store` compares the store (src/leveldb) with plain SQLite, LevelDB itself (classic-level) and a Map. They
  * run in turns, each in its own process, with keys of 16 random bytes and values that differ at every put. Flushes,
  * merges and syncs are included. Prints medians of rounds, and whether the goals are met.
  *

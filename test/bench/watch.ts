@@ -1,5 +1,5 @@
 /**
- * `make bench-watch` measures what idle watches cost a put, and how fast 1000 watches of one prefix get 1000 puts a second.
+ * `make bench NAME=watch` measures what idle watches cost a put, and how fast 1000 watches of one prefix get 1000 puts a second.
  * Three nodes of the built binary have values of 256 bytes. Figures are medians of the rounds.
  *
  * Options in the environment: ROUNDS [5]; ONLY, some of idle, busy, unread [all]; CLIENTS, the numbers of clients that share

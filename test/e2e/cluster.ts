@@ -219,6 +219,11 @@ export class Cluster {
     return highest < 0 ? undefined : terms.indexOf(highest);
   }
 
+  /** The highest term of the servers that answer. */
+  async term(): Promise<number> {
+    return Math.max(...(await this.status()).map((node) => node.term ?? 0));
+  }
+
   /** Waits until a leader answers reads, and returns its index. */
   async awaitLeader(timeoutMs = 20_000): Promise<number> {
     const client = this.client({ timeoutMs });

@@ -4,60 +4,62 @@ import { cleanUp } from "./processes.ts";
 import { until } from "./wait.ts";
 import { median, Workload } from "./workload.ts";
 
-// Goal: clients wait only for a moment when the leader stops or is killed. `make bench-operations` measures the exact
-// times.
+// Goal: one election replaces a leader that stops or is killed, and no write fails. test/cluster/server/failover.test.ts
+// limits how long clients wait.
 
 afterAll(cleanUp);
 
-/** Single rounds take several times as long when the disk is busy. The median of many rounds ignores them. */
+/** On a busy machine, single rounds have more elections. The median of many rounds ignores them. */
 const rounds = 11;
 
-test("a leader that stops under load transfers its leadership, and clients wait less than 100 ms", async () => {
+test("a leader that stops under load transfers its leadership", async () => {
   await using cluster = await Cluster.start();
   const workload = await loadOn(cluster);
-  const gaps: number[] = [];
+  const terms: number[] = [];
   for (let round = 0; round < rounds; round++) {
     const leader = await cluster.awaitLeader();
     await Bun.sleep(300);
-    const slowest = workload.watch();
+    const before = await cluster.term();
     cluster.servers[leader]!.signal("SIGTERM");
     expect(await cluster.servers[leader]!.ended()).toBe(0);
-    await Bun.sleep(200);
-    gaps.push(slowest());
+    await workload.gaps();
+    terms.push((await cluster.term()) - before);
     cluster.restart(leader);
     await cluster.awaitCaughtUp(leader);
   }
-  await expectUnharmed(cluster, workload, `${rounds} leaders stopped in order`, gaps);
-  expect(median(gaps)).toBeLessThan(100);
+  await expectUnharmed(cluster, workload);
+  expect(median(terms)).toBe(1);
 }, 40_000);
 
-test("soon after kill -9 of the leader, writes succeed again", async () => {
+test("after kill -9 of the leader, writes succeed again", async () => {
   await using cluster = await Cluster.start();
   const workload = await loadOn(cluster);
-  const gaps: number[] = [];
+  const terms: number[] = [];
   for (let round = 0; round < rounds; round++) {
     const leader = await cluster.awaitLeader();
     await Bun.sleep(300);
+    const before = await cluster.term();
     await cluster.kill9(leader);
-    gaps.push(Math.max(...(await workload.gaps())));
+    await workload.gaps();
+    terms.push((await cluster.term()) - before);
     cluster.restart(leader);
     await cluster.awaitCaughtUp(leader);
   }
-  await expectUnharmed(cluster, workload, `${rounds} leaders killed`, gaps);
-  expect(median(gaps)).toBeLessThan(300);
-  expect(Math.max(...gaps)).toBeLessThan(1_500);
+  await expectUnharmed(cluster, workload);
+  expect(median(terms)).toBe(1);
 }, 40_000);
 
 test("kvraft leader transfer makes the named server the leader, and clients find it", async () => {
   await using cluster = await Cluster.start();
   const workload = await loadOn(cluster);
-  const gaps: number[] = [];
+  const terms: number[] = [];
   let leader = await cluster.awaitLeader();
   for (let round = 0; round < rounds; round++) {
     const next = (leader + 1) % 3;
-    const slowest = workload.watch();
+    const before = await cluster.term();
     const moved = await cluster.cli(["leader", "transfer", cluster.address(next)]);
-    gaps.push(slowest());
+    await workload.gaps();
+    terms.push((await cluster.term()) - before);
     expect(moved).toMatchObject({ code: 0, stderr: "", stdout: `${cluster.address(next)}\n` });
     expect(await cluster.leader()).toBe(next);
     leader = next;
@@ -67,8 +69,8 @@ test("kvraft leader transfer makes the named server the leader, and clients find
   const any = await until("the new leader", () => cluster.leader());
   expect(any).not.toBe(leader);
   expect(moved.stdout).toBe(`${cluster.address(any)}\n`);
-  await expectUnharmed(cluster, workload, `${rounds} transfers`, gaps);
-  expect(median(gaps)).toBeLessThan(150);
+  await expectUnharmed(cluster, workload);
+  expect(median(terms)).toBe(1);
 }, 40_000);
 
 async function loadOn(cluster: Cluster): Promise<Workload> {
@@ -77,17 +79,8 @@ async function loadOn(cluster: Cluster): Promise<Workload> {
   return new Workload(clients);
 }
 
-async function expectUnharmed(
-  cluster: Cluster,
-  workload: Workload,
-  what: string,
-  gaps: readonly number[],
-): Promise<void> {
+async function expectUnharmed(cluster: Cluster, workload: Workload): Promise<void> {
   await workload.stop();
-  process.stdout.write(
-    `${what}: clients waited ${median(gaps).toFixed(0)} ms (median), ${Math.max(...gaps).toFixed(0)} ms (worst); ` +
-      `${workload.acknowledgedCount} writes acknowledged, ${workload.unknownCount} unknown\n`,
-  );
   await workload.check(cluster.client());
   expect(workload.unknownCount).toBe(0);
   expect(workload.notDoneCount).toBe(0);

@@ -5,7 +5,20 @@ import { Glob } from "bun";
 // The design as a test: which room may use which, which rooms hold nothing of the outside world, and that what
 // nobody reads is not kept. Goal: a wrong arrow is a red test with file and line, not a matter of taste.
 
-/** A room may import itself and the rooms listed here; nothing else. Reading it top-down is reading the design. */
+/** The layout of CONTRIBUTING.md. Imports point down. */
+const rows = [
+  ["cli"],
+  ["server"],
+  ["native", "http", "etcd"],
+  ["service", "port", "json", "backup", "cluster-level"],
+  ["client", "replica"],
+  ["kv", "embedded"],
+  ["rpc", "leveldb", "raftlog"],
+  ["raft", "env", "config"],
+  ["lib"],
+];
+
+/** A room may import itself and the rooms listed here; nothing else. */
 const layers: Record<string, readonly string[]> = {
   lib: [],
   env: ["lib"],
@@ -17,9 +30,9 @@ const layers: Record<string, readonly string[]> = {
   kv: ["lib", "leveldb"],
   config: ["lib"],
   replica: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config"],
-  service: ["lib", "env", "raft", "leveldb", "kv", "rpc", "config", "replica"],
-  native: ["lib", "env", "raft", "leveldb", "kv", "rpc", "config", "replica", "service"],
-  port: ["lib", "env", "rpc", "kv", "client"],
+  service: ["lib", "env", "raft", "kv", "config", "replica"],
+  native: ["lib", "env", "raft", "leveldb", "kv", "rpc", "replica", "service"],
+  port: ["lib", "env", "rpc", "client"],
   etcd: ["lib", "env", "rpc", "kv", "config", "client", "service", "port"],
   server: [
     "lib",
@@ -43,7 +56,7 @@ const layers: Record<string, readonly string[]> = {
 };
 
 /** From these rooms only types may be imported by the ones named. */
-const typesOnly: Record<string, readonly string[]> = { raftlog: ["raft"] };
+const typesOnly: Record<string, readonly string[]> = { raftlog: ["raft"], port: ["client"] };
 
 /** The rooms that a simulator runs unchanged: the same calls give the same answers. */
 const pure = ["lib", "raft", "kv", "leveldb"];
@@ -77,12 +90,14 @@ function roomOf(file: string): string {
   return parts.length > 2 ? parts[1]! : "main";
 }
 
-function importsOf(file: string): Import[] {
+const atStart = /^(?:import|export)\b(\s+type\b)?[^;"'=]*["'](\.{1,2}\/[^"']+\.ts)["']/gm;
+const onDemand = /(typeof )?\bimport\(\s*"(\.{1,2}\/[^"]+\.ts)"/g;
+
+function importsOf(file: string, pattern = atStart): Import[] {
   const source = sources.get(file)!;
-  const pattern = /^(import|export)\b(\s+type\b)?[^;"'=]*["'](\.{1,2}\/[^"']+\.ts)["']/gm;
   const imports = [...source.matchAll(pattern)].map((match) => ({
-    target: normalize(join(dirname(file), match[3]!)),
-    isTypeOnly: match[2] !== undefined,
+    target: normalize(join(dirname(file), match[2]!)),
+    isTypeOnly: match[1] !== undefined,
     line: source.slice(0, match.index).split("\n").length,
   }));
   return imports.filter(({ target }) => target.startsWith("src/"));
@@ -112,12 +127,20 @@ test("every room is known", () => {
   expect([...rooms].filter((room) => layers[room] === undefined)).toEqual([]);
 });
 
+test("a room may import only rooms of lower rows", () => {
+  const rowOf = (room: string) => rows.findIndex((row) => row.includes(room));
+  const wrong = Object.entries(layers).flatMap(([from, allowed]) =>
+    allowed.filter((to) => rowOf(from) < 0 || rowOf(to) <= rowOf(from)).map((to) => `${from} -> ${to}`),
+  );
+  expect(wrong).toEqual([]);
+});
+
 test("imports follow the layers", () => {
   const wrong: string[] = [];
   for (const file of files) {
     const from = roomOf(file);
     if (from === "main") continue;
-    for (const { target, isTypeOnly, line } of importsOf(file)) {
+    for (const { target, isTypeOnly, line } of [...importsOf(file), ...importsOf(file, onDemand)]) {
       const to = roomOf(target);
       if (from !== to && !layers[from]?.includes(to)) wrong.push(`${file}:${line} imports ${target}`);
       if (typesOnly[from]?.includes(to) && !isTypeOnly)

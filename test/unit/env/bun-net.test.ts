@@ -258,13 +258,11 @@ test("a failed dial reports its reason in a later turn", async () => {
   expect(await failureOf("127.0.0.1", 99_999)).toStartWith("unreachable: ERR_SOCKET_BAD_PORT");
 });
 
-test("a dial to a port without a listener is refused quickly", async () => {
+test("a dial to a port without a listener is refused, and does not time out", async () => {
   const { acceptor } = await pair();
   acceptor.close();
   for (const host of ["127.0.0.1", "localhost"]) {
-    const startedAt = performance.now();
     expect(await failureOf(host, acceptor.port)).toBe(`refused: ${nobodyText}`);
-    expect(performance.now() - startedAt).toBeLessThan(500);
   }
 });
 

@@ -11,6 +11,7 @@ import {
 } from "../../../src/kv/state-limits.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
+import { processorMs } from "../processor-time.ts";
 
 const t0 = 1_000_000;
 /** The user of all these sessions. */
@@ -286,9 +287,9 @@ test("opening a session takes the same time with many sessions, also when all ot
   const bestMs = (table: SessionTable, clockMs: number) => {
     let best = Number.POSITIVE_INFINITY;
     for (let round = 0; round < 8; round++) {
-      const startMs = performance.now();
+      const startMs = processorMs();
       for (let count = 0; count < 2_000; count++) open(table, clockMs);
-      best = Math.min(best, performance.now() - startMs);
+      best = Math.min(best, processorMs() - startMs);
     }
     return best;
   };

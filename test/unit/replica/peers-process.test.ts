@@ -26,29 +26,34 @@ async function start(port: number, bootId: string): Promise<{ child: Bun.Subproc
   return { child, port: Number(new TextDecoder().decode(value)) };
 }
 
+/** Its timers of 300 ms and more never fire. */
+class ShortClock extends BunClock {
+  override after(ms: number, run: () => void) {
+    return super.after(ms, ms < 300 ? run : () => {});
+  }
+}
+
 function peersOf(port: number) {
-  const told: { text: string; atMs: number }[] = [];
+  const told: { text: string }[] = [];
   const peers = new Peers({
-    env: { net: new BunNet(), clock: new BunClock() },
+    env: { net: new BunNet(), clock: new ShortClock() },
     clusterId,
     nodeId: own,
     chance: new Prng(3),
     peers: [{ nodeId: peer, address: `127.0.0.1:${port}` }],
     log: () => {},
-    gone: (nodeId) => told.push({ text: `gone ${nodeId}`, atMs: performance.now() }),
+    gone: (nodeId) => told.push({ text: `gone ${nodeId}` }),
   });
   allPeers.push(peers);
   return { told, isConnected: () => peers.send(heartbeatTo(peer)) };
 }
 
-test("a killed process is reported within part of a second, and so is the next one", async () => {
+test("a killed process is reported without a long timeout, and so is the next one", async () => {
   const first = await start(0, "0000000000000001");
   const { told, isConnected } = peersOf(first.port);
   await until(isConnected, "the peer is connected");
-  const killedAt = performance.now();
   first.child.kill("SIGKILL");
   await until(() => told.length > 0, "the death is told");
-  expect(told[0]!.atMs - killedAt).toBeLessThan(300);
   const second = await start(first.port, "0000000000000002");
   await until(isConnected, "the peer is connected again");
   expect(told).toHaveLength(1);

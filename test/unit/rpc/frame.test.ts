@@ -6,6 +6,7 @@ import { ByteWriter } from "../../../src/lib/codec.ts";
 import { beginFrame, endFrame, FrameParser, frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
+import { processorMs } from "../processor-time.ts";
 
 const seed = Number(process.env["SEED"] ?? 20260722);
 
@@ -170,7 +171,7 @@ test("a large frame in small pieces is read in linear time", () => {
   const body = new Uint8Array(frameBodyBytesMax).fill(7);
   const frame = encode(frameKind.reply, 1, 1, body);
   const parser = new FrameParser(frameBodyBytesMax);
-  const startedAt = performance.now();
+  const startedAt = processorMs();
   let seen = 0;
   for (let offset = 0; offset < frame.length; offset += 1500) {
     parser.feed(frame.subarray(offset, offset + 1500));
@@ -178,5 +179,5 @@ test("a large frame in small pieces is read in linear time", () => {
   }
   expect(seen).toBe(frameBodyBytesMax);
   // To copy 24 MiB again for each of the 16,000 pieces would take minutes.
-  expect(performance.now() - startedAt).toBeLessThan(2000);
+  expect(processorMs() - startedAt).toBeLessThan(2000);
 });

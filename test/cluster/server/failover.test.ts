@@ -1,0 +1,49 @@
+import { expect, test } from "bun:test";
+import { defaultTimings } from "../../../src/config/config.ts";
+import { World } from "./world.ts";
+
+// Goal: when the leader goes, clients do not wait for an election timeout. The times are virtual;
+// `make bench NAME=operations` measures the real ones.
+
+const rounds = 11;
+const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
+
+/** Returns for each round the time from the start of `remove` until a write is done that another leader has taken. */
+async function gapsOf(remove) {
+  const world = new World(3);
+  const client = world.client();
+  const gaps = [];
+  for (let round = 0; round < rounds; round++) {
+    world.start();
+    await world.run(1000);
+    await world.wait(client.put("key", "before"));
+    const leader = world.leader;
+    const startMs = world.clock.monotonicMs();
+    await remove(leader, world, client);
+    await world.wait(client.put("key", "after"));
+    gaps.push(world.clock.monotonicMs() - startMs);
+    expect(world.leader).not.toBe(leader);
+  }
+  await world.wait(client.close());
+  await world.stop();
+  return gaps;
+}
+
+test("a leader that stops hands over its leadership first", async () => {
+  const gaps = await gapsOf(async (leader) => {
+    await leader.stop();
+    expect(leader.lines.join("\n")).toContain("leader→follower");
+  });
+  expect(Math.max(...gaps)).toBeLessThan(100);
+});
+
+test("after the death of the leader's process, the others elect at once", async () => {
+  const gaps = await gapsOf((leader) => leader.crash());
+  expect(median(gaps)).toBeLessThan(defaultTimings.electionMinMs / 2);
+  expect(Math.max(...gaps)).toBeLessThan(1500);
+});
+
+test("clients follow a transfer of the leadership", async () => {
+  const gaps = await gapsOf((_, world, client) => world.wait(client.transferLeadership()));
+  expect(Math.max(...gaps)).toBeLessThan(150);
+});

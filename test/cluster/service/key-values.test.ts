@@ -1,0 +1,142 @@
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { ownSource } from "../../../src/service/caller.ts";
+import { World } from "../server/world.ts";
+
+// Goal: `KeyValues` is all that the adapter of a protocol needs, on any member. So this file knows no frame.
+
+const me = { source: ownSource, timeoutMs: 5000, isGone: false };
+const all = { start: toUtf8("a"), end: toUtf8("z") };
+const scan = { reads: "records", isReverse: false, revision: 0, limit: 0, bytesMax: 0, keys: all };
+const lease = "00000000000000a1";
+
+let world: World;
+beforeEach(async () => {
+  world = new World(3);
+  world.start();
+  await world.until(() => world.leader !== undefined, "a leader");
+});
+afterEach(() => world.stop());
+
+const dbOf = (machine) => machine.server.gateway.member.db;
+const follower = () => world.machines.find((machine) => machine !== world.leader);
+const textOf = ({ record }) => record && fromUtf8(record.value);
+const putOf = (key, value) => ({
+  type: "put",
+  key: toUtf8(key),
+  value: toUtf8(value),
+  returnsPrevious: false,
+});
+const put = (db, key, value) => world.wait(db.put(me, toUtf8(key), toUtf8(value)));
+const get = (db, key, isStale) => world.wait(db.get(me, toUtf8(key), isStale));
+const transact = (db, ifTrue, more) =>
+  world.wait(
+    db.transact(me, { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [], ...more }),
+  );
+
+describe.each([
+  ["the leader", () => dbOf(world.leader)],
+  ["a follower", () => dbOf(follower())],
+])("on %s", (_, pick) => {
+  test("a write is read back, and both answers have its revision", async () => {
+    const db = pick();
+    const { revision } = await put(db, "a", "1");
+    for (const isStale of [true, false])
+      expect(await get(db, "a", isStale)).toMatchObject({
+        revision,
+        record: { value: toUtf8("1"), created: revision, modified: revision, count: 1 },
+      });
+    expect(await get(db, "b")).toEqual({ revision, record: undefined });
+  });
+
+  test("a transaction takes the branch that its comparison chooses, in one revision", async () => {
+    const db = pick();
+    const { revision } = await put(db, "a", "1");
+    const swap = () =>
+      transact(db, [putOf("a", "2"), putOf("b", "2")], {
+        comparisons: [{ subject: "modified", relation: "equal", keys: toUtf8("a"), operand: revision }],
+        ifFalse: [{ type: "get", key: toUtf8("b") }],
+      });
+    expect(await swap()).toMatchObject({ isTrue: true, revision: revision + 1 });
+    const second = await swap();
+    expect(second).toMatchObject({ isTrue: false, revision: revision + 1 });
+    expect(second.results.map(textOf)).toEqual(["2"]);
+  });
+
+  test("the pages of a range show one revision, whatever is written between them", async () => {
+    const db = pick();
+    const keys = [..."abcdefgh"];
+    const { revision } = await transact(
+      db,
+      keys.map((key) => putOf(key, key.repeat(100))),
+    );
+    const pages = [await world.wait(db.range(me, { ...scan, bytesMax: 300 }))];
+    while (pages.at(-1).next !== undefined) {
+      await put(db, "h", "newer");
+      pages.push(await world.wait(db.nextPage(me, pages.at(-1).next)));
+    }
+    expect(pages.length).toBeGreaterThan(2);
+    expect(new Set(pages.map((page) => page.shownRevision))).toEqual(new Set([revision]));
+    expect(pages.flatMap(({ rows }) => rows.map(textOf))).toEqual(keys.map((key) => key.repeat(100)));
+  });
+
+  test("a watch gets old and new events, and pauses after each page", async () => {
+    const db = pick();
+    const { revision } = await put(db, "a", "1");
+    const seen = [];
+    const sink = {
+      source: ownSource,
+      page: ({ events }) => seen.push(...events.map((event) => [event.revision, textOf(event)])),
+      progress: () => {},
+      ended: (status) => seen.push(status),
+    };
+    const watcher = db.watch(sink, { range: all, kinds: ["put"], withPrevious: false }, revision);
+    await world.until(() => seen.length > 0, "the old event");
+    await put(db, "b", "2");
+    await world.run(200);
+    expect(seen).toEqual([[revision, "1"]]);
+    db.watches.resume(watcher);
+    await world.until(() => seen.length > 1, "the new event");
+    expect(seen.slice(1)).toEqual([[revision + 1, "2"]]);
+    db.watches.close(watcher);
+  });
+
+  test("a lease keeps its key while it is renewed, and no longer", async () => {
+    const db = pick();
+    await transact(db, [
+      { type: "grant", lease, ttlMs: 1000 },
+      { ...putOf("a", "1"), lease },
+    ]);
+    for (let round = 0; round < 3; round++) {
+      await world.run(600);
+      expect(await world.wait(db.renew(me, lease))).toMatchObject({ ttlMs: 1000 });
+    }
+    expect((await get(db, "a")).record.lease).toBe(lease);
+    expect((await world.wait(db.leases(me))).leases).toMatchObject([{ id: lease }]);
+    await world.run(1200);
+    expect((await get(db, "a")).record).toBeUndefined();
+    expect(await world.wait(db.renew(me, lease))).toMatchObject({ ttlMs: 0 });
+  });
+});
+
+test("a write waits for the next leader", async () => {
+  const db = dbOf(follower());
+  world.leader.crash();
+  await world.until(() => !db.knowsLeader, "the leader is missed");
+  const { revision } = await put(db, "a", "1");
+  expect(await get(db, "a")).toMatchObject({ revision, record: { count: 1 } });
+});
+
+test("a read that a lagging follower forwards has the revision of the leader", async () => {
+  const [leading, lagging] = [dbOf(world.leader), dbOf(follower())];
+  const old = await put(leading, "a", "1");
+  await world.run(100);
+  const slow = follower();
+  slow.isDiskHung = true;
+  const { revision } = await put(leading, "a", "2");
+  expect(await get(lagging, "a")).toMatchObject({ revision, record: { value: toUtf8("2") } });
+  expect(await get(lagging, "missing")).toEqual({ revision, record: undefined });
+  expect(await world.wait(lagging.range(me, scan))).toMatchObject({ revision, shownRevision: revision });
+  expect(lagging.appliedRevision).toBe(old.revision);
+  slow.isDiskHung = false;
+});
