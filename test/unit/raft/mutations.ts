@@ -27,8 +27,8 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "skip up-to-date in pre-vote",
     "raft.ts",
-    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst && !this.#timer.awaitsResult;\n    const granted = mayVote && this.#log.isUpToDate(message.last);",
-    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst && !this.#timer.awaitsResult;\n    const granted = mayVote;",
+    "    const granted = mayVote && this.#log.isUpToDate(message.last);\n    if (granted) this.#timer.expectCandidate();",
+    "    const granted = mayVote;\n    if (granted) this.#timer.expectCandidate();",
   ],
   [
     "vote twice per term",
@@ -119,8 +119,8 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "pre-vote always granted",
     "raft.ts",
-    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst && !this.#timer.awaitsResult;\n    const granted = mayVote && this.#log.isUpToDate(message.last);",
-    "    const granted = goesFirst || true;",
+    "    const granted = mayVote && this.#log.isUpToDate(message.last);\n    if (granted) this.#timer.expectCandidate();",
+    "    const granted = mayVote || true;\n    if (granted) this.#timer.expectCandidate();",
   ],
   [
     "pre-vote skipped",
@@ -156,12 +156,7 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
     "for (let i = log.commit + 1; i <= index; i++) if (log.term(i) !== term) return false;\n    if (index <= log.commit) return false;",
   ],
   ["quorum of half", "quorum.ts", "count > ids.length / 2", "count >= ids.length / 2"],
-  [
-    "quorumIndex one off",
-    "quorum.ts",
-    "descending[Math.floor(ids.length / 2)]",
-    "descending[Math.floor((ids.length - 1) / 2)]",
-  ],
+  ["quorumIndex one off", "quorum.ts", "if (holders > ids.length / 2)", "if (holders >= ids.length / 2)"],
   [
     "leader counts memory, not disk",
     "leader.ts",
@@ -200,7 +195,7 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
     "    if (message.kind === 'heartbeat-reply') return false;\n    const leader = isFromLeader(message)",
   ],
   ["probe never repeated", "progress.ts", "    this.#waitedTicks++;\n", ""],
-  ["window never freed", "progress.ts", "if (freed > 0) this.#inFlight.splice(0, freed);", ""],
+  ["window never freed", "progress.ts", "for (; freed > 0; freed--) this.#inFlight.shift();", ""],
   ["window unbounded", "leader.ts", "progress.inFlightBytes < windowBytesMax &&", ""],
   [
     "proposals never refused as busy",
@@ -229,8 +224,8 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "heartbeats wait for disk",
     "raft.ts",
-    '    this.#outbox.send({ ...this.#to(message.from), kind: "heartbeat-reply", context: message.context });',
-    '    this.#reply({ ...this.#to(message.from), kind: "heartbeat-reply", context: message.context });',
+    'this.#outbox.send({ kind: "heartbeat-reply", from: to',
+    'this.#reply({ kind: "heartbeat-reply", from: to',
   ],
   [
     "replication waits for the disk",
@@ -483,8 +478,8 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "learners asked for votes",
     "raft.ts",
-    "for (const to of voters(this.configuration)) {",
-    "for (const to of [...voters(this.configuration), ...this.configuration.learners]) {",
+    "for (const to of voters(this.configuration).filter",
+    "for (const to of [...voters(this.configuration), ...this.configuration.learners].filter",
   ],
   [
     "learners sent nothing",
@@ -533,8 +528,8 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "an offer of entries that the log has is not answered",
     "raft.ts",
-    '    else this.#reply({ ...this.#to(message.from), kind: "append-entries-reply", ...answer });',
-    "",
+    "this.#snapshotOffer = message.from;\n    else this.#reply(replyTo(message, answer));",
+    "this.#snapshotOffer = message.from;",
   ],
   [
     "installSnapshot keeps what the snapshot contradicts",
