@@ -29,7 +29,8 @@ describe("the fuzzer itself", () => {
     const failure = await fuzz(target, 1, { casesMax: 10_000 }).catch(String);
     expect(failure).toContain("breaks the target sevens: Violation: no seven comes");
     expect(failure).toContain("input:  07\n");
-    const [, seed] = /SEED=(\d+) bun test\/fuzz\/main.ts sevens --cases 1/.exec(String(failure)) ?? [];
+    const [, seed] =
+      /SEED=(\d+) bun test\/faults\/fuzz\/main.ts sevens --cases 1/.exec(String(failure)) ?? [];
     const again = await fuzz(target, Number(seed), { casesMax: 1 }).catch(String);
     expect(again).toBe(failure);
   });
