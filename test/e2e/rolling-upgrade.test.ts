@@ -69,10 +69,10 @@ test("three servers are upgraded one by one under load, and the level rises afte
 /** Builds a binary that supports one more level than the sources say. Returns its path. The sources do not change. */
 async function buildNewer(folder: string): Promise<string> {
   const parts = readFileSync(join(root, "src/kv/feature-level.ts"), "utf8").split(
-    `supportedLevel: number = ${supportedLevel};`,
+    `supportedLevel: FeatureLevel = ${supportedLevel};`,
   );
   expect(parts).toHaveLength(2);
-  const contents = parts.join(`supportedLevel: number = ${testLevel};`);
+  const contents = parts.join(`supportedLevel: FeatureLevel = ${testLevel};`);
   const outfile = join(folder, "kvraft-newer");
   await Bun.build({
     entrypoints: [join(root, "src/main.ts")],
@@ -81,7 +81,7 @@ async function buildNewer(folder: string): Promise<string> {
       {
         name: "one more level",
         setup: (build) => {
-          build.onLoad({ filter: /\/src\/kv\/level\.ts$/ }, () => ({ contents, loader: "ts" }));
+          build.onLoad({ filter: /\/src\/kv\/feature-level\.ts$/ }, () => ({ contents, loader: "ts" }));
         },
       },
     ],

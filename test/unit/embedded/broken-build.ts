@@ -2,7 +2,7 @@
 Bun.plugin({
   name: "broken build",
   setup(build) {
-    build.onLoad({ filter: /src\/level\/range-cursor\.ts$/ }, async ({ path }) => ({
+    build.onLoad({ filter: /src\/embedded\/range-cursor\.ts$/ }, async ({ path }) => ({
       contents: (await Bun.file(path).text()).replace("copyOf(lt)", "successorOf(lt)"),
       loader: "ts",
     }));
