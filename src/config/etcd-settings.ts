@@ -1,4 +1,4 @@
-import { type Address, formatAddress } from "../lib/address.ts";
+import { type Address, formatAddress, isServerUrl } from "../lib/address.ts";
 import { httpConnectionsMin, overlaps } from "./http-settings.ts";
 import { readDuration, readListen, readSize, readWhole } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
@@ -87,12 +87,8 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
 
 function readUrl(from: Mapping): string | undefined {
   const { scalar, line, key, shown } = from.get("advertise")!;
-  if (
-    typeof scalar === "string" &&
-    /^https?:\/\/[^\s/?#@]{1,260}:\d+\/?$/.test(scalar) &&
-    URL.canParse(scalar)
-  )
-    return scalar.replace(/\/$/, "");
+  const url = typeof scalar === "string" ? scalar.replace(/\/$/, "") : "";
+  if (isServerUrl(url) && URL.canParse(url)) return url;
   from.problems.add(line, key, shown, "a URL with a port and without a path, such as https://db1:2379");
   return undefined;
 }

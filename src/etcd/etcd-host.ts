@@ -1,9 +1,16 @@
+import type { SnapshotStream } from "../client/kv-client.ts";
 import type { Limits, LogLevel, Timings } from "../config/config.ts";
 import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
+import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
+import type { Users } from "../kv/users/user-table.ts";
+import type { Address } from "../lib/address.ts";
+import type { BackupFile } from "../port/backup-file.ts";
+import type { CallResult } from "../rpc/pending-calls.ts";
+import type { Gate } from "../service/access/gate.ts";
 import type { Logins } from "../service/access/logins.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { RequestKind } from "../service/request-meter.ts";
@@ -20,6 +27,30 @@ export interface EtcdHost {
   readonly version: string;
   readonly gateway: HostGateway;
   readonly monitor: HostMonitor;
+  /** Where this server speaks kvraft's own protocol, and the URL of this port. */
+  readonly address: Address & { readonly etcdUrl?: string };
+  /** Writes a backup into a temporary file, outside of the event loop. Rejects with a KvraftError or a KVError. */
+  saveBackup(snapshot: SnapshotStream, signal: AbortSignal): Promise<BackupFile>;
+}
+
+export interface HostMember {
+  readonly nodeId: string;
+  readonly role: string;
+  readonly address: string;
+  readonly peerAddress?: string;
+  readonly name?: string;
+  readonly etcdUrl?: string;
+}
+
+/** What the calls of Cluster, Maintenance and Auth use of this member. */
+interface HostParts {
+  readonly machine: { readonly compactRevision: number; readonly users: Users };
+  readonly members: { readonly inForce: { readonly list: readonly HostMember[] } };
+  readonly raft: { readonly leader: string | undefined; getState(): { readonly commit: number } };
+  readonly driver: { readonly applied: { readonly index: number } };
+  readonly quota: { readonly usedBytes: number; readonly bytesMax: number; readonly isExceeded: boolean };
+  readonly gate: Pick<Gate, "refusalOf" | "isJoining">;
+  readonly logins: Pick<Logins, "hash">;
 }
 
 /** Implemented in server/gateway.ts. */
@@ -28,7 +59,11 @@ export interface HostGateway {
   readonly member:
     | { readonly db: KeyValues; readonly clusterId: string; readonly nodeId: string }
     | undefined;
+  readonly parts: HostParts;
   readonly usersAreOn: boolean;
+  /** Takes a connection within this process, as that of a client who has logged in. */
+  accept(socket: Socket, login: Login | undefined): SocketHandler;
+  askPeersForStatus(): Promise<readonly { readonly member: HostMember; readonly result: CallResult }[]>;
   readonly logIn: Logins["login"];
   /** Whether the login has not expired, and its user still has the same password. */
   isValid(login: Login): boolean;

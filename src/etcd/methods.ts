@@ -1,3 +1,5 @@
+import { clusterMethods } from "./admin/cluster-methods.ts";
+import { maintenanceMethods } from "./admin/maintenance-methods.ts";
 import type { Method } from "./call.ts";
 import { healthMethods } from "./health-methods.ts";
 import { kvMethods } from "./kv/kv-methods.ts";
@@ -10,6 +12,8 @@ const methods: readonly Method[] = [
   watchMethod,
   ...leaseMethods,
   ...lockMethods,
+  ...clusterMethods,
+  ...maintenanceMethods,
   ...healthMethods,
 ];
 

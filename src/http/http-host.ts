@@ -9,6 +9,7 @@ import type { Login } from "../kv/users/login.ts";
 import type { Credential, Grant } from "../kv/users/user-messages.ts";
 import type { Address } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { BackupFile } from "../port/backup-file.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
 import type { RequestKind } from "../service/request-meter.ts";
 
@@ -83,10 +84,3 @@ interface ServerMonitor {
 export type ParsedTransaction = (
   client: KVClient,
 ) => Promise<{ readonly revision: number; readonly json: () => object }>;
-
-export interface BackupFile {
-  readonly bytes: number;
-  readonly chunks: AsyncIterable<Bytes>;
-  /** Closes the temporary backup file, which frees its disk space. */
-  close(): void;
-}

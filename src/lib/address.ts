@@ -155,3 +155,8 @@ function formatIpv6(groups: readonly number[]): string {
   if (longest === undefined) return text;
   return `${text.slice(0, longest.index)}::${text.slice(longest.index + longest[0].length).replace(/^:/, "")}`;
 }
+
+/** Whether `text` has the form `http://host:port` or `https://host:port`, in printable ASCII. */
+export function isServerUrl(text: string): boolean {
+  return /^https?:\/\/[\w.:%[\]-]{1,260}:\d{1,5}$/.test(text);
+}

@@ -5,7 +5,7 @@
  *     Members           = head                                       answer: JSON as bytes (see below)
  *     ChangeMembers     = head, promote, remove, replace             answer: nothing, after the change is complete
  *     TransferLeader    = head, node id (zeros: any voter)           answer: nothing, after that node leads
- *     Join              = head, node id, address bytes, peer address bytes, level u16, name bytes
+ *     Join              = head, node id, address bytes, peer address bytes, level u16, name bytes, [etcd URL bytes]
  *                                                                    answer: cluster id
  *     promote, remove   = count varint, member*
  *     replace           = count varint, (old member, new member)*
@@ -36,7 +36,7 @@
  *
  *     {"clusterId": "…", "leader": "host:port" or "", "leaderId"?: "…",
  *      "members": [{"nodeId": "…", "address": "host:port", "role": "voter" | "incoming" | "outgoing" | "learner",
- *                   "peerAddress"?: "host:port", "level"?: n, "name"?: "…",
+ *                   "peerAddress"?: "host:port", "level"?: n, "name"?: "…", "etcdUrl"?: "…",
  *                   "match"?: n, "lag"?: n, "lagBytes"?: n, "behind"?: "…", "active"?: true}],
  *      "removed": [{"nodeId": "…", "address": "host:port", "name"?: "…"}]}
  *
@@ -88,6 +88,7 @@ export interface Join {
   /** The highest feature level that the node supports. Absent for level 1. */
   readonly level?: number;
   readonly name?: string;
+  readonly etcdUrl?: string;
 }
 
 export function encodeChangeMembers(body: ByteWriter, change: ChangeMembers): void {
@@ -118,17 +119,20 @@ export function encodeJoin(body: ByteWriter, join: Join): void {
   body.text(join.peerAddress ?? "");
   body.u16(join.level ?? 1);
   body.text(join.name ?? "");
+  if (join.etcdUrl !== undefined) body.text(join.etcdUrl);
 }
 
 export function decodeJoin(reader: ByteReader): Join {
   const [nodeId, address] = [reader.id(), reader.text(addressBytesMax)];
   const [peerAddress, level, name] = [reader.text(addressBytesMax), reader.u16(), reader.text(nameBytesMax)];
+  const etcdUrl = reader.remaining > 0 ? reader.text(addressBytesMax) : "";
   return {
     nodeId,
     address,
     ...(peerAddress !== "" && { peerAddress }),
     ...(level > 1 && { level }),
     ...(name !== "" && { name }),
+    ...(etcdUrl !== "" && { etcdUrl }),
   };
 }
 

@@ -3,10 +3,12 @@ import type { Login } from "../kv/users/login.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Member } from "../replica/members/members.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { method } from "../rpc/method.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
+import type { Gate } from "../service/access/gate.ts";
 import type { Logins } from "../service/access/logins.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { RequestMeter } from "../service/request-meter.ts";
@@ -54,6 +56,16 @@ export class Gateway {
         nodeId: node.replica.identity.nodeId,
       }
     );
+  }
+
+  /** The parts of the member that administrative calls use. Only for a server that belongs to a cluster. */
+  get parts(): Pick<Replica, "machine" | "members" | "raft" | "driver" | "quota"> & {
+    readonly gate: Gate;
+    readonly logins: Logins;
+  } {
+    const { replica, service, users } = this.#node()!;
+    const { machine, members, raft, driver, quota } = replica;
+    return { machine, members, raft, driver, quota, gate: service.gate, logins: users.logins };
   }
 
   /** Whether the login has not expired, and its user still has the same password. */

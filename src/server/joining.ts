@@ -1,4 +1,3 @@
-import type { ListedServer } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
@@ -6,7 +5,7 @@ import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
-import { profileOf } from "../replica/members/profile.ts";
+import { type OwnServer, profileOf } from "../replica/members/profile.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { type SecuredDialer, withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
@@ -26,7 +25,7 @@ export interface JoiningOptions {
   readonly clusterId?: string;
   readonly nodeId: NodeId;
   /** The addresses and the name of this node, from its configuration. */
-  readonly address: ListedServer;
+  readonly address: OwnServer;
   /** The highest feature level that this node supports (see kv/DESIGN.md). */
   readonly level: FeatureLevel;
   readonly log: (line: string) => void;

@@ -1,5 +1,5 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
-import type { ListedServer, LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
+import type { LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
 import type { Timer } from "../env/clock.ts";
 import { appendTo } from "../env/disk/appended-file.ts";
@@ -14,6 +14,7 @@ import { KvraftError, messageOf } from "../lib/error.ts";
 import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
 import type { Identity } from "../replica/folder/identity.ts";
 import { newId } from "../replica/folder/ids.ts";
+import { type OwnServer, ownServer } from "../replica/members/profile.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
 import { answerFormed, Formation } from "./formation.ts";
@@ -178,8 +179,8 @@ export class KVServer {
   }
 
   /** The entry of this server in the list of servers. */
-  get address(): ListedServer {
-    return this.#config.servers[this.#config.me]!;
+  get address(): OwnServer {
+    return ownServer(this.#config);
   }
 
   /** Whether this server leads the cluster and answers requests as the leader. */

@@ -5,7 +5,7 @@ import { Forwarder } from "../native/forwarder.ts";
 import { NativeRequests } from "../native/native-requests.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Answerer } from "../replica/driver.ts";
-import { ownProfile } from "../replica/members/profile.ts";
+import { ownProfile, ownServer } from "../replica/members/profile.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
 import { Traffic } from "../rpc/traffic.ts";
 import { KeyValues } from "../service/key-values.ts";
@@ -175,7 +175,7 @@ export class Node implements Answerer {
       env,
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
-      address: config.servers[config.me]!,
+      address: ownServer(config),
       level,
       listed: config.servers,
       join: options.join,

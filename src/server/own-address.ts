@@ -6,7 +6,7 @@ import { type Address, formatAddress } from "../lib/address.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Member } from "../replica/members/members.ts";
-import { isSameProfile, type Profile, profileOf } from "../replica/members/profile.ts";
+import { isSameProfile, type OwnServer, type Profile, profileOf } from "../replica/members/profile.ts";
 import { Joining } from "./joining.ts";
 
 export interface OwnAddressOptions {
@@ -14,7 +14,7 @@ export interface OwnAddressOptions {
   readonly clusterId: string;
   readonly nodeId: NodeId;
   /** This node's own entry in the setting `servers`. */
-  readonly address: ListedServer;
+  readonly address: OwnServer;
   /** The highest feature level that this node supports (kv/DESIGN.md). */
   readonly level: FeatureLevel;
   /** All servers in the configuration of this node. */

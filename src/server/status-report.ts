@@ -29,6 +29,7 @@ export function statusOf(
     wallTimeMs: time.wallMs,
     memberCount: members.inForce.list.length,
     leader: replica.leaderAddress,
+    ...(replica.quota.isExceeded && { isOverQuota: true }),
   };
 }
 

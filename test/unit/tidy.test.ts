@@ -52,7 +52,7 @@ const layers: Record<string, readonly string[]> = {
   "cluster-level": ["lib", "env", "client"],
   backup: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
   http: ["lib", "env", "rpc", "kv", "config", "client", "service", "port"],
-  cli: ["http", "etcd", "lib", "env", "rpc", "kv", "config", "replica", "server", "client", "backup"],
+  cli: ["http", "etcd", "port", "lib", "env", "rpc", "kv", "config", "replica", "server", "client", "backup"],
 };
 
 /** From these rooms only types may be imported by the ones named. */

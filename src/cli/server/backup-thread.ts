@@ -1,5 +1,5 @@
 /**
- * Writes the backup file for an HTTP download in a worker thread. On the main thread, SQLite's writes and syncs would block
+ * Writes the backup file for a download in a worker thread. On the main thread, SQLite's writes and syncs would block
  * the server, and a blocked leader could lose its leadership. The worker asks the main thread for the snapshot of the
  * database, one chunk at a time.
  */
@@ -13,9 +13,9 @@ import type { SnapshotSource } from "../../backup/save.ts";
 import { KVError } from "../../client/kv-error.ts";
 import { freeDiskBytes } from "../../env/process-usage.ts";
 import { workerProgram } from "../../env/real-env.ts";
-import type { BackupFile } from "../../http/http-host.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import type { BackupFile } from "../../port/backup-file.ts";
 import { programVersion } from "../version.ts";
 
 type Start = Pick<SnapshotSource, "clusterId" | "index" | "term" | "bytes"> & { readonly path: string };

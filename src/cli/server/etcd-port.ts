@@ -6,6 +6,7 @@ import { EtcdPort } from "../../etcd/etcd-port.ts";
 import { formatAddress } from "../../lib/address.ts";
 import type { KVServer } from "../../server/kv-server.ts";
 import { buildOfProgram } from "../version.ts";
+import { saveInThread } from "./backup-thread.ts";
 
 /** Opens the etcd port of a running server. It closes when the server stops. Throws KvraftError if it cannot be opened. */
 export function openEtcdPort(
@@ -14,10 +15,22 @@ export function openEtcdPort(
   log: EtcdHost["log"],
   env: EtcdHost["env"] = realEnv(),
 ): EtcdPort {
-  const { gateway, monitor } = server;
+  const { gateway, monitor, address } = server;
   const { tls } = server.security;
   const { version } = buildOfProgram();
-  const port = new EtcdPort({ env, settings: etcd, tls, limits, timings, log, version, gateway, monitor });
+  const port = new EtcdPort({
+    env,
+    settings: etcd,
+    tls,
+    limits,
+    timings,
+    log,
+    version,
+    gateway,
+    monitor,
+    address,
+    saveBackup: saveInThread,
+  });
   server.closeAtStop(() => port.close());
   const how = tls === undefined ? "" : " with TLS";
   log(

@@ -67,6 +67,8 @@ export interface NodeStatus {
   readonly firstIndex?: number;
   readonly lastIndex?: number;
   readonly revision?: number;
+  /** Present while the node's data folder is over its quota. */
+  readonly isOverQuota?: true;
   /**
    * `level` is the cluster's feature level as this node knows it. `supportedLevel` is the highest feature level that the
    * node supports.
@@ -143,6 +145,7 @@ export function nodeStatusOf(address: string, json: string): NodeStatus {
     ...(Array.isArray(problems)
       ? { problems: problems.filter((text) => typeof text === "string").map(printable) }
       : {}),
+    ...(fields.get("isOverQuota") === true && { isOverQuota: true }),
     address,
     reachable: true,
   };

@@ -1,6 +1,6 @@
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { Status } from "../../kv/result-status.ts";
-import { parseAddress, parseFindableAddress } from "../../lib/address.ts";
+import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -132,13 +132,19 @@ export class Joins {
  * Validates a joining server's addresses and name. Returns an error message for a wildcard address such as 0.0.0.0,
  * otherwise undefined. Throws DecodeError if an address or the name is malformed.
  */
-export function problemOfProfile({ address, peerAddress = address, name }: Profile): string | undefined {
+export function problemOfProfile({
+  address,
+  peerAddress = address,
+  name,
+  etcdUrl,
+}: Profile): string | undefined {
   for (const each of [address, peerAddress]) {
     if (parseAddress(each) === undefined) throw new DecodeError("it names no address");
     if (parseFindableAddress(each) === undefined)
       return `Other nodes cannot find a server at ${each}, because this means all addresses of a machine; set its ip`;
   }
   if (name !== undefined && !isServerName(name)) throw new DecodeError("its name is none");
+  if (etcdUrl !== undefined && !isServerUrl(etcdUrl)) throw new DecodeError("its etcd URL is none");
   return undefined;
 }
 

@@ -3,7 +3,7 @@
  *
  *     record = length varint, field*
  *     field  = tag u8, value bytes
- *     tag    = 1 node id, 8 bytes | 2 address | 3 peer address | 4 role u8 | 5 level u16 | 6 name
+ *     tag    = 1 node id, 8 bytes | 2 address | 3 peer address | 4 role u8 | 5 level u16 | 6 name | 7 etcd URL
  *     role   = voter 0 | incoming 1 | outgoing 2 | learner 3
  *
  * Fields are sorted by tag. Node id and address are required. The peer address defaults to `address`, and the level to 1.
@@ -12,7 +12,7 @@
  * Example, a voter: 1D 01 08 0011223344556677 02 0E "127.0.0.1:5001" 04 01 00.
  */
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { parseAddress } from "../../lib/address.ts";
+import { isServerUrl, parseAddress } from "../../lib/address.ts";
 import { type Bytes, concatBytes, fromHex, fromUtf8Strict, toHex, toUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { isServerName } from "../../lib/server-name.ts";
@@ -39,8 +39,8 @@ export interface MemberRecord extends Profile {
   readonly laterFields?: Bytes;
 }
 
-const tags = { nodeId: 1, address: 2, peerAddress: 3, role: 4, level: 5, name: 6 } as const;
-const lastTag = tags.name;
+const tags = { nodeId: 1, address: 2, peerAddress: 3, role: 4, level: 5, name: 6, etcdUrl: 7 } as const;
+const lastTag = tags.etcdUrl;
 const roles: readonly MemberRole[] = ["voter", "incoming", "outgoing", "learner"];
 /**
  * The maximum size of one encoded member. This is much more than the fields of this build need, so that newer builds can
@@ -49,7 +49,7 @@ const roles: readonly MemberRole[] = ["voter", "incoming", "outgoing", "learner"
 const recordBytesMax = 16_384;
 
 export function writeRecord(writer: ByteWriter, record: MemberRecord): void {
-  const { nodeId, address, peerAddress, role, level, name, laterFields } = record;
+  const { nodeId, address, peerAddress, role, level, name, etcdUrl, laterFields } = record;
   const fields = new ByteWriter(64);
   const write = (tag: number, value: Bytes | undefined) => {
     if (value === undefined) return;
@@ -62,6 +62,7 @@ export function writeRecord(writer: ByteWriter, record: MemberRecord): void {
   write(tags.role, role === undefined ? undefined : Uint8Array.of(roles.indexOf(role)));
   write(tags.level, level === undefined ? undefined : Uint8Array.of(level & 0xff, level >>> 8));
   write(tags.name, name === undefined ? undefined : toUtf8(name));
+  write(tags.etcdUrl, etcdUrl === undefined ? undefined : toUtf8(etcdUrl));
   if (laterFields !== undefined) fields.raw(laterFields);
   writer.bytes(fields.view());
 }
@@ -88,6 +89,7 @@ export function readRecord(reader: ByteReader): MemberRecord {
   const role = roleOf(values.get(tags.role));
   const level = levelOf(values.get(tags.level));
   const name = nameOf(values.get(tags.name));
+  const etcdUrl = urlOf(values.get(tags.etcdUrl));
   return {
     nodeId,
     address,
@@ -95,6 +97,7 @@ export function readRecord(reader: ByteReader): MemberRecord {
     ...(role !== undefined && { role }),
     ...(level !== undefined && { level }),
     ...(name !== undefined && { name }),
+    ...(etcdUrl !== undefined && { etcdUrl }),
     ...(later.length > 0 && { laterFields: concatBytes(later) }),
   };
 }
@@ -121,6 +124,13 @@ function roleOf(value: Bytes | undefined): MemberRole | undefined {
 function levelOf(value: Bytes | undefined): FeatureLevel | undefined {
   if (value !== undefined && value.length !== 2) throw new DecodeError("the level of a member is no u16");
   return value && new ByteReader(value).u16();
+}
+
+function urlOf(value: Bytes | undefined): string | undefined {
+  const text = value && fromUtf8Strict(value);
+  if (value !== undefined && (text === undefined || !isServerUrl(text)))
+    throw new DecodeError("the etcd URL of a member is no URL");
+  return text;
 }
 
 function nameOf(value: Bytes | undefined): string | undefined {

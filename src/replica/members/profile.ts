@@ -1,6 +1,6 @@
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { formatAddress } from "../../lib/address.ts";
+import { formatAddress, isServerUrl } from "../../lib/address.ts";
 
 /** The addresses, supported feature level and name that a node publishes in the list of members. */
 export interface Profile {
@@ -12,19 +12,33 @@ export interface Profile {
   readonly level?: FeatureLevel;
   /** The name that people use for the node. Absent when the settings of the server have none. */
   readonly name?: string;
+  /** Where clients of etcd find the node. Absent when it has no such port. */
+  readonly etcdUrl?: string;
+}
+
+/** A server as it knows itself. The list of servers does not tell the others its URL. */
+export type OwnServer = ListedServer & Pick<Profile, "etcdUrl">;
+
+export function ownServer({ servers, me, etcd, tls }: ServerConfig): OwnServer {
+  const server = servers[me]!;
+  if (etcd === undefined) return server;
+  const address = formatAddress({ host: server.host, port: etcd.listen.port });
+  const etcdUrl = etcd.advertise ?? `${tls === undefined ? "http" : "https"}://${address}`;
+  return isServerUrl(etcdUrl) ? { ...server, etcdUrl } : server;
 }
 
 /**
  * Returns the profile (addresses, name and level) of a server. `level` is the highest feature level that the server
  * supports.
  */
-export function profileOf(server: ListedServer, level: FeatureLevel): Profile {
-  const { peerPort, name } = server;
+export function profileOf(server: OwnServer, level: FeatureLevel): Profile {
+  const { peerPort, name, etcdUrl } = server;
   return {
     address: formatAddress(server),
     ...(peerPort !== undefined && { peerAddress: formatAddress(peerAddressOf(server)) }),
     ...(level > 1 && { level }),
     ...(name !== undefined && { name }),
+    ...(etcdUrl !== undefined && { etcdUrl }),
   };
 }
 
@@ -32,8 +46,8 @@ export function profileOf(server: ListedServer, level: FeatureLevel): Profile {
  * Returns the profile (addresses, name and level) of the server with these settings. `level` is the highest feature level
  * that it supports.
  */
-export function ownProfile({ servers, me }: ServerConfig, level: FeatureLevel): Profile {
-  return profileOf(servers[me]!, level);
+export function ownProfile(config: ServerConfig, level: FeatureLevel): Profile {
+  return profileOf(ownServer(config), level);
 }
 
 /** Returns the `host:port` at which the other members connect to a node. */
@@ -42,12 +56,13 @@ export function peerAddressIn({ address, peerAddress = address }: Profile): stri
 }
 
 /** Copies the `Profile` fields out of a larger object, such as a `Member`. */
-export function profileIn({ address, peerAddress, level, name }: Profile): Profile {
+export function profileIn({ address, peerAddress, level, name, etcdUrl }: Profile): Profile {
   return {
     address,
     ...(peerAddress !== undefined && { peerAddress }),
     ...(level !== undefined && { level }),
     ...(name !== undefined && { name }),
+    ...(etcdUrl !== undefined && { etcdUrl }),
   };
 }
 

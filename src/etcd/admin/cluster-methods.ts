@@ -1,0 +1,122 @@
+import type { MemberChange } from "../../client/cluster/member-calls.ts";
+import { KVError } from "../../client/kv-error.ts";
+import { type Call, type Method, method } from "../call.ts";
+import { code, errors, ownError } from "../errors.ts";
+import type { HostMember } from "../etcd-host.ts";
+import type { Draft } from "../wire/messages.ts";
+import { clientOf, permit } from "./access.ts";
+
+export const clusterMethods: readonly Method[] = [
+  method({
+    name: "etcdserverpb.Cluster/MemberList",
+    routes: ["cluster/member/list"],
+    input: "MemberListRequest",
+    output: "MemberListResponse",
+    async answer(call, { linearizable }) {
+      if (linearizable) await call.db.catchUp(call);
+      await permit(call, { type: "members" });
+      return listOf(call, membersOf(call));
+    },
+  }),
+  method({
+    name: "etcdserverpb.Cluster/MemberRemove",
+    routes: ["cluster/member/remove"],
+    input: "MemberRemoveRequest",
+    output: "MemberRemoveResponse",
+    async answer(call, { ID }) {
+      const { nodeId } = await memberToChange(call, ID);
+      await change(call, { remove: [nodeId] });
+      return listOf(
+        call,
+        membersOf(call).filter((member) => member.nodeId !== nodeId),
+      );
+    },
+  }),
+  method({
+    name: "etcdserverpb.Cluster/MemberPromote",
+    routes: ["cluster/member/promote"],
+    input: "MemberPromoteRequest",
+    output: "MemberPromoteResponse",
+    async answer(call, { ID }) {
+      const { nodeId, role } = await memberToChange(call, ID);
+      if (role !== "learner") throw errors.notLearner;
+      await change(call, { promote: [nodeId] });
+      return listOf(
+        call,
+        membersOf(call).map((member) => (member.nodeId === nodeId ? { ...member, role: "voter" } : member)),
+      );
+    },
+  }),
+  method({
+    name: "etcdserverpb.Cluster/MemberAdd",
+    routes: ["cluster/member/add"],
+    input: "MemberAddRequest",
+    output: "MemberAddResponse",
+    async answer(call) {
+      await permit(call, { type: "change-members" });
+      const way = 'start it with "kvraft server CONFIG --join HOST:PORT", and then promote it';
+      throw ownError(code.unimplemented, `a server adds itself, as a learner; ${way}`);
+    },
+  }),
+  method({
+    name: "etcdserverpb.Cluster/MemberUpdate",
+    routes: ["cluster/member/update"],
+    input: "MemberUpdateRequest",
+    output: "MemberListResponse",
+    async answer(call) {
+      await permit(call, { type: "change-members" });
+      const way = "change the address in its configuration, and restart it";
+      throw ownError(code.unimplemented, `a member tells the others its address itself; ${way}`);
+    },
+  }),
+];
+
+export function membersOf({ host }: Call): readonly HostMember[] {
+  return host.gateway.parts.members.inForce.list;
+}
+
+export function memberIdOf(nodeId: string): bigint {
+  return BigInt(`0x${nodeId}`);
+}
+
+export function findMember(call: Call, id: bigint): HostMember | undefined {
+  return membersOf(call).find(({ nodeId }) => memberIdOf(nodeId) === id);
+}
+
+async function memberToChange(call: Call, id: bigint): Promise<HostMember> {
+  await call.db.catchUp(call);
+  await permit(call, { type: "change-members" });
+  const member = findMember(call, id);
+  if (member === undefined) throw errors.memberNotFound;
+  return member;
+}
+
+async function change(call: Call, wanted: MemberChange): Promise<void> {
+  try {
+    await clientOf(call).changeMembers(wanted);
+  } catch (error) {
+    if (!(error instanceof KVError)) throw error;
+    if (error.code === "ErrBehind") throw errors.learnerNotReady;
+    if (error.code !== "ErrMembers") throw error;
+    if (error.message.includes("Cannot remove all voters")) throw errors.tooFewStarted;
+    throw error.message.includes("can be reached") ? errors.unhealthy : error;
+  }
+}
+
+function listOf(call: Call, list: readonly HostMember[]): Draft<"MemberListResponse"> {
+  const { gateway, address: own } = call.host;
+  const members = list
+    .toSorted((one, other) => (one.nodeId < other.nodeId ? -1 : 1))
+    .map(({ nodeId, role, address, peerAddress = address, name = address, etcdUrl }) => {
+      // The URL of a member reaches the list a moment after its start.
+      const url = nodeId === gateway.member!.nodeId ? own.etcdUrl : etcdUrl;
+      return {
+        ID: memberIdOf(nodeId),
+        name,
+        peerURLs: [`kvraft://${peerAddress}`],
+        clientURLs: url === undefined ? [] : [url],
+        isLearner: role === "learner",
+      };
+    });
+  return { header: call.header(0), members };
+}

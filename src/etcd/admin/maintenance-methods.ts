@@ -1,0 +1,213 @@
+import { statusOfReply } from "../../client/cluster/cluster-status.ts";
+import { Sha256 } from "../../env/crypto/sha-256.ts";
+import { allKeys } from "../../kv/users/permissions.ts";
+import { fromHex } from "../../lib/bytes.ts";
+import { crc32 } from "../../lib/checksum.ts";
+import { ByteWriter } from "../../lib/codec.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { type Call, type Method, method } from "../call.ts";
+import { code, errors, ownError } from "../errors.ts";
+import { pagesFrom } from "../kv/range.ts";
+import { numberOf } from "../kv/translation.ts";
+import { apiVersion, clusterVersion } from "../version.ts";
+import type { Draft, Message } from "../wire/messages.ts";
+import { clientOf, permit } from "./access.ts";
+import { findMember, memberIdOf } from "./cluster-methods.ts";
+
+const [anyAlarm, noSpace] = [0, 1];
+const [getAlarms, deactivate] = [0, 2];
+
+export const maintenanceMethods: readonly Method[] = [
+  method({
+    name: "etcdserverpb.Maintenance/Status",
+    routes: ["maintenance/status"],
+    input: "Nothing",
+    output: "StatusResponse",
+    answer: status,
+  }),
+  method({
+    name: "etcdserverpb.Maintenance/Alarm",
+    routes: ["maintenance/alarm"],
+    input: "AlarmRequest",
+    output: "AlarmResponse",
+    answer: alarm,
+  }),
+  method({
+    name: "etcdserverpb.Maintenance/Defragment",
+    routes: ["maintenance/defragment"],
+    input: "Nothing",
+    output: "Done",
+    // The store gives free space back by itself.
+    async answer(call) {
+      await permit(call, { type: "compact" });
+      return {};
+    },
+  }),
+  method({
+    name: "etcdserverpb.Maintenance/Hash",
+    routes: ["maintenance/hash"],
+    input: "Nothing",
+    output: "HashResponse",
+    answer: (call) => hashKeys(call, 0).then(({ header, hash }) => ({ header, hash })),
+  }),
+  method({
+    name: "etcdserverpb.Maintenance/HashKV",
+    routes: ["maintenance/hashkv"],
+    input: "HashKVRequest",
+    output: "HashKVResponse",
+    answer: (call, { revision }) => hashKeys(call, numberOf(revision)),
+  }),
+  method({
+    name: "etcdserverpb.Maintenance/Snapshot",
+    routes: ["maintenance/snapshot"],
+    input: "Nothing",
+    output: "SnapshotResponse",
+    stream: snapshot,
+  }),
+  method({
+    name: "etcdserverpb.Maintenance/MoveLeader",
+    routes: ["maintenance/transfer-leadership"],
+    input: "MoveLeaderRequest",
+    output: "Done",
+    async answer(call, { targetID }) {
+      const { gateway } = call.host;
+      await permit(call, { type: "transfer-leader" });
+      if (gateway.parts.raft.leader !== gateway.member!.nodeId) throw errors.notLeader;
+      const target = findMember(call, targetID);
+      if (target === undefined || target.role === "learner") throw errors.badTransferee;
+      await clientOf(call).transferLeadership(target.nodeId);
+      return {};
+    },
+  }),
+  method({
+    name: "etcdserverpb.Maintenance/Downgrade",
+    routes: ["maintenance/downgrade"],
+    input: "DowngradeRequest",
+    output: "DowngradeResponse",
+    async answer(call) {
+      await permit(call, { type: "change-members" });
+      const way = "to keep the way back open, set levelMax before an upgrade";
+      throw ownError(code.unimplemented, `a cluster never lowers its feature level; ${way}`);
+    },
+  }),
+];
+
+async function status(call: Call): Promise<Draft<"StatusResponse">> {
+  await permit(call, { type: "status" });
+  const { parts, member } = call.host.gateway;
+  const { raft, driver, quota } = parts;
+  const id = memberIdOf(member!.nodeId);
+  const size = BigInt(quota.usedBytes);
+  return {
+    header: call.header(call.db.appliedRevision),
+    version: apiVersion,
+    storageVersion: clusterVersion,
+    dbSize: size,
+    dbSizeInUse: size,
+    dbSizeQuota: BigInt(quota.bytesMax),
+    leader: raft.leader === undefined ? 0n : memberIdOf(raft.leader),
+    raftIndex: BigInt(raft.getState().commit),
+    raftTerm: BigInt(call.db.term),
+    raftAppliedIndex: BigInt(driver.applied.index),
+    isLearner: findMember(call, id)?.role === "learner",
+    errors: [
+      ...(raft.leader === undefined ? [errors.noLeader.message] : []),
+      ...(quota.isExceeded ? [`memberID:${id} alarm:NOSPACE`] : []),
+    ],
+    downgradeInfo: {},
+  };
+}
+
+/** An alarm is not stored: a member has NOSPACE exactly while it is over its quota. */
+async function alarm(
+  call: Call,
+  { action, memberID, alarm: kind }: Message<"AlarmRequest">,
+): Promise<Draft<"AlarmResponse">> {
+  await permit(call, { type: action === getAlarms ? "status" : "compact" });
+  if (action !== getAlarms && action !== deactivate)
+    throw ownError(
+      code.unimplemented,
+      "an alarm cannot be raised by hand; to stop writes, lower limits.quotaBytes",
+    );
+  const full = kind === anyAlarm || kind === noSpace ? await membersOverQuota(call) : [];
+  const header = call.header(call.db.appliedRevision);
+  if (action === getAlarms) return { header, alarms: full.map((id) => ({ memberID: id, alarm: noSpace })) };
+  if (kind !== noSpace || !full.includes(memberID)) return { header };
+  const way = "delete keys and compact, or raise limits.quotaBytes";
+  throw ownError(
+    code.failedPrecondition,
+    `the alarm ends by itself when the member is within its quota; ${way}`,
+  );
+}
+
+async function membersOverQuota({ host: { gateway } }: Call): Promise<bigint[]> {
+  const peers = (await gateway.askPeersForStatus())
+    .filter(({ member, result }) => statusOfReply(member.address, result).isOverQuota)
+    .map(({ member }) => member.nodeId);
+  return [...peers, ...(gateway.parts.quota.isExceeded ? [gateway.member!.nodeId] : [])]
+    .sort()
+    .map(memberIdOf);
+}
+
+/**
+ * Hashes this member's keys as they were at a revision; 0 is its newest. The history is left out: members may keep more or
+ * less.
+ */
+async function hashKeys(call: Call, wanted: number): Promise<Draft<"HashKVResponse">> {
+  await permit(call, { type: "snapshot" });
+  const revision = wanted || call.db.appliedRevision;
+  const read = {
+    reads: "records",
+    isReverse: false,
+    revision,
+    limit: 0,
+    bytesMax: 0,
+    keys: allKeys,
+  } as const;
+  let hash = 0;
+  for await (const { rows } of pagesFrom(call, await call.db.nextPage(call, read))) {
+    const bytes = new ByteWriter();
+    for (const { key, record } of rows) {
+      const { value, created, modified, count, lease = "" } = record!;
+      bytes.bytes(key);
+      bytes.bytes(value);
+      for (const number of [created, modified, count]) bytes.varint(number);
+      bytes.text(lease);
+    }
+    if (rows.length > 0) hash = crc32(bytes.view(), hash);
+    await call.pause();
+  }
+  const { compactRevision } = call.host.gateway.parts.machine;
+  return {
+    header: call.header(call.db.appliedRevision),
+    hash,
+    hashRevision: BigInt(revision),
+    compactRevision: compactRevision > 1 ? BigInt(compactRevision) : -1n,
+  };
+}
+
+/** Sends a backup of kvraft and then its SHA-256. etcdctl wants those 32 bytes after a multiple of 512. */
+async function snapshot(call: Call<"SnapshotResponse">): Promise<void> {
+  await permit(call, { type: "snapshot" });
+  const stream = await clientOf(call).snapshot({ fresh: true });
+  const ended = new AbortController();
+  call.atEnd(() => ended.abort());
+  const file = await call.host.saveBackup(stream, ended.signal).catch((error: unknown) => {
+    if (!(error instanceof KvraftError)) throw error;
+    if (!call.isGone) call.host.log("warn", error.message);
+    throw ownError(code.failedPrecondition, error.message);
+  });
+  const sha = new Sha256();
+  let remaining = file.bytes;
+  try {
+    for await (const blob of file.chunks) {
+      sha.update(blob);
+      remaining -= blob.length;
+      call.send({ remainingBytes: BigInt(remaining), blob, version: clusterVersion });
+      await call.room();
+    }
+  } finally {
+    file.close();
+  }
+  call.send({ blob: fromHex(sha.digestHex()), version: clusterVersion });
+}
