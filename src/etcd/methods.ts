@@ -1,5 +1,8 @@
+import { authMethods } from "./admin/auth-methods.ts";
 import { clusterMethods } from "./admin/cluster-methods.ts";
 import { maintenanceMethods } from "./admin/maintenance-methods.ts";
+import { roleMethods } from "./admin/role-methods.ts";
+import { userMethods } from "./admin/user-methods.ts";
 import type { Method } from "./call.ts";
 import { healthMethods } from "./health-methods.ts";
 import { kvMethods } from "./kv/kv-methods.ts";
@@ -12,6 +15,9 @@ const methods: readonly Method[] = [
   watchMethod,
   ...leaseMethods,
   ...lockMethods,
+  ...authMethods,
+  ...userMethods,
+  ...roleMethods,
   ...clusterMethods,
   ...maintenanceMethods,
   ...healthMethods,

@@ -41,7 +41,12 @@ import type { FeatureLevel } from "./feature-level.ts";
 import { leaseLevel, testLevel } from "./feature-level.ts";
 import { checkTransaction, levelOfTransaction, type Transaction } from "./transaction/transaction.ts";
 import { clusterLogin } from "./users/login.ts";
-import { decodeUserChange, encodeUserChange, type UserChange } from "./users/user-change.ts";
+import {
+  decodeUserChange,
+  encodeUserChange,
+  levelOfUserChange,
+  type UserChange,
+} from "./users/user-change.ts";
 
 export type Command =
   | PutCommand
@@ -58,11 +63,11 @@ export type Command =
   | TestCommand;
 
 /**
- * The types of encoded commands. A transaction has one type for each feature level that has added operations, so that the
- * type byte alone shows which level a server needs to apply the command. An older server does not know the type, and reports
- * that it must be upgraded.
+ * The types of encoded commands. Transactions and changes of users have one type for each feature level that has added
+ * operations, so that the type byte alone shows which level a server needs to apply the command. An older server does not
+ * know the type, and reports that it must be upgraded.
  */
-type EncodedType = Command["type"] | "timed-transaction" | "wide-transaction";
+type EncodedType = Command["type"] | "timed-transaction" | "wide-transaction" | "wide-users";
 
 /**
  * The number of each type in an encoded command. Logs contain these numbers: a number never changes, and is never used for
@@ -83,6 +88,7 @@ const typeNumbers: Record<EncodedType, number> = {
   users: 11,
   "wide-transaction": 12,
   sweep: 13,
+  "wide-users": 14,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -105,6 +111,7 @@ const typeLevels: Record<EncodedType, number> = {
   users: 4,
   "wide-transaction": 5,
   sweep: 5,
+  "wide-users": 5,
 };
 
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
@@ -282,7 +289,7 @@ function decodeBody(type: EncodedType, reader: ByteReader): Command {
     case "timed-transaction":
     case "wide-transaction": {
       const command = new TransactionCommand(reader);
-      checkTransactionType(type, levelOfTransaction(command.transaction));
+      checkType(type, levelOfTransaction(command.transaction));
       return command;
     }
     case "level":
@@ -294,7 +301,11 @@ function decodeBody(type: EncodedType, reader: ByteReader): Command {
     case "expire":
       return new ExpireCommand(reader);
     case "users":
-      return new UsersCommand(reader);
+    case "wide-users": {
+      const command = new UsersCommand(reader);
+      checkType(type, levelOfUserChange(command.change));
+      return command;
+    }
     case "sweep":
       return new SweepCommand(reader);
     case "test":
@@ -317,7 +328,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
     case "transaction":
     case "timed-transaction":
     case "wide-transaction":
-      return checkTransactionType(type, checkTransaction(reader));
+      return checkType(type, checkTransaction(reader));
     case "level":
       return checkFeatureLevelCommand(reader);
     case "compact":
@@ -328,8 +339,8 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
     case "expire":
       return checkExpire(reader);
     case "users":
-      decodeUserChange(reader);
-      return;
+    case "wide-users":
+      return checkType(type, levelOfUserChange(decodeUserChange(reader)));
     case "sweep":
       decodeSweptRows(reader);
       return;
@@ -341,16 +352,15 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
 }
 
 function encodedTypeOf(command: Command): EncodedType {
+  if (command.type === "users" && levelOfUserChange(command.change) > typeLevels.users) return "wide-users";
   if (command.type !== "transaction") return command.type;
   const level = levelOfTransaction(command.transaction);
   return level > leaseLevel ? "wide-transaction" : level === leaseLevel ? "timed-transaction" : "transaction";
 }
 
-function checkTransactionType(type: EncodedType, level: FeatureLevel): void {
+function checkType(type: EncodedType, level: FeatureLevel): void {
   if (typeLevels[type] !== level)
-    throw new DecodeError(
-      `a transaction with operations of level ${level} has the type ${typeNumbers[type]}`,
-    );
+    throw new DecodeError(`a command with operations of level ${level} has the type ${typeNumbers[type]}`);
 }
 
 function decodeType(reader: ByteReader): EncodedType {

@@ -67,7 +67,11 @@ export class DevCluster {
   /** Waits until all servers accept connections. Gives up without an error when a server exits, or after `listenMsMax`. */
   async listen(): Promise<void> {
     const untilMs = performance.now() + listenMsMax;
-    const left = new Set([...this.#plan.servers.map(({ port }) => port), ...this.#plan.httpPorts]);
+    const left = new Set([
+      ...this.#plan.servers.map(({ port }) => port),
+      ...this.#plan.httpPorts,
+      ...(this.#plan.etcdPorts ?? []),
+    ]);
     while (left.size > 0 && this.#failure === undefined && performance.now() < untilMs) {
       for (const port of left) if (await isListening(port)) left.delete(port);
       if (left.size > 0) await Bun.sleep(20);

@@ -11,7 +11,7 @@ import { ProgressLine } from "../output/progress-line.ts";
 import { runRepl } from "../prompt/repl.ts";
 import { leaderOf } from "../status/status.ts";
 import { clusterOf, DevCluster, lockFolder } from "./dev-cluster.ts";
-import { type DevPlan, parseNodes, planDevCluster } from "./dev-plan.ts";
+import { type DevPlan, parseNodes, planDevCluster, withEtcdPorts } from "./dev-plan.ts";
 import { isPortFree, reservePorts } from "./port-reservation.ts";
 
 const dataDirDefault = "data/dev";
@@ -38,6 +38,7 @@ export const devCommand: Command = {
       value: "DIR",
       summary: `the folder that keeps data and logs between runs (default: ${dataDirDefault})`,
     },
+    { name: "etcd", summary: "also serve etcd's API, on the ports 2379, 22379 and 32379" },
   ],
   details: [
     "Starts each server in a process of its own, on 127.0.0.1 from port 5001 upwards. A new cluster skips ports that are",
@@ -111,11 +112,12 @@ async function planOf(context: Context, call: Call, dataDir: string): Promise<De
   const nodes = call.flags.get("nodes");
   const count = typeof nodes === "string" ? parseNodes(nodes) : undefined;
   const { refuseOldFolders } = await import("../snapshot/migration.ts");
-  return planDevCluster(context, dataDir, count, {
+  const plan = await planDevCluster(context, dataDir, count, {
     isFree: isPortFree,
     clusterOf,
     checkFolders: (servers) => refuseOldFolders(servers, false),
   });
+  return call.flags.has("etcd") ? withEtcdPorts(plan, isPortFree) : plan;
 }
 
 function announce(context: Context, plan: DevPlan): void {
@@ -125,6 +127,9 @@ function announce(context: Context, plan: DevPlan): void {
     ...plan.notes,
     `Data and logs: ${plan.dataDir} (kept between runs)`,
     `Console and HTTP API: http://127.0.0.1:${plan.httpPorts[0]}/`,
+    ...(plan.etcdPorts === undefined
+      ? []
+      : [`etcd's API: ${plan.etcdPorts.map((port) => `http://127.0.0.1:${port}`).join(",")}`]),
     `From another shell: kvraft -e ${addresses.join(",")} status`,
   ];
   context.stderr.write(`${lines.join("\n")}\n`);

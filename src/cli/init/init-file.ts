@@ -7,11 +7,12 @@ export interface Answers {
   readonly me: Me;
   readonly dataDir: string;
   readonly http: Address | "off";
+  readonly etcd?: Address | undefined;
 }
 
 /** Returns the configuration file of a server, with a comment on each setting. */
 export function configurationOf(answers: Answers): string {
-  const { servers, me, dataDir, http } = answers;
+  const { servers, me, dataDir, http, etcd } = answers;
   const part = (comment: string, setting: object) => `# ${comment}\n${stringify(setting, { lineWidth: 0 })}`;
   const listen = listenOf(answers);
   return [
@@ -29,6 +30,10 @@ export function configurationOf(answers: Answers): string {
     part("The folder of this server's data.", { dataDir }),
     http !== "off" &&
       part("The web console, /metrics, /readyz and the JSON API.", { http: { listen: formatAddress(http) } }),
+    etcd &&
+      part("etcd's API, for Kubernetes, etcdctl and other clients of etcd.", {
+        etcd: { listen: formatAddress(etcd) },
+      }),
   ]
     .filter(Boolean)
     .join("\n");

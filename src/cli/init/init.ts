@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { defaultDataDir } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
-import { formatAddress } from "../../lib/address.ts";
+import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
@@ -44,6 +44,11 @@ export const initCommand: Command = {
       value: "HOST:PORT|off",
       summary: "the address of web console and metrics (default: 127.0.0.1:8001)",
     },
+    {
+      name: "etcd",
+      value: "HOST:PORT",
+      summary: "the address of etcd's API, such as 0.0.0.0:2379 (default: none)",
+    },
     { name: "yes", short: "y", summary: "take the defaults without a question" },
   ],
   details: [
@@ -72,6 +77,7 @@ export const initCommand: Command = {
 };
 
 async function answersOf(context: Context, call: Call, path: string): Promise<Answers> {
+  const etcd = etcdAddressOf(call);
   const servers = await answerTo(serversQuestion, context, call);
   const me = await answerTo(meQuestion(servers, hostname()), context, call);
   const place = typeof me === "number" ? me : 0;
@@ -79,7 +85,15 @@ async function answersOf(context: Context, call: Call, path: string): Promise<An
   const folder = resolve(path).startsWith("/etc/") ? "/var/lib/kvraft/data" : defaultDataDir(place);
   const dataDir = await answerTo(dataDirQuestion(folder), context, call);
   const earlier = servers.slice(0, place).filter(({ host }) => host === servers[place]!.host);
-  return { servers, me, dataDir, http: await answerTo(httpQuestion(servers, earlier.length), context, call) };
+  const http = await answerTo(httpQuestion(servers, earlier.length), context, call);
+  return { servers, me, dataDir, http, etcd };
+}
+
+function etcdAddressOf({ flags }: Call): Address | undefined {
+  const given = flags.get("etcd")?.toString();
+  const address = given === undefined ? undefined : parseAddress(given);
+  if (given === undefined || address !== undefined) return address;
+  throw usageError(`--etcd is ${JSON.stringify(given)}, must be HOST:PORT`, initCommand);
 }
 
 async function answerTo<Answer>(

@@ -16,6 +16,10 @@ export const argon2: Passwords = {
     Bun.password.hash(password, costs).then(done, () => done(undefined));
   },
   verify(password, hash, done) {
-    Bun.password.verify(password, hash, "argon2id").then(done, () => done(undefined));
+    // bcrypt comes from etcd, which reads only 72 bytes of a password. Bun would hash a longer one first.
+    const checked = hash.startsWith("$2")
+      ? Bun.password.verify(Buffer.from(password).subarray(0, 72), hash, "bcrypt")
+      : Bun.password.verify(password, hash, "argon2id");
+    checked.then(done, () => done(undefined));
   },
 };

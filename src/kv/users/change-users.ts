@@ -53,7 +53,13 @@ export function changeUsers(state: State, change: UserChange): Reason {
   }
 }
 
-const growing: readonly UserChange["type"][] = ["add-user", "add-role", "grant-role", "grant-permission"];
+const growing: readonly UserChange["type"][] = [
+  "add-user",
+  "add-role",
+  "grant-role",
+  "grant-permission",
+  "set-permission",
+];
 
 function changeUser(state: State, change: ChangeWith<"user">): Reason {
   const { users, revision } = state;
@@ -119,8 +125,9 @@ function changePermission({ users, revision }: State, role: Role, change: Change
   if (Math.max(range.start.length, (range.end?.length ?? 0) - 1) > boundBytesMax)
     return `a key in a permission may have at most ${boundBytesMax} bytes; use a prefix of the key`;
   const old = role.permissions.find((each) => isSameRange(each.range, range));
-  const [had, named] = [accesses.indexOf(old?.access), accesses.indexOf(change.access)];
-  const isGrant = change.type === "grant-permission";
+  const had = change.type === "set-permission" ? 0 : accesses.indexOf(old?.access);
+  const named = accesses.indexOf(change.access);
+  const isGrant = change.type !== "revoke-permission";
   if (!isGrant && (had & named) === 0)
     return `the role "${role.name}" has no such permission for exactly these keys; see "kvraft role show"`;
   const access = accesses[isGrant ? had | named : had & ~named];

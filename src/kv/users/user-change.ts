@@ -7,6 +7,7 @@
  *                 | add-role 7, role text | delete-role 8, role text
  *                 | grant-permission 9, role text, permission | revoke-permission 10, role text, permission
  *                 | add-signing-key 11, secret (32 bytes) | reset 12, id
+ *                 | set-permission 13, role text, permission
  *     permission := access u8 (1 read, 2 write, 3 both), range (key-range.ts)
  *
  * Example, the role "r" may read the keys that begin with "a": 09 01 72 01 01 61 01 01 62.
@@ -14,6 +15,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { usersLevel, wideLevel } from "../feature-level.ts";
 import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 
 export type Access = "read" | "write" | "readwrite";
@@ -33,9 +35,12 @@ export type UserChange =
   | { readonly type: "add-role" | "delete-role"; readonly role: string }
   /**
    * Grants or revokes a role's `access` to a key range. Changes only the role's permission for exactly that range, not
-   * permissions for overlapping ranges.
+   * permissions for overlapping ranges. A grant adds to the access that the role has; `set-permission` replaces it.
    */
-  | ({ readonly type: "grant-permission" | "revoke-permission"; readonly role: string } & Permission)
+  | ({
+      readonly type: "grant-permission" | "revoke-permission" | "set-permission";
+      readonly role: string;
+    } & Permission)
   /** Only servers may propose `add-signing-key` and `reset`. */
   | { readonly type: "add-signing-key"; readonly secret: Bytes }
   | { readonly type: "reset"; readonly id: string };
@@ -60,8 +65,21 @@ const types: readonly UserChange["type"][] = [
     "revoke-permission",
     "add-signing-key",
     "reset",
+    "set-permission",
   ] as const),
 ];
+
+/** Returns the feature level that a cluster needs for this change. */
+export function levelOfUserChange(change: UserChange): number {
+  return change.type === "set-permission" || ("hash" in change && isBcrypt(change.hash))
+    ? wideLevel
+    : usersLevel;
+}
+
+/** Whether `hash` is one of etcd's. Its cost must be 4 to 14: a check of the highest takes about a second. */
+export function isBcrypt(hash: string): boolean {
+  return /^\$2[aby]\$(0[4-9]|1[0-4])\$[A-Za-z0-9./]{53}$/.test(hash);
+}
 
 export function encodeUserChange(writer: ByteWriter, change: UserChange): void {
   writer.u8(types.indexOf(change.type));
@@ -96,6 +114,7 @@ export function decodeUserChange(reader: ByteReader): UserChange {
       return { type, role: decodeName(reader) };
     case "grant-permission":
     case "revoke-permission":
+    case "set-permission":
       return { type, role: decodeName(reader), ...decodePermission(reader) };
     case "add-signing-key":
       return { type, secret: reader.raw(secretBytes) };
@@ -128,11 +147,12 @@ export function decodePermission(reader: ByteReader): Permission {
 }
 
 /**
- * Decodes a password hash, which must be empty or use argon2id with the servers' cost parameters. Throws DecodeError for
- * anything else, such as a plaintext password or a hash that needs gigabytes of memory to verify.
+ * Decodes a password hash, which must be empty, bcrypt, or argon2id with the servers' cost parameters. Throws DecodeError
+ * for anything else, such as a plaintext password or a hash that needs gigabytes of memory to verify.
  */
 export function decodeHash(reader: ByteReader): string {
   const hash = reader.text(hashBytesMax);
+  if (isBcrypt(hash)) return hash;
   if (hash === "" || /^\$argon2id\$v=19\$m=19456,t=2,p=1(\$[A-Za-z0-9+/]{22,43}){2}$/.test(hash)) return hash;
   throw new DecodeError("a password is not hashed with argon2id, 19456 KiB and 2 passes");
 }

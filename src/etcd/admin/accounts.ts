@@ -1,0 +1,81 @@
+/** What the methods about users and roles share. */
+import { adminRole, type UserChange } from "../../kv/users/user-change.ts";
+import type { Users } from "../../kv/users/user-table.ts";
+import { ServiceError } from "../../service/service-error.ts";
+import type { Call } from "../call.ts";
+import { code, type EtcdError, errors, ownError } from "../errors.ts";
+import type { Draft } from "../wire/messages.ts";
+import { permit } from "./access.ts";
+
+/** etcd's name for the role that may do everything, and for its first user. */
+export const root = "root";
+
+export function usersOf({ host }: Call): Users {
+  return host.gateway.parts.machine.users;
+}
+
+/** Returns the users with every acknowledged change. Rejects unless the caller is an administrator, or `isOwn` holds. */
+export async function newestUsers(call: Call, isOwn?: (users: Users) => boolean): Promise<Users> {
+  await call.db.catchUp(call);
+  const users = usersOf(call);
+  if (!isOwn?.(users)) await permit(call, { type: "list-users" });
+  return users;
+}
+
+export function done(call: Call): Draft<"Done"> {
+  return { header: call.header(call.db.knownRevision) };
+}
+
+/**
+ * Returns kvraft's name for a role. `root` means the built-in role, unless a stored role has that name. Both names are
+ * refused where a client of etcd would mean another role than the one that it gets.
+ */
+export function storedRole({ roles }: Users, name: string): string {
+  if (name === root && roles.has(root))
+    throw ownError(
+      code.failedPrecondition,
+      'the cluster has an ordinary role named root; use the role admin, or run "kvraft role delete root"',
+    );
+  if (name === adminRole && !roles.has(root))
+    throw ownError(
+      code.failedPrecondition,
+      "the role admin is built in, and is called root here; choose another name",
+    );
+  return name === root ? adminRole : name;
+}
+
+export function shownRoles({ roles }: Users, names: Iterable<string>): string[] {
+  return [...names].map((name) => (name === adminRole && !roles.has(root) ? root : name)).sort(byUtf8);
+}
+
+export function byUtf8(one: string, other: string): number {
+  return Buffer.compare(Buffer.from(one), Buffer.from(other));
+}
+
+/** The texts of kv/users/change-users.ts are part of the replicated state, so they never change. */
+const refusals: readonly (readonly [RegExp, EtcdError])[] = [
+  [/^the user .* exists already$/s, errors.userExists],
+  [/^the role .* exists already$/s, errors.roleExists],
+  [/"kvraft user list"$/, errors.userNotFound],
+  [/"kvraft role list"$/, errors.roleNotFound],
+  [/"kvraft role show"$/, errors.permissionNotGranted],
+  [/^the user .* does not have the role /s, errors.roleNotGranted],
+  [/^".* is the last administrator;/s, errors.invalidAuthManagement],
+  [/^no user has the role admin/, errors.noRootRole],
+];
+
+export async function change(call: Call, wanted: UserChange): Promise<Draft<"Done">> {
+  try {
+    return { header: call.header((await call.db.changeUsers(call, wanted)).revision) };
+  } catch (error) {
+    if (!(error instanceof ServiceError) || error.status !== "ErrUsers") throw error;
+    if (error.message.startsWith("a name must")) {
+      // Nothing can exist under such a name.
+      if ("user" in wanted && wanted.type !== "add-user" && !usersOf(call).byName.has(wanted.user))
+        throw errors.userNotFound;
+      if (wanted.type === "revoke-role") throw errors.roleNotGranted;
+      if ("role" in wanted && wanted.type !== "add-role") throw errors.roleNotFound;
+    }
+    throw refusals.find(([text]) => text.test(error.message))?.[1] ?? error;
+  }
+}

@@ -1,0 +1,97 @@
+import { allKeys } from "../../kv/users/permissions.ts";
+import { adminRole } from "../../kv/users/user-change.ts";
+import { type Method, method } from "../call.ts";
+import { code, errors, ownError } from "../errors.ts";
+import { change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
+import { etcdPermissionOf, permissionOf, permittedRange } from "./permission-forms.ts";
+
+const builtIn = ownError(
+  code.failedPrecondition,
+  "the role root is built in, and always may do everything; revoke it from its users instead",
+);
+
+export const roleMethods: readonly Method[] = [
+  method({
+    name: "etcdserverpb.Auth/RoleAdd",
+    routes: ["auth/role/add"],
+    input: "AuthRoleAddRequest",
+    output: "Done",
+    async answer(call, { name }) {
+      const users = await newestUsers(call);
+      if (name === "") throw errors.roleEmpty;
+      const role = storedRole(users, name);
+      // The role exists from the start. But "etcdctl auth enable" adds it, and gives up if that fails.
+      return name === root ? done(call) : change(call, { type: "add-role", role });
+    },
+  }),
+  method({
+    name: "etcdserverpb.Auth/RoleDelete",
+    routes: ["auth/role/delete"],
+    input: "AuthRoleDeleteRequest",
+    output: "Done",
+    async answer(call, { role: name }) {
+      const users = await newestUsers(call);
+      const role = storedRole(users, name);
+      if (role === adminRole) throw users.meta.isEnabled ? errors.invalidAuthManagement : builtIn;
+      return change(call, { type: "delete-role", role });
+    },
+  }),
+  method({
+    name: "etcdserverpb.Auth/RoleGet",
+    routes: ["auth/role/get"],
+    input: "AuthRoleGetRequest",
+    output: "AuthRoleGetResponse",
+    async answer(call, { role: name }) {
+      const users = await newestUsers(call, (all) => all.userOf(call.login)?.roles.includes(name) === true);
+      const role = storedRole(users, name);
+      if (role === adminRole)
+        return {
+          ...done(call),
+          perm: [{ ...etcdPermissionOf({ access: "readwrite", range: allKeys }), key: undefined }],
+        };
+      const found = users.roles.get(role);
+      if (found === undefined) throw errors.roleNotFound;
+      return { ...done(call), perm: found.permissions.map(etcdPermissionOf) };
+    },
+  }),
+  method({
+    name: "etcdserverpb.Auth/RoleList",
+    routes: ["auth/role/list"],
+    input: "Nothing",
+    output: "AuthRoleListResponse",
+    async answer(call) {
+      const users = await newestUsers(call);
+      return { ...done(call), roles: shownRoles(users, [adminRole, ...users.roles.keys()]) };
+    },
+  }),
+  method({
+    name: "etcdserverpb.Auth/RoleGrantPermission",
+    routes: ["auth/role/grant"],
+    input: "AuthRoleGrantPermissionRequest",
+    output: "Done",
+    async answer(call, { name, perm }) {
+      const users = await newestUsers(call);
+      if (perm === undefined) throw errors.permissionNotGiven;
+      const permission = permissionOf(perm);
+      if (permission === undefined || perm.key.length === 0) throw errors.invalidAuthManagement;
+      const role = storedRole(users, name);
+      return role === adminRole ? done(call) : change(call, { type: "set-permission", role, ...permission });
+    },
+  }),
+  method({
+    name: "etcdserverpb.Auth/RoleRevokePermission",
+    routes: ["auth/role/revoke"],
+    input: "AuthRoleRevokePermissionRequest",
+    output: "Done",
+    async answer(call, request) {
+      const users = await newestUsers(call);
+      const role = storedRole(users, request.role);
+      if (role === adminRole) throw builtIn;
+      const found = users.roles.get(role);
+      if (found === undefined) throw errors.roleNotFound;
+      const range = permittedRange(request);
+      if (range === undefined) throw errors.permissionNotGranted;
+      return change(call, { type: "revoke-permission", role, access: "readwrite", range });
+    },
+  }),
+];
