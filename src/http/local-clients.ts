@@ -1,8 +1,8 @@
-import type { KVClient } from "../client/kv-client.ts";
+import { clientEndsOf, KVClient } from "../client/kv-client.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Exchange } from "../port/exchange.ts";
-import { localClient } from "../port/local-client.ts";
+import { localDialer } from "../port/local-dialer.ts";
 import { busy } from "./api-errors.ts";
 import { callMsMax, clientIdleMsMax, clientsMax } from "./api-limits.ts";
 import type { HttpHost } from "./http-host.ts";
@@ -49,12 +49,18 @@ export class LocalClients {
   #open(name: string, login: Login | undefined, remote: string): Kept {
     if (this.#sweep === undefined) throw busy("this server is stopping");
     if (this.#kept.size >= clientsMax) this.#makeRoom();
-    const { env, address, gateway } = this.#host;
-    const client = localClient(
-      { clock: env.clock, address, timeoutMs: callMsMax },
-      login === undefined ? "the HTTP port" : remote,
-      (socket) => gateway.accept(socket, login),
-    );
+    const { clock } = this.#host.env;
+    const env = {
+      clock,
+      net: localDialer(clock, login === undefined ? "the HTTP port" : remote, (socket) =>
+        this.#host.gateway.accept(socket, login),
+      ),
+    };
+    const client = new KVClient(clientEndsOf([this.#host.address], env), {
+      env,
+      timeoutMs: callMsMax,
+      pinned: true,
+    });
     const kept = { client, requests: 0, usedAtMs: 0 };
     this.#kept.set(name, kept);
     return kept;

@@ -1,7 +1,7 @@
 /** How administrative calls reach what `KeyValues` does not offer. */
-import type { KVClient } from "../../client/kv-client.ts";
+import { clientEndsOf, KVClient } from "../../client/kv-client.ts";
 import type { Request } from "../../kv/users/permissions.ts";
-import { localClient } from "../../port/local-client.ts";
+import { localDialer } from "../../port/local-dialer.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import type { Call } from "../call.ts";
 
@@ -16,9 +16,11 @@ export async function permit(call: Call, request: Request): Promise<void> {
 /** Returns a client of this server with the caller's login. It closes when the call ends. */
 export function clientOf(call: Call): KVClient {
   const { clock, timeoutMs, host, login } = call;
-  const client = localClient({ clock, address: host.address, timeoutMs }, call.client.remote, (socket) =>
-    host.gateway.accept(socket, login),
-  );
+  const env = {
+    clock,
+    net: localDialer(clock, call.client.remote, (socket) => host.gateway.accept(socket, login)),
+  };
+  const client = new KVClient(clientEndsOf([host.address], env), { env, timeoutMs, pinned: true });
   call.atEnd(() => void client.close());
   return client;
 }

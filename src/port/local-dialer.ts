@@ -1,30 +1,15 @@
-import { clientEndsOf, KVClient } from "../client/kv-client.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Dialer, Socket, SocketHandler } from "../env/net/net.ts";
-import type { Address } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
 
 /** An in-process socket buffers at most this many unread bytes. So it delivers at most this many per event loop turn. */
 const windowBytes = 256 * 1024;
 
 /**
- * Returns a client of the server at `address`, which runs in this process. For each connection, `accept` gets the server's
- * socket, which reports `remote` as the client's address.
+ * Returns a Dialer that connects within this process. For each connection, `accept` gets the server's socket, which reports
+ * `remote` as the client's address.
  */
-export function localClient(
-  {
-    clock,
-    address,
-    timeoutMs,
-  }: { readonly clock: Clock; readonly address: Address; readonly timeoutMs: number },
-  remote: string,
-  accept: (socket: Socket) => SocketHandler,
-): KVClient {
-  const env = { clock, net: localDialer(clock, remote, accept) };
-  return new KVClient(clientEndsOf([address], env), { env, timeoutMs, pinned: true });
-}
-
-function localDialer(clock: Clock, remote: string, accept: (socket: Socket) => SocketHandler): Dialer {
+export function localDialer(clock: Clock, remote: string, accept: (socket: Socket) => SocketHandler): Dialer {
   return {
     connect(_host, _port, opened) {
       let isCancelled = false;
