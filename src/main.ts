@@ -12,7 +12,7 @@ async function runThread(): Promise<void> {
     const { Upkeep } = await import("./leveldb/upkeep/upkeep.ts");
     serveWorker((env, send) => new Upkeep(env, send));
   } else {
-    const { serveBackupThread } = await import("./cli/server/backup-thread.ts");
+    const { serveBackupThread } = await import("./backup/download.ts");
     await serveBackupThread();
   }
 }

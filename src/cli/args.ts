@@ -3,7 +3,7 @@ import { timeoutRangeMs } from "../config/config.ts";
 import { suggest } from "../config/suggest.ts";
 import { formatDuration, parseDuration } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
-import { startOfText } from "../lib/text.ts";
+import { briefly } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
 
@@ -163,12 +163,6 @@ export class UsageError extends KvraftError {
     this.problem = briefly(problem);
     this.usage = usage;
   }
-}
-
-/** Leaves out the middle of a message that quotes a huge input. Its end has the advice. */
-export function briefly(problem: string): string {
-  if (problem.length <= 5000) return problem;
-  return `${startOfText(problem, 1000)}…${problem.slice(startOfText(problem, problem.length - 300).length)}`;
 }
 
 export function usageError(problem: string, topic: Syntax | readonly Syntax[] | undefined): UsageError {

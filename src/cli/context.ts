@@ -2,7 +2,7 @@ import type { SnapshotSource } from "../backup/save.ts";
 import type { KVClient, KVClientOptions, SnapshotOptions } from "../client/kv-client.ts";
 import type { ClientTlsConfig } from "../config/config.ts";
 import type { Address } from "../lib/address.ts";
-import type { Bytes } from "../lib/bytes.ts";
+import type { Bytes, Encoding } from "../lib/bytes.ts";
 import type { InterruptStatus } from "./exit-status.ts";
 
 /**
@@ -239,7 +239,7 @@ export interface Call {
 /**
  * How keys and values are written in arguments, input and output: as plain bytes, or as hexadecimal or base64 digits.
  */
-export type Encoding = "bytes" | "hex" | "base64";
+export type { Encoding };
 
 /** The values of the flags that every command takes. */
 export interface Settings {

@@ -1,4 +1,3 @@
-import type { SnapshotStream } from "../client/kv-client.ts";
 import type { Limits, LogLevel, Timings } from "../config/config.ts";
 import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
@@ -8,7 +7,6 @@ import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Users } from "../kv/users/user-table.ts";
 import type { Address } from "../lib/address.ts";
-import type { BackupFile } from "../port/backup-file.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
 import type { Gate } from "../service/access/gate.ts";
 import type { Logins } from "../service/access/logins.ts";
@@ -29,8 +27,6 @@ export interface EtcdHost {
   readonly monitor: HostMonitor;
   /** Where this server speaks kvraft's own protocol, and the URL of this port. */
   readonly address: Address & { readonly etcdUrl?: string };
-  /** Writes a backup into a temporary file, outside of the event loop. Rejects with a KvraftError or a KVError. */
-  saveBackup(snapshot: SnapshotStream, signal: AbortSignal): Promise<BackupFile>;
 }
 
 export interface HostMember {

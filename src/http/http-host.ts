@@ -1,4 +1,3 @@
-import type { KVClient, SnapshotStream } from "../client/kv-client.ts";
 import type { Limits, LogLevel } from "../config/config.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
@@ -8,8 +7,6 @@ import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Credential, Grant } from "../kv/users/user-messages.ts";
 import type { Address } from "../lib/address.ts";
-import type { Bytes } from "../lib/bytes.ts";
-import type { BackupFile } from "../port/backup-file.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
 import type { RequestKind } from "../service/request-meter.ts";
 
@@ -25,10 +22,6 @@ export interface HttpHost {
   readonly address: Address;
   readonly gateway: ServerGateway;
   readonly monitor: ServerMonitor;
-  /** Parses a transaction in the JSON format that `kvraft txn` reads. Throws a KvraftError. */
-  parseTransaction(json: Bytes): ParsedTransaction;
-  /** Writes a backup into a temporary file, outside of the event loop. Rejects with a KvraftError or a KVError. */
-  saveBackup(snapshot: SnapshotStream, signal: AbortSignal): Promise<BackupFile>;
 }
 
 export type LoggedIn = Grant & { readonly login: Login | undefined; readonly isUnsure?: boolean };
@@ -79,8 +72,3 @@ interface ServerMonitor {
   portOpened(name: "http", port: { readonly connectionCount: number }): void;
   portAnswered(name: "http", status: number): void;
 }
-
-/** A function that runs the parsed transaction. In its result, `json()` returns what `kvraft txn -o json` would print. */
-export type ParsedTransaction = (
-  client: KVClient,
-) => Promise<{ readonly revision: number; readonly json: () => object }>;

@@ -6,7 +6,7 @@
  *
  * Example, all keys that begin with "a": 01 61 01 01 62.
  */
-import { type Bytes, compareBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
 export interface KeyRange {
@@ -17,6 +17,15 @@ export interface KeyRange {
 /** The range of all keys that begin with `prefix`. */
 export function rangeOfPrefix(prefix: Bytes): KeyRange {
   return { start: prefix, end: keyAfterPrefix(prefix) };
+}
+
+/** The keys that begin with `prefix` and lie between `start` and `end`. Its end is never before its start. */
+export function rangeWithin(prefix: Bytes = emptyBytes, start?: Bytes, end?: Bytes): KeyRange {
+  const within = rangeOfPrefix(prefix);
+  const from = start !== undefined && compareBytes(start, within.start) > 0 ? start : within.start;
+  const isEndLower = end !== undefined && (within.end === undefined || compareBytes(end, within.end) < 0);
+  const to = isEndLower ? end : within.end;
+  return { start: from, end: to !== undefined && compareBytes(to, from) < 0 ? from : to };
 }
 
 export function isInRange({ start, end }: KeyRange, key: Bytes): boolean {

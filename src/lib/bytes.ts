@@ -1,6 +1,9 @@
 /** A byte string. All keys and values inside kvraft are byte strings. Text input is encoded as UTF-8. */
 export type Bytes = Uint8Array;
 
+/** How bytes are written as text: as they are, or as digits. */
+export type Encoding = "bytes" | "hex" | "base64";
+
 export const emptyBytes: Bytes = new Uint8Array(0);
 
 const encoder = new TextEncoder();
@@ -98,3 +101,13 @@ export function ownedBytes(bytes: Bytes, chunk: Bytes): Bytes {
 }
 
 const smallChunkBytes = 1024;
+
+/** Decodes base64, or returns undefined when it is invalid. White space is refused, so that a key has only one spelling. */
+export function fromBase64(text: string): Bytes | undefined {
+  if (/\s/.test(text)) return undefined;
+  try {
+    return Uint8Array.fromBase64(text, { lastChunkHandling: "strict" });
+  } catch {
+    return undefined;
+  }
+}

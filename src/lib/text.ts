@@ -33,3 +33,9 @@ export function withoutControls(text: string): string {
 export function shellWord(text: string): string {
   return /^[\p{L}\p{N}_@%+:,./-]+$/u.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
+
+/** Leaves out the middle of a message that quotes a huge input. Its end has the advice. */
+export function briefly(problem: string): string {
+  if (problem.length <= 5000) return problem;
+  return `${startOfText(problem, 1000)}…${problem.slice(startOfText(problem, problem.length - 300).length)}`;
+}

@@ -74,6 +74,18 @@ test.each([
     "too large",
   ],
   ["many values in JSON", "txn", ['{"then":[', "[],", "1]}"], 40, 2, "values in the JSON"],
+  ["blanks in JSON", "txn", ["{", " ", "x}"], 100, 2, "not valid JSON"],
+  ["escapes in JSON", "txn", ['{"a":"', "\\n", '"}'], 40, 2, 'unknown field "a"'],
+  ["escapes in a broken string", "txn", ['{"a":"', "\\n", '\\x"}'], 40, 2, "not valid JSON"],
+  [
+    "many short strings of escapes",
+    "txn",
+    ['{"a":[', `"${"\\n".repeat(31)}",`, "1]}"],
+    24,
+    2,
+    'unknown field "a"',
+  ],
+  ["a mistake after many values", "txn", ['{"a":[', "[],", "1]}"], 1.1, 2, 'unknown field "a"'],
   ["a wrong byte after many lines", "txn", ["{", "\n", "\xff\n}"], 50, 2, "line 52428801: found bytes"],
   ["a value", "put a", ["", "x"], 100, 4, "value is too large"],
   ["digits with blanks", "put 61 @FILE --hex", ["", "61 "], 100, 4, "value is too large"],
@@ -105,6 +117,7 @@ test("the largest value passes in every form under the memory cap", async () => 
     ["txn", ["put a ", "\xff"], 8],
     ["repl", ['put a "', "\\xff", '"'], 32],
     ["txn --hex", ["put 61 ", "ff"], 16],
+    ["txn", ['{"then":[{"type":"put","key":"a","valueHex":"', "ff", '"}]}'], 16],
     ["import -", ['{"key":"a","valueHex":"', "ff", '"}'], 16],
   ] as const) {
     expect(await run(`${words} --timeout 1m`, input, mebibytes, cluster.endpoints)).toEqual({

@@ -33,7 +33,7 @@ const layers: Record<string, readonly string[]> = {
   service: ["lib", "env", "raft", "kv", "config", "replica"],
   native: ["lib", "env", "raft", "leveldb", "kv", "rpc", "replica", "service"],
   port: ["lib", "env", "rpc", "client"],
-  etcd: ["lib", "env", "rpc", "kv", "config", "client", "service", "port"],
+  etcd: ["backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port"],
   server: [
     "lib",
     "env",
@@ -51,8 +51,23 @@ const layers: Record<string, readonly string[]> = {
   client: ["lib", "env", "rpc", "kv", "config"],
   "cluster-level": ["lib", "env", "client"],
   backup: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
-  http: ["lib", "env", "rpc", "kv", "config", "client", "service", "port"],
-  cli: ["http", "etcd", "port", "lib", "env", "rpc", "kv", "config", "replica", "server", "client", "backup"],
+  json: ["lib", "env", "kv", "config", "client"],
+  http: ["backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port", "json"],
+  cli: [
+    "http",
+    "json",
+    "etcd",
+    "port",
+    "lib",
+    "env",
+    "rpc",
+    "kv",
+    "config",
+    "replica",
+    "server",
+    "client",
+    "backup",
+  ],
 };
 
 /** From these rooms only types may be imported by the ones named. */

@@ -1,4 +1,4 @@
-import { versionJson } from "../../client/record-json.ts";
+import { versionJson } from "../../json/records.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { writeLines } from "../output/line-writer.ts";

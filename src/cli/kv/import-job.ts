@@ -1,9 +1,9 @@
 import { KVError } from "../../client/kv-error.ts";
+import { type ImportedPut, parseRecord } from "../../json/exported-record.ts";
 import { type Bytes, toHex } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { Client, Input } from "../context.ts";
 import { readLines } from "../input.ts";
-import { type ImportedPut, parseRecord } from "./import-record.ts";
 
 /** A batch has at most this many keys. The servers apply it as one transaction. */
 const batchKeysMax = 500;

@@ -1,5 +1,5 @@
-import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
-import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type KeyRange, rangeWithin } from "../../kv/key-range.ts";
+import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 import { decodeArgument } from "../output/output.ts";
@@ -43,12 +43,7 @@ export function rangeOf(call: Call, command: Syntax, prefix = bytesFlag(call, "p
         "which is before it; wanted the lower key as --start",
       command,
     );
-  const within = rangeOfPrefix(prefix ?? emptyBytes);
-  const from = start !== undefined && compareBytes(start, within.start) > 0 ? start : within.start;
-  const isEndLower = end !== undefined && (within.end === undefined || compareBytes(end, within.end) < 0);
-  const to = isEndLower ? end : within.end;
-  // If no key with the prefix can lie between --start and --end, return an empty range instead of an inverted one.
-  return { start: from, end: to !== undefined && compareBytes(to, from) < 0 ? from : to };
+  return rangeWithin(prefix, start, end);
 }
 
 /** Converts a range to options for the client library, omitting `end` when it is undefined. */

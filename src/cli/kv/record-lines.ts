@@ -1,5 +1,5 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
-import { recordJson } from "../../client/record-json.ts";
+import { recordJson } from "../../json/records.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Settings } from "../context.ts";
 import type { LineWriter } from "../output/line-writer.ts";

@@ -1,5 +1,5 @@
 import type { MemberList, MemberStatus } from "../../client/cluster/member-list.ts";
-import { memberListJson } from "../../client/record-json.ts";
+import { memberListJson } from "../../json/records.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";

@@ -1,10 +1,11 @@
+import { RequestSize } from "../../client/request-size.ts";
 import { formatSize } from "../../config/units.ts";
-import { type Bytes, fromHex, fromUtf8, toHex } from "../../lib/bytes.ts";
+import { digitsWanted } from "../../json/byte-fields.ts";
+import { type Bytes, fromBase64, fromHex, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged, withoutControls } from "../../lib/text.ts";
 import { bytesOfArgument } from "../argument-bytes.ts";
 import type { Context, Encoding, Settings } from "../context.ts";
-import { RequestSize } from "../request-size.ts";
 
 /**
  * Decodes a key or a value from a command-line argument. Throws a KvraftError (USAGE) if the hexadecimal or base64 digits
@@ -15,8 +16,10 @@ export function decodeArgument(text: string, encoding: Encoding, what: string): 
   const bytes = encoding === "hex" ? fromHex(text) : fromBase64(text);
   if (bytes !== undefined) return bytes;
   const shown = JSON.stringify(abridged(text));
-  const digits = encoding === "hex" ? "two hexadecimal digits for each byte" : "base64 digits, padded with =";
-  throw new KvraftError("USAGE", `Cannot read the ${what} ${shown} with --${encoding}: wanted ${digits}`);
+  throw new KvraftError(
+    "USAGE",
+    `Cannot read the ${what} ${shown} with --${encoding}: wanted ${digitsWanted[encoding]}`,
+  );
 }
 
 function plainBytes(text: string, what: string): Bytes {
@@ -56,7 +59,7 @@ export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
   return encoding === "hex" ? toHex(bytes) : toBase64(bytes);
 }
 
-export { jsonField } from "../../client/record-json.ts";
+export { jsonField } from "../../json/records.ts";
 
 /** Returns the object as JSON, without any character that could control a terminal. */
 export function jsonText(object: unknown): string {
@@ -83,16 +86,6 @@ export function printDone(
 
 function toBase64(bytes: Bytes): string {
   return bytes.toBase64();
-}
-
-/** Decodes base64, or returns undefined when it is invalid. White space is refused, so that a key has only one spelling. */
-function fromBase64(text: string): Bytes | undefined {
-  if (/\s/.test(text)) return undefined;
-  try {
-    return Uint8Array.fromBase64(text, { lastChunkHandling: "strict" });
-  } catch {
-    return undefined;
-  }
 }
 
 /** Returns a text like "1 key" or "5 keys". */

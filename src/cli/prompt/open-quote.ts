@@ -1,8 +1,8 @@
+import { checkWords } from "../../client/request-size.ts";
 import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { GrowingBytes } from "../../lib/growing-bytes.ts";
 import { inputBytesMax } from "../input.ts";
-import { checkWords } from "../request-size.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
 
 const lineFeed = Uint8Array.of(0x0a);

@@ -1,3 +1,4 @@
+import { checkWords } from "../../client/request-size.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { findTopic, flagsIn, globalFlags, parseCommandLine, UsageError } from "../args.ts";
@@ -16,7 +17,6 @@ import type {
 import { codeOf, exitStatus, failedOutcomeOf, Interruption, type InterruptStatus } from "../exit-status.ts";
 import { helpCommand, promptHelp } from "../help.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
-import { checkWords } from "../request-size.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { OpenQuote } from "./open-quote.ts";
 import { OpenTransaction } from "./open-transaction.ts";

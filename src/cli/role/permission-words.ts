@@ -1,7 +1,7 @@
 /** Parses and formats permissions. `role show` prints them in the syntax of `role grant`, so that users can copy them. */
 
 import type { Role, RolePermission } from "../../client/kv-client.ts";
-import { roleJson } from "../../client/record-json.ts";
+import { roleJson } from "../../json/records.ts";
 import { accesses } from "../../kv/users/user-change.ts";
 import { type Bytes, compareBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";

@@ -6,7 +6,6 @@ import { EtcdPort } from "../../etcd/etcd-port.ts";
 import { formatAddress } from "../../lib/address.ts";
 import type { KVServer } from "../../server/kv-server.ts";
 import { buildOfProgram } from "../version.ts";
-import { saveInThread } from "./backup-thread.ts";
 
 /** Opens the etcd port of a running server. It closes when the server stops. Throws KvraftError if it cannot be opened. */
 export function openEtcdPort(
@@ -29,7 +28,6 @@ export function openEtcdPort(
     gateway,
     monitor,
     address,
-    saveBackup: saveInThread,
   });
   server.closeAtStop(() => port.close());
   const how = tls === undefined ? "" : " with TLS";

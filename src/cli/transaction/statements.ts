@@ -2,7 +2,7 @@ import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
 import { operations } from "../../client/writes/operations.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import { noLease } from "../../kv/lease/lease-rows.ts";
-import type { Comparison, Relation } from "../../kv/transaction/comparison.ts";
+import { type Comparison, type Relation, relationBySign } from "../../kv/transaction/comparison.ts";
 import type { Operation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
@@ -20,33 +20,20 @@ import {
 } from "../kv/range-flags.ts";
 import { decodeArgument } from "../output/output.ts";
 
-/**
- * The syntax of one kind of statement in `kvraft txn`, such as `put` or `if value`. `names` are the field names of its
- * positional arguments when the statement is written as JSON.
- */
-interface Line extends Syntax {
-  readonly names: readonly string[];
-  /**
-   * The statement's JSON fields that hold a number or a keyword. Unlike keys and values, they have no `...Hex` or
-   * `...Base64` variant.
-   */
-  readonly plainNames: readonly string[];
-}
-
 /** A transaction statement that begins with `if`, such as `if value alice = 100`. */
-export interface Condition extends Line {
+export interface Condition extends Syntax {
   readonly kind: "condition";
   compare(call: Call): Comparison;
 }
 
 /** A transaction statement that reads or changes keys, such as `put alice 90`. */
-export interface Action extends Line {
+export interface Action extends Syntax {
   readonly kind: "action";
   operate(call: Call): Operation;
 }
 
 /** A keyword that begins a branch of a transaction, or begins or ends a nested transaction. */
-export interface Mark extends Line {
+export interface Mark extends Syntax {
   readonly kind: "then" | "else" | "txn" | "end";
 }
 
@@ -54,23 +41,22 @@ export type Statement = Condition | Action | Mark;
 
 const allFlag: Flag = { name: "all", summary: "delete all keys" };
 const rangeUsage = "<key> | --prefix P";
-const relationBySign = new Map<string, Relation>([
-  ["=", "equal"],
-  ["!=", "not-equal"],
-  ["<", "less"],
-  [">", "greater"],
-]);
 
 function condition(
   name: string,
   usage: string,
-  names: readonly string[],
+  argumentsMax: number,
   compare: (call: Call, self: Condition) => Comparison,
 ): Condition {
   const self: Condition = {
-    ...{ kind: "condition", name: `if ${name}`, usage, names, flags: rangeFlags, takesBytes: true },
-    ...{ argumentsMin: names.length - 1, argumentsMax: names.length },
-    plainNames: name === "value" ? ["operator"] : ["operator", "operand"],
+    kind: "condition",
+    name: `if ${name}`,
+    usage,
+    flags: rangeFlags,
+    takesBytes: true,
+    // A range takes the place of the key.
+    argumentsMin: argumentsMax - 1,
+    argumentsMax,
     compare: (call) => compare(call, self),
   };
   return self;
@@ -79,51 +65,41 @@ function condition(
 const numberSubjects = ["created", "modified", "count"] as const;
 
 export const conditions: readonly Condition[] = [
-  condition(
-    "value",
-    `(${rangeUsage}) = | != | < | > <value>`,
-    ["key", "operator", "operand"],
-    (call, self) => {
-      const { keys, relation, text } = comparisonOf(call, self);
-      return {
-        subject: "value",
-        relation,
-        keys,
-        operand: decodeArgument(text, call.settings.encoding, "value"),
-      };
-    },
-  ),
+  condition("value", `(${rangeUsage}) = | != | < | > <value>`, 3, (call, self) => {
+    const { keys, relation, text } = comparisonOf(call, self);
+    return {
+      subject: "value",
+      relation,
+      keys,
+      operand: decodeArgument(text, call.settings.encoding, "value"),
+    };
+  }),
   ...numberSubjects.map((subject) =>
-    condition(
-      subject,
-      `(${rangeUsage}) = | != | < | > <number>`,
-      ["key", "operator", "operand"],
-      (call, self) => {
-        const { keys, relation, text } = comparisonOf(call, self);
-        const operand = wholeNumber(text);
-        if (operand !== undefined) return { subject, relation, keys, operand };
-        throw usageError(`${self.name} found ${shown(text)}, wanted a whole number from 0`, self);
-      },
-    ),
+    condition(subject, `(${rangeUsage}) = | != | < | > <number>`, 3, (call, self) => {
+      const { keys, relation, text } = comparisonOf(call, self);
+      const operand = wholeNumber(text);
+      if (operand !== undefined) return { subject, relation, keys, operand };
+      throw usageError(`${self.name} found ${shown(text)}, wanted a whole number from 0`, self);
+    }),
   ),
-  condition("lease", `(${rangeUsage}) = | != (<id> | 0)`, ["key", "operator", "operand"], (call, self) => {
+  condition("lease", `(${rangeUsage}) = | != (<id> | 0)`, 3, (call, self) => {
     const { keys, relation, text } = comparisonOf(call, self);
     return { subject: "lease", relation, keys, operand: text === "0" ? noLease : parseLeaseId(text, self) };
   }),
-  condition("exists", rangeUsage, ["key"], (call, self) => {
+  condition("exists", rangeUsage, 1, (call, self) => {
     return { subject: "created", relation: "greater", keys: keysOf(call, self, 0), operand: 0 };
   }),
-  condition("missing", rangeUsage, ["key"], (call, self) => {
+  condition("missing", rangeUsage, 1, (call, self) => {
     return { subject: "created", relation: "equal", keys: keysOf(call, self, 0), operand: 0 };
   }),
 ];
 
 export const actions: readonly Action[] = [
-  action("get", "<key>", ["key"], 1, [], (call) => ({ type: "get", key: keyOf(call) })),
+  action("get", "<key>", 1, 1, [], (call) => ({ type: "get", key: keyOf(call) })),
   action(
     "list",
     "[prefix]",
-    ["prefix"],
+    1,
     0,
     [
       ...rangeFlags,
@@ -142,7 +118,7 @@ export const actions: readonly Action[] = [
       return { type: "range", range: rangeOf(call, self, prefix), reads, limit };
     },
   ),
-  action("put", "<key> <value>", ["key", "value"], 2, lifetimeFlags, (call, self) => ({
+  action("put", "<key> <value>", 2, 2, lifetimeFlags, (call, self) => ({
     ...{ type: "put", key: keyOf(call), returnsPrevious: false },
     value: decodeArgument(call.positionals[1]!, call.settings.encoding, "value"),
     ...lifetimeOf(lifetimeIn(call, self)),
@@ -150,19 +126,19 @@ export const actions: readonly Action[] = [
   action(
     "expire",
     "<key> <duration>",
-    ["key", "ttl"],
+    2,
     2,
     [],
     (call, self) => operations.expire(keyOf(call), parseTtl(call.positionals[1]!, self)).asked,
   ),
-  action("persist", "<key>", ["key"], 1, [], (call) => operations.persist(keyOf(call)).asked),
-  action("delete", `${rangeUsage} | --all`, ["key"], 0, [prefixFlag, allFlag], (call, self) => {
+  action("persist", "<key>", 1, 1, [], (call) => operations.persist(keyOf(call)).asked),
+  action("delete", `${rangeUsage} | --all`, 1, 0, [prefixFlag, allFlag], (call, self) => {
     const keys = keysToDelete(call, self);
     return keys instanceof Uint8Array
       ? { type: "delete", key: keys, returnsPrevious: false }
       : { type: "delete-range", range: keys, returnsPrevious: false };
   }),
-  action("increment", "<key> [by]", ["key", "by"], 1, [], (call, self) => {
+  action("increment", "<key> [by]", 2, 1, [], (call, self) => {
     const [, by] = call.positionals;
     return { type: "add", key: keyOf(call), by: by === undefined ? 1n : summandOf(by, self) };
   }),
@@ -171,24 +147,26 @@ export const actions: readonly Action[] = [
 function action(
   name: string,
   usage: string,
-  names: readonly string[],
+  argumentsMax: number,
   argumentsMin: number,
   flags: readonly Flag[],
   operate: (call: Call, self: Action) => Operation,
 ): Action {
   const self: Action = {
-    ...{ kind: "action", name, usage, names, argumentsMin, argumentsMax: names.length, flags },
-    ...{ takesBytes: true, plainNames: ["by", "ttl"] },
+    kind: "action",
+    name,
+    usage,
+    argumentsMin,
+    argumentsMax,
+    flags,
+    takesBytes: true,
     operate: (call) => operate(call, self),
   };
   return self;
 }
 
 const marks = (["then", "else", "txn", "end"] as const).map(
-  (kind): Mark => ({
-    ...{ kind, name: kind, usage: "", names: [], plainNames: [] },
-    ...{ argumentsMin: 0, argumentsMax: 0, flags: [] },
-  }),
+  (kind): Mark => ({ kind, name: kind, usage: "", argumentsMin: 0, argumentsMax: 0, flags: [] }),
 );
 
 /** All statements that `kvraft txn` accepts. */
@@ -202,7 +180,7 @@ function keyOf({ positionals, settings }: Call): Bytes {
  * Returns a statement's key argument, or the range given by flags such as --prefix. Throws unless exactly one of the two
  * is given. `others` is the number of arguments that follow the key.
  */
-function keysOf(call: Call, self: Line, others: number): Bytes | KeyRange {
+function keysOf(call: Call, self: Syntax, others: number): Bytes | KeyRange {
   const hasRange = rangeFlags.some(({ name }) => call.flags.has(name));
   const hasKey = call.positionals.length > others;
   if (hasRange === hasKey)
@@ -219,11 +197,11 @@ function keysOf(call: Call, self: Line, others: number): Bytes | KeyRange {
  * Returns the key or range of a `delete` statement. Refuses an empty --prefix: it would delete all keys, and it often comes
  * from an unset shell variable.
  */
-function keysToDelete(call: Call, self: Line): Bytes | KeyRange {
+function keysToDelete(call: Call, self: Syntax): Bytes | KeyRange {
   const { flags, positionals } = call;
   if (bytesFlag(call, "prefix")?.length === 0)
     throw usageError(
-      'delete found an empty prefix, which means all keys; to delete them all, write delete --all, or "all":true in JSON',
+      "delete found an empty prefix, which means all keys; to delete them all, write delete --all",
       self,
     );
   if (!flags.has("all")) return keysOf(call, self, 0);

@@ -12,13 +12,17 @@
  * `then` may be left out. A transaction inside of a transaction begins with `txn` and finishes with `end`. Empty lines and
  * lines that begin with # are skipped.
  */
-import type { Transaction } from "../../kv/transaction/transaction.ts";
+
+import { LineError, TransactionSource, tooDeep } from "../../json/transaction-source.ts";
+import { transactionDepthMax } from "../../kv/state-limits.ts";
+import type { Comparison } from "../../kv/transaction/comparison.ts";
+import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { parseCommandLine } from "../args.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { parseCommandLine, UsageError } from "../args.ts";
 import { escapeBytes } from "../argument-bytes.ts";
 import type { Call, Settings } from "../context.ts";
 import { splitWords } from "../prompt/quoting.ts";
-import { Parts, TransactionSource } from "./parts.ts";
 import { type Statement, statements } from "./statements.ts";
 
 const lineFeed = 0x0a;
@@ -42,6 +46,29 @@ export function parseText(text: Bytes, settings: Settings, path: string | undefi
   return reader.finish(line);
 }
 
+/** Adds the right syntax to a problem, unless it asks "did you mean ...?" or the usage names no single statement. */
+function withUsage({ problem, usage = allStatements }: UsageError): string {
+  return problem.endsWith("?") || usage.includes("<command>") ? problem : `${problem}; wanted: ${usage}`;
+}
+
+/** Collects the conditions and the operations of a transaction. */
+class Parts {
+  readonly comparisons: Comparison[] = [];
+  readonly ifTrue: Operation[] = [];
+  readonly ifFalse: Operation[] = [];
+  /** The line on which the transaction begins. */
+  readonly line: number;
+
+  constructor(line: number) {
+    this.line = line;
+  }
+
+  get transaction(): Transaction {
+    const { comparisons, ifTrue, ifFalse } = this;
+    return { continuesAfterFailure: false, comparisons, ifTrue, ifFalse };
+  }
+}
+
 /** The parser's state for one transaction, outermost or nested: its statements so far, and the section being read. */
 interface Level {
   readonly parts: Parts;
@@ -59,7 +86,7 @@ class TextReader {
   }
 
   readLine(text: Bytes, line: number): void {
-    this.#source.at(line, allStatements, () => {
+    try {
       const split = splitWords(text);
       if (!split.ok) throw this.#source.error(line, split.problem);
       for (const { length } of split.words) this.#source.size.add(length, this.#settings.encoding);
@@ -67,7 +94,10 @@ class TextReader {
       if (parsed.kind !== "call") throw this.#source.error(line, "found no statement");
       const call = { ...parsed.call, settings: { ...this.#settings } };
       this.#add(parsed.command, call, line);
-    });
+    } catch (error) {
+      if (!(error instanceof KvraftError) || error instanceof LineError) throw error;
+      throw this.#source.error(line, error instanceof UsageError ? withUsage(error) : error.message);
+    }
   }
 
   /** Returns the transaction. Throws if it is empty, or if a nested `txn` has no `end`. Call this after the last line. */
@@ -111,7 +141,7 @@ class TextReader {
         break;
       case "txn":
         this.#source.countPart(line);
-        this.#source.checkDepth(line, this.#levels.length + 1);
+        if (this.#levels.length >= transactionDepthMax) throw this.#source.error(line, tooDeep);
         this.#operationsOf(level);
         this.#levels.push({ parts: new Parts(line), section: "if" });
         break;

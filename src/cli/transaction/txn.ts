@@ -1,3 +1,5 @@
+import { NewTransaction } from "../../client/writes/transaction-builder.ts";
+import { resultJson } from "../../json/transaction-result.ts";
 import type { Transaction } from "../../kv/transaction/transaction.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
@@ -7,9 +9,7 @@ import { inputBytesMax, readAll, withoutMark } from "../input.ts";
 import { tellProblem } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
-import { parseJson } from "./json.ts";
-import { printResults, resultFields } from "./results.ts";
-import { runTransaction } from "./run-transaction.ts";
+import { printResults } from "./results.ts";
 import { parseText } from "./text.ts";
 
 export const txnCommand: Command = {
@@ -56,11 +56,10 @@ export const txnCommand: Command = {
   run: async (context, call) => {
     const transaction = await readTransaction(context, call);
     return withClient(context, call.settings, async (client) => {
-      const { revision, ...done } = await runTransaction(client, transaction);
-      if (call.settings.format === "json") {
-        const { branch, results } = resultFields(call.settings, transaction, done);
-        context.stdout.write(jsonLine({ branch, revision, results }));
-      } else await printResults(context, call.settings, transaction, done);
+      const done = await NewTransaction.run(client.transaction(), transaction);
+      if (call.settings.format === "json")
+        context.stdout.write(jsonLine(resultJson(transaction, done, call.settings.encoding)));
+      else await printResults(context, call.settings, transaction, done);
       if (done.isTrue) return exitStatus.done;
       tellProblem(context, "ConditionFalse", "a condition is false");
       return exitStatus.negative;
@@ -80,5 +79,7 @@ async function readTransaction(context: Context, { positionals, settings }: Call
     throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
   const text = withoutMark(content);
   const isJson = text.find((byte) => byte > 0x20) === 0x7b;
-  return isJson ? parseJson(text, settings, path) : parseText(text, settings, path);
+  if (!isJson) return parseText(text, settings, path);
+  const { parseTransaction } = await import("../../json/transaction.ts");
+  return parseTransaction(text, path);
 }

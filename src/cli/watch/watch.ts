@@ -1,5 +1,5 @@
 import type { Watch, WatchEvent, WatchOptions } from "../../client/kv-client.ts";
-import { eventJson } from "../../client/record-json.ts";
+import { eventJson } from "../../json/records.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";

@@ -56,6 +56,19 @@ export class NewTransaction {
     this.#origin = { send, options };
   }
 
+  /** Runs a transaction that is in the servers' form already, and returns their result as it is. */
+  static run(
+    empty: NewTransaction,
+    asked: WireTransaction,
+  ): Promise<WireResult & { readonly revision: number }> {
+    const { send, options } = empty.#origin;
+    const read = (payload: ByteReader, { revision }: AnswerHead) => ({
+      ...decodeTransactionResult(payload, asked),
+      revision,
+    });
+    return send("run the transaction", changeOf(asked), read, options);
+  }
+
   /** Adds conditions. The servers evaluate them before they run any operation of the transaction. */
   if(...comparisons: readonly Comparison[]): ConditionalTransaction {
     for (const given of comparisons)

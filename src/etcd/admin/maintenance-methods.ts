@@ -1,3 +1,4 @@
+import { saveInThread } from "../../backup/download.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { Sha256 } from "../../env/crypto/sha-256.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
@@ -192,7 +193,7 @@ async function snapshot(call: Call<"SnapshotResponse">): Promise<void> {
   const stream = await clientOf(call).snapshot({ fresh: true });
   const ended = new AbortController();
   call.atEnd(() => ended.abort());
-  const file = await call.host.saveBackup(stream, ended.signal).catch((error: unknown) => {
+  const file = await saveInThread(stream, call.host.version, ended.signal).catch((error: unknown) => {
     if (!(error instanceof KvraftError)) throw error;
     if (!call.isGone) call.host.log("warn", error.message);
     throw ownError(code.failedPrecondition, error.message);

@@ -1,5 +1,6 @@
+import { saveInThread } from "../../backup/download.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
-import { memberListJson } from "../../client/record-json.ts";
+import { memberListJson } from "../../json/records.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
@@ -47,7 +48,7 @@ export const clusterRoutes: readonly Route[] = [
 async function snapshot({ client, host, exchange }: ApiCall): Promise<HttpResponse> {
   const stream = await client.snapshot({ fresh: true });
   exchange.defer(() => void stream.close());
-  const file = await host.saveBackup(stream, exchange.signal).catch((error: unknown) => {
+  const file = await saveInThread(stream, host.build.version, exchange.signal).catch((error: unknown) => {
     if (!(error instanceof KvraftError)) throw error;
     if (!exchange.signal.aborted) host.log("warn", error.message);
     throw new HttpError(503, error.code, error.message, "not-done");

@@ -1,5 +1,8 @@
 import { type Comparison, compare, type KeyRecord, operations } from "../../client/kv-client.ts";
 import { KVError } from "../../client/kv-error.ts";
+import { NewTransaction } from "../../client/writes/transaction-builder.ts";
+import { parseTransaction } from "../../json/transaction.ts";
+import { resultJson } from "../../json/transaction-result.ts";
 import { type Bytes, concatBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { HttpError } from "../../port/http-error.ts";
@@ -141,14 +144,14 @@ async function deleteKey(call: ApiCall): Promise<HttpResponse> {
 }
 
 async function transaction(call: ApiCall): Promise<HttpResponse> {
-  const { host, client, body, turns } = call;
-  const run = await turns
-    .run(() => host.parseTransaction(body))
+  const { client, body, turns } = call;
+  const asked = await turns
+    .run(() => parseTransaction(body))
     .catch((error: unknown) => {
       throw error instanceof KvraftError ? new HttpError(400, "BadRequest", error.message) : error;
     });
-  const { revision, json } = await run(client);
-  return largeJsonResponse(call, json, { "Kvraft-Revision": `${revision}` });
+  const done = await NewTransaction.run(client.transaction(), asked);
+  return largeJsonResponse(call, () => resultJson(asked, done), { "Kvraft-Revision": `${done.revision}` });
 }
 
 /**

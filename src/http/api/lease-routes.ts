@@ -1,12 +1,13 @@
 import type { KVClient, ListedLease, ScannedRecord } from "../../client/kv-client.ts";
 import { isQueueName, LockQueue } from "../../client/lock/lock-queue.ts";
-import { jsonField, recordJson } from "../../client/record-json.ts";
+import { jsonField, recordJson } from "../../json/records.ts";
 import { type Bytes, compareBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { badRequest, HttpError } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import { listBytesMax } from "../api-limits.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import { ListPage } from "./list-page.ts";
+import { leaseTtl } from "./parameters.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 export const leaseRoutes: readonly Route[] = [
@@ -27,8 +28,9 @@ export const leaseRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/leases",
     name: "grantLease",
-    summary: "Make a lease. The parameter ttl is required",
+    summary: "Make a lease",
     query: ["ttl"],
+    required: { ttl: leaseTtl },
     responses: { 201: "Lease" },
     answer: async ({ client, given: { ttl: ttlMs } }) => {
       if (typeof ttlMs !== "number") throw badRequest("a lease needs a time to live, such as ?ttl=30s");

@@ -1,6 +1,6 @@
 import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { KeyVersion, ScannedRecord } from "../../client/kv-client.ts";
-import { jsonField, recordJson, versionJson } from "../../client/record-json.ts";
+import { jsonField, recordJson, versionJson } from "../../json/records.ts";
 import { rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, toHex } from "../../lib/bytes.ts";
 import { badRequest } from "../../port/http-error.ts";
@@ -19,7 +19,7 @@ export const listRoutes: readonly Route[] = [
     kind: "range",
     summary: "List keys in order, one page at a time",
     query: ["prefix", "start", "end", "after", "limit", "keys", "separator", "revision", "encoding"],
-    responses: { 200: "List" },
+    responses: { 200: "RecordList" },
     answer: list,
   },
   {

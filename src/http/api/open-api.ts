@@ -1,7 +1,8 @@
+import { named } from "../../json/schema.ts";
 import { reasonPhrases } from "../../port/response.ts";
 import { type ParameterName, parameters } from "./parameters.ts";
 import type { Route } from "./route.ts";
-import { named, schemas } from "./schemas.ts";
+import { schemas } from "./schemas.ts";
 
 const etag = { type: "string", pattern: '^(\\*|(W/)?"[!#-~]*"(, ?(W/)?"[!#-~]*"){0,15})$' };
 const requestHeaders = {
@@ -76,6 +77,7 @@ function operationOf({
   path,
   summary,
   query = [],
+  required,
   headers = [],
   body,
   responses,
@@ -88,7 +90,10 @@ function operationOf({
     security: isPublic && [],
     parameters: [
       ...inPath.map((each) => parameterOf(each, "path")),
-      ...query.map((each) => parameterOf(each, "query")),
+      ...query.map((each) => ({
+        ...parameterOf(each, "query"),
+        ...(required?.[each] && { required: true, ...required[each] }),
+      })),
       ...headers.map((each) => ({ name: each, in: "header", ...requestHeaders[each] })),
     ],
     requestBody: body && { required: body in schemas, content: contentOf(body) },

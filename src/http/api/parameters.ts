@@ -52,6 +52,14 @@ function name(description: string, example: string): Parameter<string> {
   };
 }
 
+const duration = "[0-9]{1,12}(\\.[0-9]+)?(ms|s|m|h|d)";
+
+/** The parameter `ttl` where `keep` has no meaning. */
+export const leaseTtl = {
+  description: "The time to live, such as 10s.",
+  schema: { type: "string", pattern: `^${duration}$`, examples: ["10s"] },
+};
+
 export const parameters = {
   key: bytes("The key."),
   prefix: bytes("Only keys that begin with these bytes."),
@@ -77,7 +85,7 @@ export const parameters = {
   ttl: {
     description:
       "The time to live, such as 10s. A put with keep does not change the time to live of the key.",
-    schema: { type: "string", pattern: "^(keep|[0-9]{1,12}(\\.[0-9]+)?(ms|s|m|h|d))$", examples: ["10s"] },
+    schema: { type: "string", pattern: `^(keep|${duration})$`, examples: ["10s"] },
     wanted: "a duration with a unit, from 10ms to 10 years, such as 30s",
     parse: (text): number | "keep" | undefined => {
       const ms = /\d\s*$/.test(text.slice(0, 64)) ? 0 : (parseDuration(text.slice(0, 64)) ?? 0);

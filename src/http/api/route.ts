@@ -30,6 +30,10 @@ export interface Route {
   readonly name: string;
   readonly summary: string;
   readonly query?: readonly ParameterName[];
+  /** The parameters of `query` that this route needs, each as the OpenAPI document describes it here. */
+  readonly required?: {
+    readonly [Name in ParameterName]?: { readonly description: string; readonly schema: object };
+  };
   readonly headers?: readonly ("If-Match" | "If-None-Match" | "Last-Event-ID")[];
   readonly body?: SchemaName | "application/octet-stream";
   /** Maps each non-error HTTP status to the schema name or media type of its body, or to "" if it has no body. */

@@ -1,51 +1,18 @@
-/** The JSON schemas of the bodies of requests and responses, for the OpenAPI document. */
+/** The schemas of the bodies of requests and responses. Those of requests also check them. */
+import { type TObject, type TProperties, Type } from "@sinclair/typebox";
+import { bytes, closed, named, oneOf, text, truth } from "../../json/schema.ts";
+import { transactionSchemas } from "../../json/statements.ts";
 
-type Properties = Readonly<Record<string, object>>;
-
-const text = { type: "string" };
-const whole = { type: "integer", minimum: 0 };
-const truth = { type: "boolean" };
-const leaseId = { type: "string", pattern: "^[0-9a-f]{16}$" };
-const duration = { type: "string", pattern: "^[0-9]{1,12}(\\.[0-9]+)?(ms|s|m|h|d)$" };
-
-export function named(name: string): object {
-  return { $ref: `#/components/schemas/${name}` };
-}
-
-function listOf(items: object): object {
-  return { type: "array", items };
-}
-
-function oneOf(...words: string[]): object {
-  return { type: "string", enum: words };
-}
+const whole = Type.Integer({ minimum: 0, format: "int64" });
+const leaseId = Type.String({ pattern: "^[0-9a-f]{16}$" });
+const textOrNull = Type.Unsafe({ type: ["string", "null"] });
+const listOf = Type.Array;
 
 /** Returns the schema of a response object. It allows unknown fields, because later versions may add some. */
-function open(required: Properties, optional: Properties = {}): object {
-  return { type: "object", required: Object.keys(required), properties: { ...required, ...optional } };
+function open(required: TProperties, optional: TProperties = {}): TObject {
+  return Type.Object({ ...required, ...Type.Partial(Type.Object(optional)).properties });
 }
 
-/** Returns the schema of a request object. It forbids unknown fields. */
-function closed(required: Properties, optional: Properties = {}): object {
-  return { ...open(required, optional), additionalProperties: false };
-}
-
-/** Returns the two alternative fields for a byte string, such as `key` for UTF-8 text and `keyBase64` for other bytes. */
-function bytes(name: string): Properties {
-  return { [name]: text, [`${name}Base64`]: { type: "string", format: "byte" } };
-}
-
-function givenBytes(name: string): Properties {
-  return { ...bytes(name), [`${name}Hex`]: { type: "string", pattern: "^([0-9a-fA-F]{2})*$" } };
-}
-
-const key = givenBytes("key");
-const range = { ...givenBytes("prefix"), ...givenBytes("start"), ...givenBytes("end") };
-const operator = oneOf("=", "!=", "<", ">");
-const branches = Object.fromEntries([
-  ["if", listOf(named("Condition"))],
-  ...["then", "else"].map((name) => [name, listOf(named("Operation"))]),
-]);
 const record = {
   ...bytes("key"),
   ...bytes("value"),
@@ -53,7 +20,7 @@ const record = {
   modified: whole,
   count: whole,
   lease: leaseId,
-  expires: { type: "string", format: "date-time" },
+  expires: Type.String({ format: "date-time" }),
 };
 const records = listOf(named("Record"));
 const keys = listOf(open({}, bytes("key")));
@@ -68,38 +35,16 @@ export const schemas = {
   Done: open({ ok: truth }),
   Revision: open({ revision: whole }),
   Record: open({}, record),
-  List: open({ revision: whole, records, more: truth }, { folders: keys, next: text, nextQuery: text }),
+  RecordList: open({ revision: whole, records, more: truth }, { folders: keys, next: text, nextQuery: text }),
   History: open({
     versions: listOf(open({ type: oneOf("put", "delete"), revision: whole }, record)),
     more: truth,
   }),
-  Transaction: closed({}, branches),
-  Condition: {
-    anyOf: [
-      closed({ type: oneOf("exists", "missing") }, { ...key, ...range }),
-      closed({ type: oneOf("value"), operator }, { ...key, ...range, ...givenBytes("operand") }),
-      closed({ type: oneOf("created", "modified", "count"), operator, operand: whole }, { ...key, ...range }),
-      closed(
-        { type: oneOf("lease"), operator, operand: { anyOf: [leaseId, { const: 0 }] } },
-        { ...key, ...range },
-      ),
-    ],
-  },
-  Operation: {
-    anyOf: [
-      closed({ type: oneOf("get", "persist") }, key),
-      closed({ type: oneOf("list") }, { ...range, keys: truth, count: truth, limit: whole }),
-      closed({ type: oneOf("put") }, { ...key, ...givenBytes("value"), ttl: duration, lease: leaseId }),
-      closed({ type: oneOf("expire"), ttl: duration }, key),
-      closed({ type: oneOf("delete") }, { ...key, ...givenBytes("prefix"), all: truth }),
-      closed({ type: oneOf("increment") }, { ...key, by: { type: "integer", format: "int64" } }),
-      closed({ type: oneOf("txn") }, branches),
-    ],
-  },
+  ...transactionSchemas,
   TransactionResult: open({
     branch: oneOf("then", "else"),
     revision: whole,
-    results: listOf({ type: ["object", "null"] }),
+    results: listOf(Type.Unsafe({ type: ["object", "null"] })),
   }),
   Lease: open({ id: leaseId, ttlMs: whole }, { remainingMs: whole, keyCount: whole, keys }),
   Leases: open({ leases: listOf(named("Lease")), more: truth }),
@@ -109,7 +54,7 @@ export const schemas = {
   }),
   Status: open(
     {
-      leader: { type: ["string", "null"] },
+      leader: textOrNull,
       nodes: listOf(
         open(
           { address: text, reachable: truth },
@@ -121,7 +66,7 @@ export const schemas = {
   ),
   Members: open({
     clusterId: text,
-    leader: { type: ["string", "null"] },
+    leader: textOrNull,
     members: listOf(
       open(
         { nodeId: text, address: text, role: oneOf("voter", "incoming", "outgoing", "learner") },
@@ -130,21 +75,27 @@ export const schemas = {
     ),
   }),
   Figures: open({
-    ...{ members: whole, reads: whole, writes: whole, refusals: whole },
-    latency: open({ boundsMs: listOf({ type: "number" }), counts: listOf(whole) }),
+    members: whole,
+    reads: whole,
+    writes: whole,
+    refusals: whole,
+    latency: open({ boundsMs: listOf(Type.Number()), counts: listOf(whole) }),
   }),
   Auth: open({ usersOn: truth, writesAllowed: truth }, { user: text }),
   Login: closed({ user: text, password: text }),
   Token: open({ token: text, lifeMs: whole }),
   Users: open({ users: listOf(open({ name: text, roles: listOf(text), hasPassword: truth })) }),
-  NewUser: closed({ name: text }, { password: text }),
+  NewUser: closed({ name: text, password: Type.Optional(text) }),
   Password: closed({ password: text }),
   Roles: open({ roles: listOf(open({ name: text, permissions: listOf(named("Permission")) })) }),
   NewRole: closed({ name: text }),
-  Permission: closed(
-    { access: oneOf("read", "write", "readwrite") },
-    { ...bytes("key"), ...bytes("prefix"), ...bytes("start"), ...bytes("end") },
-  ),
+  Permission: closed({
+    access: oneOf("read", "write", "readwrite"),
+    ...bytes("key"),
+    ...bytes("prefix"),
+    ...bytes("start"),
+    ...bytes("end"),
+  }),
   Version: open({ version: text, commit: text, runtime: text }),
 };
 

@@ -1,11 +1,15 @@
-import { roleJson } from "../../client/record-json.ts";
-import type { Access } from "../../kv/users/user-change.ts";
-import { type Bytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
-import { abridged } from "../../lib/text.ts";
+import type { Static, TObject } from "@sinclair/typebox";
+import { decodeField, formOf, formsOf } from "../../json/byte-fields.ts";
+import { isJsonObject } from "../../json/document.ts";
+import { roleJson } from "../../json/records.ts";
+import { check } from "../../json/schema.ts";
+import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { badRequest, HttpError } from "../../port/http-error.ts";
 import { jsonResponse } from "../../port/response.ts";
 import { passwordOf, unauthenticated, usersUnknown } from "../authorization.ts";
 import type { ApiCall, Route } from "./route.ts";
+import { schemas } from "./schemas.ts";
 
 export const userRoutes: readonly Route[] = [
   {
@@ -35,7 +39,7 @@ export const userRoutes: readonly Route[] = [
     isPublic: true,
     counts: "nothing",
     answer: async (call) => {
-      const { user, password } = await textsOf(call, ["user", "password"]);
+      const { user, password } = await bodyOf(call, schemas.Login);
       const { token, lifeMs, isUnsure } = await call.guard.logIn(passwordOf(user, password), call.exchange);
       if (isUnsure) throw usersUnknown();
       if (token === "")
@@ -63,7 +67,7 @@ export const userRoutes: readonly Route[] = [
   change(
     { method: "POST", path: "/v1/users", name: "addUser", summary: "Add a user", body: "NewUser" },
     async (call) => {
-      const { name, password } = await textsOf(call, ["name"], ["password"]);
+      const { name, password } = await bodyOf(call, schemas.NewUser);
       await call.client.users.add(name, password ?? null);
     },
   ),
@@ -80,11 +84,11 @@ export const userRoutes: readonly Route[] = [
       body: "Password",
     },
     async (call) =>
-      call.client.users.setPassword(call.given.user!, (await textsOf(call, ["password"])).password),
+      call.client.users.setPassword(call.given.user!, (await bodyOf(call, schemas.Password)).password),
   ),
   change(
     { method: "POST", path: "/v1/roles", name: "addRole", summary: "Add a role", body: "NewRole" },
-    async (call) => call.client.roles.add((await textsOf(call, ["name"])).name),
+    async (call) => call.client.roles.add((await bodyOf(call, schemas.NewRole)).name),
   ),
   change(
     { method: "DELETE", path: "/v1/roles/{role}", name: "deleteRole", summary: "Delete a role" },
@@ -110,9 +114,12 @@ export const userRoutes: readonly Route[] = [
         body: "Permission",
       },
       async (call) => {
-        const bounds = ["key", "prefix", "start", "end"].flatMap((name) => [name, `${name}Base64`]);
-        const { access, ...keys } = await textsOf(call, ["access"], bounds);
-        await call.client.roles[verb](call.given.role!, access as Access, bytesOfFields(keys));
+        const { access, ...fields } = await bodyOf(call, schemas.Permission);
+        await call.client.roles[verb](
+          call.given.role!,
+          access,
+          asBadRequest(() => boundsOf(fields)),
+        );
       },
     ),
   ]),
@@ -129,34 +136,31 @@ function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall)
   return { ...route, responses: { 200: "Done" }, answer };
 }
 
-/** Parses a body that is a JSON object of strings. Error messages never include the values, which may be passwords. */
-async function textsOf<Name extends string>(
+async function bodyOf<Schema extends TObject>(
   { body, turns }: ApiCall,
-  required: readonly Name[],
-  optional: readonly string[] = [],
-): Promise<Record<Name, string> & Record<string, string>> {
-  const json = await turns.run(() => JSON.parse(fromUtf8Strict(body) ?? "")).catch(() => undefined);
-  const known = [...required, ...optional];
-  if (!required.every((name) => typeof json?.[name] === "string"))
-    throw badRequest(`the body must be a JSON object with a string in ${required.join(" and ")}`);
-  for (const [name, value] of Object.entries(json)) {
-    if (!known.includes(name))
-      throw badRequest(`unknown field ${JSON.stringify(abridged(name))}; wanted one of ${known.join(", ")}`);
-    if (typeof value !== "string" || !value.isWellFormed()) throw badRequest(`"${name}" must be a string`);
-  }
-  return json;
+  schema: Schema,
+): Promise<Static<Schema>> {
+  // The message of JSON.parse would quote the body, which may have a password.
+  const json: unknown = await turns.run(() => JSON.parse(fromUtf8Strict(body) ?? "")).catch(() => undefined);
+  if (!isJsonObject(json))
+    throw badRequest(`the body must be a JSON object with a string in ${schema.required!.join(" and ")}`);
+  asBadRequest(() => check(schema, json, "the body"));
+  return json as Static<Schema>;
 }
 
-/** Converts fields such as `prefix` and `prefixBase64` into one field `prefix` with bytes. */
-function bytesOfFields(texts: Record<string, string>): Record<string, Bytes> {
-  const fields: Record<string, Bytes> = {};
-  for (const [field, text] of Object.entries(texts)) {
-    const name = field.replace(/Base64$/, "");
-    if (name in fields) throw badRequest(`found "${name}" and "${name}Base64"; give only one of them`);
-    fields[name] = name === field ? toUtf8(text) : Buffer.from(text, "base64");
-    // `Buffer.from` silently skips invalid base64. Refuse such input: a shortened prefix would grant access to more keys.
-    if (name !== field && fields[name].toBase64() !== text)
-      throw badRequest(`"${field}" must be base64, padded with =`);
+function asBadRequest<Result>(read: () => Result): Result {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof KvraftError ? badRequest(error.message) : error;
   }
-  return fields;
+}
+
+function boundsOf(fields: Readonly<Record<string, string>>): Record<string, Bytes> {
+  const bounds: Record<string, Bytes> = {};
+  for (const name of ["key", "prefix", "start", "end"]) {
+    const form = formOf(formsOf(name), fields);
+    if (form !== undefined) bounds[name] = decodeField(fields[form.name]!, form.encoding, name);
+  }
+  return bounds;
 }

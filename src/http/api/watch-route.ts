@@ -9,8 +9,8 @@
  */
 
 import type { Watch, WatchUpdate } from "../../client/kv-client.ts";
-import { eventJson } from "../../client/record-json.ts";
 import type { Timer } from "../../env/clock.ts";
+import { eventJson } from "../../json/records.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { badRequest, HttpError, quoted } from "../../port/http-error.ts";
 import type { BodyStream, HttpResponse } from "../../port/response.ts";

@@ -23,6 +23,13 @@ import { noLease } from "../lease/lease-rows.ts";
 
 export type Relation = "equal" | "not-equal" | "less" | "greater";
 
+export const relationBySign: ReadonlyMap<string, Relation> = new Map([
+  ["=", "equal"],
+  ["!=", "not-equal"],
+  ["<", "less"],
+  [">", "greater"],
+]);
+
 interface Compared {
   readonly relation: Relation;
   /** One key, or all keys of a range. */

@@ -2,7 +2,7 @@
  * Installs the programs of others that a test file needs. They go below node_modules, so that the machine stays as it is
  * and nobody needs to be root. A program that cannot be installed fails its tests: they are never skipped.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 const installations = join(import.meta.dir, "../../../node_modules/.outside");
@@ -84,4 +84,26 @@ export async function installPythonPackages(...requirements: string[]): Promise<
     },
   );
   return join(root, "bin");
+}
+
+/** Returns an environment that has `java` on its PATH: that of the machine, or else Debian's. */
+export async function installJava(): Promise<Record<string, string | undefined>> {
+  if (Bun.which("java") !== null) return { PATH: process.env["PATH"] };
+  const { root, environment } = await installDebianPackages("default-jre-headless", ...javaParts());
+  const home = join(root, "usr/lib/jvm/default-java/");
+  // Its settings are links to /etc.
+  for (const entry of readdirSync(home, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    const target = entry.isSymbolicLink() ? readlinkSync(path) : "";
+    if (!target.startsWith("/etc/")) continue;
+    rmSync(path);
+    symlinkSync(join(root, target), path);
+  }
+  return { ...environment, PATH: `${home}bin:${environment.PATH}` };
+}
+
+/** The packages for which `default-jre-headless` stands. A machine may have them without having `java` on its PATH. */
+function javaParts(): string[] {
+  const { stdout } = Bun.spawnSync(["apt-cache", "depends", "default-jre-headless"]);
+  return stdout.toString().match(/openjdk-\d+-jre-headless/g) ?? [];
 }

@@ -128,7 +128,7 @@ describe("import", () => {
     ['{"key":"a","value":1}', '"value" is not a text'],
     ['{"key":"\\ud800","value":""}', '"key" is not a text'],
     ['{"key":"a","value":"1","valueHex":"32"}', 'found "value" and "valueHex"; give only one of them'],
-    ['{"key":"a","valueBase64":"A"}', 'Cannot read the value "A" with --base64'],
+    ['{"key":"a","valueBase64":"A"}', 'Cannot read the value "A": wanted base64 digits'],
   ];
   for (const [line, problem] of damage)
     test(`names a damaged line, after it has stored the lines before it: ${line}`, async () => {

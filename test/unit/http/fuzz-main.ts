@@ -33,11 +33,12 @@ async function fuzz(hasUsers: boolean): Promise<boolean> {
   );
   document.paths["/v1/watch"] = { head: { ...watch, responses } };
   // Most random statements have no key, or several forms of it. With users on, each has one key, so that it runs.
-  for (const name of hasUsers ? ["Condition", "Operation"] : [])
-    for (const { properties, required } of document.components.schemas[name].anyOf)
-      for (const field of Object.keys(properties))
-        if (/Hex|Base64|prefix|start|end|all/.test(field)) delete properties[field];
-        else if (/^(key|value|operand)$/.test(field) && !required.includes(field)) required.push(field);
+  const { schemas } = document.components;
+  const statements = Object.keys(schemas).filter((name) => hasUsers && /.(Condition|Operation)$/.test(name));
+  for (const { properties, required } of statements.map((name) => schemas[name]))
+    for (const field of Object.keys(properties))
+      if (/Hex|Base64|prefix|start|end|all/.test(field)) delete properties[field];
+      else if (/^(key|value|operand)$/.test(field) && !required.includes(field)) required.push(field);
   // The fuzzer reuses the names that it sees, and would lock itself out.
   if (hasUsers) delete document.paths["/v1/users/{user}/password"];
   await Bun.write(`${cluster.folder}/openapi.json`, JSON.stringify(document));

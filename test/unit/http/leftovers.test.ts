@@ -50,8 +50,8 @@ test("an idle connection does not count the memory of its last streamed response
 test("a process that exits during a backup removes the temporary folder", async () => {
   const folder = mkdtempSync(`${tmpdir()}/kvraft-exit-`);
   const program = `
-    import { saveInThread } from "${import.meta.dir}/../../../src/cli/server/backup-thread.ts";
-    await saveInThread({ [Symbol.asyncIterator]: () => process.exit(7) }, new AbortController().signal);`;
+    import { saveInThread } from "${import.meta.dir}/../../../src/backup/download.ts";
+    await saveInThread({ [Symbol.asyncIterator]: () => process.exit(7) }, "0", new AbortController().signal);`;
   const status = await Bun.spawn([process.execPath, "-e", program], { env: { TMPDIR: folder } }).exited;
   const left = readdirSync(folder).filter((name) => name.startsWith("kvraft-backup-"));
   rmSync(folder, { recursive: true });

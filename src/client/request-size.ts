@@ -1,8 +1,8 @@
 /** Refuses an input that no server accepts before it is decoded, because decoding takes several times its memory. */
-import { KVError } from "../client/kv-error.ts";
-import type { Bytes } from "../lib/bytes.ts";
+
+import type { Bytes, Encoding } from "../lib/bytes.ts";
 import { frameBodyBytesMax } from "../rpc/wire-limits.ts";
-import type { Encoding } from "./context.ts";
+import { KVError } from "./kv-error.ts";
 
 /** No request has more bytes. The additional MiB is for the keywords and field names that are counted with the data. */
 const requestBytesMax = frameBodyBytesMax + 1024 * 1024;

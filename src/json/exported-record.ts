@@ -1,10 +1,9 @@
-import { expiresMsMax, isLeaseId } from "../../client/arguments/given-lifetime.ts";
-import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
-import { KvraftError } from "../../lib/error.ts";
-import { abridged } from "../../lib/text.ts";
-import { decodeArgument } from "../output/output.ts";
-import { jsonValuesMax, measureJson, RequestSize } from "../request-size.ts";
-import { type FieldForm, formOf, formsOf } from "./field-forms.ts";
+import { expiresMsMax, isLeaseId } from "../client/arguments/given-lifetime.ts";
+import { jsonValuesMax, measureJson, RequestSize } from "../client/request-size.ts";
+import { type Bytes, fromUtf8Strict } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
+import { abridged } from "../lib/text.ts";
+import { decodeField, type FieldForm, formOf, formsOf } from "./byte-fields.ts";
 
 export interface ImportedPut {
   readonly type: "put";
@@ -61,12 +60,12 @@ function fieldsOf(text: string): Readonly<Record<string, unknown>> {
 
 function bytesIn(fields: Readonly<Record<string, unknown>>, forms: readonly FieldForm[]): Bytes {
   const [{ name }] = forms as readonly [FieldForm];
-  const form = formOf(forms, (each) => fields[each] !== undefined);
+  const form = formOf(forms, fields);
   if (form === undefined) throw damaged(`found no field "${name}", ${wanted}`);
   const text = fields[form.name];
   if (typeof text !== "string" || !text.isWellFormed()) throw damaged(`"${form.name}" is not a text`);
   new RequestSize(`The ${name}`).add(text.length, form.encoding);
-  return decodeArgument(text, form.encoding, name);
+  return decodeField(text, form.encoding, name);
 }
 
 function damaged(problem: string): KvraftError {

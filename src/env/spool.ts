@@ -1,38 +1,40 @@
-/**
- * Writes the backup file for a download in a worker thread. On the main thread, SQLite's writes and syncs would block
- * the server, and a blocked leader could lose its leadership. The worker asks the main thread for the snapshot of the
- * database, one chunk at a time.
- */
+/** Lets a worker thread make a temporary file from rows, which it asks the main thread for, one chunk at a time. */
 import { on, once } from "node:events";
 import { rmSync } from "node:fs";
 import { mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname } from "node:path";
 import { parentPort, Worker, workerData } from "node:worker_threads";
-import type { SnapshotSource } from "../../backup/save.ts";
-import { KVError } from "../../client/kv-error.ts";
-import { freeDiskBytes } from "../../env/process-usage.ts";
-import { workerProgram } from "../../env/real-env.ts";
-import type { Bytes } from "../../lib/bytes.ts";
-import { KvraftError, messageOf } from "../../lib/error.ts";
-import type { BackupFile } from "../../port/backup-file.ts";
-import { programVersion } from "../version.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { messageOf } from "../lib/error.ts";
+import { freeDiskBytes } from "./process-usage.ts";
+import { workerProgram } from "./real-env.ts";
 
-type Start = Pick<SnapshotSource, "clusterId" | "index" | "term" | "bytes"> & { readonly path: string };
-/**
- * A message to the worker thread. It holds the next `chunk` of the snapshot, or `rowCount` after the last chunk. A message
- * with neither field tells the thread to abort the backup.
- */
+export interface Rows extends AsyncIterable<Bytes> {
+  /** The number of rows in all chunks. It is known after the last chunk. */
+  readonly rowCount: number | undefined;
+}
+
+/** An open file that has no name any more, so that closing it frees its space. */
+export interface SpooledFile {
+  readonly bytes: number;
+  readonly chunks: AsyncIterable<Bytes>;
+  close(): void;
+}
+
+/** The next `chunk`, or `rowCount` after the last one. A message with neither field tells the thread to give up. */
 type ToThread = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
 type FromThread = "next" | "done" | { readonly problem: string };
 
-/**
- * Writes a backup to a temporary file, and returns the open file. The file is already unlinked, so closing it frees its
- * space. Rejects with a KvraftError or KVError.
- */
-export async function saveInThread(source: SnapshotSource, signal: AbortSignal): Promise<BackupFile> {
+/** Starts a thread, which must call `serveSpool` and gets `head` there. `name` is the name of the file while it has one. */
+export async function spool(
+  name: string,
+  head: object,
+  source: Rows,
+  signal: AbortSignal,
+): Promise<SpooledFile> {
   let folder: string | undefined;
-  // Remove the temporary folder when the process exits. A stopping server does not wait for the backup thread. Without this
+  // Remove the temporary folder when the process exits. A stopping server does not wait for the thread. Without this
   // handler, the folder would be left behind with a copy of the data in it.
   const removeAtExit = () => {
     try {
@@ -43,27 +45,20 @@ export async function saveInThread(source: SnapshotSource, signal: AbortSignal):
   };
   process.once("exit", removeAtExit);
   try {
-    folder = await mkdtemp(`${tmpdir()}/kvraft-backup-`);
-    await feedThread(`${folder}/backup`, source, signal);
-    const file = await open(`${folder}/backup`);
+    folder = await mkdtemp(`${tmpdir()}/kvraft-${name}-`);
+    await feedThread(`${folder}/${name}`, head, source, signal);
+    const file = await open(`${folder}/${name}`);
     const { size } = await file.stat();
     const chunks = file.createReadStream();
     return { bytes: size, chunks, close: () => chunks.destroy() };
-  } catch (cause) {
-    if (cause instanceof KVError) throw cause;
-    const advice = 'give the server another TMPDIR, or use "kvraft snapshot save"';
-    throw new KvraftError("IO_ERROR", `Cannot prepare the backup: ${messageOf(cause)}; ${advice}`, { cause });
   } finally {
     if (folder !== undefined) await rm(folder, { recursive: true, force: true });
     process.off("exit", removeAtExit);
   }
 }
 
-async function feedThread(path: string, source: SnapshotSource, signal: AbortSignal): Promise<void> {
-  const { clusterId, index, term, bytes } = source;
-  const thread = new Worker(workerProgram, {
-    workerData: { path, clusterId, index, term, bytes } satisfies Start,
-  });
+async function feedThread(path: string, head: object, source: Rows, signal: AbortSignal): Promise<void> {
+  const thread = new Worker(workerProgram, { workerData: { path, head } });
   const exited = once(thread, "exit").catch(() => {});
   const send = (message: ToThread) => thread.postMessage(message);
   const chunks = source[Symbol.asyncIterator]();
@@ -99,14 +94,14 @@ function roomCheckOf(folder: string): (moreBytes: number) => void {
   };
 }
 
-/** The worker thread's entry point: requests snapshot chunks from the main thread, and writes them to the backup file. */
-export async function serveBackupThread(): Promise<void> {
-  const { saveSnapshot } = await import("../../backup/save.ts");
-  const { path, ...head } = workerData as Start;
+/** Runs in the thread: calls `write`, which must make the file `path`. */
+export async function serveSpool<Head>(
+  write: (path: string, head: Head, rows: Rows) => Promise<void>,
+): Promise<void> {
+  const { path, head } = workerData as { readonly path: string; readonly head: Head };
   const send = (message: FromThread) => parentPort!.postMessage(message);
   const checkRoom = roomCheckOf(dirname(path));
   const source = {
-    ...head,
     rowCount: undefined as number | undefined,
     async *[Symbol.asyncIterator]() {
       for (;;) {
@@ -120,8 +115,7 @@ export async function serveBackupThread(): Promise<void> {
     },
   };
   try {
-    const options = { createdAt: new Date().toISOString(), version: programVersion(), progress: () => {} };
-    await saveSnapshot(path, async () => source, options);
+    await write(path, head, source);
     send("done");
   } catch (error) {
     send({ problem: messageOf(error) });

@@ -1,14 +1,12 @@
 /** The JSON form of records, which the command line and the HTTP API share. */
 
+import type { MemberList } from "../client/cluster/member-list.ts";
+import type { KeyVersion } from "../client/reads/scanned-record.ts";
+import type { Role, RolePermission } from "../client/users/user-list.ts";
+import type { WatchEvent } from "../client/watch/watch-event.ts";
 import { isUtf8 } from "../env/is-utf8.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
-import { type Bytes, fromUtf8, toHex } from "../lib/bytes.ts";
-import type { MemberList } from "./cluster/member-list.ts";
-import type { KeyVersion } from "./reads/scanned-record.ts";
-import type { Role, RolePermission } from "./users/user-list.ts";
-import type { WatchEvent } from "./watch/watch-event.ts";
-
-type Encoding = "bytes" | "hex" | "base64";
+import { type Bytes, type Encoding, fromUtf8, toHex } from "../lib/bytes.ts";
 
 /**
  * Encodes bytes as one JSON field. For the name `value`, the field is `value` (text), `valueHex` or `valueBase64`,

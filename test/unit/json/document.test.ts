@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { type JsonNode, parseJsonText } from "../../../src/cli/transaction/json-text.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { JsonNumber, readDocument } from "../../../src/json/document.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
 const parts = [
@@ -22,21 +22,22 @@ const parts = [
   "nul",
   "\\u00e",
   "a",
+  "\r",
+  "  ",
+  "//",
+  "/**/",
+  "\ufeff",
+  "\u2028",
+  `"${"é\\n".repeat(20)}"`,
 ];
 const start =
-  '{"a": [1, -2.50, "x\\n\\u00e9\\"", {"b": null}], "c":\t{"d": [], "e": {}}, "f": [true, false, ""]}';
-
-function contentOf(node: JsonNode): unknown {
-  if (node.kind === "object")
-    return Object.fromEntries([...node.fields].map(([name, value]) => [name, contentOf(value)]));
-  if (node.kind === "list") return node.items.map(contentOf);
-  return node.kind === "string" ? node.text : JSON.parse(node.text);
-}
+  '{"a": [1, -2.50, "x\\n\\u00e9\\"", {"b": null}], "c":\t{"d": [], "e": {}}, "f": [true, false, ""], ' +
+  `"${"long".repeat(20)}": "${'\\"é'.repeat(20)}"}`;
 
 /** Returns the value as JSON, or undefined when the text is not valid. */
 function resultOf(read: () => unknown): string | undefined {
   try {
-    return JSON.stringify(read());
+    return JSON.stringify(read(), (_, value) => (value instanceof JsonNumber ? Number(value.text) : value));
   } catch {
     return undefined;
   }
@@ -57,7 +58,7 @@ test("takes and refuses the same texts as JSON.parse, and finds the same values"
       text = text.slice(0, at) + prng.pick(parts) + text.slice(at + prng.int(0, 2));
     }
     const wanted = resultOf(() => JSON.parse(text));
-    const found = resultOf(() => contentOf(parseJsonText(text, fail)));
+    const found = resultOf(() => readDocument(Buffer.from(text), { error: fail, countPart: () => {} }).value);
     // JSON.parse takes a field that is there twice.
     if (found === undefined && problem.endsWith("is there twice")) continue;
     if (wanted !== undefined) validCount++;
