@@ -1,4 +1,4 @@
-import type { BackupReader, CheckedBackup } from "../../backup/backup-reader.ts";
+import type { CheckedBackup } from "../../backup/backup-reader.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import type { Command, Context } from "../context.ts";
@@ -6,6 +6,7 @@ import { exitStatus } from "../exit-status.ts";
 import { tellError } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
+import type { OpenBackup } from "./open-backup.ts";
 
 export const snapshotInspectCommand: Command = {
   name: "snapshot inspect",
@@ -41,15 +42,15 @@ export const snapshotInspectCommand: Command = {
 export async function withBackup(
   context: Context,
   path: string,
-  run: (reader: BackupReader, checked: CheckedBackup) => Promise<number>,
+  run: (reader: OpenBackup, checked: CheckedBackup) => Promise<number>,
 ): Promise<number> {
-  const { BackupReader } = await import("../../backup/backup-reader.ts");
-  let reader: BackupReader | undefined;
+  const { openBackup } = await import("./open-backup.ts");
+  let reader: OpenBackup | undefined;
   let checked: CheckedBackup;
   const line = new ProgressLine(context.stderr);
   try {
     try {
-      reader = new BackupReader(path);
+      reader = await openBackup(path);
       checked = await runInTurns(reader.check(), (progress) =>
         line.show(() => `checking: ${percentOf(progress)}`),
       );
@@ -86,7 +87,7 @@ function describe({
     `state: revision ${revision}, entry ${index} of term ${term}, level ${level}`,
     `content: ${keysText(keys)}, ${bytes} bytes`,
     ...(leases === undefined ? [] : [`leases: ${leases}, keys with a time to live: ${expiringKeys}`]),
-    `made: ${createdAt} by kvraft ${version}`,
+    version === "etcd" ? "made: by etcd" : `made: ${createdAt} by kvraft ${version}`,
     `checksum: ${checksum}, whole`,
     "",
   ].join("\n");

@@ -153,6 +153,7 @@ export const messages = {
     grantedTTL: [4, "int64"],
     keys: [5, "bytes[]"],
   },
+  StoredLease: { ID: [1, "int64"], TTL: [2, "int64"], RemainingTTL: [3, "int64"] },
   LeaseStatus: { ID: [1, "int64"] },
   LeaseLeasesResponse: { header: [1, "ResponseHeader"], leases: [2, "LeaseStatus[]"] },
   Member: {

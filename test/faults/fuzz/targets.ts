@@ -3,6 +3,7 @@ import { codecTarget } from "./codec.ts";
 import { argumentsTarget, historyTarget, promptTarget, quotingTarget, wordsTarget } from "./command-line.ts";
 import { configTarget } from "./config.ts";
 import { connectionTarget } from "./connection.ts";
+import { etcdSnapshotTarget } from "./etcd-snapshot.ts";
 import { framesTarget } from "./frames.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { httpHeadTarget } from "./http-head.ts";
@@ -30,6 +31,7 @@ export const targets: readonly FuzzTarget[] = [
   storeTarget,
   sqliteTarget,
   tableBlocksTarget,
+  etcdSnapshotTarget,
   configTarget,
   httpHeadTarget,
   quotingTarget,

@@ -1,0 +1,30 @@
+import { statSync } from "node:fs";
+import { BackupReader } from "../../backup/backup-reader.ts";
+import { BunDisk } from "../../env/disk/bun-disk.ts";
+import { isBolt } from "../../etcd/snapshot/bolt-file.ts";
+
+export type OpenBackup = Pick<BackupReader, "check" | "rows" | "close">;
+
+/** Opens a backup of kvraft or a snapshot of etcd. Throws as the constructor of `BackupReader` does. */
+export async function openBackup(path: string): Promise<OpenBackup> {
+  if (!isEtcdSnapshot(path)) return new BackupReader(path);
+  const { EtcdSnapshot } = await import("../../etcd/snapshot/etcd-snapshot.ts");
+  const file = new BunDisk().open(path, "read");
+  const snapshot = new EtcdSnapshot(path, file);
+  return { check: () => snapshot.check(), rows: () => snapshot.rows(), close: () => file.close() };
+}
+
+function isEtcdSnapshot(path: string): boolean {
+  try {
+    if (!statSync(path).isFile()) return false;
+    const file = new BunDisk().open(path, "read");
+    try {
+      return isBolt(file);
+    } finally {
+      file.close();
+    }
+  } catch {
+    // `BackupReader` says why the file cannot be read.
+    return false;
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Reads the B+ trees of a bbolt file. Numbers are little endian. Throws DecodeError for a damaged file.
+ *
+ *     page   := id u64, flags u16, count u16, further pages u32, element*
+ *     branch := position u32, keyBytes u32, page u64               flags 1; a position counts from its element
+ *     leaf   := flags u32, position u32, keyBytes u32, valueBytes u32        flags 2
+ *     meta   := magic u32, version u32, pageBytes u32, flags u32, bucket, free list u64, pages u64, transaction u64
+ *     bucket := root page u64, sequence u64, and the page itself if the root is 0
+ */
+import type { DiskFile } from "../../env/disk/disk.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+
+export type ReadFile = Pick<DiskFile, "size" | "read">;
+
+/** A stretch of the file. */
+export interface Place {
+  readonly at: number;
+  readonly bytes: number;
+}
+
+const magic = 0xed0c_daed;
+const headBytes = 16;
+const depthMax = 32;
+const itemBytesMax = 64 * 1024 * 1024;
+
+export function isBolt(file: ReadFile): boolean {
+  const head = file.read(headBytes, 4);
+  return head.length === 4 && Buffer.from(head).readUInt32LE() === magic;
+}
+
+export class BoltFile {
+  readonly #file: ReadFile;
+  readonly #size: number;
+  readonly #pageBytes: number;
+  readonly #buckets = new Map<string, Place>();
+
+  constructor(file: ReadFile) {
+    this.#file = file;
+    this.#size = file.size();
+    this.#pageBytes = this.read({ at: headBytes + 8, bytes: 4 }).readUInt32LE();
+    if (this.#pageBytes < 512) throw new DecodeError("its pages are too small");
+    const [first, second] = [0, this.#pageBytes].map((at) =>
+      this.read({ at: at + headBytes, bytes: 56 }),
+    ) as [Buffer, Buffer];
+    const meta = second.readBigUInt64LE(48) > first.readBigUInt64LE(48) ? second : first;
+    if (meta.readUInt32LE() !== magic || meta.readUInt32LE(4) !== 2)
+      throw new DecodeError("it is no bbolt file of version 2");
+    for (const [name, place] of this.#walk(this.#page(meta.readBigUInt64LE(16)), new Set(), 0))
+      this.#buckets.set(name.toString(), place);
+  }
+
+  read({ at, bytes }: Place): Buffer {
+    const found = bytes <= itemBytesMax && at + bytes <= this.#size ? this.#file.read(at, bytes) : undefined;
+    if (found?.length !== bytes) throw new DecodeError("it points beyond its end");
+    return Buffer.from(found.buffer, found.byteOffset, bytes);
+  }
+
+  has(bucket: string): boolean {
+    return this.#buckets.has(bucket);
+  }
+
+  /** Yields the keys of a bucket in order, each with the place of its value. */
+  *entries(bucket: string): Generator<readonly [Buffer, Place]> {
+    const place = this.#buckets.get(bucket);
+    if (place === undefined) return;
+    const root = this.read({ at: place.at, bytes: 8 }).readBigUInt64LE();
+    let last: Bytes | undefined;
+    for (const entry of this.#walk(root === 0n ? place.at + headBytes : this.#page(root), new Set(), 0)) {
+      if (last !== undefined && Buffer.compare(last, entry[0]) >= 0)
+        throw new DecodeError("its keys are out of order");
+      last = entry[0];
+      yield entry;
+    }
+  }
+
+  #page(id: bigint): number {
+    return Number(id) * this.#pageBytes;
+  }
+
+  *#walk(page: number, seen: Set<number>, depth: number): Generator<readonly [Buffer, Place]> {
+    if (seen.has(page) || depth > depthMax) throw new DecodeError("its pages form a cycle");
+    seen.add(page);
+    const head = this.read({ at: page, bytes: headBytes });
+    const [flags, count] = [head.readUInt16LE(8), head.readUInt16LE(10)];
+    if (flags !== 1 && flags !== 2) throw new DecodeError("a page is neither a branch nor a leaf");
+    const elements = this.read({ at: page + headBytes, bytes: 16 * count });
+    let end = 0;
+    for (let offset = 0; offset < elements.length; offset += 16) {
+      if (flags === 1) {
+        yield* this.#walk(this.#page(elements.readBigUInt64LE(offset + 8)), seen, depth + 1);
+        continue;
+      }
+      const key = {
+        at: page + headBytes + offset + elements.readUInt32LE(offset + 4),
+        bytes: elements.readUInt32LE(offset + 8),
+      };
+      const value = { at: key.at + key.bytes, bytes: elements.readUInt32LE(offset + 12) };
+      if (key.at < end) throw new DecodeError("the rows of a page overlap");
+      end = value.at + value.bytes;
+      yield [this.read(key), value];
+    }
+  }
+}

@@ -1,0 +1,273 @@
+/** Reads a file of `etcdctl snapshot save` as a backup: a bbolt file, and then its SHA-256. Values stay on the disk. */
+import { Sha256 } from "../../env/crypto/sha-256.ts";
+import type { BackupRow, OtherRow } from "../../env/tables/sqlite-backup.ts";
+import { wideLevel } from "../../kv/feature-level.ts";
+import { attachedRowKey, encodeLeaseTimes, leaseRowKey } from "../../kv/lease/lease-rows.ts";
+import {
+  attachedBytesMax,
+  attachedOverheadBytes,
+  leasesMax,
+  rolePermissionsMax,
+  rolesMax,
+  ttlMsMax,
+  userBytesMax,
+  userRolesMax,
+  usersMax,
+  wideLeaseKeyBytesMax,
+  wideLeaseKeysMax,
+} from "../../kv/state-limits.ts";
+import { adminRole, isBcrypt, nameBytesMax } from "../../kv/users/user-change.ts";
+import { encodeUserRow, keyOfUserRow, type UserRow } from "../../kv/users/user-rows.ts";
+import { emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import type { Progress } from "../../lib/examination.ts";
+import { permissionOf } from "../admin/permission-forms.ts";
+import { leaseOf } from "../kv/translation.ts";
+import { decode, type Message, type MessageName } from "../wire/messages.ts";
+import { BoltFile, type Place, type ReadFile } from "./bolt-file.ts";
+
+const stepBytes = 1024 * 1024;
+
+export class EtcdSnapshot {
+  readonly #path: string;
+  readonly #file: ReadFile;
+  #bolt!: BoltFile;
+  /** The newest version of each key. Keys are Latin-1, which sorts as bytes do. */
+  readonly #keys = new Map<
+    string,
+    Place & { readonly lease: string | undefined; readonly dataBytes: number }
+  >();
+  readonly #leases = new Map<string, OtherRow>();
+  readonly #attached: OtherRow[] = [];
+  #users: OtherRow[] = [];
+
+  constructor(path: string, file: ReadFile) {
+    this.#path = path;
+    this.#file = file;
+  }
+
+  /** Throws CORRUPTION for a damaged file, and FORMAT for content that kvraft cannot hold. */
+  *check() {
+    try {
+      const checksum = yield* this.#checkHash();
+      this.#bolt = new BoltFile(this.#file);
+      if (!this.#bolt.has("key")) throw new DecodeError("it has no bucket of keys");
+      this.#readLeases();
+      this.#users = sorted(
+        this.#userRows().map((row) => ({ storeKey: keyOfUserRow(row), value: encodeUserRow(row) })),
+      );
+      this.#need(
+        this.#users.reduce((sum, row) => sum + row.storeKey.length + row.value.length, 0) <= userBytesMax,
+        `users and roles take more than ${userBytesMax} bytes`,
+      );
+      const revision = yield* this.#readKeys();
+      const counts = {
+        keys: this.#keys.size,
+        bytes: this.#attach(),
+        leases: this.#leases.size,
+        expiringKeys: 0,
+      };
+      const origin = { clusterId: "unknown", index: 0, term: 0, createdAt: "unknown", version: "etcd" };
+      return { ...origin, level: wideLevel, revision, clockMs: 0, ...counts, checksum };
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      throw new KvraftError(
+        "CORRUPTION",
+        `Cannot use the snapshot "${this.#path}": ${error.message}; it is damaged, use another one`,
+      );
+    }
+  }
+
+  /** Yields the rows in the order of the store. Only after `check`. */
+  *rows(): Generator<BackupRow | OtherRow> {
+    yield* sorted(this.#attached);
+    for (const name of [...this.#keys.keys()].sort()) {
+      const place = this.#keys.get(name)!;
+      const { key, value, createRevision, modRevision, version } = this.#decode("KeyValue", place);
+      const lease = this.#leases.has(place.lease ?? "") ? { lease: place.lease } : {};
+      yield {
+        key,
+        value,
+        created: Number(createRevision),
+        modified: Number(modRevision),
+        count: Number(version),
+        ...lease,
+      };
+    }
+    yield* sorted([...this.#leases.values()]);
+    yield* this.#users;
+  }
+
+  *#checkHash(): Generator<Progress, string> {
+    const end = this.#file.size() - 32;
+    if (end % 512 !== 0) throw new DecodeError('it lacks the checksum that "etcdctl snapshot save" appends');
+    const sha = new Sha256();
+    for (let at = 0; at < end; at += stepBytes) {
+      sha.update(this.#file.read(at, Math.min(stepBytes, end - at)));
+      yield { done: at, total: 2 * end };
+    }
+    const checksum = sha.digestHex();
+    if (checksum !== toHex(this.#file.read(end, 32))) throw new DecodeError("its checksum fails");
+    return checksum;
+  }
+
+  /** A row's key is its revision, "_" and a number, and "t" for a deletion. Returns the revision of the snapshot. */
+  *#readKeys(): Generator<Progress, number> {
+    const size = this.#file.size();
+    let [revision, done] = [1n, 0];
+    for (const [row, place] of this.#bolt.entries("key")) {
+      if (row.length !== 17 && row.length !== 18) throw new DecodeError("a row has no revision");
+      revision = row.readBigUInt64BE();
+      const { key, value, createRevision, modRevision, version, lease } = this.#decode("KeyValue", place);
+      const name = Buffer.from(key).toString("latin1");
+      if (row.length === 18) this.#keys.delete(name);
+      else if (
+        modRevision !== revision ||
+        createRevision < 1n ||
+        createRevision > revision ||
+        version < 1n ||
+        version > revision * 2n ** 16n ||
+        version >= 2n ** 52n
+      )
+        throw new DecodeError("a row has a life that no key can have");
+      else
+        this.#keys.set(name, {
+          ...place,
+          lease: lease === 0n ? undefined : leaseOf(lease),
+          dataBytes: key.length + value.length,
+        });
+      done += place.bytes;
+      if (done > size) throw new DecodeError("its rows overlap");
+      yield { done: size + done, total: 2 * size };
+    }
+    // A compaction may have removed the last rows, if they were deletions.
+    for (const [name, { at }] of this.#bolt.entries("meta")) {
+      const compacted = name.toString().endsWith("CompactRev")
+        ? this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE()
+        : 0n;
+      if (compacted > revision) revision = compacted;
+    }
+    if (revision >= 2n ** 52n) throw new DecodeError("its revision is too high");
+    return Number(revision);
+  }
+
+  /** Each lease starts anew, as it does in a restored etcd. */
+  #readLeases(): void {
+    for (const [, place] of this.#bolt.entries("lease")) {
+      const { ID, TTL, RemainingTTL } = this.#decode("StoredLease", place);
+      if (ID === 0n || TTL < 1n) throw new DecodeError("a lease has no id, or no time to live");
+      const ttlMs = Number(TTL) * 1000;
+      this.#need(
+        ttlMs <= ttlMsMax && this.#leases.size < leasesMax,
+        `it has a lease of over 10 years, or more than ${leasesMax} leases`,
+      );
+      const deadlineMs = RemainingTTL > 0n ? Math.min(ttlMs, Number(RemainingTTL) * 1000) : ttlMs;
+      this.#leases.set(leaseOf(ID), {
+        storeKey: leaseRowKey(leaseOf(ID)),
+        value: encodeLeaseTimes({ ttlMs, deadlineMs }),
+      });
+    }
+  }
+
+  /** Makes the rows that attach keys to leases. Returns the bytes of all keys and values. */
+  #attach(): number {
+    const used = new Map<string, { readonly keys: number; readonly bytes: number }>();
+    let [allBytes, attachedBytes] = [0, 0];
+    for (const [name, { lease, dataBytes }] of this.#keys) {
+      allBytes += dataBytes;
+      if (lease === undefined || !this.#leases.has(lease)) continue;
+      const { keys, bytes } = used.get(lease) ?? { keys: 0, bytes: 0 };
+      const more = name.length + attachedOverheadBytes;
+      used.set(lease, { keys: keys + 1, bytes: bytes + more });
+      attachedBytes += more;
+      this.#need(
+        keys < wideLeaseKeysMax && bytes + more <= wideLeaseKeyBytesMax && attachedBytes <= attachedBytesMax,
+        "too many keys have leases",
+      );
+      this.#attached.push({
+        storeKey: attachedRowKey(lease, Buffer.from(name, "latin1")),
+        value: emptyBytes,
+      });
+    }
+    return allBytes;
+  }
+
+  #userRows(): UserRow[] {
+    const rows: UserRow[] = [];
+    const roles = new Set([adminRole]);
+    for (const [key, place] of this.#bolt.entries("authRoles")) {
+      const name = this.#nameOf(key);
+      if (name === "root") continue;
+      this.#need(name !== adminRole, "it has a role named admin, which in kvraft may do everything");
+      const permissions = this.#decode("Role", place).keyPermission.flatMap(
+        (each) => permissionOf(each) ?? [],
+      );
+      this.#need(
+        roles.size <= rolesMax && permissions.length <= rolePermissionsMax,
+        `it has over ${rolesMax} roles, or a role with over ${rolePermissionsMax} permissions`,
+      );
+      roles.add(name);
+      rows.push({ kind: "role", name, permissions });
+    }
+    let principal = 0;
+    for (const [key, place] of this.#bolt.entries("authUsers")) {
+      const [name, user] = [this.#nameOf(key), this.#decode("User", place)];
+      const hash = user.options?.noPassword ? "" : fromUtf8(user.password);
+      this.#need(
+        hash === "" || isBcrypt(hash),
+        `the password of "${name}" is not hashed by bcrypt with a cost of 4 to 14`,
+      );
+      const own = user.roles
+        .filter((role) => role !== adminRole)
+        .map((role) => (role === "root" ? adminRole : role));
+      this.#need(
+        ++principal <= usersMax && own.length <= userRolesMax,
+        `it has over ${usersMax} users, or a user with over ${userRolesMax} roles`,
+      );
+      rows.push({
+        kind: "user",
+        name,
+        principal,
+        generation: 1,
+        hash,
+        roles: own.filter((role) => roles.has(role)).sort(),
+      });
+    }
+    const isEnabled = [...this.#bolt.entries("auth")].some(
+      ([key, place]) => key.toString() === "authEnabled" && this.#bolt.read(place)[0] === 1,
+    );
+    return [...rows, { kind: "meta", isEnabled, revision: 1, lastPrincipal: principal, resets: [] }];
+  }
+
+  #nameOf(key: Buffer): string {
+    const name = key.toString();
+    this.#need(
+      key.length <= nameBytesMax && !/^$|^ | $|[:\p{Cc}\ufffd]/u.test(name),
+      `${JSON.stringify(name.slice(0, 80))} cannot name a user or role`,
+    );
+    return name;
+  }
+
+  #decode<Name extends MessageName>(name: Name, place: Place): Message<Name> {
+    try {
+      return decode(name, this.#bolt.read(place));
+    } catch (error) {
+      throw error instanceof KvraftError
+        ? error
+        : new DecodeError(`a row cannot be read: ${messageOf(error)}`);
+    }
+  }
+
+  #need(holds: boolean, problem: string): void {
+    if (!holds)
+      throw new KvraftError(
+        "FORMAT",
+        `Cannot use the snapshot "${this.#path}": ${problem}; change that in etcd, and save again`,
+      );
+  }
+}
+
+function sorted(rows: OtherRow[]): OtherRow[] {
+  return rows.sort((one, other) => Buffer.compare(one.storeKey, other.storeKey));
+}
