@@ -99,6 +99,10 @@ WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo
 test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
 	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
 
+.PHONY: references
+references: build ## Write the pages of docs/reference from the code
+	UPDATE=1 $(TEST) --timeout 120000 test/e2e/references.test.ts
+
 .PHONY: test-outside
 test-outside: build ## kvraft with programs of others, such as nginx, which it installs below node_modules (needs Debian): ONLY=nginx
 	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
