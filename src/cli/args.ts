@@ -55,10 +55,7 @@ export function parseCommandLine<Command extends Syntax>(
   commands: readonly Command[],
   general = globalFlags,
 ): Parsed<Command> {
-  const { positionals, given, beforeDashes, flagProgram } = tokenize(args, [
-    ...general,
-    ...commands.flatMap(({ flags }) => flags),
-  ]);
+  const { positionals, given, beforeDashes, flagProgram } = tokenizeFor(args, commands, general);
   // Check for --password before any other error. Another error message could print the next word: the password.
   if (given.some(({ name }) => name === "password"))
     throw usageError(
@@ -94,7 +91,7 @@ export function flagsIn(
   args: readonly string[],
   commands: readonly Syntax[],
 ): Map<string, string | undefined> {
-  const { given } = tokenize(args, [...globalFlags, ...commands.flatMap(({ flags }) => flags)]);
+  const { given } = tokenizeFor(args, commands, globalFlags);
   return new Map(given.map(({ name, value }) => [name, value]));
 }
 
@@ -193,12 +190,24 @@ interface GivenFlag {
   readonly isInline: boolean;
 }
 
+/** Splits the arguments again once the command is known, because its flag may take a value in another command only. */
+function tokenizeFor(
+  args: readonly string[],
+  commands: readonly Syntax[],
+  general: readonly Flag[],
+): ReturnType<typeof tokenize> {
+  const all = [...general, ...commands.flatMap(({ flags }) => flags)];
+  const first = tokenize(args, all);
+  const own = commands.find((command) => wordsOf(command, first.positionals) > 0)?.flags ?? [];
+  return own.length === 0 ? first : tokenize(args, [...all, ...own]);
+}
+
 /**
  * Splits the arguments into positionals and flags, without checking them. A negative number such as -5 is a positional. A
  * flag with a value takes the next argument, even one that begins with "-".
  *
- * `all` has the flags of all commands, because the command is not known yet. So if two commands have a flag of the same
- * name, both flags must take a value, or neither.
+ * `all` has the flags of all commands, because the command is not known yet. Of two flags with the same name, the later
+ * one counts.
  *
  * In the result, `beforeDashes` counts the positionals before `--` (Infinity without `--`). `flagProgram` is the program to
  * run and its arguments: all words after a flag with `takesProgram`, such as `watch --exec`.

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { type Parsed, parseCommandLine } from "../../../src/cli/args.ts";
+import { flagsIn, type Parsed, parseCommandLine } from "../../../src/cli/args.ts";
 import { commands } from "../../../src/cli/commands.ts";
 import type { Command } from "../../../src/cli/context.ts";
 import { World } from "./world.ts";
@@ -204,11 +204,11 @@ describe("help", () => {
   });
 });
 
-test("a flag that takes a value in one command takes a value in every command", () => {
-  const hasValueByName = new Map<string, boolean>();
-  for (const flag of commands.flatMap((command) => command.flags)) {
-    const hasValue = flag.value !== undefined;
-    expect(hasValueByName.get(flag.name) ?? hasValue).toBe(hasValue);
-    hasValueByName.set(flag.name, hasValue);
-  }
+test("each command reads its flags as it declares them, whatever another command does with the same name", () => {
+  for (const command of commands)
+    for (const { name, value, takesProgram } of command.flags) {
+      if (takesProgram) continue;
+      const flags = flagsIn([...command.name.split(" "), `--${name}`, "word"], commands);
+      expect([command.name, name, flags.get(name)]).toEqual([command.name, name, value && "word"]);
+    }
 });

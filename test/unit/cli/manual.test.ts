@@ -1,7 +1,6 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { globalFlags } from "../../../src/cli/args.ts";
 import { commands } from "../../../src/cli/commands.ts";
 import { cleanUp, temporaryFolder, track } from "../../e2e/processes.ts";
 import { until } from "../../e2e/wait.ts";
@@ -13,12 +12,6 @@ afterAll(cleanUp);
 
 const flagsOf = ({ flags }: (typeof commands)[number]) =>
   flags.filter(({ isHidden }) => !isHidden).map(({ name }) => `--${name}`);
-
-test("a flag is never a switch in one command and takes a value in another, because one parser reads all of them", () => {
-  const flags = [...globalFlags, ...commands.flatMap((command) => command.flags)];
-  const mixed = flags.filter((a) => flags.some((b) => a.name === b.name && !a.value && b.value));
-  expect(mixed.map(({ name }) => name)).toEqual([]);
-});
 
 describe("completion", () => {
   async function completed(line: string): Promise<string[]> {
