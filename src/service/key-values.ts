@@ -285,6 +285,6 @@ function decodedOrRefused(bytes: Bytes): Command {
 
 function unreadable(wanted: number, present: number): ServiceError {
   return wanted > present
-    ? new ServiceError("ErrFutureRevision", `Revision ${wanted} does not exist yet`)
-    : new ServiceError("ErrCompacted", `Revision ${wanted} is not kept any more`);
+    ? new ServiceError("ErrFutureRevision", `Revision ${wanted} does not exist yet`, wanted)
+    : new ServiceError("ErrCompacted", `Revision ${wanted} is not kept any more`, wanted);
 }

@@ -7,8 +7,12 @@ import type { Status } from "../kv/result-status.ts";
 export class ServiceError extends Error {
   readonly status: Status;
 
-  constructor(status: Status, text: string) {
+  /** The revision that a query or a compaction could not use. */
+  readonly wantedRevision: number | undefined;
+
+  constructor(status: Status, text: string, wantedRevision?: number) {
     super(text);
+    this.wantedRevision = wantedRevision;
     this.status = status;
   }
 }

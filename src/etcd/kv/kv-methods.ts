@@ -1,12 +1,19 @@
 import type { Query, SelectedRow } from "../../kv/query.ts";
 import type { Transaction } from "../../kv/transaction/transaction.ts";
 import type { KeyValues } from "../../service/key-values.ts";
+import { ServiceError } from "../../service/service-error.ts";
 import { type Call, type Method, method } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";
 import type { Draft } from "../wire/messages.ts";
 import { type Found, runQuery } from "./range.ts";
 import { keyValueOf, numberOf, queryOfRange, showsLease } from "./translation.ts";
-import { always, operationOfDelete, operationsOfPut, transactionOf } from "./txn-request.ts";
+import {
+  always,
+  negativeRevision,
+  operationOfDelete,
+  operationsOfPut,
+  transactionOf,
+} from "./txn-request.ts";
 import { deleteResponseOf, putResponseOf, txnResponseOf } from "./txn-response.ts";
 
 export const kvMethods: readonly Method[] = [
@@ -87,7 +94,11 @@ export const kvMethods: readonly Method[] = [
     kind: "transaction",
     async answer(call, request) {
       const transaction = transactionOf(request, call.settings.transactionOperations);
-      const result = await write(call, transaction);
+      const result = await write(call, transaction).catch((error: unknown) => {
+        throw error instanceof ServiceError && error.wantedRevision === negativeRevision
+          ? errors.compacted
+          : error;
+      });
       return {
         header: call.header(result.revision),
         ...txnResponseOf(request, transaction, result, result.revision),

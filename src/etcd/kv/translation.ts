@@ -12,9 +12,9 @@ export function rangeOf({ key, rangeEnd }: { readonly key: Bytes; readonly range
   return { start: key, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd };
 }
 
-/** No revision, limit or version reaches 2^53, so a greater number means the same as that one. */
+/** No revision, limit or version reaches 2^52, so a greater number means the same as that one. */
 export function numberOf(value: bigint): number {
-  return Math.max(0, Math.min(Number(value), Number.MAX_SAFE_INTEGER));
+  return Math.max(0, Math.min(Number(value), 2 ** 52));
 }
 
 /** Both have the same 64 bits. etcd reads them as a signed number. */
@@ -50,7 +50,7 @@ export function queryOfRange(request: Message<"RangeRequest">): Query {
   const sortBy = sortTargets[request.sortTarget];
   if (key.length === 0) throw errors.emptyKey;
   if (sortBy === undefined || sortOrder < unsorted || sortOrder > descending) throw errors.invalidSort;
-  const limit = Math.min(numberOf(request.limit), 2 ** 52);
+  const limit = numberOf(request.limit);
   const hasBounds = (minCreateRevision | maxCreateRevision | minModRevision | maxModRevision) !== 0n;
   // No key has revision 1, so this bound admits none, as a negative one does.
   const maxOf = (bound: bigint) => (bound < 0n ? 1 : numberOf(bound));

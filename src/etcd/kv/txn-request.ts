@@ -98,9 +98,12 @@ function translate(
   };
 }
 
+/** Stands for a negative revision, which etcd reports as compacted, but only if its branch runs. No real one is so high. */
+export const negativeRevision = Number.MAX_SAFE_INTEGER;
+
 function operationOfRange(request: Message<"RangeRequest">): Operation {
   const query = queryOfRange(request);
-  if (request.revision < -1n) throw errors.compacted;
+  if (request.revision < 0n) return { type: "query", query: { ...query, revision: negativeRevision } };
   const isGet =
     request.rangeEnd.length === 0 && query.reads === "records" && query.revision === 0 && isPlain(query);
   return isGet ? { type: "get", key: request.key } : { type: "query", query };
