@@ -1,0 +1,210 @@
+// The twin sends the same random requests to a real etcd and to kvraft, and ends at the first different answer.
+// It leaves out what docs/etcd.md lists as a difference. Both databases must be empty.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand"
+	"os"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// A side is one of the two databases.
+type side struct {
+	members []*grpc.ClientConn
+	member  *grpc.ClientConn
+	tokens  map[string]string
+	watches *watchStream
+}
+
+type twin struct {
+	*rand.Rand
+	sides     [2]*side
+	revision  int64
+	compacted int64
+	usersOn   bool
+	user      string
+	count     int
+	outcomes  map[string]int
+	recent    []string
+	planted   string
+}
+
+func main() {
+	etcd := flag.String("etcd", "", "HOST:PORT of etcd")
+	kvraft := flag.String("kvraft", "", "HOST:PORT of each member of kvraft, with commas")
+	requests := flag.Int("requests", 10000, "")
+	seed := flag.Int64("seed", 1, "")
+	users := flag.Bool("users", true, "also send requests about users")
+	planted := flag.String("plant", "", "a fault to plant into kvraft's requests: limit")
+	flag.Parse()
+	fmt.Println("seed", *seed)
+	t := &twin{Rand: rand.New(rand.NewSource(*seed)), revision: 1, user: "root", outcomes: map[string]int{}, planted: *planted}
+	t.sides = [2]*side{dial(*etcd), dial(*kvraft)}
+	t.openStreams()
+	for t.count < *requests {
+		switch dice := t.Intn(100); {
+		case dice < 1:
+			t.compareWatches()
+			t.changeMember()
+		case dice < 5:
+			t.watchRequest()
+		case dice < 15:
+			t.leaseRequest()
+		case dice < 21 && *users:
+			t.userRequest()
+		default:
+			t.keyRequest()
+		}
+	}
+	t.compareWatches()
+	var lines []string
+	for outcome, count := range t.outcomes {
+		lines = append(lines, fmt.Sprintf("%s: %d", outcome, count))
+	}
+	slices.Sort(lines)
+	fmt.Printf("%s\n%d requests without a difference\n", strings.Join(lines, "\n"), t.count)
+}
+
+func dial(addresses string) *side {
+	s := &side{tokens: map[string]string{}}
+	for address := range strings.SplitSeq(addresses, ",") {
+		s.members = append(s.members, must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))))
+	}
+	s.member = s.members[0]
+	return s
+}
+
+// A linearizable read brings the new member up to date, so that a serializable one has a single right answer.
+func (t *twin) changeMember() {
+	s := t.sides[1]
+	s.member = s.members[t.Intn(len(s.members))]
+	t.as("root", func() { t.call("KV/Range", &pb.RangeRequest{Key: []byte("a")}, &pb.RangeResponse{}) })
+}
+
+func (t *twin) as(user string, run func()) {
+	before := t.user
+	t.user = user
+	run()
+	t.user = before
+}
+
+func (t *twin) contextOf(s *side) context.Context {
+	if token := s.tokens[t.user]; t.usersOn && token != "" {
+		return metadata.AppendToOutgoingContext(context.Background(), "token", token)
+	}
+	return context.Background()
+}
+
+// Sends a request to both sides, and compares the answers. Returns whether it has succeeded; then `response` is etcd's.
+func (t *twin) call(method string, request, response proto.Message) bool {
+	return t.both(method, request, response, func(s *side, request, response proto.Message) error {
+		return s.member.Invoke(t.contextOf(s), "/etcdserverpb."+method, request, response)
+	})
+}
+
+func (t *twin) both(method string, request, response proto.Message, send func(*side, proto.Message, proto.Message) error) bool {
+	t.count++
+	t.recent = append(t.recent[max(0, len(t.recent)-7):], fmt.Sprintf("%s as %q (users on: %v): %.600s", method, t.user, t.usersOn, text(request)))
+	responses := [2]proto.Message{response, response.ProtoReflect().New().Interface()}
+	var answers [2]string
+	for at, s := range t.sides {
+		sent := request
+		if read, ok := request.(*pb.RangeRequest); ok && at == 1 && t.planted == "limit" && read.Limit > 1 {
+			changed := proto.CloneOf(read)
+			changed.Limit--
+			sent = changed
+		}
+		if err := send(s, sent, responses[at]); err != nil {
+			answers[at] = "error " + status.Code(err).String() + ": " + status.Convert(err).Message()
+		} else {
+			answers[at] = text(normalized(responses[at]))
+		}
+	}
+	t.expectEqual(answers[0], answers[1])
+	if strings.HasPrefix(answers[0], "error ") {
+		t.outcomes[fmt.Sprintf("%.90s", answers[0])]++
+		return false
+	}
+	t.outcomes[method]++
+	if headed, ok := response.(interface{ GetHeader() *pb.ResponseHeader }); ok {
+		t.revision = max(t.revision, headed.GetHeader().GetRevision())
+	}
+	return true
+}
+
+func (t *twin) expectEqual(etcd, kvraft string) {
+	if etcd == kvraft {
+		return
+	}
+	fmt.Printf("%s\nA difference at request %d, revision %d, compacted %d:\n  etcd:   %.3000s\n  kvraft: %.3000s\n",
+		strings.Join(t.recent, "\n"), t.count, t.revision, t.compacted, etcd, kvraft)
+	os.Exit(1)
+}
+
+// Returns a copy without what belongs to one cluster: ids, terms, tokens, and the passing of time.
+func normalized(message proto.Message) proto.Message {
+	message = proto.Clone(message)
+	switch typed := message.(type) {
+	case *pb.LeaseTimeToLiveResponse:
+		if typed.TTL > typed.GrantedTTL-100_000 && typed.TTL <= typed.GrantedTTL {
+			typed.TTL = typed.GrantedTTL
+		}
+		slices.SortFunc(typed.Keys, slices.Compare)
+	case *pb.LeaseLeasesResponse:
+		slices.SortFunc(typed.Leases, func(a, b *pb.LeaseStatus) int { return int(a.ID - b.ID) })
+	case *pb.AuthenticateResponse:
+		typed.Token = ""
+	case *pb.AuthStatusResponse:
+		typed.AuthRevision = 0
+	}
+	clearIds(message.ProtoReflect())
+	return message
+}
+
+func clearIds(message protoreflect.Message) {
+	if header, ok := message.Interface().(*pb.ResponseHeader); ok {
+		header.ClusterId, header.MemberId, header.RaftTerm = 0, 0, 0
+	}
+	message.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		if field.Message() != nil && field.IsList() {
+			for at := range value.List().Len() {
+				clearIds(value.List().Get(at).Message())
+			}
+		} else if field.Message() != nil {
+			clearIds(value.Message())
+		}
+		return true
+	})
+}
+
+func text(message proto.Message) string {
+	return prototext.MarshalOptions{}.Format(message)
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func pick[T any](t *twin, choices ...T) T {
+	return choices[t.Intn(len(choices))]
+}
+
+func (t *twin) chance(in int) bool {
+	return t.Intn(in) == 0
+}

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+)
+
+func (t *twin) userRequest() {
+	user, role := pick(t, "ann", "ann", "bob", "bob", "nobody"), pick(t, "r1", "r1", "r2", "r2", "r3")
+	if t.chance(30) {
+		user, role = "", ""
+	}
+	caller := t.user
+	if !t.chance(5) {
+		t.user = "root"
+	}
+	switch dice := t.Intn(40); {
+	case dice < 2:
+		t.switchUsers()
+	case dice < 5 && user != "nobody":
+		t.call("Auth/UserAdd", &pb.AuthUserAddRequest{Name: user, Password: "secret"}, &pb.AuthUserAddResponse{})
+	case dice < 6:
+		t.call("Auth/UserDelete", &pb.AuthUserDeleteRequest{Name: user}, &pb.AuthUserDeleteResponse{})
+	case dice < 7:
+		t.call("Auth/UserChangePassword", &pb.AuthUserChangePasswordRequest{Name: user, Password: "secret"}, &pb.AuthUserChangePasswordResponse{})
+	case dice < 9:
+		t.call("Auth/UserGet", &pb.AuthUserGetRequest{Name: user}, &pb.AuthUserGetResponse{})
+	case dice < 10:
+		t.call("Auth/UserList", &pb.AuthUserListRequest{}, &pb.AuthUserListResponse{})
+	case dice < 14:
+		t.call("Auth/UserGrantRole", &pb.AuthUserGrantRoleRequest{User: user, Role: role}, &pb.AuthUserGrantRoleResponse{})
+	case dice < 15:
+		t.call("Auth/UserRevokeRole", &pb.AuthUserRevokeRoleRequest{Name: user, Role: role}, &pb.AuthUserRevokeRoleResponse{})
+	case dice < 18:
+		t.call("Auth/RoleAdd", &pb.AuthRoleAddRequest{Name: role}, &pb.AuthRoleAddResponse{})
+	case dice < 19:
+		t.call("Auth/RoleDelete", &pb.AuthRoleDeleteRequest{Role: role}, &pb.AuthRoleDeleteResponse{})
+	case dice < 22:
+		t.call("Auth/RoleGet", &pb.AuthRoleGetRequest{Role: role}, &pb.AuthRoleGetResponse{})
+	case dice < 23:
+		t.call("Auth/RoleList", &pb.AuthRoleListRequest{}, &pb.AuthRoleListResponse{})
+	case dice < 29:
+		key, end := t.permittedRange()
+		permission := &authpb.Permission{PermType: authpb.Permission_Type(t.Intn(3)), Key: key, RangeEnd: end}
+		t.call("Auth/RoleGrantPermission", &pb.AuthRoleGrantPermissionRequest{Name: role, Perm: permission}, &pb.AuthRoleGrantPermissionResponse{})
+	case dice < 31:
+		key, end := t.permittedRange()
+		t.call("Auth/RoleRevokePermission", &pb.AuthRoleRevokePermissionRequest{Role: role, Key: key, RangeEnd: end}, &pb.AuthRoleRevokePermissionResponse{})
+	case dice < 32:
+		t.call("Auth/AuthStatus", &pb.AuthStatusRequest{}, &pb.AuthStatusResponse{})
+	default:
+		// Later requests come from this user. After a refused login, that is nobody, or a user with an old token.
+		caller = pick(t, "root", user, user)
+		t.logIn(caller, pick(t, "secret", "secret", "secret", "wrong"))
+	}
+	t.user = caller
+	t.changeMember()
+}
+
+// Each range has a start of its own, because etcd leaves the order of permissions with one start open.
+func (t *twin) permittedRange() (key, end []byte) {
+	bounds := pick(t, [2]string{"a", "b"}, [2]string{"a/1", ""}, [2]string{"b", "\x00"}, [2]string{"\x00", "c"}, [2]string{"c", "a"})
+	return []byte(bounds[0]), []byte(bounds[1])
+}
+
+func (t *twin) logIn(name, password string) {
+	request := &pb.AuthenticateRequest{Name: name, Password: password}
+	t.as("", func() {
+		t.both("Auth/Authenticate", request, &pb.AuthenticateResponse{}, func(s *side, _, response proto.Message) error {
+			err := s.member.Invoke(t.contextOf(s), "/etcdserverpb.Auth/Authenticate", request, response)
+			if err == nil {
+				s.tokens[name] = response.(*pb.AuthenticateResponse).Token
+			}
+			return err
+		})
+	})
+}
+
+// The watches begin anew, because kvraft ends those that have no login when users are turned on.
+func (t *twin) switchUsers() {
+	t.user = "root"
+	t.compareWatches()
+	if t.usersOn {
+		t.usersOn = !t.call("Auth/AuthDisable", &pb.AuthDisableRequest{}, &pb.AuthDisableResponse{})
+		for _, s := range t.sides {
+			clear(s.tokens)
+		}
+	} else if t.usersOn = t.call("Auth/AuthEnable", &pb.AuthEnableRequest{}, &pb.AuthEnableResponse{}); t.usersOn {
+		t.logIn("root", "secret")
+	} else if !t.call("Auth/UserAdd", &pb.AuthUserAddRequest{Name: "root", Password: "secret"}, &pb.AuthUserAddResponse{}) {
+		t.call("Auth/UserGrantRole", &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"}, &pb.AuthUserGrantRoleResponse{})
+	}
+	t.openStreams()
+}

@@ -1,0 +1,160 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// A watchStream notes what each of its watches has got. How the events are divided among responses is left open.
+type watchStream struct {
+	stream    pb.Watch_WatchClient
+	cancel    func()
+	responses chan *pb.WatchResponse
+	seen      map[int64][]string
+	open      map[int64]bool
+}
+
+func (t *twin) openStreams() {
+	t.as("root", func() {
+		for _, s := range t.sides {
+			if s.watches != nil {
+				s.watches.cancel()
+			}
+			ctx, cancel := context.WithCancel(t.contextOf(s))
+			w := &watchStream{must(pb.NewWatchClient(s.member).Watch(ctx)), cancel, make(chan *pb.WatchResponse, 100_000), map[int64][]string{}, map[int64]bool{}}
+			s.watches = w
+			go func() {
+				for response, err := w.stream.Recv(); err == nil; response, err = w.stream.Recv() {
+					w.responses <- response
+				}
+			}()
+		}
+	})
+}
+
+// Takes responses until one is wanted. Returns nil after the timeout.
+func (w *watchStream) await(timeout time.Duration, isWanted func(*pb.WatchResponse) bool) *pb.WatchResponse {
+	for end := time.After(timeout); ; {
+		select {
+		case <-end:
+			return nil
+		case response := <-w.responses:
+			id := response.WatchId
+			for _, event := range response.Events {
+				w.seen[id] = append(w.seen[id], text(event))
+			}
+			if response.CompactRevision != 0 {
+				w.seen[id] = append(w.seen[id], text(normalized(response)))
+			}
+			if response.Canceled {
+				delete(w.open, id)
+			} else if response.Created {
+				w.open[id] = true
+			}
+			if isWanted(response) {
+				return response
+			}
+		}
+	}
+}
+
+func (t *twin) sendToStreams(name string, request *pb.WatchRequest, isAnswer func(*pb.WatchResponse) bool) *pb.WatchResponse {
+	answer := &pb.WatchResponse{}
+	t.both(name, request, answer, func(s *side, _, response proto.Message) error {
+		s.watches.stream.Send(request)
+		found := s.watches.await(20*time.Second, isAnswer)
+		if found == nil {
+			return fmt.Errorf("no answer")
+		}
+		proto.Merge(response, found)
+		return nil
+	})
+	return answer
+}
+
+func (t *twin) watchRequest() {
+	// A stream stays on its member, whose revision is in the answer.
+	s := t.sides[1]
+	t.as("root", func() {
+		for _, member := range s.members {
+			must(pb.NewKVClient(member).Range(t.contextOf(s), &pb.RangeRequest{Key: []byte("a")}))
+		}
+	})
+	open := slices.Sorted(maps.Keys(t.sides[0].watches.open))
+	if len(open) > 8 {
+		t.compareWatches()
+		for _, id := range open[t.Intn(3):] {
+			request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}}
+			t.sendToStreams("Watch/cancel", request, func(r *pb.WatchResponse) bool { return r.Canceled && r.WatchId == id })
+		}
+		return
+	}
+	create := &pb.WatchCreateRequest{
+		Key: t.key(), RangeEnd: t.rangeEnd(), PrevKv: t.chance(2), Fragment: t.chance(4), ProgressNotify: t.chance(4),
+		StartRevision: t.sometimes(2, min(t.someRevision(), t.revision+2)),
+	}
+	// etcd keeps the id of a watch that a compaction has ended. So only one that begins now gets an id of its own.
+	if create.StartRevision == 0 {
+		create.WatchId = t.sometimes(3, int64(1_000_000+t.Intn(4)))
+	}
+	for range t.sometimes(3, int64(t.Intn(3))) {
+		create.Filters = append(create.Filters, pb.WatchCreateRequest_FilterType(t.Intn(2)))
+	}
+	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
+	created := t.sendToStreams("Watch/create", request, func(r *pb.WatchResponse) bool { return r.Created })
+	if !created.Canceled && create.StartRevision > 0 && create.StartRevision < t.compacted {
+		for _, s := range t.sides {
+			s.watches.await(20*time.Second, func(r *pb.WatchResponse) bool { return r.Canceled && r.WatchId == created.WatchId })
+		}
+		// etcd reports no progress on the stream until the client has cancelled this watch too.
+		etcd := t.sides[0].watches
+		etcd.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: created.WatchId}}})
+		etcd.await(20*time.Second, func(r *pb.WatchResponse) bool { return r.Canceled && r.WatchId == created.WatchId })
+		t.outcomes["Watch/compacted"]++
+	}
+}
+
+// Waits until both streams report the present revision, and compares all that their watches have got.
+func (t *twin) compareWatches() {
+	t.as("root", func() {
+		// These puts pass the start of every watch.
+		for range 2 {
+			t.call("KV/Put", &pb.PutRequest{Key: []byte("c")}, &pb.PutResponse{})
+		}
+	})
+	progress := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
+	isPresent := func(r *pb.WatchResponse) bool {
+		return r.WatchId == -1 && !r.Created && r.Header.Revision == t.revision
+	}
+	for at, s := range t.sides {
+		for tries := 0; len(s.watches.open) > 0; tries++ {
+			s.watches.stream.Send(progress)
+			if s.watches.await(20*time.Millisecond, isPresent) != nil {
+				break
+			} else if tries == 1000 {
+				t.expectEqual(fmt.Sprint("progress: ", at != 0), fmt.Sprint("progress: ", at != 1))
+			}
+		}
+	}
+	etcd, kvraft := t.sides[0].watches.seen, t.sides[1].watches.seen
+	for _, id := range slices.Concat(slices.Collect(maps.Keys(etcd)), slices.Collect(maps.Keys(kvraft))) {
+		for at := range max(len(etcd[id]), len(kvraft[id])) {
+			from := func(seen []string) string {
+				return fmt.Sprint("watch ", id, ": ", strings.Join(seen[min(at, len(seen)):min(at+1, len(seen))], ""))
+			}
+			t.expectEqual(from(etcd[id]), from(kvraft[id]))
+		}
+	}
+	for _, events := range etcd {
+		t.outcomes["Watch/events"] += len(events)
+	}
+	clear(etcd)
+	clear(kvraft)
+}
