@@ -21,3 +21,19 @@ test("a cluster forgets old revisions by itself, and says which one is the oldes
   await world.wait(client.close());
   await world.stop();
 });
+
+test("with history.automatic false, only a client compacts", async () => {
+  const world = new World(3);
+  const history = { ...defaultHistory, revisions: 20, ageMs: 100, leastMs: 300, automatic: false };
+  for (const machine of world.machines) machine.start({ history });
+  await world.until(() => world.leader !== undefined, "a leader");
+  const client = world.client();
+  const revision = await world.wait(client.put("a", "first"));
+  for (let count = 0; count < 200; count++) await world.wait(client.put("a", `${count}`));
+  await world.run(10_000);
+  expect(await world.wait(client.get("a", { revision }))).toBe("first");
+  await world.wait(client.compact(revision + 1));
+  expect(await world.rejectionOf(client.get("a", { revision }))).toMatchObject({ code: "ErrCompacted" });
+  await world.wait(client.close());
+  await world.stop();
+});
