@@ -1,7 +1,8 @@
 /**
  * Keys and values in JSON. The name of a field tells its encoding: `value` holds text, `valueBase64` and `valueHex` digits.
  */
-import { type Bytes, type Encoding, fromBase64, fromHex, toUtf8 } from "../lib/bytes.ts";
+import { fromBase64 } from "../lib/base64.ts";
+import { type Bytes, type Encoding, fromHex, toUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { abridged } from "../lib/text.ts";
 

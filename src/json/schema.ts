@@ -12,7 +12,7 @@ import {
 import { Errors, ValueErrorType } from "@sinclair/typebox/errors";
 import { Check } from "@sinclair/typebox/value";
 import { suggest } from "../config/suggest.ts";
-import { fromBase64 } from "../lib/bytes.ts";
+import { fromBase64 } from "../lib/base64.ts";
 import { KvraftError } from "../lib/error.ts";
 import { abridged } from "../lib/text.ts";
 import { digitsWanted } from "./byte-fields.ts";

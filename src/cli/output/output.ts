@@ -1,7 +1,8 @@
 import { RequestSize } from "../../client/request-size.ts";
 import { formatSize } from "../../config/units.ts";
 import { digitsWanted } from "../../json/byte-fields.ts";
-import { type Bytes, fromBase64, fromHex, fromUtf8, toHex } from "../../lib/bytes.ts";
+import { fromBase64 } from "../../lib/base64.ts";
+import { type Bytes, fromHex, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged, withoutControls } from "../../lib/text.ts";
 import { bytesOfArgument } from "../argument-bytes.ts";
