@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { leaseKeysRead, leasesRead } from "../../../src/kv/lease/lease-read.ts";
+import { queryOf } from "../../../src/kv/query.ts";
 import type { RangeRead } from "../../../src/kv/range-read.ts";
 import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
 import { allKeys, isPermitted, type Request } from "../../../src/kv/users/permissions.ts";
@@ -18,6 +19,7 @@ const page = (reads: RangeRead["reads"], keys: RangeRead["keys"]) => ({
 const operations: Record<Operation["type"], Record<string, Operation>> = {
   get: { get: { type: "get", key } },
   range: { "read a range": { type: "range", range, reads: "count", limit: 0 } },
+  query: { "read a range over etcd's API": { type: "query", query: queryOf(range, {}) } },
   put: {
     "put, or change a time to live": put("k"),
     "put, with the previous value": put("k", { returnsPrevious: true }),
@@ -30,6 +32,14 @@ const operations: Record<Operation["type"], Record<string, Operation>> = {
   "delete-range": {
     "delete a range": { type: "delete-range", range, returnsPrevious: false },
     "delete a range, with the previous values": { type: "delete-range", range, returnsPrevious: true },
+  },
+  clear: {
+    "delete a range over etcd's API": { type: "clear", range, returnsPrevious: false },
+    "delete a range over etcd's API, with the previous values": {
+      type: "clear",
+      range,
+      returnsPrevious: true,
+    },
   },
   add: { increment: { type: "add", key, by: 1n } },
   grant: { "grant a lease": { type: "grant", lease, ttlMs: 1000 } },
