@@ -9,8 +9,9 @@ import type { Calls } from "./calls.ts";
 import { code, EtcdError } from "./errors.ts";
 import type { Client } from "./logins.ts";
 import type { Carrier, RunningCall } from "./running-call.ts";
-import { slackBytes, tokenOf } from "./wire/grpc-stream.ts";
+import { tokenOf } from "./wire/grpc-stream.ts";
 import { type Draft, decodeJson, encodeJson, type Message, type MessageName } from "./wire/messages.ts";
+import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./wire/request-limits.ts";
 
 /** A request of HTTP/1.1 or HTTP/2. */
 export interface PlainRequest {
@@ -39,11 +40,14 @@ export function errorResponse({ code, message }: EtcdError): HttpResponse {
 
 /** Answers a call whose requests and responses are JSON. A stream has one response on each line. */
 export async function answerJson(calls: Calls, method: Method, request: PlainRequest): Promise<HttpResponse> {
+  const { settings } = calls.host;
   // Base64 makes the request a third larger.
-  const body = await request.readBody(Math.ceil(((calls.host.settings.requestBytes + slackBytes) * 4) / 3));
+  const body = await request.readBody(Math.ceil((messageBytesMax(settings) * 4) / 3));
   let requests: Message<MessageName>[];
   try {
-    requests = parse(fromUtf8(body)).map((json) => decodeJson(method.input, json));
+    requests = parse(fromUtf8(body), method.input, fieldsMaxOf(settings)).map((json) =>
+      decodeJson(method.input, json),
+    );
   } catch (error) {
     return errorResponse(new EtcdError(code.invalidArgument, messageOf(error).slice(0, 500)));
   }
@@ -66,13 +70,15 @@ export async function answerJson(calls: Calls, method: Method, request: PlainReq
 }
 
 /** Parses objects that follow each other. Lease ids have more digits than a number of JavaScript, so these stay text. */
-function parse(text: string): JsonValue[] {
+function parse(text: string, name: MessageName, fieldsMax: number): JsonValue[] {
   const keepDigits = (_: string, value: unknown, context?: { readonly source: string }) =>
     typeof value === "number" && !Number.isSafeInteger(value) ? context!.source : value;
   const objects: JsonValue[] = [];
-  let [depth, start, isInString] = [0, 0, false];
+  let [depth, start, fields, isInString] = [0, 0, 0, false];
   for (let at = 0; at < text.length; at++) {
     const character = text[at];
+    if (!isInString && (character === "," || character === "{" || character === "[") && ++fields > fieldsMax)
+      throw tooManyFields(name);
     if (isInString && character === "\\") at++;
     else if (character === '"') isInString = !isInString;
     else if (!isInString && character === "{") depth++;

@@ -31,6 +31,8 @@ export interface StreamHandler {
 export interface Http2Owner {
   /** Takes bytes for the connection. */
   write(bytes: Bytes): void;
+  /** The client has sent its preface and settings. */
+  greeted(): void;
   opened(stream: Http2Stream, headers: HeaderBlock): StreamHandler;
   /** The client has broken the protocol, or has ended the session. The owner closes the connection. */
   ended(problem: string | undefined): void;
@@ -47,6 +49,11 @@ export interface Http2Session {
 const windowBytes = 1024 * 1024;
 /** Clients cancel calls at will, and each has its own deadline. The owner limits the work by the bytes that it feeds. */
 const unlimited = 1_000_000_000;
+/**
+ * gRPC for Go ends a connection with a GOAWAY that has this text. The frame names one of the client's own streams, which
+ * node:http2 reports as a protocol error.
+ */
+const goodbyeOfGo = Buffer.from("client transport shutdown");
 
 export function serveHttp2(owner: Http2Owner, streamsMax: number): Http2Session {
   const link = new Duplex({
@@ -65,7 +72,9 @@ export function serveHttp2(owner: Http2Owner, streamsMax: number): Http2Session 
   };
   const session = performServerHandshake(link, options);
   let problem: string | undefined;
+  let saidGoodbye = false;
   session.setLocalWindowSize(windowBytes);
+  session.once("remoteSettings", () => owner.greeted());
   session.on("stream", (raw, headers) => {
     const stream = new NodeStream(raw);
     stream.connect(owner.opened(stream, headers));
@@ -73,10 +82,13 @@ export function serveHttp2(owner: Http2Owner, streamsMax: number): Http2Session 
   session.on("error", (error) => {
     problem = error.message;
   });
-  session.on("close", () => owner.ended(problem));
+  session.on("close", () => owner.ended(saidGoodbye ? undefined : problem));
   link.on("error", ignore);
   return {
-    receive: (bytes) => void link.push(bytes),
+    receive: (bytes) => {
+      saidGoodbye = goodbyeOfGo.equals(bytes.subarray(-goodbyeOfGo.length));
+      link.push(bytes);
+    },
     goAway: () => void (session.destroyed || session.goaway(constants.NGHTTP2_NO_ERROR)),
     destroy: () => {
       session.destroy();

@@ -107,8 +107,8 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
     if (this.#watches.has(id)) return this.#refuse("mvcc: duplicate watch ID provided on the WatchStream");
     const kinds: EventKind[] = filters.includes(noDeletions) ? [] : ["delete", "expired"];
     if (!filters.includes(noPuts)) kinds.push("put");
-    // The request is kept without its keys, which are views of a larger buffer.
-    const watch = new EtcdWatch(this, id, { ...request, key: emptyBytes, rangeEnd: emptyBytes });
+    // The request is kept without its keys, which are views of a larger buffer, and its filters, which may be many.
+    const watch = new EtcdWatch(this, id, { ...request, key: emptyBytes, rangeEnd: emptyBytes, filters: [] });
     const { promise, resolve } = Promise.withResolvers<void>();
     const revision = db.knownRevision;
     this.#creation = { revision, answered: resolve };

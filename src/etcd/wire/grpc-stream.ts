@@ -9,7 +9,8 @@ import { code, EtcdError, ownError } from "../errors.ts";
 import type { Client } from "../logins.ts";
 import { methodsByPath } from "../methods.ts";
 import type { Carrier, RunningCall } from "../running-call.ts";
-import { type Draft, decode, encode, type MessageName } from "./messages.ts";
+import { type Draft, decode, encode, hasMoreFields, type MessageName } from "./messages.ts";
+import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts";
 
 /** The connection of a stream. */
 export interface GrpcConnection extends Source {
@@ -24,8 +25,6 @@ export interface GrpcConnection extends Source {
 
 /** Each message has a flag for compression and a length before it. */
 const prefixBytes = 5;
-/** gRPC accepts this much more than `etcd.requestBytes`, so that a request just above the limit gets etcd's own error. */
-export const slackBytes = 512 * 1024;
 const responseHeaders: HeaderBlock = { ":status": 200, "content-type": "application/grpc" };
 const success: HeaderBlock = { "grpc-status": "0" };
 const timeoutUnitsMs: Readonly<Record<string, number>> = {
@@ -190,7 +189,7 @@ export class GrpcStream implements StreamHandler, Carrier {
       );
     const length =
       input[at + 1]! * 0x100_0000 + ((input[at + 2]! << 16) | (input[at + 3]! << 8) | input[at + 4]!);
-    const lengthMax = this.source.calls.host.settings.requestBytes + slackBytes;
+    const lengthMax = messageBytesMax(this.source.calls.host.settings);
     if (length <= lengthMax) return length;
     throw new EtcdError(
       code.resourceExhausted,
@@ -199,11 +198,14 @@ export class GrpcStream implements StreamHandler, Carrier {
   }
 
   #decode(bytes: Bytes): ReturnType<typeof decode<MessageName>> {
+    const { input } = this.#method!;
     try {
-      return decode(this.#method!.input, new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
+      if (!hasMoreFields(input, bytes, fieldsMaxOf(this.source.calls.host.settings)))
+        return decode(input, new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
     } catch (error) {
       throw new EtcdError(code.internal, `grpc: error unmarshalling request: ${messageOf(error)}`);
     }
+    throw tooManyFields(input);
   }
 }
 

@@ -1,3 +1,4 @@
+import type { Timer } from "../../env/clock.ts";
 import {
   type HeaderBlock,
   type Http2Session,
@@ -5,6 +6,7 @@ import {
   type StreamHandler,
   serveHttp2,
 } from "../../env/net/http2.ts";
+import { receiveMsMax } from "../../port/http-limits.ts";
 import { ClientGone, type SocketStream } from "../../port/socket-stream.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { Calls } from "../calls.ts";
@@ -28,6 +30,8 @@ export class Http2Connection implements GrpcConnection {
   isOpen = true;
   readonly #socket: SocketStream;
   readonly #session: Http2Session;
+  /** Closes the connection unless its client greets in time. After that, a client may be silent for ever. */
+  readonly #greeting: Timer;
   readonly #streams = new Set<GrpcStream>();
   #heldBytes = 0;
   #queuedBytes = 0;
@@ -40,9 +44,11 @@ export class Http2Connection implements GrpcConnection {
     this.remote = socket.socket.remote;
     this.#socket = socket;
     socket.onSent = () => this.#sent();
+    this.#greeting = calls.host.env.clock.after(receiveMsMax, () => socket.terminate());
     this.#session = serveHttp2(
       {
         write: (bytes) => this.#ignoreGone(() => socket.write(bytes)),
+        greeted: () => this.#greeting.cancel(),
         opened: (stream, headers) => this.#opened(stream, headers),
         ended: (problem) => {
           socket.drain();
@@ -64,6 +70,7 @@ export class Http2Connection implements GrpcConnection {
       }
     } finally {
       this.isOpen = false;
+      this.#greeting.cancel();
       this.#session.destroy();
       for (const stream of this.#streams) stream.closed();
       this.calls.host.gateway.member?.db.left(this);

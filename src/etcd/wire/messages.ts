@@ -1,6 +1,7 @@
 import {
   create,
   createFileRegistry,
+  type DescField,
   type DescMessage,
   fromBinary,
   fromJson,
@@ -10,6 +11,7 @@ import {
   toJson,
 } from "@bufbuild/protobuf";
 import { protoCamelCase } from "@bufbuild/protobuf/reflect";
+import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import {
   FileDescriptorProtoSchema,
   FieldDescriptorProto_Label as Label,
@@ -97,6 +99,34 @@ const registry = createFileRegistry(
 
 function descriptorOf(name: MessageName): DescMessage {
   return registry.getMessage(name)!;
+}
+
+/** Tells whether a message has more than `fieldsMax` fields, at all depths together. Throws an Error as `decode` does. */
+export function hasMoreFields(name: MessageName, bytes: Bytes, fieldsMax: number): boolean {
+  if (bytes.length <= fieldsMax) return false;
+  const reader = new BinaryReader(bytes);
+  const open = [{ fields: descriptorOf(name).fields, end: bytes.length }];
+  let count = 0;
+  while (reader.pos < bytes.length && ++count <= fieldsMax) {
+    while (reader.pos >= open.at(-1)!.end) open.pop();
+    const [number, wireType] = reader.tag();
+    const field = open.at(-1)!.fields.find((each) => each.number === number);
+    // The decoder reads a known field by its declared type. Another wire type could hide fields from this count.
+    if (field !== undefined && !fits(field, wireType)) throw new Error(`wrong wire type for ${field.name}`);
+    if (field?.message !== undefined)
+      open.push({ fields: field.message.fields, end: reader.uint32() + reader.pos });
+    else if (field?.enum !== undefined && wireType === WireType.LengthDelimited)
+      count += reader.bytes().length;
+    else reader.skip(wireType, number);
+  }
+  return count > fieldsMax;
+}
+
+function fits({ proto: { type }, fieldKind }: DescField, wireType: WireType): boolean {
+  const hasLength = type === Type.MESSAGE || type === Type.BYTES || type === Type.STRING;
+  return wireType === WireType.LengthDelimited
+    ? hasLength || fieldKind === "list"
+    : wireType === WireType.Varint && !hasLength;
 }
 
 /** The bytes of the result are views of `bytes`. Throws an Error if they are no such message. */
