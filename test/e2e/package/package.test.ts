@@ -89,8 +89,8 @@ test("on Bun, a program starts a server and opens an embedded store, and both ke
 });
 
 test.each([
-  ["kvraft/leveldb", "level/embedded-level-db"],
-  ["kvraft/level", "level/kvraft-level"],
+  ["kvraft/leveldb", "embedded/embedded-level-db"],
+  ["kvraft/level", "embedded/kvraft-level"],
   ["kvraft/server", "server/embedded-server"],
 ])("on Node.js, an import from %s says that it needs Bun", async (entry, source) => {
   const names = Object.keys(await import(join(root, `src/${source}.ts`)));
