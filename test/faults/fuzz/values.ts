@@ -22,7 +22,7 @@ import { method } from "../../../src/rpc/method.ts";
 import { printable } from "../../../src/rpc/printable.ts";
 import type { Refusal } from "../../../src/rpc/reply.ts";
 import type { FormReply, FormRequest } from "../../../src/server/formation-messages.ts";
-import { randomTransaction } from "../../unit/kv/random-transaction.ts";
+import { randomTransaction, randomWideOperation } from "../../unit/kv/random-transaction.ts";
 import { randomBytes, randomId, randomNumber, randomText } from "./mutate.ts";
 
 /** Returns a copy of the written bytes. */
@@ -108,7 +108,9 @@ export function randomCommand(prng: Prng): Command {
     case "transaction": {
       const timed = { lease: () => "00000000000000a1", ttlMs: () => 10 + prng.u32(), atMs: () => prng.u32() };
       const drawn = { key, value, number: () => randomNumber(prng), ...(prng.chance(1, 2) ? { timed } : {}) };
-      return { type, ...head, transaction: randomTransaction(prng, drawn, 3) };
+      const transaction = randomTransaction(prng, drawn, 3);
+      const wide = prng.chance(1, 3) ? [randomWideOperation(prng, { ...drawn, timed })] : [];
+      return { type, ...head, transaction: { ...transaction, ifTrue: [...transaction.ifTrue, ...wide] } };
     }
     case "renew":
       return {

@@ -1,5 +1,6 @@
 import type { Prng } from "../../../src/env/prng.ts";
 import type { KeyRange } from "../../../src/kv/key-range.ts";
+import { queryOf } from "../../../src/kv/query.ts";
 import type { Comparison } from "../../../src/kv/transaction/comparison.ts";
 import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -111,4 +112,28 @@ export function fewKeys(prng: Prng, revision: () => number): Drawn {
     value: () => toUtf8(prng.pick(["", "x", "1", "-5", "007", "9223372036854775807", `${prng.u32()}`])),
     number: () => (prng.chance(1, 2) ? prng.int(0, 3) : prng.int(0, revision() + 1)),
   };
+}
+
+/** Returns a query, a clear or a revocation: the operations that can meet very many keys. */
+export function randomWideOperation(prng: Prng, drawn: Required<Drawn>): Operation {
+  const range = {
+    start: prng.chance(1, 2) ? new Uint8Array(0) : drawn.key(),
+    end: prng.chance(1, 2) ? undefined : drawn.key(),
+  };
+  if (prng.chance(1, 4)) return { type: "revoke", lease: drawn.timed.lease() };
+  if (prng.chance(1, 3)) return { type: "clear", range, returnsPrevious: prng.chance(1, 3) };
+  const bound = () => (prng.chance(1, 4) ? drawn.number() : 0);
+  const limit = prng.pick([0, 1, 3, 50]);
+  const query = queryOf(range, {
+    reads: prng.pick(["records", "heads", "count"]),
+    sortBy: prng.pick(["key", "key", "count", "created", "modified", "value"]),
+    isDescending: prng.chance(1, 3),
+    limit,
+    candidates: prng.chance(1, 4) ? limit + 1 : 0,
+    createdMin: bound(),
+    createdMax: bound(),
+    modifiedMin: bound(),
+    modifiedMax: bound(),
+  });
+  return { type: "query", query };
 }

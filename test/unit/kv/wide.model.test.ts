@@ -1,40 +1,16 @@
 import { expect, test } from "bun:test";
 import { wideLevel } from "../../../src/kv/feature-level.ts";
-import { queryOf } from "../../../src/kv/query.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { eachSeed } from "../leveldb/seed.ts";
-import { randomTransaction } from "./random-transaction.ts";
+import { randomTransaction, randomWideOperation } from "./random-transaction.ts";
 import { bytesOf, grant, head, leaseId, put, TimedReplica, transactionOf } from "./timed-replica.ts";
 import { TransactionModel } from "./transaction-model.ts";
 
 // Goal: queries, clears and revocations of many keys give what a simple model gives, among all other operations.
 
 const names = Array.from({ length: 300 }, (_, at) => `k${100 + at}`);
-
-function wideOperation(prng, drawn) {
-  const range = {
-    start: prng.chance(1, 2) ? new Uint8Array(0) : drawn.key(),
-    end: prng.chance(1, 2) ? undefined : drawn.key(),
-  };
-  if (prng.chance(1, 4)) return { type: "revoke", lease: drawn.timed.lease() };
-  if (prng.chance(1, 3)) return { type: "clear", range, returnsPrevious: prng.chance(1, 3) };
-  const bound = () => (prng.chance(1, 4) ? drawn.number() : 0);
-  const limit = prng.pick([0, 1, 3, 50]);
-  const query = queryOf(range, {
-    reads: prng.pick(["records", "heads", "count"]),
-    sortBy: prng.pick(["key", "key", "count", "created", "modified", "value"]),
-    isDescending: prng.chance(1, 3),
-    limit,
-    candidates: prng.chance(1, 4) ? limit + 1 : 0,
-    createdMin: bound(),
-    createdMax: bound(),
-    modifiedMin: bound(),
-    modifiedMax: bound(),
-  });
-  return { type: "query", query };
-}
 
 test("transactions with queries and clears behave like a simple model", () => {
   eachSeed(10, (prng) => {
@@ -82,9 +58,9 @@ test("transactions with queries and clears behave like a simple model", () => {
       const some = () => randomTransaction(prng, drawn, 2).ifTrue;
       const mixed = () => [
         ...some(),
-        wideOperation(prng, drawn),
+        randomWideOperation(prng, drawn),
         ...some(),
-        wideOperation(prng, drawn),
+        randomWideOperation(prng, drawn),
         ...some(),
       ];
       const inner = { type: "transaction", transaction: transactionOf(mixed()) };
