@@ -52,11 +52,14 @@ export const kvMethods: readonly Method[] = [
         0n
       )
         throw new EtcdError(code.unimplemented, "RangeStream does not support revision filters");
+      // Kubernetes stops reading at its limit, so the last rows must come with the revision and the count.
+      let last: readonly SelectedRow[] = [];
       const found = await runQuery(call, query, request.serializable, (rows) => {
-        call.send({ rangeResponse: { kvs: keyValuesOf(rows, query) } });
+        if (last.length > 0) call.send({ rangeResponse: { kvs: keyValuesOf(last, query) } });
+        last = rows;
         return call.room();
       });
-      call.send({ rangeResponse: endOfRange(call, found, []) });
+      call.send({ rangeResponse: endOfRange(call, found, keyValuesOf(last, query)) });
     },
   }),
   method({
