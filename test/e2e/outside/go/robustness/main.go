@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -39,9 +40,9 @@ func main() {
 	check("assumptions", linearization.Assumptions)
 	check("linearization", linearization.Linearization.Result)
 	history := historyOf(reports)
-	rest := validate.ValidateAndReturnVisualize(logger, config, withoutLinearizable(reports), history, time.Minute)
+	rest := validate.ValidateAndReturnVisualize(logger, config, onlyWatches(reports), history, time.Minute)
 	check("watches", rest.Watch)
-	check("reads of old revisions", rest.Serializable)
+	checkOldReads(reports, model.NewReplay(history))
 	operations, failed, events := 0, 0, 0
 	for _, each := range reports {
 		operations += len(each.KeyValue)
@@ -94,7 +95,7 @@ func run(endpoints []string, kind traffic.Traffic) []report.ClientReport {
 	return slices.Concat(reports, watchers.Reports())
 }
 
-// The validators of watches and old reads want etcd's log. The watches of all keys, one on each member, stand in for it:
+// The checks of watches and old reads want etcd's log. The watches of all keys, one on each member, stand in for it:
 // each revision becomes one transaction. The validators then hold every watch against that, these three too.
 func historyOf(reports []report.ClientReport) []model.EtcdRequest {
 	revisions := map[int64][]model.EtcdOperation{}
@@ -127,20 +128,37 @@ func historyOf(reports []report.ClientReport) []model.EtcdRequest {
 	return history
 }
 
-// Keeps the watches, the reads of old revisions, and the first read, which shows that the database was empty.
-func withoutLinearizable(reports []report.ClientReport) (kept []report.ClientReport) {
+// Keeps the watches, and the first read, which shows that the database was empty.
+func onlyWatches(reports []report.ClientReport) (kept []report.ClientReport) {
 	for _, each := range reports {
 		all := each.KeyValue
 		each.KeyValue = nil
 		for _, operation := range all {
 			request, response := operation.Input.(model.EtcdRequest), operation.Output.(model.MaybeEtcdResponse)
-			if request.Type == model.Range && (request.Range.Revision != 0 || response.Revision == 1) {
+			if request.Type == model.Range && response.Revision == 1 && request.Range.Revision == 0 {
 				each.KeyValue = append(each.KeyValue, operation)
 			}
 		}
 		kept = append(kept, each)
 	}
 	return kept
+}
+
+// etcd's validator of these runs only after a linearization with its log, so this asks its model directly.
+func checkOldReads(reports []report.ClientReport, replay *model.EtcdReplay) {
+	for _, each := range reports {
+		for _, operation := range each.KeyValue {
+			request, response := operation.Input.(model.EtcdRequest), operation.Output.(model.MaybeEtcdResponse)
+			if request.Type != model.Range || request.Range.Revision == 0 || response.Range == nil {
+				continue
+			}
+			state, err := replay.StateForRevision(request.Range.Revision)
+			must(err)
+			if _, wanted := state.Step(request); !reflect.DeepEqual(wanted.Range, response.Range) {
+				must(fmt.Errorf("the read %+v has got %+v; wanted %+v", request.Range, response.Range, wanted.Range))
+			}
+		}
+	}
 }
 
 func check(name string, result validate.Result) {

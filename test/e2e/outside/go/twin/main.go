@@ -1,4 +1,4 @@
-// The twin sends the same random requests to a real etcd and to kvraft, and ends at the first different answer.
+// The twin sends the same random requests to a real etcd and to kvraft, and fails if an answer differs.
 // It leaves out what docs/etcd.md lists as a difference. Both databases must be empty.
 package main
 
@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -31,15 +32,16 @@ type side struct {
 
 type twin struct {
 	*rand.Rand
-	sides     [2]*side
-	revision  int64
-	compacted int64
-	usersOn   bool
-	user      string
-	count     int
-	outcomes  map[string]int
-	recent    []string
-	planted   string
+	sides       [2]*side
+	revision    int64
+	compacted   int64
+	usersOn     bool
+	user        string
+	count       int
+	outcomes    map[string]int
+	recent      []string
+	planted     string
+	differences int
 }
 
 func main() {
@@ -53,6 +55,8 @@ func main() {
 	fmt.Println("seed", *seed)
 	t := &twin{Rand: rand.New(rand.NewSource(*seed)), revision: 1, user: "root", outcomes: map[string]int{}, planted: *planted}
 	t.sides = [2]*side{dial(*etcd), dial(*kvraft)}
+	// kvraft always has this role.
+	t.call("Auth/RoleAdd", &pb.AuthRoleAddRequest{Name: "root"}, &pb.AuthRoleAddResponse{})
 	t.openStreams()
 	for t.count < *requests {
 		switch dice := t.Intn(100); {
@@ -70,6 +74,9 @@ func main() {
 		}
 	}
 	t.compareWatches()
+	if t.differences > 0 {
+		os.Exit(1)
+	}
 	var lines []string
 	for outcome, count := range t.outcomes {
 		lines = append(lines, fmt.Sprintf("%s: %d", outcome, count))
@@ -87,11 +94,25 @@ func dial(addresses string) *side {
 	return s
 }
 
-// A linearizable read brings the new member up to date, so that a serializable one has a single right answer.
 func (t *twin) changeMember() {
 	s := t.sides[1]
 	s.member = s.members[t.Intn(len(s.members))]
-	t.as("root", func() { t.call("KV/Range", &pb.RangeRequest{Key: []byte("a")}, &pb.RangeResponse{}) })
+	t.catchUp(s.member)
+}
+
+// Brings a member of kvraft up to date, so that a serializable read has a single right answer.
+// As in etcd, a member that is behind judges a login by the users that it knows.
+func (t *twin) catchUp(member *grpc.ClientConn) {
+	t.as("root", func() {
+		for tries := 0; ; tries++ {
+			_, err := pb.NewKVClient(member).Range(t.contextOf(t.sides[1]), &pb.RangeRequest{Key: []byte("a")})
+			if err == nil || tries == 500 || !isForbidden(err.Error()) {
+				must(0, err)
+				return
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
 }
 
 func (t *twin) as(user string, run func()) {
@@ -116,6 +137,11 @@ func (t *twin) call(method string, request, response proto.Message) bool {
 }
 
 func (t *twin) both(method string, request, response proto.Message, send func(*side, proto.Message, proto.Message) error) bool {
+	// kvraft asks for no permission for an empty range, and for a login in a transaction without keys.
+	_, isTxn := request.(*pb.TxnRequest)
+	if t.usersOn && t.user != "root" && (hasEmptyRange(request.ProtoReflect()) || isTxn && !strings.Contains(text(request), "key:")) {
+		return false
+	}
 	t.count++
 	t.recent = append(t.recent[max(0, len(t.recent)-7):], fmt.Sprintf("%s as %q (users on: %v): %.600s", method, t.user, t.usersOn, text(request)))
 	responses := [2]proto.Message{response, response.ProtoReflect().New().Interface()}
@@ -133,6 +159,10 @@ func (t *twin) both(method string, request, response proto.Message, send func(*s
 			answers[at] = text(normalized(responses[at]))
 		}
 	}
+	if namesOtherFault(answers[0], answers[1]) {
+		t.outcomes["two faults, and kvraft names the other"]++
+		return false
+	}
 	t.expectEqual(answers[0], answers[1])
 	if strings.HasPrefix(answers[0], "error ") {
 		t.outcomes[fmt.Sprintf("%.90s", answers[0])]++
@@ -145,13 +175,40 @@ func (t *twin) both(method string, request, response proto.Message, send func(*s
 	return true
 }
 
+func hasEmptyRange(message protoreflect.Message) (found bool) {
+	if ranged, ok := message.Interface().(interface {
+		GetKey() []byte
+		GetRangeEnd() []byte
+	}); ok {
+		end := string(ranged.GetRangeEnd())
+		return end != "" && end != "\x00" && end <= string(ranged.GetKey())
+	}
+	eachPart(message, func(part protoreflect.Message) { found = found || hasEmptyRange(part) })
+	return found
+}
+
+func namesOtherFault(etcd, kvraft string) bool {
+	return isForbidden(etcd) && strings.HasSuffix(kvraft, "too large lease TTL") ||
+		(strings.HasPrefix(etcd, "error InvalidArgument") || strings.HasPrefix(etcd, "error Unimplemented")) && etcd != kvraft && strings.HasSuffix(kvraft, "invalid auth token") ||
+		strings.HasSuffix(etcd, "lease not found") && strings.HasSuffix(kvraft, "key not found")
+}
+
+func isForbidden(answer string) bool {
+	return slices.ContainsFunc([]string{"user name is empty", "permission denied", "invalid auth token"}, func(end string) bool {
+		return strings.HasSuffix(answer, end)
+	})
+}
+
 func (t *twin) expectEqual(etcd, kvraft string) {
 	if etcd == kvraft {
 		return
 	}
 	fmt.Printf("%s\nA difference at request %d, revision %d, compacted %d:\n  etcd:   %.3000s\n  kvraft: %.3000s\n",
 		strings.Join(t.recent, "\n"), t.count, t.revision, t.compacted, etcd, kvraft)
-	os.Exit(1)
+	// Two refusals leave the databases equal, so the run can find more.
+	if t.differences++; !strings.HasPrefix(etcd, "error ") || !strings.HasPrefix(kvraft, "error ") {
+		os.Exit(1)
+	}
 }
 
 // Returns a copy without what belongs to one cluster: ids, terms, tokens, and the passing of time.
@@ -178,13 +235,17 @@ func clearIds(message protoreflect.Message) {
 	if header, ok := message.Interface().(*pb.ResponseHeader); ok {
 		header.ClusterId, header.MemberId, header.RaftTerm = 0, 0, 0
 	}
+	eachPart(message, clearIds)
+}
+
+func eachPart(message protoreflect.Message, visit func(protoreflect.Message)) {
 	message.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		if field.Message() != nil && field.IsList() {
 			for at := range value.List().Len() {
-				clearIds(value.List().Get(at).Message())
+				visit(value.List().Get(at).Message())
 			}
 		} else if field.Message() != nil {
-			clearIds(value.Message())
+			visit(value.Message())
 		}
 		return true
 	})

@@ -81,12 +81,9 @@ func (t *twin) sendToStreams(name string, request *pb.WatchRequest, isAnswer fun
 
 func (t *twin) watchRequest() {
 	// A stream stays on its member, whose revision is in the answer.
-	s := t.sides[1]
-	t.as("root", func() {
-		for _, member := range s.members {
-			must(pb.NewKVClient(member).Range(t.contextOf(s), &pb.RangeRequest{Key: []byte("a")}))
-		}
-	})
+	for _, member := range t.sides[1].members {
+		t.catchUp(member)
+	}
 	open := slices.Sorted(maps.Keys(t.sides[0].watches.open))
 	if len(open) > 8 {
 		t.compareWatches()
@@ -99,6 +96,10 @@ func (t *twin) watchRequest() {
 	create := &pb.WatchCreateRequest{
 		Key: t.key(), RangeEnd: t.rangeEnd(), PrevKv: t.chance(2), Fragment: t.chance(4), ProgressNotify: t.chance(4),
 		StartRevision: t.sometimes(2, min(t.someRevision(), t.revision+2)),
+	}
+	// Revision 1 has no events, so kvraft still serves this watch.
+	if create.StartRevision == 1 && t.compacted == 2 {
+		create.StartRevision = 2
 	}
 	// etcd keeps the id of a watch that a compaction has ended. So only one that begins now gets an id of its own.
 	if create.StartRevision == 0 {
