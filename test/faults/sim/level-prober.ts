@@ -30,6 +30,8 @@ export class LevelProber {
   /** The place in `#ends` of the next try. */
   #next: number;
   readonly #tryMs: number;
+  /** The pause after a command that was carried out. Slow disks need a longer one, or the nodes are never equal. */
+  readonly #restMs: number;
 
   constructor(
     timeline: Timeline,
@@ -40,6 +42,7 @@ export class LevelProber {
     slownessMs: number,
   ) {
     this.#tryMs = tryMsMax + slownessMs;
+    this.#restMs = tryEveryMs + 3 * slownessMs;
     this.#process = new SimProcess(timeline, { name: "prober" });
     const env = { clock: this.#process, net: net.of(this.#process, "prober") };
     this.#ends = endsWithLogin(env, addresses, login);
@@ -53,7 +56,8 @@ export class LevelProber {
       this.#next = (this.#next + 1) % this.#ends.length;
       if (status === "ErrLevel") this.refused++;
       else if (status === "OK") this.done++;
-      await new Promise<void>((resolve) => this.#process.after(tryEveryMs, resolve));
+      const pauseMs = status === "OK" ? this.#restMs : tryEveryMs;
+      await new Promise<void>((resolve) => this.#process.after(pauseMs, resolve));
     }
   }
 
