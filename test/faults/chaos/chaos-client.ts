@@ -1,10 +1,13 @@
 import { type KVClient, KVError } from "../../../src/client/kv-client.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import type { Operation } from "../history/operation.ts";
+import { EtcdCallError, type EtcdClient } from "./etcd-client.ts";
 import type { Asked, KeySpace } from "./key-space.ts";
 import type { Recorder } from "./recorder.ts";
 import { sleep } from "./sleep.ts";
 import type { VersionLedger } from "./version-ledger.ts";
+
+type Connected = KVClient | EtcdClient;
 
 export interface ChaosClientOptions {
   readonly index: number;
@@ -12,8 +15,8 @@ export interface ChaosClientOptions {
   /** The number of requests at the same time, over one session. */
   readonly lanes: number;
   readonly thinkMsMax: number;
-  /** Makes a client of the library with a new session. */
-  readonly connect: () => KVClient;
+  /** Makes a client with a new session, or with new connections to the etcd port. */
+  readonly connect: () => Connected;
   readonly keySpace: KeySpace;
   readonly recorder: Recorder;
   readonly ledger: VersionLedger;
@@ -34,7 +37,7 @@ const valueBytesRare = 2_000;
 export class ChaosClient {
   readonly #options: ChaosClientOptions;
   readonly #name: string;
-  #client: KVClient;
+  #client: Connected;
   #requestsLeft: number;
   #values = 0;
 
@@ -82,21 +85,21 @@ export class ChaosClient {
 }
 
 /** Sends one request and returns its outcome. Throws when a server refuses the request, because all requests are valid. */
-export async function runOperation(client: KVClient, name: string, asked: Asked): Promise<Operation> {
+export async function runOperation(client: Connected, name: string, asked: Asked): Promise<Operation> {
   const { operation, key, value } = asked;
   const start = performance.now();
   try {
     const result = await call(client, asked);
     return { client: name, operation, key, value, ...result, start, end: endAfter(start), outcome: "ok" };
   } catch (error) {
-    if (!(error instanceof KVError) || error.outcome === "refused")
+    if (!(error instanceof KVError || error instanceof EtcdCallError) || error.outcome === "refused")
       throw new Error(`The ${operation} of "${key}" by ${name} was refused: ${error}`, { cause: error });
     const outcome = error.outcome === "unknown" ? "unknown" : "failed";
     return { client: name, operation, key, value, start, end: endAfter(start), outcome };
   }
 }
 
-async function call(client: KVClient, { operation, key, value }: Asked): Promise<Partial<Operation>> {
+async function call(client: Connected, { operation, key, value }: Asked): Promise<Partial<Operation>> {
   if (operation === "get") return { value: await client.get(key) };
   if (operation === "delete") return { existed: await client.delete(key) };
   await client.put(key, value ?? "");

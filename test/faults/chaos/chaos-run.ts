@@ -20,6 +20,7 @@ import { ChaosLeases } from "./chaos-leases.ts";
 import { ChaosPrograms } from "./chaos-program.ts";
 import { ChaosWatchers } from "./chaos-watchers.ts";
 import { DirectReader } from "./direct-reader.ts";
+import { EtcdClient } from "./etcd-client.ts";
 import type { Fault } from "./fault.ts";
 import { FaultStatistics } from "./fault-statistics.ts";
 import { FaultTrack } from "./fault-track.ts";
@@ -305,7 +306,18 @@ class ChaosRun {
     const recorder = this.#recorder;
     const ledger = this.#ledger;
     const keySpace = this.#keySpace;
-    return new ChaosClient({ index, prng, lanes, thinkMsMax, connect, keySpace, recorder, ledger });
+    const etcdAddresses = () => this.#nodes.members.map((place) => this.#cluster.etcdAddress(place));
+    const connectToEtcd = () => new EtcdClient(etcdAddresses(), this.#cluster.tls, timeoutMs, prng.int(0, 9));
+    return new ChaosClient({
+      index,
+      prng,
+      lanes,
+      thinkMsMax,
+      connect: plan.speaksEtcd ? connectToEtcd : connect,
+      keySpace,
+      recorder,
+      ledger,
+    });
   }
 
   async #runFaults(signal: AbortSignal): Promise<void> {
@@ -498,7 +510,12 @@ function overridesOf({ timings, ...world }: World, place: number): Overrides {
     ...{ memtableBytes, segmentBytes, logTailEntries, logTailBytes },
     connections: clientConnectionsMax,
   };
-  return { limits, history: { revisions: historyRevisions }, timings: timings[place % timings.length]! };
+  return {
+    limits,
+    etcd: {},
+    history: { revisions: historyRevisions },
+    timings: timings[place % timings.length]!,
+  };
 }
 
 function around(log: string, at: number): string {

@@ -17,6 +17,8 @@ export interface World {
 export type Timings = Readonly<Record<"heartbeat" | "electionMin" | "electionMax", string>>;
 
 export interface ClientPlan {
+  /** A third of the clients use the etcd port. */
+  readonly speaksEtcd: boolean;
   readonly lanes: number;
   readonly thinkMsMax: number;
   /**
@@ -45,13 +47,15 @@ const hastyTimeoutMs = 250;
 const hastyClients = 2;
 
 export function drawWorld(prng: Prng, nodes: number): World {
+  const clientCount = prng.int(5, 8);
   return {
     memtableBytes: prng.pick([4_096, 16_384, 65_536]),
     segmentBytes: prng.pick([8_192, 8_192, 32_768, 131_072]),
     logTailEntries: prng.pick([0, 20, 100]),
     logTailBytes: prng.pick([0, 16_384, 65_536]),
     timings: drawTimings(prng, nodes),
-    clients: Array.from({ length: prng.int(5, 8) }, (_, index) => ({
+    clients: Array.from({ length: clientCount }, (_, index) => ({
+      speaksEtcd: index >= clientCount - Math.round(clientCount / 3),
       lanes: prng.int(1, 3),
       thinkMsMax: prng.int(30, 140),
       timeoutMs: index < hastyClients ? hastyTimeoutMs : prng.pick([700, 1_500, 5_000, 10_000]),
