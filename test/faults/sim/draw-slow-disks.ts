@@ -5,7 +5,13 @@ import type { Incident, Plan } from "./plan.ts";
 /** Returns the world with the default timeouts, and with disks that all need about `writeMs` for a durable write. */
 export function withSlowDisks(plan: Plan, writeMs: number): Plan {
   const writeMsMin = Math.round(0.9 * writeMs);
-  const machines = plan.machines.map((machine) => ({ ...machine, writeMsMin, writeMsMax: writeMs }));
+  const machines = plan.machines.map((machine) => ({
+    ...machine,
+    writeMsMin,
+    writeMsMax: writeMs,
+    // The leader corrects each 100 ms of drift by an entry. With more drift, slow disks are never idle, nor the nodes equal.
+    clockRate: 1 + (machine.clockRate - 1) / 20,
+  }));
   const clients = plan.clients.map((client) => ({ ...client, timeoutMs: defaultTimeoutMs }));
   return { ...plan, machines, clients, timings: defaultTimings, slowWriteMs: writeMs };
 }
