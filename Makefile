@@ -158,12 +158,14 @@ format: $(STAMP) ## Rewrite the sources in the house format
 
 # `make bench NAME=x` runs test/bench/x.ts. The lines below are the list that it prints.
 #bench peers: kvraft in turns with dragonboat, etcd, NATS, rqlite, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
+#bench etcd: Puts and gets of etcd's Go client, in turns with etcd (needs Go): ROUNDS=5, SECONDS=3, CLIENTS=64
 #bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
 #bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
 #bench profile: The top functions and the counters of leader and follower: ONLY=put,get,scan, SECONDS=5, TOP=20
 #bench store: The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
 #bench compression: What the compression of the embedded store saves and costs: KEYS=300000, BLOCK=4096
 #bench data: Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
+#bench deletion: One deletion of many keys, and the end of a lease with many: KEYS=1000000, LEASED=100000
 #bench leases: Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
 #bench watch: Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
 #bench scrapes: The processor time of a scrape of /metrics
