@@ -34,9 +34,9 @@ async function startEtcdCluster() {
   return { urls, pids: members.map(({ child }) => child.pid) };
 }
 
-async function measure({ urls, pids }, operation, callers) {
+async function measure({ urls, pids }, operation, callers, forSeconds = seconds) {
   const beforeMs = totalCpuMs(pids);
-  const flags = [`-operation=${operation}`, `-callers=${callers}`, `-duration=${seconds}s`];
+  const flags = [`-operation=${operation}`, `-callers=${callers}`, `-duration=${forSeconds}s`];
   const [rate, count] = (await outputOf([load, `-endpoints=${urls}`, ...flags])).split(" ").map(Number);
   return { rate, micros: (1000 * (totalCpuMs(pids) - beforeMs)) / count };
 }
@@ -51,10 +51,10 @@ try {
   for (const callers of numbersOption("CLIENTS", [64]))
     for (const operation of ["put", "get"]) {
       const pairs = [];
-      // The first round warms up.
-      for (let round = 0; round <= rounds; round++)
+      for (const side of [ours, theirs]) await measure(side, operation, callers, numberOption("WARM_UP", 10));
+      for (let round = 0; round < rounds; round++)
         pairs.push([await measure(ours, operation, callers), await measure(theirs, operation, callers)]);
-      const figure = (of) => median(pairs.slice(1).map(of));
+      const figure = (of) => median(pairs.map(of));
       const both = (field) => [0, 1].map((side) => figure((pair) => pair[side][field]));
       rows.push([
         operation,

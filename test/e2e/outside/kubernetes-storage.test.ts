@@ -15,17 +15,32 @@ test("the storage tests of Kubernetes pass, each on a new cluster", async () => 
     async fetch({ url }) {
       await cluster?.[Symbol.asyncDispose]();
       const etcd = /ProgressNotify|Bookmark/.test(url) ? { progressInterval: "1s" } : {};
-      cluster = await Cluster.start({ etcd, history: { automatic: false } });
+      // These tests do not expect an election, so a busy machine must not cause one.
+      const timings = { electionMin: "1500ms", electionMax: "2s" };
+      cluster = await Cluster.start({ etcd, timings, history: { automatic: false } });
       return new Response(cluster.etcdUrls.join());
     },
   });
-  const { stdout: output, status } = await run(
-    [program, "-test.v", `-test.run=${process.env["STORAGE_TESTS"] ?? ""}`],
-    {
-      env: { EMPTY_CLUSTERS: clusters.url.href },
-    },
-  );
-  expect(status === 0 ? "" : output.replace(/^(=== | *--- PASS).*\n/gm, "")).toBe("");
+  const runTests = (pattern) =>
+    run([program, "-test.v", `-test.run=${pattern}`], { env: { EMPTY_CLUSTERS: clusters.url.href } });
+  const flawsOf = ({ stdout, stderr, status }) =>
+    status === 0 ? "" : stdout.replace(/^(=== | *--- PASS).*\n/gm, "") + stderr.slice(-3000);
+  const first = await runTests(process.env["STORAGE_TESTS"] ?? "");
+  let output = first.stdout;
+  const failed = [...output.matchAll(/^ {4}--- FAIL: (\S+)/gm)].map(([, name]) => name);
+  // Some tests of watches wait only 150 ms for an event. One that has missed it on a busy machine gets a second run.
+  if (
+    output.includes("events within specific time") &&
+    failed.length > 0 &&
+    failed.every((name) => name.includes("Watch"))
+  )
+    for (const name of failed) {
+      console.log(`${name} runs again`);
+      const second = await runTests(`^${name.replace("/", "$/^")}$`);
+      expect(flawsOf(second)).toBe("");
+      output += second.stdout;
+    }
+  else expect(flawsOf(first)).toBe("");
   const passed = output.match(/^ {4}--- PASS/gm).length;
   console.log(
     `${passed} storage tests passed, with ${output.match(/^ {8,}--- PASS/gm)?.length} cases in them`,
