@@ -10,5 +10,6 @@ export const canary: Canary = {
     },
   ],
   kinds: ["copy-beside"],
-  runsMax: 20,
+  // Few worlds show this fault.
+  runsMax: 400,
 };
