@@ -119,7 +119,9 @@ export const actions: readonly Action[] = [
     },
   ),
   action("put", "<key> <value>", 2, 2, lifetimeFlags, (call, self) => ({
-    ...{ type: "put", key: keyOf(call), returnsPrevious: false },
+    type: "put",
+    key: keyOf(call),
+    returnsPrevious: false,
     value: decodeArgument(call.positionals[1]!, call.settings.encoding, "value"),
     ...lifetimeOf(lifetimeIn(call, self)),
   })),
