@@ -13,7 +13,7 @@ import { installDebianPackages } from "./install.ts";
 // shortest one.
 
 const nginx = await installDebianPackages("nginx");
-const browser = await installDebianPackages("chromium", "fonts-dejavu-core");
+const browser = await installDebianPackages("chromium", "chromium-common", "fonts-dejavu-core");
 const manual = await Bun.file(join(import.meta.dir, "../../../docs/http.md")).text();
 const [manualPort, defaultPort] = freePorts(2);
 const proxies = [

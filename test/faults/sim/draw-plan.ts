@@ -112,8 +112,9 @@ function drawLevels(seed: number, options: DrawOptions): Plan {
   const prng = new Prng(seed ^ levelStream);
   const isLater = options.isStandard || options.isStatic || options.isFoundedEmpty;
   const isMixed = options.kinds?.includes("upgrade") ?? (!isLater && prng.chance(1, 5));
-  // A copy of an old machine is never upgraded, and would be refused.
-  const hasCopies = plan.incidents.some(({ kind }) => kind === "copy-beside");
+  // A copy of an old machine is never upgraded, and would be refused. And an upgrade takes a member away, which may be the
+  // only one that remembers what a set-back folder has forgotten.
+  const hasCopies = plan.incidents.some(({ kind }) => kind === "copy-beside" || kind === "set-back");
   return isMixed && !hasCopies ? withUpgrades(plan, prng) : plan;
 }
 

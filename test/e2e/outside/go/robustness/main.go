@@ -30,13 +30,13 @@ func main() {
 	endpoints := flag.String("endpoints", "", "")
 	name := flag.String("traffic", "etcd", "etcd or kubernetes")
 	flag.Parse()
-	// Each write with an unknown outcome multiplies the work of the validator.
+	// Writes should outlast an election, so that few outcomes are unknown.
 	traffic.RequestTimeout = 2 * time.Second
 	kind := kinds[*name]
 	reports := run(strings.Split(*endpoints, ","), kind)
 	config := validate.Config{ExpectRevisionUnique: kind.ExpectUniqueRevision()}
 	logger := zap.NewNop()
-	linearization := validate.ValidateAndReturnVisualize(logger, config, reports, nil, 5*time.Minute)
+	linearization := validate.ValidateAndReturnVisualize(logger, config, settled(reports), nil, 5*time.Minute)
 	check("assumptions", linearization.Assumptions)
 	check("linearization", linearization.Linearization.Result)
 	history := historyOf(reports)
