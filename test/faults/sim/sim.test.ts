@@ -20,6 +20,7 @@ import { addStoreWork, noStoreWork } from "./sim-workers.ts";
  * time.
  */
 const found: readonly (readonly [number, string])[] = [
+  [43786980505251, "the checker does not give the store of a leader with a slow disk its longer time"],
   [187, "a client with short deadlines leaves a leader that is only far away, again and again"],
   [
     260936047234668,

@@ -163,7 +163,11 @@ export class Simulation implements Observer {
     this.#state = new StateChecker(base, () => timeline.running?.nowMs ?? timeline.nowMs);
     this.#watchers = new SimWatchers(this, this.#loop, this.#state);
     this.#raft = new RaftChecker(ticks(electionMinMs), (raft) => this.#isAlive(raft), base?.entry);
-    this.#stores = new StoreChecker(ticks(electionMinMs), ticks(electionMaxMs));
+    this.#stores = new StoreChecker(
+      ticks(electionMinMs),
+      ticks(electionMaxMs),
+      ticks(plan.timings.diskStallMs),
+    );
     const { machines } = this;
     const haveVotes = plan.founders === machines.length && !changesMembers(plan);
     this.#time = new TimeChecker(machines, haveVotes, base?.leaseMs ?? 0);

@@ -16,14 +16,18 @@ const slackTicks = 10;
 export class StoreChecker {
   readonly #electionTicksMin: number;
   readonly #electionTicksMax: number;
+  readonly #diskStallTicks: number;
   /** The number of successive ticks at which the store hung and committed entries waited. */
   readonly #heldUp = new WeakMap<Raft, number>();
+  /** For how many ticks each core may wait for its store. A slow disk stretches this. */
+  readonly #patience = new WeakMap<Raft, number>();
   /** The last known role of each core. */
   readonly #roles = new WeakMap<Raft, string>();
   /** Leaders that had to transfer their leadership because their stores hung for too long. */
   hangingLeaders = 0;
 
-  constructor(electionTicksMin: number, electionTicksMax: number) {
+  constructor(electionTicksMin: number, electionTicksMax: number, diskStallTicks: number) {
+    this.#diskStallTicks = diskStallTicks;
     this.#electionTicksMin = electionTicksMin;
     this.#electionTicksMax = electionTicksMax;
   }
@@ -34,8 +38,14 @@ export class StoreChecker {
     const isHeldUp = isHanging && applied < Math.min(commit, durable);
     const ticks = isHeldUp ? (this.#heldUp.get(raft) ?? 0) + 1 : 0;
     this.#heldUp.set(raft, ticks);
+    const slowTicks = Math.min(6 * raft.writeTicks, this.#diskStallTicks);
+    const ticksMax = Math.max(
+      2 * this.#electionTicksMax,
+      slowTicks,
+      ticks > 1 ? this.#patience.get(raft)! : 0,
+    );
+    this.#patience.set(raft, ticksMax);
     if (!raft.isLeader || voters(raft.configuration).length === 1) return;
-    const ticksMax = 2 * this.#electionTicksMax;
     if (ticks === ticksMax) this.hangingLeaders++;
     assert(
       ticks <= ticksMax + this.#electionTicksMin + slackTicks,
