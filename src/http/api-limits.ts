@@ -18,6 +18,7 @@ export const connectionShares = {
   requests: 1 / 2,
   "event streams": 1 / 4,
   "checks of passwords": 1 / 8,
+  "requests for locks": 1 / 10,
   backups: 0,
 };
 /**
@@ -25,6 +26,8 @@ export const connectionShares = {
  * together. The fraction is low, because the server copies each body a few times.
  */
 export const bodyShareMax = 1 / 4;
+/** The maximum of the parameter `wait`, in ms. */
+export const lockWaitMsMax = 86_400_000;
 /** The interval, in ms, between progress events on a watch stream. They keep proxies from closing a quiet stream. */
 export const keepAliveEveryMs = 15_000;
 

@@ -32,7 +32,11 @@ interface ServerGateway {
   readonly usersAreOn: boolean;
   /** A revision that the cluster has certainly reached. */
   readonly revision: number;
-  accept(socket: Socket, login: Login | undefined): SocketHandler;
+  /** By how many ms the data of this member may be out of date. Undefined if that is unknown. */
+  readonly ageMs: number | undefined;
+  /** About when a revision was written, in ms since 1970. Undefined if this member's history does not have it. */
+  wallTimeOf(revision: number): number | undefined;
+  accept(socket: Socket, login: Login | undefined, readsStale: boolean): SocketHandler;
   logIn(
     credential: Credential,
     origin: { readonly remote: string; readonly certificateName?: string | undefined },

@@ -87,10 +87,12 @@ export class HttpServer {
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
     const release = guard.reserve(route.counts ?? "requests", body.length);
     const arrivedMs = host.env.clock.monotonicMs();
+    const ageMs = given.stale ? host.gateway.ageMs : undefined;
+    const age = ageMs === undefined ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
     let client: KVClient | undefined;
     let refusal: Status | undefined;
     try {
-      return await route.answer({
+      const response = await route.answer({
         host,
         given,
         headers: head.headers,
@@ -99,11 +101,14 @@ export class HttpServer {
         turns,
         guard,
         get client() {
-          client ??= clients.of(login, exchange);
+          client ??= clients.of({ login, readsStale: given.stale === true }, exchange);
           return client;
         },
       });
+      return age === undefined ? response : { ...response, headers: { ...response.headers, ...age } };
     } catch (error) {
+      // That a key is missing may be out of date, too.
+      if (error instanceof HttpError) Object.assign(error.headers, age);
       refusal = refusalOf(error);
       // The credentials were not checked, because users were off on this member. The leader knows better.
       if (refusal === "ErrUnauthenticated" && login === undefined && hasCredentials(head, exchange))
@@ -113,7 +118,7 @@ export class HttpServer {
       if (route.kind !== undefined)
         host.gateway.requestEnded("http", route.kind, arrivedMs, exchange.socket.remote, refusal);
       // An ordinary request frees its concurrency slot before the response is sent, so that slow readers cannot hold all
-      // slots. A watch or a backup keeps its slot until its response ends.
+      // slots. Other work, such as a watch, keeps its slot until its response ends.
       if (route.counts === undefined) release();
       else exchange.defer(release);
     }

@@ -7,6 +7,12 @@ import { busy } from "./api-errors.ts";
 import { callMsMax, clientIdleMsMax, clientsMax } from "./api-limits.ts";
 import type { HttpHost } from "./http-host.ts";
 
+/** Whose requests a connection to the own server carries, and whether its reads are stale reads. */
+interface Access {
+  readonly login: Login | undefined;
+  readonly readsStale: boolean;
+}
+
 interface Kept {
   readonly client: KVClient;
   /** The number of requests that use the client now. */
@@ -14,7 +20,7 @@ interface Kept {
   usedAtMs: number;
 }
 
-/** A pool of in-process KVClients that run HTTP requests. Requests with the same login and remote host share a client. */
+/** A pool of in-process KVClients that run HTTP requests. Requests with the same access and remote host share a client. */
 export class LocalClients {
   readonly #host: HttpHost;
   readonly #kept = new Map<string, Kept>();
@@ -26,12 +32,16 @@ export class LocalClients {
     this.#closeIdle();
   }
 
-  /** Returns the client for `login`, and keeps it open until `exchange` ends. Throws an HttpError if too many are in use. */
-  of(login: Login | undefined, exchange: Exchange): KVClient {
+  /**
+   * Returns the client for `access`, and keeps it open until `exchange` ends. Throws an HttpError if too many are in use.
+   */
+  of(access: Access, exchange: Exchange): KVClient {
+    const { login, readsStale } = access;
     const { remote } = exchange.socket;
     // Include the remote host in the pool key, so that the audit log attributes each request to the right machine.
-    const name = login === undefined ? "" : JSON.stringify([login, remote.replace(/:\d+$/, "")]);
-    const kept = this.#kept.get(name) ?? this.#open(name, login, remote);
+    const name =
+      login === undefined ? `${readsStale}` : JSON.stringify([access, remote.replace(/:\d+$/, "")]);
+    const kept = this.#kept.get(name) ?? this.#open(name, access, remote);
     kept.requests++;
     exchange.defer(() => {
       kept.requests--;
@@ -46,14 +56,14 @@ export class LocalClients {
     for (const name of this.#kept.keys()) this.#close(name);
   }
 
-  #open(name: string, login: Login | undefined, remote: string): Kept {
+  #open(name: string, access: Access, remote: string): Kept {
     if (this.#sweep === undefined) throw busy("this server is stopping");
     if (this.#kept.size >= clientsMax) this.#makeRoom();
     const { clock } = this.#host.env;
     const env = {
       clock,
-      net: localDialer(clock, login === undefined ? "the HTTP port" : remote, (socket) =>
-        this.#host.gateway.accept(socket, login),
+      net: localDialer(clock, access.login === undefined ? "the HTTP port" : remote, (socket) =>
+        this.#host.gateway.accept(socket, access.login, access.readsStale),
       ),
     };
     const client = new KVClient(clientEndsOf([this.#host.address], env), {

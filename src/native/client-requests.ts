@@ -290,7 +290,7 @@ abstract class ReadRequest extends ClientRequest {
   leaseMs = 0;
 
   get isStale(): boolean {
-    return (this.options & isStale) !== 0;
+    return (this.options & isStale) !== 0 || this.connection.context?.readsStale === true;
   }
 }
 

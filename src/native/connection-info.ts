@@ -51,4 +51,6 @@ export interface ConnectionInfo {
   isDirty: boolean;
   /** The user who has last logged in on this connection. */
   login?: Login | undefined;
+  /** Whether all reads are stale reads. Only a connection of the HTTP port has this. */
+  readsStale?: boolean;
 }

@@ -1,4 +1,5 @@
 import type { Socket, SocketHandler } from "../env/net/net.ts";
+import { newEventIterator, rowOf } from "../kv/history/event-reader.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
@@ -28,7 +29,7 @@ export interface PeerAnswer {
 export class Gateway {
   readonly #ports: ServerPorts;
   readonly #node: () => Node | undefined;
-  readonly #logins = new WeakMap<SocketHandler, Login | undefined>();
+  readonly #accesses = new WeakMap<SocketHandler, Pick<ConnectionInfo, "login" | "readsStale">>();
   #answers: Promise<PeerAnswer[]> | undefined;
 
   constructor(ports: ServerPorts, node: () => Node | undefined) {
@@ -83,6 +84,32 @@ export class Gateway {
     return this.#node()?.replica.machine.revision ?? 0;
   }
 
+  /** By how many ms this node's copy of the state may be out of date. Undefined if that is unknown. */
+  get ageMs(): number | undefined {
+    const ageMs = this.#node()?.replica.freshness.ageMs;
+    return ageMs === "unknown" ? undefined : ageMs;
+  }
+
+  /**
+   * Returns when the row of events with `revision` was begun, in ms since 1970. That is up to a minute before the revision.
+   * Returns undefined if this node's history does not have the revision.
+   */
+  wallTimeOf(revision: number): number | undefined {
+    if (revision > this.revision) return undefined;
+    const { machine, store } = this.#node()!.replica;
+    if (revision <= machine.compactRevision) return undefined;
+    const leaseMs = machine.timeOf(revision);
+    const iterator = newEventIterator(store);
+    try {
+      const row = rowOf(iterator, revision);
+      if (row?.timeMs === leaseMs) return row.wallMs;
+    } finally {
+      iterator.close();
+    }
+    // The newest row is only in memory. For older rows this sum would be too late, because the lease clock stops in outages.
+    return leaseMs + machine.wallOffsetMs;
+  }
+
   /**
    * Checks an HTTP client's credential, with the same throttling and audit logging as for clients of the native protocol.
    */
@@ -98,21 +125,20 @@ export class Gateway {
   }
 
   /** Accepts an in-process socket as a client connection that is already authenticated as `login`. */
-  accept(socket: Socket, login: Login | undefined): SocketHandler {
+  accept(socket: Socket, login: Login | undefined, readsStale = false): SocketHandler {
     const link = this.#ports.accept(socket);
-    this.#logins.set(link, login);
+    this.#accesses.set(link, { login, readsStale });
     return link;
   }
 
   /**
    * Called after each handshake. Affects only the in-process connections that carry HTTP requests (see `accept`). Gives such
-   * a connection the login of its HTTP client. Also turns off its request metrics, because `requestEnded` already counts the
-   * HTTP requests.
+   * a connection the login of its HTTP client. Also turns off its request metrics, because `requestEnded` already counts
+   * the HTTP requests.
    */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
-    if (!this.#logins.has(link)) return;
-    context!.login = this.#logins.get(link);
-    context!.series = undefined;
+    const access = this.#accesses.get(link);
+    if (access !== undefined) Object.assign(context!, access, { series: undefined });
   }
 
   /** Counts a request of a side port in the metrics, and logs it if it was slow. */

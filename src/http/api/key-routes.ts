@@ -1,11 +1,12 @@
 import { type Comparison, compare, type KeyRecord, operations } from "../../client/kv-client.ts";
 import { KVError } from "../../client/kv-error.ts";
 import { NewTransaction } from "../../client/writes/transaction-builder.ts";
+import { isUtf8 } from "../../env/is-utf8.ts";
 import { parseTransaction } from "../../json/transaction.ts";
 import { resultJson } from "../../json/transaction-result.ts";
-import { type Bytes, concatBytes } from "../../lib/bytes.ts";
+import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { HttpError } from "../../port/http-error.ts";
+import { badRequest, HttpError } from "../../port/http-error.ts";
 import { type HeaderFields, type HttpResponse, jsonResponse } from "../../port/response.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import { type Tags, tagsOf } from "./preconditions.ts";
@@ -20,7 +21,7 @@ export const keyRoutes: readonly Route[] = [
     name: "get",
     kind: "get",
     summary: "Read the value of a key. The headers have its revisions, its lease and its expiry",
-    query: ["revision", "encoding"],
+    query: ["revision", "stale", "encoding"],
     responses: { 200: "application/octet-stream", 304: "" },
     answer: get,
   },
@@ -46,6 +47,16 @@ export const keyRoutes: readonly Route[] = [
     answer: deleteKey,
   },
   {
+    method: "DELETE",
+    path: "/v1/kv",
+    name: "deletePrefix",
+    kind: "delete",
+    summary: "Delete the keys with a prefix. More than 10,000 keys take several transactions",
+    query: ["prefix", "all", "encoding"],
+    responses: { 200: "Deleted" },
+    answer: deletePrefix,
+  },
+  {
     method: "POST",
     path: "/v1/txn",
     name: "transaction",
@@ -62,10 +73,19 @@ export function keyAfter(key: Bytes): Bytes {
   return concatBytes([key, Uint8Array.of(0)]);
 }
 
+export function atRevision(revision: number | undefined): { readonly revision?: number } {
+  return revision === undefined ? {} : { revision };
+}
+
 async function get({ client, given, headers }: ApiCall): Promise<HttpResponse> {
   const [match, noneMatch] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
   // Read the key with a scan, because `getRecord` does not return the database revision, which the response needs.
-  const scan = client.scan({ ...given, start: given.key!, end: keyAfter(given.key!), limit: 1 });
+  const scan = client.scan({
+    ...atRevision(given.revision),
+    start: given.key!,
+    end: keyAfter(given.key!),
+    limit: 1,
+  });
   const [record] = await Array.fromAsync(scan);
   const revision = scan.revision!;
   if (record === undefined) throw noKey(revision);
@@ -73,11 +93,9 @@ async function get({ client, given, headers }: ApiCall): Promise<HttpResponse> {
   if (match !== undefined && !matches(match)) throw conditionFalse(revision);
   const fields = headersOf(record, revision);
   if (noneMatch !== undefined && matches(noneMatch)) return { status: 304, headers: fields, body: "" };
-  return {
-    status: 200,
-    headers: { "Content-Type": "application/octet-stream", ...fields },
-    body: record.value,
-  };
+  // Without a charset, some clients guess one, and garble the text.
+  const type = `application/octet-stream${isUtf8(record.value) ? "; charset=utf-8" : ""}`;
+  return { status: 200, headers: { "Content-Type": type, ...fields }, body: record.value };
 }
 
 function headersOf({ created, modified, count, lease, expires }: KeyRecord, revision: number): HeaderFields {
@@ -141,6 +159,13 @@ async function deleteKey(call: ApiCall): Promise<HttpResponse> {
   if (!done.isTrue) throw done.results[0]!.isTrue ? noKey(revision) : conditionFalse(revision);
   if (!done.results[0]) throw noKey(revision);
   return jsonResponse({ revision }, 200, { "Kvraft-Revision": `${revision}` });
+}
+
+async function deletePrefix({ client, given: { prefix = emptyBytes, all } }: ApiCall): Promise<HttpResponse> {
+  // An empty prefix is mostly an unset variable of a script.
+  if (prefix.length === 0 && all !== true)
+    throw badRequest("prefix is empty or missing; give one, or add all=1 to delete all keys");
+  return jsonResponse({ deleted: await client.deleteRange({ prefix }) });
 }
 
 async function transaction(call: ApiCall): Promise<HttpResponse> {

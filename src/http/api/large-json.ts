@@ -24,6 +24,14 @@ export function isOnePiece(json: unknown): boolean {
   return lengthOf(json) <= jsonPieceLength;
 }
 
+/** Escapes the line ends of Unicode in JSON. Python's `iter_lines` would cut an event in two at them. */
+export function asOneLine(json: string): string {
+  return json.replace(
+    /[\u0085\u2028\u2029]/g,
+    (end) => `\\u${end.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
 /** Returns a response body that encodes and writes `json` piece by piece, followed by a line feed. */
 export function jsonLineStream({ turns, exchange }: ApiCall, json: object): BodyStream {
   return async (write) => {
@@ -39,7 +47,7 @@ export function jsonLineStream({ turns, exchange }: ApiCall, json: object): Body
           isDone = done;
           text += value;
         }
-        return toUtf8(text);
+        return toUtf8(asOneLine(text));
       });
       await write(bytes);
     }

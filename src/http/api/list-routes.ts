@@ -1,11 +1,11 @@
 import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { KeyVersion, ScannedRecord } from "../../client/kv-client.ts";
 import { jsonField, recordJson, versionJson } from "../../json/records.ts";
-import { rangeOfPrefix } from "../../kv/key-range.ts";
-import { type Bytes, compareBytes, toHex } from "../../lib/bytes.ts";
+import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
+import { type Bytes, compareBytes, emptyBytes, toHex } from "../../lib/bytes.ts";
 import { badRequest } from "../../port/http-error.ts";
-import type { HttpResponse } from "../../port/response.ts";
-import { keyAfter } from "./key-routes.ts";
+import { type HttpResponse, jsonResponse } from "../../port/response.ts";
+import { atRevision, keyAfter } from "./key-routes.ts";
 import { ListPage } from "./list-page.ts";
 import type { Given } from "./parameters.ts";
 import { pathPrefixOf } from "./path-prefix.ts";
@@ -17,10 +17,23 @@ export const listRoutes: readonly Route[] = [
     path: "/v1/kv",
     name: "list",
     kind: "range",
-    summary: "List keys in order, one page at a time",
-    query: ["prefix", "start", "end", "after", "limit", "keys", "separator", "revision", "encoding"],
+    summary: "List keys in order, one page at a time, or count them",
+    query: [
+      "prefix",
+      "start",
+      "end",
+      "after",
+      "limit",
+      "keys",
+      "separator",
+      "reverse",
+      "count",
+      "revision",
+      "stale",
+      "encoding",
+    ],
     responses: { 200: "RecordList" },
-    answer: list,
+    answer: (call) => (call.given.count ? count(call) : list(call)),
   },
   {
     method: "GET",
@@ -28,7 +41,7 @@ export const listRoutes: readonly Route[] = [
     name: "history",
     kind: "range",
     summary: "List the versions of a key, the newest first",
-    query: ["limit", "revision", "encoding"],
+    query: ["limit", "revision", "stale", "encoding"],
     responses: { 200: "History" },
     answer: history,
   },
@@ -46,8 +59,8 @@ async function list(call: ApiCall): Promise<HttpResponse> {
     throw badRequest("separator is empty; give one such as /, or leave it out");
   const path = `${pathPrefixOf(call)}/v1/kv`;
   const page = new ListPage<ScannedRecord | Bytes>(call);
-  const { revision, next } = await readRange(call, page);
-  const nextQuery = next && queryOf({ ...given, revision, start: next });
+  const { revision, rest } = await readRange(call, page);
+  const nextQuery = rest && queryOf({ ...given, revision, ...boundsOf(rest) });
   const records = page.rows.filter((row): row is ScannedRecord => !(row instanceof Uint8Array));
   const folders = page.rows.filter((row) => row instanceof Uint8Array);
   return page.response(
@@ -62,34 +75,53 @@ async function list(call: ApiCall): Promise<HttpResponse> {
   );
 }
 
+async function count({ client, given }: ApiCall): Promise<HttpResponse> {
+  const other = (["limit", "keys", "separator", "reverse"] as const).find((name) => given[name]);
+  if (other !== undefined) throw badRequest(`count and ${other} do not go together; leave one of them out`);
+  const range = boundsOf(wantedRange(given));
+  // Only a scan tells its revision.
+  const scan = client.scan({ ...range, ...atRevision(given.revision), limit: 1, keysOnly: true });
+  await Array.fromAsync(scan);
+  const revision = scan.revision!;
+  const json = { revision, count: await client.count({ ...range, revision }), records: [], more: false };
+  return jsonResponse(json, 200, { "Kvraft-Revision": `${revision}` });
+}
+
+function wantedRange({ prefix = emptyBytes, start = emptyBytes, end, after }: Given): KeyRange {
+  const first = after !== undefined && compareBytes(after, start) >= 0 ? keyAfter(after) : start;
+  return rangeOf({ prefix, ...boundsOf({ start: first, end }) });
+}
+
+function boundsOf({ start, end }: KeyRange): { readonly start: Bytes; readonly end?: Bytes } {
+  return end === undefined ? { start } : { start, end };
+}
+
 /**
- * Fills `page` with the keys of the requested range, all read at the same revision. In the result, `next` is the first key
- * that did not fit into the page.
+ * Fills `page` with the keys of the requested range, all read at the same revision. In the result, `rest` is the part of
+ * the range that did not fit into the page.
  */
 async function readRange(
   { client, given }: ApiCall,
   page: ListPage<ScannedRecord | Bytes>,
-): Promise<{ revision: number; next?: Bytes }> {
+): Promise<{ revision: number; rest?: KeyRange }> {
   const limit = given.separator === undefined ? page.rowsMax + 1 : keysPerFolderScan;
-  let start: Bytes | undefined = rangeOf(given).start;
-  if (given.after !== undefined && compareBytes(given.after, start) >= 0) start = keyAfter(given.after);
+  const options = { limit, keysOnly: given.keys === true, reverse: given.reverse === true };
+  let { start, end } = wantedRange(given);
   let { revision } = given;
-  for (let count = limit; count === limit && start !== undefined; ) {
-    const scan = client.scan({
-      ...given,
-      ...(revision && { revision }),
-      start,
-      limit,
-      keysOnly: given.keys === true,
-    });
+  for (let count = limit; count === limit; ) {
+    const scan = client.scan({ ...options, ...boundsOf({ start, end }), ...atRevision(revision) });
     count = 0;
     for await (const record of scan) {
+      const { key, value } = record;
       count++;
-      if (start === undefined || compareBytes(record.key, start) < 0) continue;
-      const folder = folderOf(record.key, given);
-      if (!page.add(folder ?? record, record.key.length + record.value.length))
-        return { revision: scan.revision!, next: record.key };
-      start = folder === undefined ? keyAfter(record.key) : rangeOfPrefix(folder).end;
+      if (options.reverse ? end && compareBytes(key, end) >= 0 : compareBytes(key, start) < 0) continue;
+      const folder = folderOf(key, given);
+      if (!page.add(folder ?? record, key.length + value.length))
+        return { revision: scan.revision!, rest: { start: options.reverse ? start : key, end } };
+      const next = folder === undefined ? keyAfter(key) : rangeOfPrefix(folder).end;
+      if (options.reverse) end = folder ?? key;
+      else if (next === undefined) return { revision: scan.revision! };
+      else start = next;
     }
     revision = scan.revision;
   }
@@ -110,9 +142,20 @@ function queryOf({ after: _, ...given }: Given): string {
 }
 
 async function history(call: ApiCall): Promise<HttpResponse> {
-  const key = call.given.key!;
-  const page = new ListPage<KeyVersion>(call);
-  for await (const version of call.client.versions(key, { ...call.given, limit: page.rowsMax + 1 }))
-    if (!page.add(version, key.length + version.value.length)) break;
-  return page.response(() => ({ versions: page.rows.map((version) => versionJson(key, version)) }));
+  const { client, given, host, turns } = call;
+  const key = given.key!;
+  const page = new ListPage<{ version: KeyVersion; timeMs: number | undefined }>(call);
+  for await (const version of client.versions(key, {
+    ...atRevision(given.revision),
+    limit: page.rowsMax + 1,
+  })) {
+    const timeMs = await turns.run(() => host.gateway.wallTimeOf(version.revision));
+    if (!page.add({ version, timeMs }, key.length + version.value.length)) break;
+  }
+  return page.response(() => ({
+    versions: page.rows.map(({ version, timeMs }) => ({
+      ...versionJson(key, version),
+      time: timeMs === undefined ? undefined : new Date(timeMs).toISOString(),
+    })),
+  }));
 }

@@ -28,6 +28,8 @@ const recordHeaders = {
   "Kvraft-Count": "How often the key was written since it was created.",
   "Kvraft-Lease": "The id of the lease, if the key has one.",
   "Kvraft-Expires": "When the key expires, if it has a time to live.",
+  "Kvraft-Age-Ms":
+    "For a stale read: by how many milliseconds the data may be out of date, if that is known.",
 };
 
 const failures = {
@@ -35,7 +37,7 @@ const failures = {
   401: "The request needs a login, or its credentials are wrong.",
   403: "The request is not allowed.",
   404: "The thing does not exist.",
-  409: "The request does not fit the present data. Nothing was changed.",
+  409: "The request does not fit the present data, or the lock is taken. Nothing was changed.",
   410: "The revision is compacted, or the event id is not of this cluster.",
   412: "The condition is false. Nothing was changed.",
   413: "A key, a value, the body or the result is too large.",

@@ -5,7 +5,7 @@ import { parseDuration } from "../../config/units.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { type Bytes, fromHex, fromUtf8Strict } from "../../lib/bytes.ts";
 import { badRequest, quoted } from "../../port/http-error.ts";
-import { listRowsDefault, listRowsMax } from "../api-limits.ts";
+import { listRowsDefault, listRowsMax, lockWaitMsMax } from "../api-limits.ts";
 
 interface Parameter<Value> {
   readonly description: string;
@@ -60,8 +60,20 @@ export const leaseTtl = {
   schema: { type: "string", pattern: `^${duration}$`, examples: ["10s"] },
 };
 
+/** The parameter `lease` of a lock. */
+export const lockLease = {
+  description: "The id of the lease that holds the lock. Each contender needs its own.",
+  schema: { type: "string", pattern: "^[0-9a-f]{16}$" },
+};
+
+/** Returns the milliseconds of a duration. A bare number is refused, because people mean seconds by it. */
+function msOf(text: string): number | undefined {
+  return text.length > 64 || /\d\s*$/.test(text) ? undefined : parseDuration(text);
+}
+
 export const parameters = {
   key: bytes("The key."),
+  name: bytes("The name of the lock."),
   prefix: bytes("Only keys that begin with these bytes."),
   start: bytes("Only this key and higher keys."),
   end: bytes("Only keys below this key."),
@@ -71,9 +83,14 @@ export const parameters = {
   from: whole("The first revision whose changes are wanted. Default: the next revision."),
   limit: whole(`The maximum number of rows. Default: ${listRowsDefault}.`, listRowsMax),
   keys: flag("Lists only the keys."),
+  count: flag("Counts the keys of the range instead of listing them."),
+  reverse: flag("Lists the highest key first."),
+  stale: flag("Reads the data of this member, even without a majority. The newest writes may be missing."),
+  all: flag("Allows an empty prefix, which deletes all keys."),
   previous: flag("Adds the record that the key had before the change."),
   verbose: flag("Lists the checks that pass, too."),
   check: name("The name of one check.", "leader"),
+  holder: name("Tells others who holds the lock. It becomes the value of the lock's key.", "worker-1"),
   user: name("The name of the user.", "alice"),
   role: name("The name of the role.", "readers"),
   encoding: {
@@ -88,8 +105,17 @@ export const parameters = {
     schema: { type: "string", pattern: `^(keep|${duration})$`, examples: ["10s"] },
     wanted: "a duration with a unit, from 10ms to 10 years, such as 30s",
     parse: (text): number | "keep" | undefined => {
-      const ms = /\d\s*$/.test(text.slice(0, 64)) ? 0 : (parseDuration(text.slice(0, 64)) ?? 0);
+      const ms = msOf(text) ?? 0;
       return text === "keep" ? text : ms >= ttlMsMin && ms <= ttlMsMax ? ms : undefined;
+    },
+  },
+  wait: {
+    description: "How long to wait for the lock, such as 10s. Default: not at all.",
+    schema: { type: "string", pattern: `^${duration}$`, examples: ["1s"] },
+    wanted: "a duration with a unit, up to 24h, such as 10s",
+    parse: (text) => {
+      const ms = text === "0" ? 0 : msOf(text);
+      return ms !== undefined && ms <= lockWaitMsMax ? ms : undefined;
     },
   },
   lease: {

@@ -24,7 +24,7 @@ export interface ApiCall {
 /** One operation of the API. The router and the OpenAPI document both come from the list of routes. */
 export interface Route {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** The URL path, with parameters in braces: `/v1/kv/{key}`. Only `{key}` may be empty or contain slashes. */
+  /** The URL path, with parameters in braces: `/v1/kv/{key}`. Only `{key}` and `{name}` may be empty or contain slashes. */
   readonly path: string;
   /** The OpenAPI `operationId`, which client generators use as the method name. */
   readonly name: string;

@@ -7,6 +7,7 @@ import { healthRoutes } from "./health-routes.ts";
 import { keyRoutes } from "./key-routes.ts";
 import { leaseRoutes } from "./lease-routes.ts";
 import { listRoutes } from "./list-routes.ts";
+import { lockRoutes } from "./lock-routes.ts";
 import { openApiDocument } from "./open-api.ts";
 import { pathPrefixOf } from "./path-prefix.ts";
 import type { Route } from "./route.ts";
@@ -18,6 +19,7 @@ export const routes: readonly Route[] = [
   ...listRoutes,
   watchRoute,
   ...leaseRoutes,
+  ...lockRoutes,
   ...clusterRoutes,
   ...userRoutes,
   ...healthRoutes,
@@ -49,7 +51,7 @@ export const routes: readonly Route[] = [
 const patterns = routes.map(({ path }) => {
   const source = path
     .replaceAll(".", "\\.")
-    .replace("{key}", "(?<key>.*)")
+    .replace(/\{(key|name)\}/, "(?<$1>.*)")
     .replaceAll(/\{(\w+)\}/g, "(?<$1>[^/]+)");
   return new RegExp(`^${source}$`);
 });

@@ -35,9 +35,15 @@ export const schemas = {
   Done: open({ ok: truth }),
   Revision: open({ revision: whole }),
   Record: open({}, record),
-  RecordList: open({ revision: whole, records, more: truth }, { folders: keys, next: text, nextQuery: text }),
+  RecordList: open(
+    { revision: whole, records, more: truth },
+    { folders: keys, next: text, nextQuery: text, count: whole },
+  ),
+  Deleted: open({ deleted: whole }),
   History: open({
-    versions: listOf(open({ type: oneOf("put", "delete"), revision: whole }, record)),
+    versions: listOf(
+      open({ type: oneOf("put", "delete"), revision: whole }, { ...record, time: record.expires }),
+    ),
     more: truth,
   }),
   ...transactionSchemas,
@@ -52,6 +58,7 @@ export const schemas = {
     locks: listOf(open({ holder: named("Record"), waiters: records }, bytes("name"))),
     more: truth,
   }),
+  HeldLock: open({ fence: whole }, bytes("key")),
   Status: open(
     {
       leader: textOrNull,

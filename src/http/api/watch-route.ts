@@ -16,7 +16,7 @@ import { badRequest, HttpError, quoted } from "../../port/http-error.ts";
 import type { BodyStream, HttpResponse } from "../../port/response.ts";
 import { httpErrorOf } from "../api-errors.ts";
 import { callMsMax, keepAliveEveryMs } from "../api-limits.ts";
-import { isOnePiece, jsonLineStream } from "./large-json.ts";
+import { asOneLine, isOnePiece, jsonLineStream } from "./large-json.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 export const watchRoute: Route = {
@@ -72,7 +72,7 @@ class EventStream {
     await this.#checkPosition(before);
     this.#askForProgressLater();
     // X-Accel-Buffering tells nginx to pass each event on at once.
-    const headers = { "Content-Type": "text/event-stream", "X-Accel-Buffering": "no" };
+    const headers = { "Content-Type": "text/event-stream; charset=utf-8", "X-Accel-Buffering": "no" };
     return { status: 200, headers, body: (write) => this.#send(before, write) };
   }
 
@@ -177,7 +177,7 @@ function encode(call: ApiCall, update: WatchUpdate, at: number): Bytes | BodyStr
       await jsonLineStream(call, json)(write);
       await write(toUtf8("\n"));
     };
-  const bytes = toUtf8(`${start}${JSON.stringify(json)}\n\n`);
+  const bytes = toUtf8(`${start}${asOneLine(JSON.stringify(json))}\n\n`);
   if (events.length === 1) encoded.set(update, bytes);
   return bytes;
 }

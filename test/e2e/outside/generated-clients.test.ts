@@ -5,7 +5,7 @@ import { startWithHttp } from "../http-cluster.ts";
 import { cleanUp, track } from "../processes.ts";
 import { installJava, installPythonPackages } from "./install.ts";
 
-// Goal: the Python clients that two generators make from /openapi.json put, get, list, and use a transaction and a lease.
+// Goal: the Python clients that two generators make from /openapi.json put, get, list, and use a transaction, a lease and a lock.
 
 afterAll(cleanUp);
 
@@ -44,6 +44,6 @@ test.each([
   };
   await run(...generate.split(" "));
   expect(await run("python", join(import.meta.dir, "generated-clients", script), url!)).toBe(
-    "1\nthen 2\na=2 n=9223372036854775807\n1 600000\nn\n",
+    "1\nthen 2\na=2 n=9223372036854775807\n1 600000\nTrue 3\nn\n",
   );
 });

@@ -44,6 +44,8 @@ test("a port that other machines can reach takes writes only with users or with 
       .then(() => users.grant("root", "admin"))
       .then(() => auth.enable()),
   );
+  // The leader makes the key for tokens a moment later. Until then a login gets 503.
+  await world.run(300);
   expect(await world.statusOf("PUT /v1/kv/a", as("root"))).toBe(201);
   expect(
     await (await HttpWorld.start(1, { ...everywhere, allowWrites: true })).statusOf("PUT /v1/kv/a"),

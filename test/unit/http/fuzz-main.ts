@@ -32,6 +32,9 @@ async function fuzz(hasUsers: boolean): Promise<boolean> {
     Object.keys(watch.responses).map((status) => [status, { description: status }]),
   );
   document.paths["/v1/watch"] = { head: { ...watch, responses } };
+  // A long wait for a lock would look like a server that hangs.
+  const { parameters } = document.paths["/v1/locks/{name}"].post;
+  parameters.find(({ name }) => name === "wait").schema = { type: "string", enum: ["0s", "20ms"] };
   // Most random statements have no key, or several forms of it. With users on, each has one key, so that it runs.
   const { schemas } = document.components;
   const statements = Object.keys(schemas).filter((name) => hasUsers && /.(Condition|Operation)$/.test(name));

@@ -15,5 +15,7 @@ done = api.transaction(
 print(done.branch, len(done.results))
 print(*[f"{record.key}={record.value}" for record in api.list().records])
 print(api.show_lease(lease.id).key_count, api.renew_lease(lease.id).ttl_ms)
+print(api.lock("job", lease=lease.id, wait="1s").fence > 0, api.list(count=True).count)
+api.unlock("job", lease=lease.id)
 api.revoke_lease(lease.id)
 print(*[record.key for record in api.list().records])

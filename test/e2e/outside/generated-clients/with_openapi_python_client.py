@@ -2,7 +2,7 @@ import io
 import sys
 
 from kvraft import Client, models
-from kvraft.api.default import get, grant_lease, list_, put, renew_lease, revoke_lease, show_lease, transaction
+from kvraft.api.default import get, grant_lease, list_, lock, put, renew_lease, revoke_lease, show_lease, transaction, unlock
 from kvraft.types import File
 
 client = Client(base_url=sys.argv[1], raise_on_unexpected_status=True)
@@ -17,5 +17,7 @@ done = transaction.sync(client=client, body=models.Transaction(if_=[missing], th
 print(done.branch, len(done.results))
 print(*[f"{record.key}={record.value}" for record in list_.sync(client=client).records])
 print(show_lease.sync(lease.id, client=client).key_count, renew_lease.sync(lease.id, client=client).ttl_ms)
+print(lock.sync("job", client=client, lease=lease.id, wait="1s").fence > 0, list_.sync(client=client, count=True).count)
+unlock.sync("job", client=client, lease=lease.id)
 revoke_lease.sync(lease.id, client=client)
 print(*[record.key for record in list_.sync(client=client).records])

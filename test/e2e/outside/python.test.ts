@@ -1,0 +1,39 @@
+import { afterAll, expect, test } from "bun:test";
+import { join } from "node:path";
+import { Cluster } from "../cluster.ts";
+import { startWithHttp } from "../http-cluster.ts";
+import { cleanUp, track } from "../processes.ts";
+import { until } from "../wait.ts";
+import { installPythonPackages } from "./install.ts";
+
+// Goal: the Python program of docs/http.md prints what its comments say, and waits for a lock of the library.
+
+afterAll(cleanUp);
+
+const programs = await installPythonPackages("requests==2.32.5");
+const manual = await Bun.file(join(import.meta.dir, "../../../docs/http.md")).text();
+
+test("the Python example of the manual works", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  const [url] = await startWithHttp(cluster);
+  const client = cluster.client({ timeoutMs: 30_000 });
+  const lock = await client.lock("import", { ttlMs: 600_000 });
+  const program = /```python\n(.*?)```/s.exec(manual)![1]!.replace("http://127.0.0.1:8001", url!);
+  const options = { env: { PYTHONUTF8: "1" }, stdout: "pipe", stderr: "pipe" } as const;
+  const child = track(Bun.spawn([join(programs, "python"), "-c", program], options));
+  await until(
+    "Python waits for the lock",
+    async () => child.exitCode !== null || (await client.count({ prefix: "import/" })) === 2,
+    60_000,
+  );
+  expect(await client.get("people/1")).toBeUndefined();
+  await lock.release();
+  const [stdout, stderr, status] = await Promise.all([
+    child.stdout.text(),
+    child.stderr.text(),
+    child.exited,
+  ]);
+  const printed = [...program.matchAll(/print\(.*# (.*\n)/g)].map((match) => match[1]).join("");
+  expect([status, stderr, stdout]).toEqual([0, "", printed]);
+  expect(await client.leaderOf("import")).toBeUndefined();
+});
