@@ -12,7 +12,8 @@
  *     payload   = headerLength:varint columnTypes:varint[2], then the block's bytes
  *
  * `lastRow` is the highest row number under `child`. `overflowPage` is present only if the payload continues on another
- * page. Numbers are big endian. All functions throw DecodeError for a damaged file, but do not verify block checksums.
+ * page. Byte 20 of the header says how many bytes are reserved at the end of each page: none in Bun's own SQLite, some in
+ * Apple's. Numbers are big endian. All functions throw DecodeError for a damaged file, but do not verify block checksums.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
@@ -29,21 +30,14 @@ const leafPage = 13;
 const [innerHeaderBytes, leafHeaderBytes] = [12, 8];
 /** The maximum depth of a table file's B-tree. No real table needs more, so a deeper tree is treated as damage. */
 const levelsMax = 5;
-/** The largest row payload, in bytes, that SQLite stores entirely in a leaf page, without overflow pages. */
-const wholePayloadMax = pageBytes - 35;
-/** When a row spills onto overflow pages, SQLite keeps at least this many of its bytes in the leaf page. */
-const cutPayloadMin = Math.floor(((pageBytes - 12) * 32) / 255) - 23;
-/**
- * The number of payload bytes in an SQLite overflow page: the whole page, except its first 4 bytes, which hold the number of
- * the next page.
- */
-const furtherBytes = pageBytes - 4;
 /** The most SQLite overflow pages to read in one system call. Small enough for the buffer to fit in the CPU cache. */
 const overflowPagesMax = 32;
 
 export class SqliteBlocks {
   readonly #descriptor: number;
   readonly #pages: number;
+  /** The bytes of a page without the reserved ones. */
+  #usableBytes = pageBytes;
   /** The page numbers of the B-tree's leaves, in order. `#lastBlocks[i]` is the number of the last block in leaf `i`. */
   readonly #leaves: Uint32Array;
   readonly #lastBlocks: Uint32Array;
@@ -52,6 +46,7 @@ export class SqliteBlocks {
   static *salvage(path: string): IterableIterator<FoundBlock> {
     const file = new SqliteBlocks(path, true);
     try {
+      file.#usableBytes = file.#findUsableBytes();
       for (const { number, page, at } of file.#findCells()) {
         const bytes = ifReadable(() => file.#payload(new CellReader(file.#read(page), at), number));
         if (bytes !== undefined) yield { number, bytes };
@@ -138,15 +133,18 @@ export class SqliteBlocks {
     const length = (type - 12) / 2;
     if (cell.at !== start + headerBytes || payloadBytes !== headerBytes + length)
       throw new DecodeError(`block ${number} has another length`);
-    if (payloadBytes > wholePayloadMax)
-      return this.#longBlock(cell, length, start + cutPayload(payloadBytes));
-    if (cell.at + length > pageBytes) throw new DecodeError(`block ${number} leaves its page`);
+    const inLeaf = bytesInLeaf(payloadBytes, this.#usableBytes);
+    if (inLeaf < payloadBytes) return this.#longBlock(cell, length, start + inLeaf);
+    if (cell.at + length > this.#usableBytes) throw new DecodeError(`block ${number} leaves its page`);
     return cell.page.subarray(cell.at, cell.at + length);
   }
 
   /** Assembles a block of `length` bytes that spills onto overflow pages. Its first part is page[at, end). */
   #longBlock({ page, at }: CellReader, length: number, end: number): Bytes {
-    if (length > this.#pages * pageBytes || end + 4 > pageBytes) throw new DecodeError("a block is too long");
+    if (length > this.#pages * pageBytes || end + 4 > this.#usableBytes)
+      throw new DecodeError("a block is too long");
+    // An overflow page begins with the number of the next one.
+    const furtherBytes = this.#usableBytes - 4;
     const block = new Uint8Array(length);
     block.set(page.subarray(at, end));
     let next = readU32(page, end);
@@ -175,12 +173,27 @@ export class SqliteBlocks {
     const page = new Uint8Array(pageBytes);
     readSync(this.#descriptor, page, 0, pageBytes, 0);
     const text = Buffer.from(page.buffer).toString("latin1");
-    if (!text.startsWith("SQLite format 3\0") || readU16(page, 16) !== pageBytes || page[20] !== 0)
+    if (!text.startsWith("SQLite format 3\0") || readU16(page, 16) !== pageBytes)
       throw new DecodeError("it is not a database");
+    this.#usableBytes = pageBytes - page[20]!;
     if (readU32(page, 28) * pageBytes !== size)
       throw new DecodeError(`it has ${size} bytes instead of ${readU32(page, 28) * pageBytes}`);
     if (!text.includes(schemaRow)) throw new DecodeError("it has another table");
     return size / pageBytes;
+  }
+
+  /**
+   * Finds the usable size of a page in a file whose header may be damaged. SQLite fills a leaf from its end, so a row ends
+   * there. The size that most leaves show wins, and the header only breaks a tie.
+   */
+  #findUsableBytes(): number {
+    const header = new Uint8Array(21);
+    ifReadable(() => readSync(this.#descriptor, header, 0, header.length, 0));
+    const votes = new Map([[pageBytes - header[20]!, 0.5]]);
+    for (let number = rootPage; number <= this.#pages; number++)
+      for (const usable of ifReadable(() => usableSizesOf(this.#read(number))) ?? [])
+        votes.set(usable, (votes.get(usable) ?? 0) + 1);
+    return [...votes].sort((a, b) => b[1] - a[1])[0]![0];
   }
 
   /** Scans all pages that look like B-tree leaves. Returns the page and offset of each row, sorted by block number. */
@@ -279,10 +292,30 @@ class CellReader {
   }
 }
 
-/** For a row that spills onto overflow pages, returns how many of its bytes SQLite keeps in the leaf page. */
-function cutPayload(payloadBytes: number): number {
-  const bytes = cutPayloadMin + ((payloadBytes - cutPayloadMin) % furtherBytes);
-  return bytes <= wholePayloadMax ? bytes : cutPayloadMin;
+/** Returns how many bytes of a row's payload SQLite keeps in the leaf page. The rest is on overflow pages. */
+function bytesInLeaf(payloadBytes: number, usableBytes: number): number {
+  const most = usableBytes - 35;
+  if (payloadBytes <= most) return payloadBytes;
+  const least = Math.floor(((usableBytes - 12) * 32) / 255) - 23;
+  const bytes = least + ((payloadBytes - least) % (usableBytes - 4));
+  return bytes <= most ? bytes : least;
+}
+
+/** Returns the usable sizes with which the last row of a leaf ends where its page ends. None for another page. */
+function usableSizesOf(page: Bytes): number[] {
+  if (page[0] !== leafPage) return [];
+  const cell = new CellReader(page, 0);
+  const end = Math.min(pageBytes, leafHeaderBytes + 2 * readU16(page, 3));
+  for (let offset = leafHeaderBytes; offset < end; offset += 2)
+    cell.at = Math.max(cell.at, readU16(page, offset));
+  const payloadBytes = cell.varint();
+  cell.varint();
+  const sizes: number[] = [];
+  for (let usable = pageBytes; usable >= pageBytes - 255; usable--) {
+    const inLeaf = bytesInLeaf(payloadBytes, usable);
+    if (cell.at + inLeaf + (inLeaf < payloadBytes ? 4 : 0) === usable) sizes.push(usable);
+  }
+  return sizes;
 }
 
 function readU16(bytes: Bytes, at: number): number {
