@@ -4,9 +4,9 @@ set -eu
 
 usage='Usage: install.sh [--prefix FOLDER] [--sha256 SUM] RELEASE
 
-RELEASE is the https address or the folder that has the archives and SHA256SUMS.
+RELEASE is the https address or the folder that has the archives and SHA256SUMS, or one of these archives.
   --prefix FOLDER  install FOLDER/bin/kvraft, and the systemd unit below FOLDER/lib (default: /usr/local)
-  --sha256 SUM     the checksum of the file SHA256SUMS, from a source that you trust'
+  --sha256 SUM     the checksum of the file SHA256SUMS, or of the given archive, from a source that you trust'
 
 fail() {
   echo "Cannot install kvraft: $1" >&2
@@ -21,8 +21,12 @@ fetch() {
   esac || fail "$release/$1 cannot be read"
 }
 
+sum_of() {
+  sha256sum < "$work/$1" | cut -d ' ' -f 1
+}
+
 verify() {
-  found=$(sha256sum < "$work/$1" | cut -d ' ' -f 1)
+  found=$(sum_of "$1")
   [ "$found" = "$2" ] || fail "the checksum of $1 is $found, wanted $2; nothing was installed"
 }
 
@@ -30,6 +34,42 @@ target_of_machine() {
   processor=$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
   if ldd --version 2>&1 | grep -q musl; then processor=$processor-musl; fi
   echo "$(uname -s | tr '[:upper:]' '[:lower:]')-$processor"
+}
+
+has_sums() {
+  case $release in *://*) ;; *) [ -e "$release/SHA256SUMS" ] ;; esac
+}
+
+# Sets `archive`, and fetches it. Checks it against the trusted checksum, and against SHA256SUMS.
+fetch_archive() {
+  target=$(target_of_machine)
+  archive=''
+  case $release in
+    *.tar.gz | *.tgz)
+      archive=${release##*/}
+      case $release in */*) release=${release%/*} ;; *) release=. ;; esac
+      fetch "$archive"
+      sum=$(sum_of "$archive")
+      [ "$sum" != "$trusted_sum" ] || return 0
+      if ! has_sums; then
+        [ -z "$trusted_sum" ] || verify "$archive" "$trusted_sum"
+        echo "$archive is not verified: no SHA256SUMS lies beside it, and --sha256 is not given" >&2
+        return
+      fi
+      ;;
+  esac
+  fetch SHA256SUMS
+  [ -z "$trusted_sum" ] || verify SHA256SUMS "$trusted_sum"
+  if [ -n "$archive" ]; then
+    # A browser may have renamed the archive.
+    grep -q "^$sum  " "$work/SHA256SUMS" || fail "the checksum of $archive is not in $release/SHA256SUMS; nothing was installed"
+    return
+  fi
+  line=$(grep -E -m 1 "^[0-9a-f]{64}  kvraft-[0-9A-Za-z.-]+-$target\.tar\.gz\$" "$work/SHA256SUMS") ||
+    fail "the release has no archive for $target; see its TARGETS.txt"
+  archive=${line##* }
+  fetch "$archive"
+  verify "$archive" "${line%% *}"
 }
 
 main() {
@@ -60,21 +100,22 @@ main() {
   trap 'rm -rf "$work" "$new"' EXIT
   trap 'exit 1' HUP INT TERM
 
-  fetch SHA256SUMS
-  [ -z "$trusted_sum" ] || verify SHA256SUMS "$trusted_sum"
-  target=$(target_of_machine)
-  line=$(grep -E -m 1 "^[0-9a-f]{64}  kvraft-[0-9A-Za-z.-]+-$target\.tar\.gz\$" "$work/SHA256SUMS") ||
-    fail "the release has no archive for $target; see its TARGETS.txt"
-  archive=${line##* }
-  fetch "$archive"
-  verify "$archive" "${line%% *}"
+  fetch_archive
+  tar -tzf "$work/$archive" > "$work/names" || fail "$archive cannot be unpacked"
+  top=$(sed -n '1s|/.*||p' "$work/names")
+  case $top in
+    kvraft-*-"$target") ;;
+    kvraft-*) fail "$archive holds $top, and this machine needs $target" ;;
+    package) fail "$archive is the package for npm; install it with npm install -g" ;;
+    *) fail "$archive is no archive of a release" ;;
+  esac
 
   # The rename replaces the binary in one step, also while a server runs it.
   { mkdir -p "$prefix/bin" && touch "$new"; } || fail "$prefix/bin cannot be written; use sudo, or --prefix ~/.local"
-  tar -xzOf "$work/$archive" "${archive%.tar.gz}/kvraft" > "$new" || fail "$archive cannot be unpacked"
+  tar -xzOf "$work/$archive" "$top/kvraft" > "$new" || fail "$archive cannot be unpacked"
   chmod 755 "$new"
   version=$("$new" version) || fail "the binary does not start on this machine (Alpine needs: apk add libstdc++)"
-  tar -xzOf "$work/$archive" "${archive%.tar.gz}/ops/systemd/kvraft.service" > "$work/unit" || fail "$archive has no systemd unit"
+  tar -xzOf "$work/$archive" "$top/ops/systemd/kvraft.service" > "$work/unit" || fail "$archive has no systemd unit"
   mkdir -p "$prefix/lib/systemd/system" || fail "$prefix/lib cannot be written; use sudo, or --prefix ~/.local"
   sed "s|/usr/local/bin/kvraft|\"$prefix/bin/kvraft\"|" "$work/unit" > "$prefix/lib/systemd/system/kvraft.service"
   mv -f "$new" "$prefix/bin/kvraft"

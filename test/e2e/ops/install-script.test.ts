@@ -57,3 +57,32 @@ test("with a relative prefix and a strict umask, another user can still start th
   expect(await Bun.file(`${cwd}/here/${unit}`).text()).toContain(`ExecStart="${cwd}/here/bin/kvraft"`);
   expect(["bin", unit].map((path) => statSync(`${cwd}/here/${path}`).mode & 0o777)).toEqual([0o755, 0o644]);
 });
+
+test("install.sh takes a downloaded archive, and verifies it with what it is given", async () => {
+  const [cwd, good, other] = [temporaryFolder(), await releaseOf("echo good"), await releaseOf("echo other")];
+  const install = async (...args: string[]) => {
+    const { exitCode, stdout, stderr } = await $`sh ${resolve("ops/install.sh")} --prefix here ${args}`
+      .cwd(cwd)
+      .nothrow()
+      .quiet();
+    return `${exitCode} ${stderr}${stdout}`;
+  };
+  const installed = `Installed good as ${cwd}/here/bin/kvraft\n`;
+  expect(await install(good.archive)).toBe(`0 ${installed}`);
+  expect(await install("--sha256", good.sum, good.archive)).toBe(`0 ${installed}`);
+  expect(await install("--sha256", other.sum, good.archive)).toMatch(/^1 .*the checksum of SHA256SUMS/);
+
+  const name = "kvraft (1).tar.gz";
+  await Bun.write(`${cwd}/${name}`, Bun.file(good.archive));
+  const sum = Bun.SHA256.hash(await Bun.file(good.archive).bytes(), "hex");
+  expect(await install("--sha256", sum, name)).toBe(`0 ${installed}`);
+  expect(await install(name)).toMatch(/^0 .* is not verified: .*\nInstalled good/);
+  expect(await install("--sha256", other.sum, name)).toMatch(/^1 .*the checksum of kvraft \(1\)/);
+  await Bun.write(`${cwd}/SHA256SUMS`, Bun.file(`${other.folder}/SHA256SUMS`));
+  expect(await install(name)).toMatch(/^1 .* is not in .\/SHA256SUMS/);
+  expect(await install((await releaseOf("echo far", "linux-riscv")).archive)).toMatch(
+    /^1 .*this machine needs linux-/,
+  );
+  expect(await install("missing.tar.gz")).toMatch(/^1 .*cannot be read/s);
+  expect(await $`${cwd}/here/bin/kvraft`.text()).toBe("good\n");
+});
