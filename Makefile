@@ -53,11 +53,13 @@ dist/.commit: FORCE
 	@echo '$(COMMIT)' | cmp -s - $@ || echo '$(COMMIT)' > $@
 
 dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json
-	@rm -rf dist/library
-	$(BUN) node_modules/.bin/tsc -p tsconfig.library.json
+	ops/package/build.sh library
 	@touch $@
 
-build: dist/kvraft library ## Build the one binary, dist/kvraft, and the library
+dist/program/main.js: $(STAMP) $(SOURCES) ops/package/build.sh dist/.commit
+	ops/package/build.sh program
+
+build: dist/kvraft library dist/program/main.js ## Build the one binary, dist/kvraft, and the library and the command of the npm package
 
 library: dist/.library ## Compile the library to JavaScript with declarations, which `npm pack` makes a package of
 

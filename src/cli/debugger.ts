@@ -1,4 +1,5 @@
 /** The runtime obeys BUN_INSPECT and its kin before any code of kvraft runs. A debugger can run any code in the process. */
+import { runtimeArguments } from "../env/own-program.ts";
 import { KvraftError } from "../lib/error.ts";
 
 /**
@@ -10,7 +11,7 @@ export function leaveDebugger(isServer: boolean): void {
     (name) => name.startsWith("BUN_INSPECT") && process.env[name],
   );
   if (names.length === 0) return;
-  const args = [process.argv0, ...process.argv.slice(2)];
+  const args = [process.argv0, ...runtimeArguments(), ...process.argv.slice(2)];
   const rest = Object.entries(process.env).filter(([name]) => !names.includes(name));
   // The runtime has replaced bytes that are not UTF-8, so it could not pass them on.
   const isExact = ![...args, ...rest.flat()].some((text) => text?.includes("\ufffd"));

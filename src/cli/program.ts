@@ -1,3 +1,4 @@
+import { isBuilt } from "../env/own-program.ts";
 import { processArguments } from "./argument-bytes.ts";
 import { runCommandLine } from "./commands.ts";
 import { leaveDebugger } from "./debugger.ts";
@@ -41,7 +42,7 @@ export function runProgram(): void {
   // Avoid a top-level `await`: while one is pending, an uncaught exception (a failed assertion) would not stop the server.
   // Set `exitCode` instead of calling `process.exit`, which would lose buffered output.
   void runCommandLine(
-    { ...context, onInterrupt, ...(Bun.isStandaloneExecutable && { leaveDebugger }) },
+    { ...context, onInterrupt, ...(isBuilt && { leaveDebugger }) },
     processArguments(process.argv.slice(2)),
   ).then((result) => {
     status = result;

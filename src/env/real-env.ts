@@ -4,13 +4,14 @@ import { descriptorLimit } from "./descriptor-limit.ts";
 import { BunDisk } from "./disk/bun-disk.ts";
 import type { Env } from "./env.ts";
 import { BunNet } from "./net/bun-net.ts";
+import { isBuilt } from "./own-program.ts";
 import { freeDescriptors, freeDiskBytes, measureFreeDiskBytes, processUsage } from "./process-usage.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 
-/** The file that a worker runs: the binary, or `main.ts` when kvraft runs from source. */
-export const workerProgram: string = Bun.isStandaloneExecutable
+/** The file that a worker runs: the built program, or `main.ts` when kvraft runs from source. */
+export const workerProgram: string = isBuilt
   ? Bun.main
-  : new URL("../main.ts", import.meta.url).pathname;
+  : Bun.fileURLToPath(new URL("../main.ts", import.meta.url));
 
 /** Returns the clock, the disk, the network and the threads of this machine. Tests use simulated ones instead. */
 export function realEnv(): Env {

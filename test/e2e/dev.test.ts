@@ -1,7 +1,8 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { binary, cleanEnvironment, kvraft } from "./binary.ts";
-import { cleanUp, temporaryFolder, track } from "./processes.ts";
+import { freePorts, isPortFree } from "./ports.ts";
+import { atEnd, cleanUp, temporaryFolder, track } from "./processes.ts";
 import { Terminal } from "./terminal.ts";
 import { until } from "./wait.ts";
 
@@ -156,4 +157,63 @@ describe("dev", () => {
     expect(await terminal.ended()).toBe(129);
     await isLeftAlone(data);
   }, 40_000);
+});
+
+describe("dev in the background", () => {
+  const dev = (data: string, ...args: string[]) => {
+    atEnd(() => kvraft(["dev", "--stop", "--data-dir", data]));
+    return kvraft(["dev", "--data-dir", data, ...args], { timeoutMs: 60_000 });
+  };
+
+  test("--detach returns with a healthy cluster, and --stop ends only that one", async () => {
+    const [first, second] = [`${temporaryFolder()}/data`, `${temporaryFolder()}/data`];
+    const port = freePorts(20).find((port) => isPortFree(port + 1) && isPortFree(port + 2))!;
+    const started = await dev(first, "--detach", "--port", `${port}`, "-o", "json");
+    expect(started.code, started.stderr).toBe(0);
+    const { endpoints, url, http, etcd, dataDir } = JSON.parse(started.stdout);
+    expect(endpoints).toEqual([0, 1, 2].map((at) => `127.0.0.1:${port + at}`));
+    expect([etcd, dataDir]).toEqual([[], first]);
+    expect(await kvraft(["health", "-e", url])).toMatchObject({ code: 0 });
+    expect(await kvraft(["put", "a", "1", "-e", url])).toMatchObject({ code: 0 });
+    expect(await (await fetch(`${http[2]}/v1/kv/a`)).text()).toContain("1");
+
+    expect(await dev(first, "--detach")).toMatchObject({
+      code: 2,
+      stdout: "",
+      stderr: expect.stringContaining("dev --stop"),
+    });
+    expect(await dev(second, "--detach", "--port", `${port}`)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(`port ${port} is in use`),
+    });
+    expect(await dev(`${first}/server1`, "--stop")).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("one server"),
+    });
+    const other = (
+      await dev(second, "--detach", "--nodes", "1", "--port", `${freePorts(1)[0]}`)
+    ).stdout.trim();
+
+    expect(await dev(first, "--stop", "-o", "json")).toMatchObject({ code: 0, stdout: '{"stopped":true}\n' });
+    expect(serversOn(first)).toEqual([]);
+    expect(await dev(first, "--stop", "-o", "json")).toMatchObject({
+      code: 0,
+      stdout: '{"stopped":false}\n',
+    });
+    expect(await kvraft(["health", "-e", other])).toMatchObject({ code: 0 });
+
+    expect(await dev(first, "--detach", "--port", `${port + 7}`)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(`formed on port ${port}`),
+    });
+    expect(await dev(first, "--detach")).toMatchObject({ code: 0, stdout: `${endpoints}\n` });
+    expect(await kvraft(["get", "a", "-e", url])).toMatchObject({ stdout: "1\n" });
+  }, 120_000);
+
+  test.each(["--port 0", "--port http", "--port 65535", "--stop"])("--detach %s is refused", async (args) => {
+    expect(await dev(temporaryFolder(), "--detach", ...args.split(" "))).toMatchObject({
+      code: 2,
+      stdout: "",
+    });
+  });
 });

@@ -4,6 +4,7 @@ import { BunDisk } from "../../env/disk/bun-disk.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import { endOfFile } from "../../env/disk/end-of-file.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
+import { runtimeArguments } from "../../env/own-program.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { readIdentity } from "../../replica/folder/identity.ts";
@@ -78,6 +79,11 @@ export class DevCluster {
     }
   }
 
+  /** Resolves when no server runs any more. */
+  async ended(): Promise<void> {
+    await Promise.all(this.#children.map((child) => child.exited));
+  }
+
   /** Asks all servers to stop, and kills those that take too long. Returns when all of them have ended. */
   async stop(): Promise<void> {
     this.#isStopping = true;
@@ -85,7 +91,7 @@ export class DevCluster {
     const timer = setTimeout(() => {
       for (const child of this.#children) child.kill("SIGKILL");
     }, stopMsMax);
-    await Promise.all(this.#children.map((child) => child.exited));
+    await this.ended();
     clearTimeout(timer);
     this.#lock.release();
   }
@@ -94,7 +100,13 @@ export class DevCluster {
     const logFile = openLog(this.#logPath(me));
     try {
       const child = Bun.spawn({
-        cmd: [...ownCommand(), "server", devConfigPath(this.#plan.dataDir, me), "--exit-with-stdin"],
+        cmd: [
+          process.execPath,
+          ...runtimeArguments(),
+          "server",
+          devConfigPath(this.#plan.dataDir, me),
+          "--exit-with-stdin",
+        ],
         stdin: "pipe",
         stdout: logFile,
         stderr: logFile,
@@ -158,13 +170,8 @@ export function lockFolder(dataDir: string): DiskLock {
   throw new KvraftError(
     "LOCKED",
     `Cannot start a cluster in ${JSON.stringify(dataDir)}: another kvraft dev runs there; ` +
-      "stop it or choose another --data-dir",
+      "stop it (kvraft dev --stop) or choose another --data-dir",
   );
-}
-
-/** Returns the command that starts another kvraft process: the compiled binary, or `bun` and the main source file. */
-function ownCommand(): string[] {
-  return Bun.isStandaloneExecutable ? [process.execPath] : [process.execPath, Bun.main];
 }
 
 function lastLine(path: string): string {

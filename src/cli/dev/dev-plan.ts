@@ -45,6 +45,7 @@ const mark = "# Written by kvraft dev";
  *
  * - `nodesWanted` is the value of --nodes. Throws if it differs from the size of the existing cluster.
  * - In a new cluster, a server gets the next free port when its default port is in use.
+ * - `portWanted` is the value of --port. Throws if the servers cannot have exactly the ports from there upwards.
  * - After the first start of a cluster, its ports cannot change, because the members know each other by their
  *   addresses. Throws when another program uses one of these ports.
  */
@@ -53,6 +54,7 @@ export async function planDevCluster(
   dataDir: string,
   nodesWanted: number | undefined,
   world: DevWorld,
+  portWanted?: number,
 ): Promise<DevPlan> {
   const kept = await readKept(context, dataDir);
   if (kept !== undefined && nodesWanted !== undefined && nodesWanted !== kept.length)
@@ -69,10 +71,29 @@ export async function planDevCluster(
   );
   const clusterId = kept === undefined ? undefined : keptCluster(dataDir, kept, world);
   if (kept !== undefined && clusterId !== undefined) {
+    if (portWanted !== undefined && portWanted !== kept[0]!.port)
+      throw new KvraftError(
+        "EXISTS",
+        `Cannot move the cluster in ${JSON.stringify(dataDir)} to port ${portWanted}: it has formed on port ` +
+          `${kept[0]!.port}; leave out --port, or choose another --data-dir`,
+      );
     checkPorts(dataDir, kept, world.isFree);
     return { dataDir, servers: kept, httpPorts: chooseHttpPorts(kept, world.isFree), clusterId, notes: [] };
   }
-  return { dataDir, clusterId, ...choosePorts(kept, kept?.length ?? nodesWanted ?? nodesDefault, world) };
+  const count = kept?.length ?? nodesWanted ?? nodesDefault;
+  const wanted = portWanted === undefined ? kept : freeServersFrom(portWanted, count, world);
+  return { dataDir, clusterId, ...choosePorts(wanted, count, world) };
+}
+
+function freeServersFrom(first: number, count: number, { isFree }: DevWorld): Address[] {
+  const servers = Array.from({ length: count }, (_, me) => ({ host, port: first + me }));
+  const taken = servers.find(({ port }) => port > 65_535 || !isFree(port));
+  if (taken === undefined) return servers;
+  const why = taken.port > 65_535 ? "does not exist" : "is in use, or not allowed";
+  throw new KvraftError(
+    "EXISTS",
+    `Cannot start a cluster from port ${first}: port ${taken.port} ${why}; choose another --port`,
+  );
 }
 
 function keptCluster(dataDir: string, kept: readonly Address[], { clusterOf }: DevWorld): string | undefined {
@@ -142,6 +163,13 @@ export function parseNodes(text: string): number {
     "USAGE",
     `--nodes is ${JSON.stringify(text)}, must be a whole number from 1 to ${serversMax}; an odd number is best`,
   );
+}
+
+/** Parses the value of --port. Throws a KvraftError (USAGE) when it is no port. */
+export function parsePort(text: string): number {
+  const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
+  if (port >= 1 && port <= 65_535) return port;
+  throw new KvraftError("USAGE", `--port is ${JSON.stringify(text)}, must be a whole number from 1 to 65535`);
 }
 
 /** Returns the text of the configuration file of one server. `me` is its position in `plan.servers`. */

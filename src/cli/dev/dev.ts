@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { defaultTimeoutMs } from "../../config/config.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import { formatAddress } from "../../lib/address.ts";
@@ -7,11 +8,21 @@ import { loginOptions } from "../auth/login-options.ts";
 import type { Call, Client, Command, CommandGroup, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
+import { jsonLine } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { runRepl } from "../prompt/repl.ts";
+import { verdictOn } from "../status/health.ts";
 import { leaderOf } from "../status/status.ts";
+import { detach, isDetached, stopCluster, stopOnRequest } from "./background.ts";
 import { clusterOf, DevCluster, lockFolder } from "./dev-cluster.ts";
-import { type DevPlan, parseNodes, planDevCluster, withEtcdPorts } from "./dev-plan.ts";
+import {
+  type DevPlan,
+  type DevWorld,
+  parseNodes,
+  parsePort,
+  planDevCluster,
+  withEtcdPorts,
+} from "./dev-plan.ts";
 import { isPortFree, reservePorts } from "./port-reservation.ts";
 
 const dataDirDefault = "data/dev";
@@ -39,20 +50,35 @@ export const devCommand: Command = {
       summary: `the folder that keeps data and logs between runs (default: ${dataDirDefault})`,
     },
     { name: "etcd", summary: "also serve etcd's API, on the ports 2379, 22379 and 32379" },
+    {
+      name: "port",
+      value: "N",
+      summary: "the port of the first server of a new cluster; the others follow it (default: 5001)",
+    },
+    { name: "detach", summary: "run in the background, and print the addresses when the cluster is healthy" },
+    { name: "stop", summary: "stop the cluster of --data-dir; succeeds also if none runs" },
   ],
   details: [
     "Starts each server in a process of its own, on 127.0.0.1 from port 5001 upwards. A new cluster skips ports that are",
-    "in use. The servers stop when you leave the prompt. The data is kept, and the next kvraft dev continues with it.",
+    "in use, unless --port is given. The servers stop when you leave the prompt. The data is kept, and the next kvraft dev",
+    "continues with it.",
     "",
     "If stdin is a pipe or a file, kvraft runs its lines, as kvraft repl does, and then stops the servers.",
+    "",
+    "With --detach there is no prompt, and the servers run until kvraft dev --stop. The command prints a value for",
+    "--endpoints. With -o json it prints endpoints, url, http, etcd and dataDir.",
   ].join("\n"),
   examples: [
     "kvraft dev",
     "kvraft dev --nodes 5 --data-dir /tmp/five",
     "printf 'put a 1\\nget a\\n' | kvraft dev",
+    "kvraft dev --detach --port 6001 -o json",
+    "kvraft dev --stop",
   ],
   run: async (context, call, groups) => {
     const dataDir = folderOf(call);
+    if (call.flags.has("stop")) return stop(context, call, dataDir);
+    if (call.flags.has("detach") && !isDetached()) return detach(context);
     const lock = lockFolder(dataDir);
     const reservation = await reservePorts();
     let cluster: DevCluster | undefined;
@@ -75,8 +101,11 @@ async function runCluster(
   reservation: DiskLock,
   groups: readonly CommandGroup[],
 ): Promise<number> {
+  const isBackground = call.flags.has("detach");
   const release = stopOnSignals(cluster);
+  let unwatch: (() => void) | undefined;
   try {
+    unwatch = stopOnRequest(plan.dataDir, () => stopAndExit(cluster, exitStatus.terminated));
     cluster.start();
     announce(context, plan);
     await cluster.listen();
@@ -89,16 +118,40 @@ async function runCluster(
       await loginOptions(context, call.settings),
     );
     try {
-      await awaitLeader(context, client, cluster, plan.dataDir);
+      await awaitCluster(context, client, cluster, plan.dataDir, isBackground);
       const endpoints = plan.servers.map(formatAddress).join(",");
-      return await runRepl(context, client, { ...call.settings, endpoints }, groups);
+      if (!isBackground && !context.stdin.isTerminal && !context.stdin.hasContent)
+        context.stderr.write(
+          "There is no terminal and no input, so the servers stop; use --detach to keep them\n",
+        );
+      if (!isBackground) return await runRepl(context, client, { ...call.settings, endpoints }, groups);
+      context.stdout.write(call.settings.format === "json" ? jsonLine(addressesOf(plan)) : `${endpoints}\n`);
     } finally {
       await client.close();
     }
+    await cluster.ended();
+    return exitStatus.done;
   } finally {
+    unwatch?.();
     await cluster.stop();
     release();
   }
+}
+
+async function stop(context: Context, call: Call, dataDir: string): Promise<number> {
+  const other = ["detach", "nodes", "port", "etcd"].find((name) => call.flags.has(name));
+  if (other !== undefined)
+    throw usageError(`--stop finds its cluster by --data-dir; leave out --${other}`, devCommand);
+  const stopped = await stopCluster(dataDir);
+  if (call.settings.format === "json") context.stdout.write(jsonLine({ stopped }));
+  else context.stderr.write(`${stopped ? "Stopped the cluster" : "No cluster runs"} in ${dataDir}\n`);
+  return exitStatus.done;
+}
+
+function addressesOf({ servers, httpPorts, etcdPorts = [], dataDir }: DevPlan): object {
+  const endpoints = servers.map(formatAddress);
+  const [http, etcd] = [httpPorts, etcdPorts].map((ports) => ports.map((port) => `http://127.0.0.1:${port}`));
+  return { endpoints, url: `kvraft://${endpoints.join(",")}`, http, etcd, dataDir: resolve(dataDir) };
 }
 
 function folderOf(call: Call): string {
@@ -112,11 +165,19 @@ async function planOf(context: Context, call: Call, dataDir: string): Promise<De
   const nodes = call.flags.get("nodes");
   const count = typeof nodes === "string" ? parseNodes(nodes) : undefined;
   const { refuseOldFolders } = await import("../snapshot/migration.ts");
-  const plan = await planDevCluster(context, dataDir, count, {
+  const port = call.flags.get("port");
+  const world: DevWorld = {
     isFree: isPortFree,
     clusterOf,
     checkFolders: (servers) => refuseOldFolders(servers, false),
-  });
+  };
+  const plan = await planDevCluster(
+    context,
+    dataDir,
+    count,
+    world,
+    typeof port === "string" ? parsePort(port) : undefined,
+  );
   return call.flags.has("etcd") ? withEtcdPorts(plan, isPortFree) : plan;
 }
 
@@ -135,28 +196,34 @@ function announce(context: Context, plan: DevPlan): void {
   context.stderr.write(`${lines.join("\n")}\n`);
 }
 
-/** Waits until the cluster has elected a leader. Throws a KvraftError when a server exits, or after `leaderMsMax`. */
-async function awaitLeader(
+/**
+ * Waits until the cluster has elected a leader, or with `needsHealth` until it is healthy. Throws a KvraftError when a
+ * server exits, or after `leaderMsMax`.
+ */
+async function awaitCluster(
   context: Context,
   client: Client,
   cluster: DevCluster,
   dataDir: string,
+  needsHealth: boolean,
 ): Promise<void> {
   const start = performance.now();
   const line = new ProgressLine(context.stderr);
   for (;;) {
     const waitedMs = performance.now() - start;
     line.show(() => `Waiting for a leader: ${(waitedMs / 1000).toFixed(1)}s`);
-    const leader = leaderOf(await client.status());
-    if (leader !== undefined) {
+    const nodes = await client.status();
+    const leader = leaderOf(nodes);
+    const { health, problems } = verdictOn(nodes);
+    if (leader !== undefined && (!needsHealth || health === "healthy")) {
       line.clear();
-      context.stderr.write(`Leader: ${leader.address}\n`);
+      if (!needsHealth) context.stderr.write(`Leader: ${leader.address}\n`);
       return;
     }
     if (cluster.failure !== undefined || waitedMs > leaderMsMax) {
       line.clear();
-      const cause =
-        cluster.failure === undefined ? `no leader after ${leaderMsMax / 1000}s` : "a server ended";
+      const lack = leader === undefined ? "no leader" : `it is ${health} (${problems.join("; ")})`;
+      const cause = cluster.failure === undefined ? `${lack} after ${leaderMsMax / 1000}s` : "a server ended";
       throw new KvraftError(
         "IO_ERROR",
         `Cannot start the cluster: ${cause}; read the logs ${dataDir}/server*.txt for the reason`,
@@ -178,16 +245,16 @@ function stopOnSignals(cluster: DevCluster): () => void {
       ["SIGHUP", 129],
     ] as const
   ).map(([signal, status]) => {
-    const handler = () => {
-      cluster.stop().then(
-        () => process.exit(status),
-        () => process.exit(status),
-      );
-    };
+    const handler = () => stopAndExit(cluster, status);
     process.on(signal, handler);
     return { signal, handler };
   });
   return () => {
     for (const { signal, handler } of handlers) process.off(signal, handler);
   };
+}
+
+function stopAndExit(cluster: DevCluster, status: number): void {
+  const exit = () => process.exit(status);
+  cluster.stop().then(exit, exit);
 }

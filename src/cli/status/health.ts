@@ -70,7 +70,7 @@ function waitOf({ flags }: Call): number {
  * Determines the cluster's health from the servers' statuses. If there is a leader, servers not in its member list are
  * ignored.
  */
-function verdictOn(nodes: readonly NodeStatus[]): Verdict {
+export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   const leader = leaderOf(nodes);
   if (leader === undefined) {
     const answered = nodes.filter(({ reachable }) => reachable).length;

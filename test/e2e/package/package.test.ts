@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { Glob } from "bun";
 import { publint } from "publint";
-import { exports } from "../../../package.json";
+import { devDependencies, exports, optionalDependencies } from "../../../package.json";
 import { isThorough } from "../../faults/repetitions.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { Project } from "./project.ts";
-import { root, runtimes, tsc } from "./run.ts";
+import { pathWith, root, run, runtimes, shellTools, tsc } from "./run.ts";
 
 // Goal: the package works as a user gets it. It is packed, installed in a project, and used from Node.js and from Bun
 // against processes of the binary.
@@ -38,13 +38,48 @@ const documented = ["README.md", "docs/library.md", "docs/cluster-level.md"].fla
     });
 });
 
-test("the package holds only the compiled library, and publint finds nothing", async () => {
-  const files = [...new Glob("**").scanSync({ cwd: join(project.folder, "node_modules/kvraft"), dot: true })];
-  const others = files.filter((file) => !/^dist\/library\/(?!cli\/).*\.(js|d\.ts)$/.test(file));
-  expect(others.sort()).toEqual(["LICENSE", "README.md", "README.zh-CN.md", "package.json"]);
-  expect(statSync(project.tarball).size).toBeLessThan(1024 * 1024);
+test("the package holds no tests and no binary, its pages have no dead links, and publint finds nothing", async () => {
+  const folder = join(project.folder, "node_modules/kvraft");
+  const files = [...new Glob("**").scanSync({ cwd: folder, dot: true })];
+  const others = files.filter((file) => !/^(dist\/(library|program)|src|docs|config|ops)\/|\.md$/.test(file));
+  expect(others.sort()).toEqual(["LICENSE", "package.json"]);
+  const dead = files
+    .filter((file) => /^(README|docs\/).*\.md$/.test(file))
+    .flatMap((page) =>
+      [...readFileSync(join(folder, page), "utf8").matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
+        .filter(([, target]) => !target.includes(":") && !existsSync(join(folder, page, "..", target)))
+        .map(([, target]) => `${page}: ${target}`),
+    );
+  expect(dead).toEqual([]);
+  expect(statSync(project.tarball).size).toBeLessThan(5 * 1024 * 1024);
   const tarball = await Bun.file(project.tarball).arrayBuffer();
   expect((await publint({ pack: { tarball }, strict: true })).messages).toEqual([]);
+});
+
+test("the package brings the Bun that the tests run on", () => {
+  const brought = Object.entries(optionalDependencies).filter(([name]) => name.startsWith("@oven/bun-"));
+  expect([...new Set(brought.map(([, version]) => version))]).toEqual([devDependencies.bun]);
+});
+
+test("without the optional Bun, the command says what it needs, or takes a Bun of the PATH that is new enough", async () => {
+  const PATH = pathWith(...shellTools);
+  const kvraft = (...args: string[]) =>
+    run([join(project.folder, "node_modules/.bin/kvraft"), ...args], project.folder, { PATH });
+  const sentence = /ended with 2:\nkvraft: Cannot start: the command needs Bun [\d.]+ or later; [^\n]*\n$/;
+  await expect(kvraft("version")).rejects.toThrow(sentence);
+  writeFileSync(`${PATH}/bun`, "#!/bin/sh\necho 1.3.14\n", { mode: 0o755 });
+  await expect(kvraft("version")).rejects.toThrow(sentence);
+  rmSync(`${PATH}/bun`);
+  symlinkSync(bun, `${PATH}/bun`);
+  // The command obeys neither file of the project.
+  project.write(".env", "KVRAFT_TIMEOUT=never");
+  project.write("bunfig.toml", 'preload = ["./missing.js"]');
+  try {
+    await kvraft("put", "from", "the package", "-e", url);
+    expect(await kvraft("get", "from", "-e", url)).toBe("the package\n");
+  } finally {
+    for (const name of [".env", "bunfig.toml"]) rmSync(join(project.folder, name));
+  }
 });
 
 test("arethetypeswrong finds no problem for ES modules and for bundlers", async () => {

@@ -17,7 +17,7 @@ export class Project {
     const name = await run(["npm", "pack", "--pack-destination", this.folder, ...flags], root);
     this.tarball = join(this.folder, name.trim());
     const needed = Object.keys(dependencies).map((each) => join(root, "node_modules", each));
-    await this.run("npm", "install", ...flags, this.tarball, ...needed);
+    await this.run("npm", "install", ...flags, "--omit=optional", this.tarball, ...needed);
   }
 
   /** Makes development dependencies of kvraft available to the project. */

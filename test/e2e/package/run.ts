@@ -1,6 +1,6 @@
-import { existsSync } from "node:fs";
+import { existsSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { track } from "../processes.ts";
+import { temporaryFolder, track } from "../processes.ts";
 
 export const root = join(import.meta.dir, "../../..");
 export const library = join(root, "dist/library");
@@ -26,4 +26,15 @@ export async function run(
   ]);
   if (status !== 0) throw new Error(`${command.join(" ")} ended with ${status}:\n${stdout}${stderr}`);
   return stdout;
+}
+
+/** All that the scripts of the package may use, beside npm or Bun. */
+export const shellTools = ["sh", "readlink", "dirname", "sed", "mkdir", "mktemp", "cp", "mv", "rm"];
+
+/** Returns a folder for the PATH that has only these programs. */
+export function pathWith(...programs: string[]): string {
+  const folder = temporaryFolder();
+  for (const name of programs)
+    symlinkSync(name === "bun" ? process.execPath : Bun.which(name)!, join(folder, name));
+  return folder;
 }

@@ -1,0 +1,80 @@
+#!/bin/sh
+# Builds what the npm package has beside the sources: dist/library and dist/program. It needs npm or Bun, and no make.
+# Usage: build.sh [library | program | prepare]. Without a word it builds both. `prepare` is for package.json.
+set -eu
+# `npm pack` prints the name of the tarball there.
+exec >&2
+root=$(CDPATH='' cd -P "$(dirname "$0")/../.." && pwd)
+. "$root/ops/package/find-bun.sh"
+
+fail() {
+  echo "Cannot build kvraft: $1"
+  exit 1
+}
+
+is_global() {
+  [ "${npm_config_global:-}" = true ] || [ "${npm_config_location:-}" = global ]
+}
+
+# Package managers also run `prepare` after they have installed the dependencies of a checkout, which needs no build.
+installs_dependencies() {
+  case ${npm_command:-install} in ci | install | uninstall | update) ;; *) return 1 ;; esac
+  ! is_global || return 1
+  case $(cd -P "${INIT_CWD:-.}" && pwd)/ in "$root"/*) ;; *) return 1 ;; esac
+}
+
+# Installs the development dependencies into the present folder. The flags overrule those of an npm that runs this script.
+install_tools() {
+  if command -v npm > /dev/null; then
+    npm ci --prefix . --global=false --dry-run=false --include=dev --include=optional --ignore-scripts --no-audit --no-fund --loglevel=error
+  else
+    "${BUN:-bun}" install --frozen-lockfile --ignore-scripts --silent
+  fi || fail 'its development dependencies cannot be installed; see the message above'
+}
+
+library() {
+  "$bun" node_modules/typescript/bin/tsc -p tsconfig.library.json --outDir "$1"
+}
+
+# As the binary is built (see the Makefile), but without the runtime.
+program() {
+  version=$(sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
+  commit=$([ -e "$root/.git" ] && git -C "$root" describe --always --dirty --abbrev=12 2> /dev/null || echo unknown)
+  "$bun" build --target=bun --minify-whitespace --minify-syntax --format=esm --splitting \
+    --define process.env.NODE_ENV='"production"' --define KVRAFT_VERSION="\"$version\"" \
+    --define KVRAFT_COMMIT="\"$commit\"" --outdir "$1" src/main.ts > /dev/null
+}
+
+parts='library program'
+case ${1:-} in
+  library | program) parts=$1 ;;
+  prepare)
+    # npm passes -g on to the install that prepares its clone, and would end with a link to that deleted folder.
+    [ -z "${_PACOTE_NO_PREPARE_:-}" ] || ! is_global ||
+      fail 'npm cannot install it from git with -g; run npm pack in a clone, and give that file to npm install -g'
+    if [ "${npm_config_ignore_scripts:-}" = true ] || installs_dependencies; then exit; fi
+    ;;
+  '') ;;
+  *) fail "$1 is not library, program or prepare" ;;
+esac
+
+{ mkdir -p "$root/dist" && built=$(mktemp -d "$root/dist/.new.XXXXXX"); } ||
+  fail "$root cannot be written; run the command once as the owner of that folder"
+copy=''
+trap 'rm -rf "$built" "$copy"' EXIT
+trap 'exit 1' HUP INT TERM
+cd "$root"
+# Without the tools, build in a copy: an installed package lies below node_modules, where Bun runs no macro.
+if [ ! -d node_modules/typescript ]; then
+  copy=$(mktemp -d)
+  cp -R package.json package-lock.json tsconfig.json tsconfig.library.json src web "$copy"
+  cd "$copy"
+  install_tools
+fi
+bun=$(find_bun "$PWD") || fail "it needs Bun $(least_bun "$root") or later; install the dependencies without --omit=optional"
+for part in $parts; do
+  "$part" "$built/$part"
+  # The first starts of several commands may build at once, and none may remove the files that another one runs.
+  if [ $# -gt 0 ]; then rm -rf "$root/dist/$part"; fi
+  [ -d "$root/dist/$part" ] || mv "$built/$part" "$root/dist"
+done

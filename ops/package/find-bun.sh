@@ -1,0 +1,26 @@
+# Functions for the scripts of this folder. Their argument is the absolute path of the package.
+
+least_bun() {
+  sed -n 's/.*"bun": ">=\([0-9.]*\)".*/\1/p' "$1/package.json"
+}
+
+# Prints the path of a Bun that starts and is new enough: the one that came with the package, or else that of the PATH.
+find_bun() (
+  least=$(least_bun "$1")
+  folder=$1/
+  while [ -n "$folder" ]; do
+    folder=${folder%/*}
+    # If the package "bun" is installed too, its script has moved the program out of @oven.
+    for bun in "$folder"/node_modules/@oven/bun-*/bin/bun "$folder/node_modules/bun/bin/bun.exe"; do
+      if [ -x "$bun" ] && is_at_least "$bun" "$least"; then echo "$bun" && exit; fi
+    done
+  done
+  bun=$(command -v bun) && is_at_least "$bun" "$least" && echo "$bun"
+)
+
+is_at_least() (
+  version=$("$1" --version 2> /dev/null < /dev/null) || exit
+  IFS=.
+  set -- ${version%%[!0-9.]*} $2
+  [ $# = 6 ] && [ $((($1 - $4) * 1000000 + ($2 - $5) * 1000 + $3 - $6)) -ge 0 ]
+)

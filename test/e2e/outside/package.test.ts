@@ -1,0 +1,148 @@
+import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathWith, root, run, shellTools, tsc } from "../package/run.ts";
+import { freePorts } from "../ports.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+
+// Goal: each way to install the package gives a command that runs a cluster, and a library with types. The package
+// managers use the registry, on machines that have no make, and only one of Node.js and Bun.
+
+afterAll(cleanUp);
+
+let stopCluster: (() => Promise<unknown>) | undefined;
+afterEach(async () => {
+  await stopCluster?.();
+  stopCluster = undefined;
+});
+
+const sources = { tarball: "", git: "" };
+
+beforeAll(async () => {
+  const folder = temporaryFolder();
+  const name = await run(["npm", "pack", "--ignore-scripts", "--pack-destination", folder], root);
+  sources.tarball = join(folder, name.trim());
+  // A repository of the files as they are, also if they are not committed.
+  const clone = join(folder, "kvraft");
+  const listed = await run(
+    ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", ":!test"],
+    root,
+  );
+  for (const file of listed.split("\0"))
+    if (file !== "" && existsSync(join(root, file))) cpSync(join(root, file), join(clone, file));
+  const git = [
+    "git",
+    "-c",
+    "user.name=test",
+    "-c",
+    "user.email=test@example.org",
+    "-c",
+    "commit.gpgsign=false",
+  ];
+  for (const words of ["init -q", "add -A", "commit -q -m all"])
+    await run([...git, ...words.split(" ")], clone);
+  sources.git = `git+file://${clone}`;
+}, 120_000);
+
+function machineWith(manager: "npm" | "bun") {
+  const [folder, prefix] = [join(temporaryFolder(), "my project"), temporaryFolder()];
+  mkdirSync(folder);
+  writeFileSync(join(folder, "package.json"), '{"type": "module"}');
+  const programs = pathWith(...shellTools, "git", ...(manager === "npm" ? ["node", "npm", "npx"] : ["bun"]));
+  const variables = {
+    PATH: `${prefix}/bin:${programs}`,
+    npm_config_prefix: prefix,
+    npm_config_prefer_offline: "true",
+    BUN_INSTALL_BIN: `${prefix}/bin`,
+    BUN_INSTALL_GLOBAL_DIR: `${prefix}/global`,
+  };
+  return {
+    folder,
+    prefix,
+    run: (...words: string[]) => run(["/bin/sh", "-c", 'exec "$@"', "sh", ...words], folder, variables),
+  };
+}
+
+/** Starts a cluster with the installed command, uses it, and returns its URL. */
+async function useCommand(machine, ...kvraft: string[]): Promise<string> {
+  stopCluster = () => machine.run(...kvraft, "dev", "--stop");
+  const started = await machine.run(
+    ...kvraft,
+    "dev",
+    "--detach",
+    "--nodes",
+    "1",
+    "--port",
+    `${freePorts(1)[0]}`,
+    "-o",
+    "json",
+  );
+  const { url, http } = JSON.parse(started);
+  await machine.run(...kvraft, "put", "a", "1", "-e", url);
+  expect(await machine.run(...kvraft, "get", "a", "-e", url)).toBe("1\n");
+  expect(await (await fetch(`${http[0]}/console/script.js`)).text()).toContain("Preact");
+  // A backup over HTTP needs a second thread of the program.
+  expect(await (await fetch(`${http[0]}/v1/snapshot`)).text()).toStartWith("SQLite format 3");
+  return url;
+}
+
+async function checkTypes({ folder }): Promise<void> {
+  const source = `import { makeKVClient } from "kvraft";
+    export const value: string | undefined = await makeKVClient("a:1").get("a");
+    // @ts-expect-error: the types are not any.
+    await makeKVClient("a:1").put("a", 1);`;
+  writeFileSync(join(folder, "types.ts"), source);
+  const types = { typeRoots: [join(root, "node_modules")], types: ["bun-types"], skipLibCheck: true };
+  const compilerOptions = {
+    ...types,
+    strict: true,
+    module: "preserve",
+    target: "esnext",
+    allowImportingTsExtensions: true,
+  };
+  writeFileSync(join(folder, "types.json"), JSON.stringify({ files: ["types.ts"], compilerOptions }));
+  expect(await run([tsc, "--noEmit", "-p", "types.json"], folder)).toBe("");
+}
+
+test.each([
+  ["npm", "tarball"],
+  ["npm", "git"],
+  ["bun", "tarball"],
+  ["bun", "git"],
+] as const)("%s installs the %s into a project", async (manager, source) => {
+  const machine = machineWith(manager);
+  const runtime = manager === "npm" ? "node" : "bun";
+  await machine.run(manager, "install", sources[source]);
+  // The library comes first, because the first start of the command may build it.
+  await checkTypes(machine);
+  const program = `import { makeKVClient } from "kvraft";
+    const client = makeKVClient(process.argv[2] ?? "a:1");
+    if (process.argv[2]) console.log(await client.get("a"));
+    await client.close();`;
+  writeFileSync(join(machine.folder, "program.js"), program);
+  await machine.run(runtime, "program.js");
+  const url = await useCommand(
+    machine,
+    ...(manager === "npm" ? ["npx", "--no", "--"] : ["bun", "run", "--silent"]),
+    "kvraft",
+  );
+  expect(await machine.run(runtime, "program.js", url)).toBe("1\n");
+});
+
+test.each(["npm", "bun"] as const)("%s installs the tarball with -g", async (manager) => {
+  const machine = machineWith(manager);
+  await machine.run(manager, "install", "-g", sources.tarball);
+  await useCommand(machine, "kvraft");
+});
+
+test("npm refuses to install from git with -g, and names the way", async () => {
+  const machine = machineWith("npm");
+  await expect(machine.run("npm", "install", "-g", sources.git)).rejects.toThrow("run npm pack in a clone");
+});
+
+test("the README's line installs from a new clone", async () => {
+  const machine = machineWith("npm");
+  const [line] = /^npm pack .*/m.exec(await Bun.file(join(root, "README.md")).text())!;
+  await machine.run("sh", "-c", `git clone -q "$0" kvraft && cd kvraft && ${line}`, sources.git.slice(4));
+  await useCommand(machine, "kvraft");
+});
