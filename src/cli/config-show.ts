@@ -4,7 +4,7 @@ import { formatAddress } from "../lib/address.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { looksLikeKey } from "../lib/secret-text.ts";
 import type { Command, Context, Settings } from "./context.ts";
-import { resolveEndpoints } from "./endpoints.ts";
+import { recordFor, resolveEndpoints } from "./endpoints.ts";
 import { exitStatus } from "./exit-status.ts";
 import { alignColumns } from "./output/columns.ts";
 import { jsonLine } from "./output/output.ts";
@@ -68,7 +68,7 @@ function isSecret({ setting, value }: UsedSetting): boolean {
 }
 
 async function clientSettings(context: Context, settings: Settings): Promise<UsedSetting[]> {
-  const file = new GivenSettings({});
+  const file = recordFor(context);
   const { servers, source, timeoutMs, clusterId, tls } = await resolveEndpoints(context, settings, file);
   const { environment } = context;
   /**

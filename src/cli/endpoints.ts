@@ -9,6 +9,7 @@ import { GivenSettings, misspeltClientVariables } from "../config/given-settings
 import { type Address, formatAddress, parseAddress, splitServers } from "../lib/address.ts";
 import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
+import { savedText } from "../lib/saved-text.ts";
 import { resolveTls } from "./cert/tls-flags.ts";
 import type { Context, Settings } from "./context.ts";
 
@@ -44,7 +45,7 @@ const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) => ({ h
 export async function resolveEndpoints(
   context: Context,
   settings: Settings,
-  record = new GivenSettings({}),
+  record = recordFor(context),
 ): Promise<Endpoints> {
   for (const { name, near } of misspeltClientVariables({ ...context.environment }))
     context.stderr.write(`kvraft: warning: ${name} is no variable of kvraft; did you mean ${near}?\n`);
@@ -72,7 +73,7 @@ export async function checkTlsForPassword(context: Context, settings: Settings):
   const source = listedEndpoints(context, settings)?.source;
   if (source === undefined || settings.configPath !== undefined) return;
   if (resolveTls(settings.tls, context.environment, undefined).tls !== undefined) return;
-  const file = await readConfigFile(context, settings, new GivenSettings({})).catch((error: unknown) => {
+  const file = await readConfigFile(context, settings, recordFor(context)).catch((error: unknown) => {
     // The command does not need the file, so a file that cannot be read must not stop it.
     if (!(error instanceof KvraftError)) throw error;
   });
@@ -105,6 +106,11 @@ export function parseEndpointList(text: string, source: string): Address[] {
     byText.set(formatAddress(address), address);
   }
   return [...byText.values()];
+}
+
+/** No variable overrides the file of a client. */
+export function recordFor({ homeDir }: Context): GivenSettings {
+  return new GivenSettings({}, new Map(), "", homeDir);
 }
 
 function listedEndpoints(
@@ -157,10 +163,10 @@ async function readOne(
   return content === undefined ? undefined : parseClientConfig(configText(content, path), path, record);
 }
 
-/** Decodes the content of a configuration file. Throws a KvraftError (CONFIG) when it is not valid UTF-8. */
+/** Decodes the content of a configuration file. Throws a KvraftError (CONFIG) when it is neither UTF-8 nor UTF-16. */
 export function configText(content: Uint8Array, path: string): string {
   const isBackup = fromUtf8Strict(content.subarray(0, 15)) === "SQLite format 3";
-  const text = isBackup ? undefined : fromUtf8Strict(content);
+  const text = isBackup ? undefined : savedText(content);
   if (text !== undefined) return text;
   const problem = isBackup
     ? "it is a backup or another database; check the order of the arguments"

@@ -1,7 +1,8 @@
 import { parseClientConfig } from "../config/client-config.ts";
 import { configBytesMax } from "../config/config.ts";
+import { GivenSettings } from "../config/given-settings.ts";
 import { realClientEnv } from "../env/client-env.ts";
-import { readConfigFile } from "../env/disk/read-config-file.ts";
+import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
 import type { Address } from "../lib/address.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
@@ -32,7 +33,8 @@ export function configuredTimeoutOf(ends: readonly ClientEnd[]): number | undefi
  */
 export function getClientEnds(path: string): ClientEnd[] {
   const text = readConfigFile(path, configBytesMax);
-  const { servers, clusterId, timeoutMs, tls } = parseClientConfig(text, path);
+  const given = new GivenSettings({}, new Map(), "", homeFolder());
+  const { servers, clusterId, timeoutMs, tls } = parseClientConfig(text, path, given);
   const ends = clientEndsOf(servers, envWith(tls), clusterId);
   for (const end of ends) configuredTimeouts.set(end, timeoutMs);
   return ends;

@@ -26,6 +26,8 @@ export function parseClientConfig(
     const given = new GivenSettings(
       {},
       new Map(file.has("me") && file.get("me")?.scalar !== byHostName ? [] : [["me", "0"]]),
+      "",
+      record.homeDir,
     );
     const { servers } = parseServerConfig(text, fileName, given).config;
     return { servers: servers.map(addressOf), clusterId: undefined, timeoutMs: defaultTimeoutMs };

@@ -46,6 +46,8 @@ const passedVariables: readonly string[] = ["KEY", "FENCE", "LEASE", "TYPE", "RE
 export class GivenSettings {
   /** The name of this machine, for `me: hostname`. */
   readonly hostName: string;
+  /** The home folder, for paths such as `~/data`. Empty if it is not known. */
+  readonly homeDir: string;
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
   readonly #flags: ReadonlyMap<string, string>;
   readonly #variables = new Map<string, string>();
@@ -57,8 +59,10 @@ export class GivenSettings {
     environment: Readonly<Record<string, string | undefined>>,
     flags: ReadonlyMap<string, string> = new Map(),
     hostName = "",
+    homeDir = "",
   ) {
     this.hostName = hostName;
+    this.homeDir = homeDir;
     this.#flags = flags;
     // An empty variable counts as absent, because `VARIABLE= command` is how people clear one in a shell.
     for (const [name, text] of Object.entries(environment))

@@ -1,6 +1,7 @@
 import { isScalar } from "yaml";
 import { type Address, canonicalHost, isAnyHost, isHost, isPort, parseAddress } from "../lib/address.ts";
 import { isServerName } from "../lib/server-name.ts";
+import { abridged } from "../lib/text.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
 import type { Located, Mapping } from "./yaml-mapping.ts";
 
@@ -18,11 +19,10 @@ export interface Range {
 
 export function readWhole(from: Mapping, key: string, range: Range, otherwise?: number): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
-  return read(from, key, wanted, otherwise, ({ scalar, line }) => {
-    // A flag or an environment variable gives the number as text, so convert it. For these two sources, `line` is a string
-    // instead of a line number.
-    const isDigits = typeof line === "string" && /^\d{1,15}$/.test(String(scalar));
-    const number = isDigits ? Number(scalar) : scalar;
+  return read(from, key, wanted, otherwise, ({ scalar }) => {
+    // Flags, variables and templates give numbers as text.
+    const isDigits = /^(\d{1,15}|\d{1,3}(_\d{3}){1,4})$/.test(String(scalar));
+    const number = isDigits ? Number(String(scalar).replaceAll("_", "")) : scalar;
     return typeof number === "number" && Number.isInteger(number) && isWithin(number, range)
       ? number
       : undefined;
@@ -49,29 +49,30 @@ export function readDuration(
 
 /** Reads a size such as `8MiB`, or a number of bytes. Returns bytes. */
 export function readSize(from: Mapping, key: string, range: Range, otherwise: number): number | undefined {
-  const wanted = `a size from ${formatSize(range.min)} to ${formatSize(range.max)} in B, KiB, MiB or GiB, such as 8MiB`;
+  const wanted = `a size from ${formatSize(range.min)} to ${formatSize(range.max)}, such as 8MB or 8MiB`;
   return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseSize, range), formatSize);
 }
 
-/**
- * Reads a boolean setting. Also accepts the strings "true" and "false", because environment variables are always strings.
- */
+/** Reads true or false, also as text and as the words yes, no, on and off of YAML 1.1. */
 export function readBoolean(from: Mapping, key: string, otherwise: boolean): boolean | undefined {
-  return read(from, key, "true or false", otherwise, ({ scalar }) =>
-    [true, false].find((value) => scalar === value || scalar === `${value}`),
-  );
+  return read(from, key, "true or false", otherwise, ({ scalar }) => {
+    if (/^(true|yes|on)$/i.test(String(scalar))) return true;
+    return /^(false|no|off)$/i.test(String(scalar)) ? false : undefined;
+  });
 }
 
-/** Reads a text that must be one of `words`. */
+/** Reads one of `words`, in any letter case. `otherWords` maps other names to them. */
 export function readWord<T extends string>(
   from: Mapping,
   key: string,
   words: readonly T[],
   otherwise: T,
+  otherWords: Readonly<Record<string, T>> = {},
 ): T | undefined {
-  return read(from, key, `one of ${words.join(", ")}`, otherwise, ({ scalar }) =>
-    words.find((word) => word === scalar),
-  );
+  return read(from, key, `one of ${words.join(", ")}`, otherwise, ({ scalar }) => {
+    const given = String(scalar).trim().toLowerCase();
+    return words.find((word) => word === given || word === otherWords[given]);
+  });
 }
 
 /** Reads the id of a cluster, with or without quotes. The setting is optional: returns undefined if absent. */
@@ -87,17 +88,26 @@ export function readClusterId(from: Mapping, key: string): string | undefined {
   );
 }
 
-/** Reads a file or folder path. Rejects a leading `~`, because kvraft does not expand it to the home folder. */
 export function readPath(from: Mapping, key: string, otherwise: string): string | undefined {
-  const isTilde = String(from.get(key)?.scalar).startsWith("~");
-  const wanted = isTilde
-    ? "a path without ~, which only a shell expands (./~ is a folder of that name)"
+  const wanted = String(from.get(key)?.scalar).startsWith("~")
+    ? "a full path, because ~ stands only for the home folder of this process, as in ~/data (./~ is a folder of that name)"
     : "a path as text";
-  return read(from, key, wanted, otherwise, ({ scalar }) =>
-    typeof scalar === "string" && scalar.trim() !== "" && !scalar.includes("\0") && !isTilde
-      ? scalar
-      : undefined,
-  );
+  return read(from, key, wanted, otherwise, (located) => pathIn(from, located));
+}
+
+/** Returns the path that a value names, with the home folder for a leading `~/`. Undefined if it is no path. */
+export function pathIn(from: Mapping, { scalar, shown, line, key }: Located): string | undefined {
+  if (typeof scalar !== "string" || scalar.trim() === "" || scalar.includes("\0")) return undefined;
+  // This is no error, because the data of a server may lie in a folder of that name.
+  const [variable] = /\$\{[^}]*\}|\$\(\w+\)|\$[A-Za-z_]\w*|%[A-Za-z_]\w+%/.exec(scalar) ?? [];
+  if (variable !== undefined)
+    from.problems.warn(
+      line,
+      `${key}: ${shown} is used as it is written, because kvraft expands no variables such as ${abridged(variable)}; ` +
+        "write the full path, or ~/ for the home folder, and move what is there already",
+    );
+  if (!scalar.startsWith("~")) return scalar;
+  return /^~(\/|$)/.test(scalar) && from.homeDir !== "" ? from.homeDir + scalar.slice(1) : undefined;
 }
 
 /**
@@ -115,7 +125,7 @@ export function readHost(from: Mapping, key: string): string | undefined {
   );
 }
 
-/** Reads an address to listen on, with a port. The setting is optional: returns undefined if absent. */
+/** Reads an address to listen on. `:8001` is `0.0.0.0:8001`. The setting is optional: returns undefined if absent. */
 export function readListen(
   from: Mapping,
   key: string,
@@ -123,7 +133,7 @@ export function readListen(
 ): Address | undefined {
   if (from.get(key) === undefined) return undefined;
   return read(from, key, `HOST:PORT, such as ${example}`, undefined, ({ scalar }) =>
-    typeof scalar === "string" ? parseAddress(scalar) : undefined,
+    typeof scalar === "string" ? parseAddress(scalar.replace(/^:(?=\d+$)/, "0.0.0.0:")) : undefined,
   );
 }
 

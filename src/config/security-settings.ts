@@ -1,5 +1,5 @@
 import type { ClientTlsConfig, ListedServer, SecurityConfig, TlsConfig } from "./config.ts";
-import { readPath, readWord } from "./scalars.ts";
+import { pathIn, readPath, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
 /**
@@ -65,7 +65,7 @@ function readClusterKey(file: Mapping): string[] | undefined {
   const wanted = `the path of a file, or a list of 1 to ${clusterKeysMax} paths`;
   const items = file.list("clusterKey", wanted);
   if (items === undefined) return [];
-  const paths = items.flatMap(({ scalar }) => (typeof scalar === "string" && scalar !== "" ? scalar : []));
+  const paths = items.flatMap((item) => pathIn(file, item) ?? []);
   if (paths.length !== items.length || paths.length === 0 || paths.length > clusterKeysMax)
     refuse(file, "clusterKey", "another list", wanted);
   return paths;

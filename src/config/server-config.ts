@@ -65,7 +65,9 @@ export function parseServerConfig(
   const timings = readTimings(file.mapping("timings"));
   const limits = readLimits(file.mapping("limits"));
   const history = readHistory(file.mapping("history"));
-  const logLevel = readWord<LogLevel>(file, "logLevel", ["error", "warn", "info", "debug"], defaultLogLevel);
+  const logLevel = readWord<LogLevel>(file, "logLevel", ["error", "warn", "info", "debug"], defaultLogLevel, {
+    warning: "warn",
+  });
   const logging = readLogging(file);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
   const security = readSecurity(file, servers);
@@ -83,7 +85,7 @@ export function parseServerConfig(
   const held = levelMax !== undefined && levelMax < highestLevel && { levelMax };
   return {
     config: { ...config, ...listens, ...security, ...logging, ...held },
-    warnings: [...ignored, ...warningsOf(config, file)],
+    warnings: [...ignored, ...problems.warnings, ...warningsOf(config, file)],
   };
 }
 

@@ -1,9 +1,10 @@
-import { formatAddress, placeOf } from "../lib/address.ts";
+import { Pair, Scalar, YAMLMap } from "yaml";
+import { formatAddress, parseAddress, placeOf, splitServers } from "../lib/address.ts";
 import { type ListedServer, peerAddressOf, serversMax } from "./config.ts";
 import { readHost, readName, readPort } from "./scalars.ts";
-import type { Located, Mapping } from "./yaml-mapping.ts";
+import { type Located, type Mapping, show } from "./yaml-mapping.ts";
 
-const wantedList = "a list of 1 to 15 servers, each with ip and port";
+const wantedList = "a list of 1 to 15 servers, each host:port or a mapping with ip and port";
 
 /**
  * Reads the setting `servers`, and records an error for each invalid entry. Returns the parsed `servers` (undefined if any
@@ -13,14 +14,14 @@ export function readServers(from: Mapping): {
   servers: ListedServer[] | undefined;
   count: number | undefined;
 } {
-  const items = from.list("servers", wantedList);
+  const items = itemsOf(from);
   if (items === undefined) return { servers: undefined, count: undefined };
   if (items.length === 0 || items.length > serversMax)
     from.problems.add(from.lineOf("servers"), from.pathOf("servers"), `${items.length} servers`, wantedList);
   const servers: ListedServer[] = [];
   const keyByText = new Map<string, string>();
   for (const item of items) {
-    const entry = from.asMapping(item, "a mapping with ip and port");
+    const entry = from.asMapping(spelledOut(item), "host:port, or a mapping with ip and port");
     const server = entry && readServer(entry);
     if (server === undefined) continue;
     servers.push(server);
@@ -31,6 +32,25 @@ export function readServers(from: Mapping): {
       claim(from, item, keyByText, server.name, JSON.stringify(server.name), "a name");
   }
   return { servers: servers.length === items.length ? servers : undefined, count: items.length };
+}
+
+/** Returns the items of the list, which may also be one text as for --endpoints: `db1:5001,db2:5001`. */
+function itemsOf(from: Mapping): Located[] | undefined {
+  const whole = from.get("servers");
+  const texts = typeof whole?.scalar === "string" ? splitServers(whole.scalar) : [];
+  if (whole === undefined || parseAddress(texts[0] ?? "") === undefined)
+    return from.list("servers", wantedList);
+  return texts.map((text, at) => ({ ...whole, scalar: text, shown: show(text), key: `${whole.key}[${at}]` }));
+}
+
+/** Turns `host:port` into a mapping, so that it gets the same checks, and variables such as KVRAFT_SERVERS_0_PORT. */
+function spelledOut(item: Located): Located {
+  const address = typeof item.scalar === "string" ? parseAddress(item.scalar.trim()) : undefined;
+  if (address === undefined) return item;
+  const node = new YAMLMap();
+  for (const [key, value] of Object.entries({ ip: address.host, port: address.port }))
+    node.items.push(new Pair(new Scalar(key), new Scalar(value)));
+  return { ...item, node };
 }
 
 /** Detects duplicates in `servers`: records an error if an earlier server already uses the address or name `text`. */

@@ -12,7 +12,7 @@ import {
   type YAMLMap,
 } from "yaml";
 import { KvraftError } from "../lib/error.ts";
-import { abridged } from "../lib/text.ts";
+import { abridged, withoutControls } from "../lib/text.ts";
 import { GivenSettings, variableOf } from "./given-settings.ts";
 import { suggest } from "./suggest.ts";
 import { hasTooManyParts, yamlPartsMax } from "./yaml-size.ts";
@@ -32,6 +32,8 @@ const listedMax = 100;
 /** Collects the mistakes found in a configuration, so that one error can list them all. */
 export class Problems {
   readonly fileName: string;
+  /** What is valid, but probably a mistake. */
+  readonly warnings = new Set<string>();
   readonly #found: { line: Place; text: string }[] = [];
 
   constructor(fileName: string) {
@@ -48,6 +50,10 @@ export class Problems {
    */
   addText(line: Place, text: string): void {
     this.#found.push({ line, text: abridged(text, 5000).replace(/\p{Cc}/gu, "?") });
+  }
+
+  warn(line: Place, text: string): void {
+    this.warnings.add(`${this.nameOf(line)}: ${withoutControls(text)}`);
   }
 
   /** Describes where a setting was given, for a message: `file:line`, or the name of a flag or environment variable. */
@@ -107,7 +113,11 @@ export function parseMapping(
   }
   // Turn off the YAML library's check for duplicate keys. `Mapping` does that check, and gives a better error, which
   // includes the line where the key first occurred.
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: false });
+  const document = parseDocument(withPlainSpaces(text), {
+    lineCounter: lines,
+    prettyErrors: false,
+    uniqueKeys: false,
+  });
   for (const error of [...document.errors, ...document.warnings])
     problems.addText(lines.linePos(error.pos[0]).line, `not valid YAML: ${error.message}`);
   problems.throwIfAny();
@@ -131,6 +141,13 @@ export function parseMapping(
   return new Mapping(source, undefined, "", 1);
 }
 
+/** Text from a web page has no-break spaces. YAML takes them for letters, also in indentation and after `key:`. */
+function withPlainSpaces(text: string): string {
+  return text.replaceAll(/^[ \u00a0-]*(?:\w+\u00a0?:[ \u00a0]*)?/gm, (start) =>
+    start.replaceAll("\u00a0", " "),
+  );
+}
+
 /** One YAML mapping of the configuration, with overrides from flags and variables. A null value is treated as absent. */
 export class Mapping {
   readonly problems: Problems;
@@ -145,6 +162,11 @@ export class Mapping {
     this.line = line;
     this.#source = source;
     if (map !== undefined) this.#read(map);
+  }
+
+  /** Empty if it is not known. */
+  get homeDir(): string {
+    return this.#source.given.homeDir;
   }
 
   has(key: string): boolean {

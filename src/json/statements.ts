@@ -57,7 +57,7 @@ function leaseOr(word: string) {
   return Type.String({ pattern: `^(${word}|(?!0{16})[0-9a-fA-F]{16})$`, description, [isId]: true });
 }
 
-const durationPattern = "\\s*[0-9]{1,15}(\\.[0-9]{1,9})? ?(ms|s|m|h|d)";
+const durationPattern = "\\s*([0-9]{1,15}(\\.[0-9]{1,9})? ?(ms|s|m|h|d)){1,5}";
 const aDuration = "a duration from 10ms to 10 years with its unit (ms, s, m, h, d), like 10s";
 const duration = Type.String({ pattern: `^${durationPattern}$`, description: aDuration });
 const durationOrKeep = Type.String({

@@ -8,9 +8,10 @@
  * @module
  */
 import { configBytesMax } from "../config/config.ts";
+import { GivenSettings } from "../config/given-settings.ts";
 import { parseServerConfig } from "../config/server-config.ts";
 import { envOf } from "../embedded/open-options.ts";
-import { readConfigFile } from "../env/disk/read-config-file.ts";
+import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
 import { realEnv } from "../env/real-env.ts";
 import { KVServer, type KVServerOptions } from "./kv-server.ts";
 
@@ -26,7 +27,8 @@ export async function startKVServer(
   path: string,
   options: Pick<KVServerOptions, "log" | "join"> = {},
 ): Promise<KVServer> {
-  const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path);
+  const given = new GivenSettings({}, new Map(), "", homeFolder());
+  const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path, given);
   const { http, ...withoutHttp } = config;
   if (http !== undefined) warnings.push(`${path}: http is ignored; only "kvraft server" serves HTTP`);
   for (const warning of warnings) options.log?.("warn", warning);

@@ -66,7 +66,11 @@ export const initCommand: Command = {
     const text = configurationOf(answers);
     // Validate the file as if for the first server in its list (`me: 0`). The file itself may say `me: hostname`, which
     // would fail here if this machine is not in the list.
-    const { warnings } = parseServerConfig(text, path, new GivenSettings({}, new Map([["me", "0"]])));
+    const { warnings } = parseServerConfig(
+      text,
+      path,
+      new GivenSettings({}, new Map([["me", "0"]]), "", context.homeDir),
+    );
     const stderr = stderrFor(call.settings.format, context.stderr);
     for (const warning of warnings) stderr.write(`kvraft: warning: ${warning}\n`);
     if (path !== "-") await writeNewFile(path, text);

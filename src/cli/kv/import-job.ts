@@ -3,7 +3,7 @@ import { type ImportedPut, parseRecord } from "../../json/exported-record.ts";
 import { type Bytes, toHex } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { Client, Input } from "../context.ts";
-import { readLines } from "../input.ts";
+import { decoded, readLines } from "../input.ts";
 
 /** A batch has at most this many keys. The servers apply it as one transaction. */
 const batchKeysMax = 500;
@@ -59,7 +59,7 @@ export class ImportJob {
 
   async run(source: Pick<Input, "chunks">, showProgress: () => void): Promise<void> {
     let number = 0;
-    for await (const line of readLines(source)) {
+    for await (const line of readLines(decoded(source.chunks()))) {
       if (this.#isStopped) return;
       if (++number < this.#from || line.length === 0) continue;
       // Before parsing a long line, wait until all pending batches are stored. Parsing blocks the event loop, and the

@@ -36,7 +36,7 @@ export function parseTtl(text: string, command: Syntax): number {
  * means 10 ms in kvraft's configuration, but 10 s in other databases.
  */
 export function durationWithUnit(text: string): number | undefined {
-  return /[a-z]$/.test(text) ? parseDuration(text) : undefined;
+  return /[a-z]$/i.test(text) ? parseDuration(text) : undefined;
 }
 
 export function parseLeaseId(text: string, command: Syntax): string {

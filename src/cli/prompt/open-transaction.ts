@@ -7,12 +7,12 @@ import { inputBytesMax } from "../input.ts";
 
 /** A nested transaction is one part, and has up to four lines of its own: txn, then, else and end. */
 const statementsMax = 4 * (transactionPartsMax + 1);
-const lineFeed = Uint8Array.of(0x0a);
 
 /** Collects the lines between `txn` and `end`. */
 export class OpenTransaction {
   readonly call: Call;
   readonly #text = new GrowingBytes(inputBytesMax);
+  #line = 1;
   #depth = 1;
   #statements = 0;
   #isTooLong = false;
@@ -31,16 +31,19 @@ export class OpenTransaction {
 
   /**
    * Adds a line with these words. When there is too much, throws a KvraftError for this line and all later ones up to `end`,
-   * so that neither a part of the transaction runs, nor its other lines as commands.
+   * so that neither a part of the transaction runs, nor its other lines as commands. In a script, the line gets its
+   * `number` in the text, too, so that errors name the line of the script.
    */
-  add(line: Bytes, words: readonly Bytes[]): void {
+  add(line: Bytes, words: readonly Bytes[], number = this.#line): void {
     const word = words.length === 1 && words[0]!.length === 3 ? fromUtf8(words[0]!).toLowerCase() : "";
     if (word === "txn") this.#depth++;
     if (word === "end") this.#depth--;
     if (words.length > 0) this.#statements++;
+    const lineFeeds = (count: number) => this.#text.add(new Uint8Array(count).fill(0x0a));
     this.#isTooLong ||=
       this.#statements > statementsMax ||
-      !(this.isComplete || (this.#text.add(line) && this.#text.add(lineFeed)));
+      !(this.isComplete || (lineFeeds(number - this.#line) && this.#text.add(line) && lineFeeds(1)));
+    this.#line = number + 1;
     if (!this.#isTooLong) return;
     const limits = `${transactionPartsMax} conditions and operations, or more than ${inputBytesMax} bytes`;
     throw new KvraftError("USAGE", `Cannot read the transaction: it has more than ${limits}`);

@@ -4,13 +4,15 @@
  *
  *     line   := blank* (word (blank+ word)*)? blank* comment?
  *     comment := "#" byte*              after a word, the # needs a space on both sides
- *     word   := part+                    a closing quote must end the word
+ *     word   := json | part+             a closing quote must end the word
+ *     json   := a JSON object or array, which stays as it is typed
  *     part   := plain | '"' (escape | byte)* '"' | "'" ("\'" | byte)* "'"
  *     escape := "\x" hex hex | "\n" | "\r" | "\t" | "\b" | "\a" | "\\" | "\" byte
  *
  * Example: `put "a b" 'c"d' "\x00\n"` is the four words `put`, `a b`, `c"d` and the bytes 00 0A.
  */
 import { isUtf8 } from "node:buffer";
+import { endOfValue, opens } from "../../json/value-bytes.ts";
 import { type Bytes, fromUtf8, toHex, toUtf8 } from "../../lib/bytes.ts";
 
 /** The words of a line, or the reason why it cannot be split. */
@@ -39,12 +41,27 @@ export function splitWords(line: Bytes, hasComments = true): Split {
   const words: Bytes[] = [];
   let unquoted: Unquoted | undefined;
   let at = 0;
+  // Looking again inside what was no JSON would take quadratic time.
+  let noJsonBefore = 0;
   for (;;) {
     while (at < line.length && isBlank(line[at]!)) at++;
     const isComment = hasComments && line[at] === numberSign && (words.length === 0 || line[at + 1] === 0x20);
     if (at === line.length || isComment) return { ok: true, words };
     if (words.length === wordsMax) return { ok: false, problem: `it has more than ${wordsMax} words` };
     const start = at;
+    if (opens(line[at]) && at >= noJsonBefore) {
+      const end = endOfValue(line, at);
+      if (
+        end !== undefined &&
+        isBlank(line[end] ?? 0x20) &&
+        isJsonWord(line.subarray(at, end), words.length)
+      ) {
+        words.push(line.subarray(at, end));
+        at = end;
+        continue;
+      }
+      noJsonBefore = end ?? line.length;
+    }
     while (at < line.length && !isBlank(line[at]!) && line[at] !== doubleQuote && line[at] !== singleQuote)
       at++;
     const plain = line.subarray(start, at);
@@ -60,8 +77,25 @@ export function splitWords(line: Bytes, hasComments = true): Split {
     at = readQuoted(line, at, unquoted);
     if (at > line.length) return { ok: false, problem: `the quote ${openQuote} is not closed`, openQuote };
     if (at < line.length && !isBlank(line[at]!))
-      return { ok: false, problem: "a closing quote must be followed by a space" };
+      return {
+        ok: false,
+        problem: start < noJsonBefore ? brokenJson : "a closing quote must be followed by a space",
+      };
     words.push(unquoted.bytes.subarray(wordStart, unquoted.length));
+  }
+}
+
+const brokenJson = "found no valid JSON that ends on this line; write single quotes around any other text";
+/** Parsing takes many times the memory of the text. A longer word counts as JSON if its brackets match. */
+const parsedBytesMax = 1024 * 1024;
+
+function isJsonWord(text: Bytes, wordsBefore: number): boolean {
+  // `put [ ]` has a key and a value.
+  if (wordsBefore < 2 && !text.includes(doubleQuote)) return false;
+  try {
+    return text.length > parsedBytesMax || JSON.parse(fromUtf8(text)) !== undefined;
+  } catch {
+    return false;
   }
 }
 
@@ -120,7 +154,8 @@ export function isShownAsText(bytes: Bytes): boolean {
  * word back into the same bytes.
  */
 export function quoteWord(bytes: Bytes): string {
-  return bytes.length > 0 && isShownAsText(bytes) && !/^#|[\s"'\\]/.test(fromUtf8(bytes))
+  const mayJoinNext = opens(bytes[0]) && endOfValue(bytes, 0) === undefined;
+  return bytes.length > 0 && !mayJoinNext && isShownAsText(bytes) && !/^#|[\s"'\\]/.test(fromUtf8(bytes))
     ? fromUtf8(bytes)
     : quote(bytes);
 }

@@ -16,6 +16,7 @@ import type {
 } from "../context.ts";
 import { codeOf, exitStatus, failedOutcomeOf, Interruption, type InterruptStatus } from "../exit-status.ts";
 import { helpCommand, promptHelp } from "../help.ts";
+import { chunksOf } from "../input.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { OpenQuote } from "./open-quote.ts";
@@ -32,6 +33,7 @@ export interface PromptTerminal extends Pick<Context, "ask"> {
 const lineHelp = [
   'Write quotes around a key or a value with spaces or with several lines: put greeting "hello, world".',
   String.raw`Double quotes understand \n \t \r \" \\ and \xhh (a byte). Single quotes keep everything as it is.`,
+  'JSON on one line needs no quotes around it: put user {"name": "Anna"}.',
   "Each line takes -o json, --hex, --base64, --text (no digits), and --full (do not shorten long lines).",
   "Tab completes, Ctrl-R searches the history, and Ctrl-C ends the running command.",
   "",
@@ -79,6 +81,10 @@ export class ReplSession {
   /** The `txn` ... `end` block that is being entered. Undefined outside a block. */
   #transaction: OpenTransaction | undefined;
   #quote: OpenQuote | undefined;
+  #lineCount = 0;
+  /** The number of the line on which the latest words began. A quote may have several lines. */
+  #wordsLine = 0;
+  #commandLine = 0;
   #isStopped = false;
   /** The running command's own handler for Ctrl-C, if it has one. */
   #interrupt: ((status: InterruptStatus) => void) | undefined;
@@ -108,6 +114,11 @@ export class ReplSession {
     return this.#transaction !== undefined || this.#quote !== undefined;
   }
 
+  /** The number of the line on which the latest command began, or an open quote. */
+  get line(): number {
+    return this.#quote === undefined ? this.#commandLine : this.#wordsLine;
+  }
+
   /** Forgets the lines of an unfinished quote or transaction. */
   dropUnfinished(): void {
     this.#transaction = undefined;
@@ -131,6 +142,9 @@ export class ReplSession {
    * line cannot be understood. `terminal` is undefined for a script.
    */
   async run(entered: Bytes, terminal?: PromptTerminal): Promise<number | "leave"> {
+    this.#lineCount++;
+    if (this.#quote === undefined) this.#wordsLine = this.#lineCount;
+    if (!this.isUnfinished) this.#commandLine = this.#lineCount;
     const line = this.#quote === undefined ? entered : this.#quote.add(entered);
     if (line === undefined) return exitStatus.done;
     const split = splitWords(line);
@@ -223,7 +237,7 @@ export class ReplSession {
   ): Promise<number> {
     const transaction = this.#transaction!;
     try {
-      transaction.add(line, words);
+      transaction.add(line, words, terminal === undefined ? this.#wordsLine : undefined);
     } finally {
       if (transaction.isComplete) this.#transaction = undefined;
     }
@@ -299,10 +313,6 @@ const noInput: Input = {
     throw new KvraftError("USAGE", "Cannot read from stdin at the prompt; give the name of a file");
   },
 };
-
-async function* chunksOf(content: Bytes): AsyncGenerator<Bytes> {
-  yield content;
-}
 
 /** Calls `run`, and rewrites a UsageError for the prompt: "Usage: kvraft get ..." becomes "Usage: get ...". */
 async function withoutProgramName<T>(run: () => Promise<T>): Promise<T> {

@@ -1,7 +1,13 @@
+import { LineError } from "../../json/transaction-source.ts";
+import { type Bytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { fenceAtStart } from "../../lib/saved-text.ts";
+import { shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, CommandGroup, Context, Settings } from "../context.ts";
-import { exitStatus } from "../exit-status.ts";
-import { readLines } from "../input.ts";
+import { codeOf, exitStatus } from "../exit-status.ts";
+import { decoded, plainContent, readLines } from "../input.ts";
+import { stderrFor } from "../output/messages.ts";
 import { withClient } from "../with-client.ts";
 import { runPrompt } from "./prompt.ts";
 import { ReplSession } from "./repl-session.ts";
@@ -26,16 +32,37 @@ export const replCommand: Command = {
     "begins with a space is not kept.",
     "",
     "If stdin is a pipe or a file, kvraft runs its lines without a prompt. Only values go to stdout. The first error",
-    "ends the command, with the exit status of that error. An answer that is no, such as a missing key, is no error.",
+    "ends the command, with its line number and exit status. An answer that is no, such as a missing key, is no error.",
   ].join("\n"),
-  examples: ["kvraft repl", "kvraft repl config/client.yml", "printf 'put a 1\\nget a\\n' | kvraft repl"],
+  examples: [
+    "kvraft repl",
+    "kvraft repl config/client.yml",
+    "kvraft repl < script.txt",
+    "printf 'put a 1\\nget a\\n' | kvraft repl",
+  ],
   run: (context, call, groups) => {
     const settings = settingsOf(call);
     return withClient(context, settings, (client, timeoutMs) =>
       runRepl(context, client, { ...settings, clientTimeoutMs: timeoutMs }, groups),
-    );
+    ).catch(async (error: unknown) => {
+      const [path] = call.positionals;
+      if (path === undefined || !(error instanceof KvraftError) || !(await isScript(context, path, groups)))
+        throw error;
+      const problem = `Cannot use ${JSON.stringify(path)} as a configuration: it is a script`;
+      throw new KvraftError("CONFIG", `${problem}; run it with: kvraft repl < ${shellWord(path)}`);
+    });
   },
 };
+
+/** Whether a line near the start of a file begins with a command, and none with the setting `servers`. */
+async function isScript(context: Context, path: string, groups: readonly CommandGroup[]): Promise<boolean> {
+  const [head = emptyBytes] = context.openFile(path)?.chunks ?? [];
+  const text = fromUtf8(await plainContent(head).catch(() => emptyBytes));
+  const names = groups.flatMap(({ commands }) =>
+    commands.flatMap(({ name, aliases = [] }) => [name, ...aliases]),
+  );
+  return !/^\s*servers\s*:/m.test(text) && new RegExp(`^[ \\t]*(${names.join("|")})(\\s|$)`, "im").test(text);
+}
 
 function settingsOf({ positionals: [configPath], settings }: Call): Settings {
   if (configPath === undefined) return settings;
@@ -53,12 +80,37 @@ export async function runRepl(
   const session = new ReplSession(context, client, settings, context.stdin.isTerminal, groups);
   // After Ctrl-C, `session.client` may be a new client. The caller closes only the original, so close the new one here.
   if (context.stdin.isTerminal) return runPrompt(context, session).finally(() => session.client.close());
-  for await (const line of readLines(context.stdin)) {
-    const status = await session.run(line);
+  return runScript(context, session, settings);
+}
+
+async function runScript(context: Context, session: ReplSession, { format }: Settings): Promise<number> {
+  for await (const line of readLines(decoded(context.stdin.chunks()))) {
+    const isFence = line[0] === 0x60 && !session.isUnfinished && fenceAtStart.test(fromUtf8(line));
+    const status = await session.run(isFence ? emptyBytes : line).catch((error: unknown) => {
+      throw withLine(error, session.line, line);
+    });
     if (status === "leave") return exitStatus.done;
-    // Stop the script at an error. A negative answer (`exitStatus.negative`), such as a missing key, is not an error.
-    if (status > exitStatus.negative) return status;
+    // A negative answer, such as a missing key, is not an error.
+    if (status <= exitStatus.negative) continue;
+    stderrFor(format, context.stderr).write(`kvraft: the script has stopped at line ${session.line}\n`);
+    return status;
   }
-  session.finish();
+  try {
+    session.finish();
+  } catch (error) {
+    throw withLine(error, session.line, emptyBytes);
+  }
   return exitStatus.done;
+}
+
+/** Changes only the message, because the class and the fields of an error decide the exit status. */
+function withLine(error: unknown, number: number, line: Bytes): unknown {
+  if (!(error instanceof Error) || error instanceof LineError) return error;
+  const isPasted =
+    codeOf(error) === "USAGE" && /[\u00a0\u2018\u2019\u201c-\u201e]/.test(fromUtf8(line.subarray(0, 4096)));
+  const hint = isPasted
+    ? "\nThe line has a no-break space or a typographic quote; only plain ones separate words"
+    : "";
+  error.message = `line ${number}: ${error.message}${hint}`;
+  return error;
 }

@@ -59,8 +59,8 @@ export async function earlyLogFormat(
   { path, flags }: ServerSource,
 ): Promise<"text" | "json"> {
   const given = new GivenSettings({ ...context.environment }, flags).find("logFormat")?.text;
-  if (given !== undefined || path === undefined) return given === "json" ? "json" : "text";
-  return /^[^#\n]*\blogFormat["']?\s*:\s*["']?json\b/m.test(await textOf(context, path)) ? "json" : "text";
+  if (given !== undefined || path === undefined) return given?.toLowerCase() === "json" ? "json" : "text";
+  return /^[^#\n]*\blogFormat["']?\s*:\s*["']?json\b/im.test(await textOf(context, path)) ? "json" : "text";
 }
 
 /** Like `readServerConfig`, but returns each setting with the source of its value. */
@@ -74,7 +74,7 @@ async function readSource(
   warn: (text: string) => void = (text) => context.stderr.write(`kvraft: warning: ${text}\n`),
 ): Promise<{ config: ServerConfig; given: GivenSettings }> {
   const text = path === undefined ? undefined : await textOf(context, path);
-  const given = new GivenSettings({ ...context.environment }, flags, hostname());
+  const given = new GivenSettings({ ...context.environment }, flags, hostname(), context.homeDir);
   const { config, warnings } = parseServerConfig(text, path ?? "the environment", given);
   for (const warning of warnings) warn(warning);
   return { config, given };

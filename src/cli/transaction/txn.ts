@@ -5,7 +5,7 @@ import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { inputBytesMax, readAll, withoutMark } from "../input.ts";
+import { inputBytesMax, plainContent, readAll } from "../input.ts";
 import { tellProblem } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
@@ -77,7 +77,7 @@ async function readTransaction(context: Context, { positionals, settings }: Call
       : await context.readFile(path, inputBytesMax);
   if (content === undefined)
     throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
-  const text = withoutMark(content);
+  const text = await plainContent(content);
   const isJson = text.find((byte) => byte > 0x20) === 0x7b;
   if (!isJson) return parseText(text, settings, path);
   const { parseTransaction } = await import("../../json/transaction.ts");

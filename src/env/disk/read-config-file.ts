@@ -1,15 +1,25 @@
-import { fromUtf8Strict } from "../../lib/bytes.ts";
+import { homedir } from "node:os";
 import { KvraftError } from "../../lib/error.ts";
+import { savedText } from "../../lib/saved-text.ts";
 import { readGivenFile } from "./read-given-file.ts";
 
 /**
- * Returns the text of a configuration file. Throws CONFIG if the file is missing or not UTF-8, and passes on the errors of
+ * Returns the text of a configuration file. Throws CONFIG if the file is missing or no text, and passes on the errors of
  * `readGivenFile`.
  */
 export function readConfigFile(path: string, bytesMax: number): string {
   const bytes = readGivenFile(path, bytesMax);
-  const text = bytes && fromUtf8Strict(bytes);
+  const text = bytes && savedText(bytes);
   if (text !== undefined) return text;
   const problem = bytes === undefined ? "there is no such file" : "it is not UTF-8";
   throw new KvraftError("CONFIG", `Cannot read the configuration "${path}": ${problem}`);
+}
+
+/** The folder for which `~` stands in a configuration. Empty for a user who has none. */
+export function homeFolder(): string {
+  try {
+    return homedir();
+  } catch {
+    return "";
+  }
 }

@@ -160,7 +160,7 @@ describe("commands from a pipe", () => {
     expect(await pipe(world, "txn\nput a 5\npt\nend\nget a")).toMatchObject({
       status: 2,
       out: "",
-      err: expect.stringContaining('line 2: Unknown command "pt"; did you mean "put"?'),
+      err: expect.stringContaining('line 3: Unknown command "pt"; did you mean "put"?'),
     });
     expect(await pipe(world, "txn\nput a 5\n")).toMatchObject({
       status: 2,

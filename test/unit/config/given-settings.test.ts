@@ -96,9 +96,9 @@ test("a problem names the variable or the flag that has it", () => {
     ],
     [
       undefined,
-      { KVRAFT_ME: "0", KVRAFT_SERVERS: "a:1,b:1" },
+      { KVRAFT_ME: "0", KVRAFT_SERVERS: "a,b" },
       {},
-      'KVRAFT_SERVERS: servers: found "a:1,b:1"; wanted a list of 1 to 15 servers, each with ip and port',
+      'KVRAFT_SERVERS: servers: found "a,b"; wanted a list of 1 to 15 servers, each host:port or a mapping with ip and port',
     ],
     [
       undefined,

@@ -25,6 +25,6 @@ test.each([
   ["{listen: 'a:1'}", "a port that this server does not use"],
   ["{listen: '0.0.0.0:1'}", "a port that this server does not use"],
   ["{port: 80}", "did you mean listen?"],
-  ["{listen: 'a:80', allowWrites: no}", "true or false"],
+  ["{listen: 'a:80', allowWrites: maybe}", "true or false"],
   ["{listen: 'a:80', hosts: ['db:80']}", "without a port"],
 ])("http: %s is refused", (text, problem) => expect(() => httpOf(`http: ${text}`)).toThrow(problem));

@@ -255,22 +255,22 @@ describe("a configuration with a problem", () => {
     ["no me", three, "n.yml:1: me: found nothing; wanted a whole number from 0 to 2"],
     ["me beyond the list", `me: 3\n${three}`, "n.yml:1: me: found 3; wanted a whole number from 0 to 2"],
     ["a negative me", `me: -1\n${three}`, "n.yml:1: me: found -1; wanted a whole number from 0 to 2"],
-    ["me as text", `me: "1"\n${three}`, 'n.yml:1: me: found "1"; wanted a whole number from 0 to 2'],
+    ["me as text", `me: one\n${three}`, 'n.yml:1: me: found "one"; wanted a whole number from 0 to 2'],
     ["a broken me", `me: 0.5\n${three}`, "n.yml:1: me: found 0.5; wanted a whole number from 0 to 2"],
     [
       "no servers",
       "me: 0\n",
-      "n.yml:1: servers: found nothing; wanted a list of 1 to 15 servers, each with ip and port",
+      "n.yml:1: servers: found nothing; wanted a list of 1 to 15 servers, each host:port or a mapping with ip and port",
     ],
     [
       "an empty list of servers",
       "me: 0\nservers: []\n",
-      "n.yml:2: servers: found 0 servers; wanted a list of 1 to 15 servers, each with ip and port",
+      "n.yml:2: servers: found 0 servers; wanted a list of 1 to 15 servers, each host:port or a mapping with ip and port",
     ],
     [
-      "a server that is not a mapping",
-      "me: 0\nservers:\n  - 10.0.0.1:5001\n",
-      'n.yml:3: servers[0]: found "10.0.0.1:5001"; wanted a mapping with ip and port',
+      "a server without a port",
+      "me: 0\nservers:\n  - 10.0.0.1\n",
+      'n.yml:3: servers[0]: found "10.0.0.1"; wanted host:port, or a mapping with ip and port',
     ],
     [
       "a port out of range",
@@ -308,9 +308,9 @@ describe("a configuration with a problem", () => {
       'n.yml:6: dataDir: found ""; wanted a path as text',
     ],
     [
-      "a data folder that begins with ~",
-      `me: 0\n${three}dataDir: ~/kvraft\n`,
-      'n.yml:6: dataDir: found "~/kvraft"; wanted a path without ~, which only a shell expands (./~ is a folder of that name)',
+      "a data folder that begins with ~name",
+      `me: 0\n${three}dataDir: ~anna/kvraft\n`,
+      'n.yml:6: dataDir: found "~anna/kvraft"; wanted a full path, because ~ stands only for the home folder of this process, as in ~/data (./~ is a folder of that name)',
     ],
     [
       "a section that is not a mapping",
@@ -339,8 +339,8 @@ describe("a configuration with a problem", () => {
     ],
     [
       "a size that is not a size",
-      `me: 0\n${three}limits: {valueBytes: 8MB}\n`,
-      'n.yml:6: limits.valueBytes: found "8MB"; wanted a size from 1B to 16MiB in B, KiB, MiB or GiB, such as 8MiB',
+      `me: 0\n${three}limits: {valueBytes: 8M}\n`,
+      'n.yml:6: limits.valueBytes: found "8M"; wanted a size from 1B to 16MiB, such as 8MB or 8MiB',
     ],
     [
       "a largest value that does not fit into a log segment",

@@ -16,8 +16,16 @@ test("durations are numbers of milliseconds, or numbers with a unit", () => {
     [" 2s ", 2000],
     ["1.5ms", undefined],
     ["-5s", undefined],
-    ["5S", undefined],
-    ["5 days", undefined],
+    ["5S", 5000],
+    ["5 days", 432_000_000],
+    ["1h30m", 5_400_000],
+    ["1 hour 30 min", 5_400_000],
+    ["1h0m0.5s", 3_600_500],
+    ["2w", 1_209_600_000],
+    ["1M", undefined],
+    ["1h30", undefined],
+    ["1m1h", undefined],
+    ["1s1s", undefined],
     ["1e3", undefined],
     ["", undefined],
     ["ms", undefined],
@@ -27,15 +35,19 @@ test("durations are numbers of milliseconds, or numbers with a unit", () => {
   for (const [text, ms] of golden) expect([text, parseDuration(text)]).toEqual([text, ms]);
 });
 
-test("sizes are numbers of bytes, or numbers with a binary unit", () => {
+test("sizes are numbers of bytes, or numbers with a unit", () => {
   const golden: [string, number | undefined][] = [
     ["65536", 65_536],
     ["64KiB", 65_536],
     ["8MiB", 8 * 1024 ** 2],
     ["0.5GiB", 512 * 1024 ** 2],
     ["10B", 10],
-    ["8MB", undefined],
-    ["8mib", undefined],
+    ["8GB", 8e9],
+    ["8.2 gb", 8.2e9],
+    ["8Gi", 8 * 1024 ** 3],
+    ["8mib", 8 * 1024 ** 2],
+    ["1TiB", 1024 ** 4],
+    ["8G", undefined],
     ["0.3KiB", undefined],
     ["-1", undefined],
   ];
