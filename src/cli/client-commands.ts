@@ -1,5 +1,6 @@
 import { authCommands } from "./auth/auth-commands.ts";
 import type { Command } from "./context.ts";
+import { importCommand } from "./import/import.ts";
 import { casCommand } from "./kv/cas.ts";
 import { compactCommand } from "./kv/compact.ts";
 import { deleteCommand } from "./kv/delete.ts";
@@ -7,7 +8,6 @@ import { expireCommand, persistCommand } from "./kv/expire.ts";
 import { exportCommand } from "./kv/export.ts";
 import { getCommand } from "./kv/get.ts";
 import { historyCommand } from "./kv/history.ts";
-import { importCommand } from "./kv/import.ts";
 import { incrementCommand } from "./kv/increment.ts";
 import { listCommand } from "./kv/list.ts";
 import { putCommand } from "./kv/put.ts";

@@ -14,7 +14,11 @@ export const inputBytesMax = 130 * 1024 * 1024;
 const [lineFeed, carriageReturn] = [0x0a, 0x0d];
 
 /** Reads the input to its end. Throws a KvraftError when it is longer than `bytesMax`. */
-export async function readAll(input: Input, what = "value", bytesMax = inputBytesMax): Promise<Bytes> {
+export async function readAll(
+  input: Pick<Input, "chunks">,
+  what = "value",
+  bytesMax = inputBytesMax,
+): Promise<Bytes> {
   const content = new GrowingBytes(bytesMax);
   for await (const chunk of input.chunks())
     if (!content.add(chunk)) throw tooLong(`the ${what} on stdin`, bytesMax);

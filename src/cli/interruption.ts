@@ -3,14 +3,19 @@ import { Interruption } from "./exit-status.ts";
 
 /**
  * Returns the result of `run`, or rejects with an Interruption as soon as Ctrl-C or SIGTERM arrives. `run` is not
- * cancelled: the caller must stop it and clean up.
+ * cancelled: the caller must stop it and clean up, or `run` must obey its signal.
  */
-export async function untilInterrupted<T>(context: Context, run: () => Promise<T>): Promise<T> {
+export async function untilInterrupted<T>(
+  context: Context,
+  run: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const ended = new AbortController();
   const interrupted = Promise.withResolvers<never>();
   const release = context.onInterrupt((status) => interrupted.reject(new Interruption(status)));
   try {
-    return await Promise.race([run(), interrupted.promise]);
+    return await Promise.race([run(ended.signal), interrupted.promise]);
   } finally {
+    ended.abort();
     release();
   }
 }

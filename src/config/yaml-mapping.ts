@@ -141,11 +141,14 @@ export function parseMapping(
   return new Mapping(source, undefined, "", 1);
 }
 
-/** Text from a web page has no-break spaces. YAML takes them for letters, also in indentation and after `key:`. */
+/**
+ * Text from a web page has no-break spaces. YAML takes them for letters, also in indentation and after `key:`. It also
+ * refuses a tab in a blank line.
+ */
 function withPlainSpaces(text: string): string {
-  return text.replaceAll(/^[ \u00a0-]*(?:\w+\u00a0?:[ \u00a0]*)?/gm, (start) =>
-    start.replaceAll("\u00a0", " "),
-  );
+  return text
+    .replaceAll(/^[ \t]+$/gm, "")
+    .replaceAll(/^[ \u00a0-]*(?:\w+\u00a0?:[ \u00a0]*)?/gm, (start) => start.replaceAll("\u00a0", " "));
 }
 
 /** One YAML mapping of the configuration, with overrides from flags and variables. A null value is treated as absent. */

@@ -125,7 +125,7 @@ describe("import", () => {
     ["[1]", 'found "[1]", wanted one JSON object'],
     ['{"key":"a"}', 'found no field "value", wanted'],
     ['{"value":"a"}', 'found no field "key", wanted'],
-    ['{"key":"a","value":1}', '"value" is not a text'],
+    ['{"key":"a","valueHex":1}', '"valueHex" is not a text'],
     ['{"key":"\\ud800","value":""}', '"key" is not a text'],
     ['{"key":"a","value":"1","valueHex":"32"}', 'found "value" and "valueHex"; give only one of them'],
     ['{"key":"a","valueBase64":"A"}', 'Cannot read the value "A": wanted base64 digits'],

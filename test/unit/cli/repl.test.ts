@@ -100,7 +100,7 @@ describe("commands from a pipe", () => {
       expect(await pipe(new World(), `put a 1\nget a\n${line}\nget a\n`)).toEqual({
         status: 2,
         out: "1\n",
-        err: `kvraft: ${message}\n`,
+        err: `kvraft: line 3: ${message}\n`,
       });
     for (const [outcome, status] of [
       ["not-done", 3],
@@ -164,7 +164,7 @@ describe("commands from a pipe", () => {
     });
     expect(await pipe(world, "txn\nput a 5\n")).toMatchObject({
       status: 2,
-      err: "kvraft: Cannot run the transaction: found the end of the input, wanted end\n",
+      err: "kvraft: line 1: Cannot run the transaction: found the end of the input, wanted end\n",
     });
     expect((await pipe(world, "get a")).out).toBe("2\n");
   });

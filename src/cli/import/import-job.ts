@@ -1,9 +1,7 @@
-import { KVError } from "../../client/kv-error.ts";
-import { type ImportedPut, parseRecord } from "../../json/exported-record.ts";
-import { type Bytes, toHex } from "../../lib/bytes.ts";
-import { KvraftError, messageOf } from "../../lib/error.ts";
-import type { Client, Input } from "../context.ts";
-import { decoded, readLines } from "../input.ts";
+import { toHex } from "../../lib/bytes.ts";
+import type { Client } from "../context.ts";
+import { isTooLarge, tooLargeAt } from "./chosen.ts";
+import { DamagedLine, type Entry, type ImportedPut } from "./reading.ts";
 
 /** A batch has at most this many keys. The servers apply it as one transaction. */
 const batchKeysMax = 500;
@@ -16,9 +14,6 @@ const batchesInFlightMax = 4;
  */
 const bytesPerMs = 1024;
 
-/** The error for an input line that is not a valid JSON record with a key and a value. */
-export class DamagedLine extends KvraftError {}
-
 interface Batch {
   readonly puts: readonly ImportedPut[];
   /** The input line number of each entry of `puts`. */
@@ -29,7 +24,7 @@ interface Batch {
   isStored: boolean;
 }
 
-/** One run of `kvraft import`: reads JSON lines and writes their keys to the cluster, with several batches in flight. */
+/** One run of `kvraft import`: writes the entries of a file to the cluster, with several batches in flight. */
 export class ImportJob {
   readonly #client: Pick<Client, "batch">;
   readonly #timeoutMs: number;
@@ -57,18 +52,20 @@ export class ImportJob {
     this.nextLine = from;
   }
 
-  async run(source: Pick<Input, "chunks">, showProgress: () => void): Promise<void> {
-    let number = 0;
-    for await (const line of readLines(decoded(source.chunks()))) {
+  async run(entries: AsyncIterable<Entry>, showProgress: () => void): Promise<void> {
+    let number = this.#from;
+    for await (const entry of this.#storingAtDamage(entries, () => number)) {
       if (this.#isStopped) return;
-      if (++number < this.#from || line.length === 0) continue;
-      // Before parsing a long line, wait until all pending batches are stored. Parsing blocks the event loop, and the
+      number = entry.line;
+      // Before parsing a long entry, wait until all pending batches are stored. Parsing blocks the event loop, and the
       // batches could time out in the meantime.
-      if (line.length > batchBytesMax) await this.#finish(number);
-      const put = recordOf(line, number);
-      if (put instanceof Error) {
+      if (entry.bytes > batchBytesMax) await this.#finish(number);
+      let put: ImportedPut;
+      try {
+        put = entry.read();
+      } catch (error) {
         await this.#finish(number);
-        throw put;
+        throw error;
       }
       if (put.hasLease) {
         this.skipped++;
@@ -83,12 +80,18 @@ export class ImportJob {
       this.#lines.push(number);
       this.#bytes += bytes;
     }
-    if (number < this.#from - 1)
-      throw new KvraftError(
-        "INVALID_ARGUMENT",
-        `--from is ${this.#from}, but there are only ${number} lines`,
-      );
     await this.#finish(number + 1);
+  }
+
+  /** Passes the entries on. When the rest of the file cannot be read, stores those before it. */
+  async *#storingAtDamage(entries: AsyncIterable<Entry>, lastLine: () => number): AsyncGenerator<Entry> {
+    try {
+      yield* entries;
+    } catch (error) {
+      // A reader may have held back entries between the last one and the damage.
+      if (error instanceof DamagedLine) await this.#finish(Math.min(error.line, lastLine() + 1));
+      throw error;
+    }
   }
 
   /** Sends no more batches, and waits for those in flight. Returns whether any line was stored. */
@@ -96,7 +99,7 @@ export class ImportJob {
     this.#isStopped = true;
     const batches = [...this.#inFlight];
     await Promise.allSettled(batches.map(({ stored }) => stored));
-    return this.nextLine > this.#from || batches.some(({ isStored }) => isStored);
+    return this.nextLine > this.#from || this.keys > 0 || batches.some(({ isStored }) => isStored);
   }
 
   async #finish(nextLine: number): Promise<void> {
@@ -172,24 +175,9 @@ export class ImportJob {
         await this.#store([put], put.key.length + put.value.length);
       } catch (error) {
         if (!isTooLarge(error)) throw error;
-        throw new KVError(error.outcome, error.code, `Cannot import line ${line}: ${error.message}`);
+        throw tooLargeAt(line, error);
       }
     }
     this.#setStored(batch);
   }
-}
-
-function recordOf(line: Bytes, number: number): ImportedPut | DamagedLine | KVError {
-  try {
-    return parseRecord(line);
-  } catch (error) {
-    const text = `Cannot import line ${number}: ${messageOf(error)}`;
-    return isTooLarge(error)
-      ? new KVError(error.outcome, error.code, text)
-      : new DamagedLine("INVALID_ARGUMENT", text);
-  }
-}
-
-function isTooLarge(error: unknown): error is KVError {
-  return error instanceof KVError && error.code === "ErrTooLarge";
 }

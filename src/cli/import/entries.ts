@@ -1,0 +1,178 @@
+/** Unpacks and decodes a file, recognises its format, and hands it to the reader of that format. */
+import { pipeline, Readable } from "node:stream";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import { fenceAtStart } from "../../lib/saved-text.ts";
+import { chunksOf, decoded, Peeked, plainContent, readAll } from "../input.ts";
+import { assignment, envEntries } from "./env-reader.ts";
+import { jsonEntries, jsonLines } from "./json-reader.ts";
+import { DamagedLine, type Entry, type Format, type Reading, type ReadingOptions } from "./reading.ts";
+import { isKeyField, isValueField } from "./record.ts";
+import { namedHeader } from "./table-layout.ts";
+import { tableEntries } from "./table-reader.ts";
+import { yamlEntries } from "./yaml-reader.ts";
+
+/** The format must show within this many bytes. */
+const headBytes = 64 * 1024;
+
+/** The first bytes of files that people mistake for an export, and the way out. */
+const otherFiles: readonly [RegExp, string][] = [
+  [/^(504b0304|d0cf11e0)/, "it is a spreadsheet or a ZIP archive; save it as CSV, or unpack it"],
+  [/^(28b52ffd|fd377a58|425a683.314159)/, "only gzip is unpacked; unpack it into a pipe to kvraft import -"],
+  [
+    /^(53514c69746520666f726d6174|.{32}edda0ced)/,
+    "it is a database or a backup; kvraft snapshot restore reads those of kvraft and etcd",
+  ],
+  [/^(fffe0000|0000feff)/, "it is UTF-32; save it as UTF-8"],
+];
+
+/** `name` is the name of the file. It counts only where the content fits several formats, or none. */
+export async function entriesOf(
+  chunks: AsyncIterable<Bytes>,
+  name: string,
+  reading: Reading,
+): Promise<AsyncIterable<Entry>> {
+  const { options } = reading;
+  const input = await plainInput(decoded(await unpacked(chunks), options.encoding), options);
+  const head = textOf(input);
+  const lines = head.split(/\r\n|\n|\r/);
+  if (continuesInRecords(lines, options)) return jsonLines(input.all(), reading);
+  const format = options.format ?? recognised(head, lines, name, options);
+  if (
+    format !== "csv" &&
+    format !== "tsv" &&
+    (options.hasHeader !== undefined || options.delimiter !== undefined)
+  )
+    throw new KvraftError(
+      "USAGE",
+      `Cannot use --header, --no-header or --delimiter with the format ${format}; they are for tables`,
+    );
+  if (format === "csv" || format === "tsv")
+    return head.trim() === "" && input.isWhole
+      ? jsonLines(input.all(), reading)
+      : tableEntries(input.all(), head, reading);
+  if (format !== "yaml" && format !== "env") return jsonEntries(input.all(), reading);
+  reading.format = format;
+  return (format === "yaml" ? yamlEntries : envEntries)(input.all(), reading);
+}
+
+/** Reads the head of the file. A code fence is removed, and lone carriage returns as line ends become line feeds. */
+async function plainInput(chunks: AsyncIterable<Bytes>, { from }: ReadingOptions): Promise<Peeked> {
+  const input = new Peeked(chunks);
+  // Records from a slow pipe are stored as they come.
+  const hasRecord = (head: Bytes) =>
+    from === 1 && isRecord(fromUtf8(head.subarray(0, head.indexOf(0x0a) + 1)));
+  await input.until((head) => head.length >= headBytes || hasRecord(head));
+  const start = fromUtf8(input.head.subarray(0, headBytes));
+  let plain = input;
+  if (fenceAtStart.test(start))
+    plain = new Peeked(chunksOf(await plainContent(await readAll({ chunks: () => input.all() }, "text"))));
+  else if (/^[^\n\r]*\r[^\n]+$/.test(start) && !isRecord(start))
+    plain = new Peeked(withLineFeeds(input.all()));
+  if (plain !== input) await plain.until(({ length }) => length >= headBytes);
+  return plain;
+}
+
+async function* withLineFeeds(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
+  for await (const chunk of chunks) yield chunk.map((byte) => (byte === 0x0d ? 0x0a : byte));
+}
+
+/** Returns the start of the file, if possible in whole lines. */
+function textOf({ head, isWhole }: Peeked): string {
+  const text = fromUtf8(head.subarray(0, headBytes));
+  const end = Math.max(text.lastIndexOf("\n"), text.lastIndexOf("\r"));
+  return (isWhole && head.length <= headBytes) || end <= 0 || text.slice(0, end).trim() === ""
+    ? text
+    : text.slice(0, end + 1);
+}
+
+async function unpacked(chunks: AsyncIterable<Bytes>): Promise<AsyncIterable<Bytes>> {
+  const input = new Peeked(chunks);
+  const start = (await input.until(({ length }) => length >= 20)).subarray(0, 20).toHex();
+  const other = otherFiles.find(([pattern]) => pattern.test(start));
+  if (other !== undefined) throw new KvraftError("INVALID_ARGUMENT", `Cannot import the file: ${other[1]}`);
+  return start.startsWith("1f8b08") ? gunzipped(input.all()) : input.all();
+}
+
+async function* gunzipped(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
+  const { createGunzip } = await import("node:zlib");
+  try {
+    yield* pipeline(
+      Readable.from(chunks, { objectMode: false }),
+      createGunzip({ chunkSize: headBytes }),
+      () => {},
+    );
+  } catch (error) {
+    if (error instanceof KvraftError) throw error;
+    throw new KvraftError(
+      "INVALID_ARGUMENT",
+      `Cannot unpack the file: its gzip data is damaged or cut off (${messageOf(error)})`,
+    );
+  }
+}
+
+function isRecord(line: string): boolean {
+  try {
+    const names = line.trimStart().startsWith("{") ? Object.keys(JSON.parse(line)) : [];
+    return names.some(isKeyField) && names.some(isValueField);
+  } catch {
+    return false;
+  }
+}
+
+/** Whether the import begins in lines of records. What --from passes over may be damaged, and tells nothing. */
+function continuesInRecords(lines: readonly string[], { from, format = "kvraft" }: ReadingOptions): boolean {
+  if (!["kvraft", "etcd", "consul"].includes(format)) return false;
+  if (from === 1) return isRecord(lines[0]!);
+  const later = lines.slice(from - 1).filter((line) => line.trim() !== "");
+  const [line = "", next = ""] =
+    later.length > 0 ? later : lines.filter((line) => line.trim() !== "").slice(-1);
+  return line.startsWith("{") && isRecord(line) && !/^\s*[,\]}]/.test(next);
+}
+
+function recognised(head: string, lines: readonly string[], name: string, options: ReadingOptions): Format {
+  const named = formatOfName(name);
+  const filled = lines.filter((line) => !/^\s*(#|$)/.test(line));
+  const start = head.replaceAll(/^\s*\/\/.*|^\s*\/\*.*\*\//gm, "").trimStart();
+  if (
+    /^(\/\*|\{\s*("|\}|\/|$)|\[\s*(\{\s*("|\/|$)|[[\]]|$)|$)/.test(start) &&
+    !(named === "yaml" && /^\s*#/m.test(head))
+  )
+    return "json";
+  if (options.hasHeader !== undefined || options.delimiter !== undefined) return "csv";
+  if (filled.length === 0) return "env";
+  const fitting: Format[] = [];
+  if (namedHeader(lines) !== undefined) fitting.push("csv");
+  if (assignment.test(filled[0]!) && !/^sep=.$/i.test(filled[0]!.trim())) fitting.push("env");
+  if (isYaml(filled)) fitting.push("yaml");
+  if (named !== undefined && (fitting.length === 0 || fitting.includes(named))) return named;
+  // The rows of a table may begin like an assignment.
+  if (named === "csv" && filled.every((line) => /[,;\t|]/.test(line))) return named;
+  if (fitting.length === 1) return fitting[0]!;
+  const line = lines.indexOf(filled[0]!) + 1;
+  if (fitting.length > 1)
+    throw new DamagedLine(
+      line,
+      `the file fits several formats; give ${fitting.map((each) => `--format ${each}`).join(" or ")}`,
+    );
+  if (/^[[{]/.test(start) || filled.some(isRecord)) return "json";
+  if (filled.some((line) => /[,;\t|]/.test(line))) return "csv";
+  throw new DamagedLine(
+    line,
+    "found no known format; wanted JSON, YAML, CSV, TSV or NAME=value lines, or --format",
+  );
+}
+
+function isYaml(lines: readonly string[]): boolean {
+  const isMember = (line: string) =>
+    /^(-(\s|$)|---|%YAML|\{\s*[\w./-]+:\s|("[^"]*"|'[^']*'|[^,;\t"[{]+?):(\s|$))/.test(line.trimStart());
+  return isMember(lines[0]!) && lines.every((line) => /^([\s\]}]|\.\.\.)/.test(line) || isMember(line));
+}
+
+function formatOfName(name: string): Format | undefined {
+  const plain = name.toLowerCase().replace(/\.gz$/, "");
+  if (/\.(csv|tsv|tab)$/.test(plain)) return "csv";
+  if (/\.ya?ml$/.test(plain)) return "yaml";
+  if (/\.(json[lc]?|ndjson)$/.test(plain)) return "json";
+  return /\.env(\.[\w-]+)?$/.test(plain) ? "env" : undefined;
+}

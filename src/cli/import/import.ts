@@ -1,0 +1,241 @@
+import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { abridged } from "../../lib/text.ts";
+import { usageError } from "../args.ts";
+import type { Call, Command, Context, Settings } from "../context.ts";
+import { exitStatus, exitStatusOf, failedOutcomeOf, Interruption } from "../exit-status.ts";
+import { untilInterrupted } from "../interruption.ts";
+import { bytesFlag, numberFlag } from "../kv/range-flags.ts";
+import { tellError } from "../output/messages.ts";
+import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
+import { ProgressLine, percentOf } from "../output/progress-line.ts";
+import { showBytes } from "../prompt/quoting.ts";
+import { withClient } from "../with-client.ts";
+import { chosen } from "./chosen.ts";
+import { entriesOf } from "./entries.ts";
+import { ImportJob } from "./import-job.ts";
+import { DamagedLine, type Entry, formats, Reading, type ReadingOptions } from "./reading.ts";
+import { isTimeZone } from "./time.ts";
+
+const shownKeysMax = 10;
+
+export const importCommand: Command = {
+  name: "import",
+  foreignNames: ["load", "ingest", "bulk"],
+  summary: "Store the keys of an export, or of a JSON, YAML, CSV or .env file",
+  usage: "<file> | -",
+  argumentsMin: 1,
+  argumentsMax: 1,
+  flags: [
+    { name: "format", value: "NAME", summary: `${formats.join(", ")} (default: by the content)` },
+    { name: "prefix", value: "P", summary: "write P before each key", takesBytes: true },
+    { name: "dry-run", summary: "store nothing; print the format, the number of keys and the first ones" },
+    { name: "from", value: "LINE", summary: "begin with this line, to continue an import that ended early" },
+    { name: "header", summary: "the first row of a table of two columns is a header" },
+    { name: "no-header", summary: "the first row of a table of two columns is a key and its value" },
+    {
+      name: "delimiter",
+      value: "CHAR",
+      summary: "what separates the columns of a table, such as ';' or tab",
+    },
+    {
+      name: "encoding",
+      value: "NAME",
+      summary: "for a file that is not UTF-8 or UTF-16, such as windows-1252",
+    },
+    { name: "time-zone", value: "ZONE", summary: "for times that name none, such as UTC or Europe/Berlin" },
+    { name: "date-order", value: "dmy|mdy", summary: "for dates such as 03/04/2031" },
+  ],
+  details: [
+    "Reads a file or, with -, stdin, also if it is packed with gzip. The formats:",
+    "",
+    '  kvraft      lines such as {"key":"a","value":"1"}, as kvraft export and kvraft list -o json write them',
+    "  etcd        the output of etcdctl get -w json",
+    "  consul      the output of consul kv export",
+    "  json, yaml  a list of records with key and value, or an object that gives one key for each member",
+    "  csv, tsv    a table with the headers key and value",
+    "  env         lines such as NAME=value",
+    "",
+    "Numbers and objects are stored as their JSON text. Fields such as keyBase64 and valueHex hold any bytes. A key with",
+    'the field ttl ("30s") or expires (a time) ends then. A key with a lease is left out, because it belongs to a running',
+    "program; stderr tells the number. Other fields are ignored. If a file can be read in two ways, the import stops and",
+    "names the flag that decides.",
+    "",
+    "An import overwrites the values of keys that exist. It can be repeated: the result is the same. When it ends early,",
+    "also by Ctrl-C, stderr names the line from which --from continues.",
+    "",
+    "Exit status:",
+    "  0  all lines are stored",
+    "  2  a line is damaged or ambiguous; stderr names it, and the lines that are stored",
+    "  4  the key or the value of a line is too large; stderr names the line, and the lines before it are stored",
+    "  5  the import ended early, after some lines were stored",
+  ].join("\n"),
+  examples: [
+    "kvraft import all.jsonl.gz",
+    "kvraft import --dry-run --prefix app/ settings.csv",
+    "etcdctl get '' --prefix -w json | kvraft import -",
+    "kvraft import --from 40001 all.jsonl",
+  ],
+  run: async (context, call) => {
+    const reading = new Reading(optionsOf(call));
+    const source = sourceOf(context, call);
+    async function* entries(): AsyncGenerator<Entry> {
+      yield* chosen(await entriesOf(source.chunks(), call.positionals[0]!, reading), reading);
+    }
+    const progress = new ProgressLine(context.stderr);
+    const endProgress = () => {
+      progress.clear();
+      for (const warning of reading.warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
+    };
+    if (call.flags.has("dry-run")) {
+      const show = (count: number) => progress.show(() => `reading: ${source.share()}${count} keys`);
+      const found = await untilInterrupted(context, (signal) => survey(entries(), show, signal)).finally(
+        endProgress,
+      );
+      tellSkipped(context, found.skipped);
+      context.stdout.write(surveyText(reading.format ?? "kvraft", found, call.settings));
+      return exitStatus.done;
+    }
+    return withClient(context, call.settings, async (client, timeoutMs) => {
+      const job = new ImportJob(client, timeoutMs, reading.options.from);
+      try {
+        const show = () => progress.show(() => `importing: ${source.share()}${job.keys} keys`);
+        await untilInterrupted(context, () => job.run(entries(), show)).finally(endProgress);
+      } catch (error) {
+        return tellFailure(context, job, reading.options.from, error);
+      }
+      tellSkipped(context, job.skipped);
+      const imported = job.keys;
+      context.stdout.write(
+        call.settings.format === "json" ? jsonLine({ imported }) : `imported ${keysText(imported)}\n`,
+      );
+      return exitStatus.done;
+    });
+  },
+};
+
+function optionsOf(call: Call): ReadingOptions {
+  const flag = <T>(name: string, wanted: string, read: (text: string) => T | undefined): T | undefined => {
+    const text = call.flags.get(name);
+    const value = typeof text === "string" ? read(text) : undefined;
+    if (text === undefined || value !== undefined) return value;
+    throw usageError(`--${name} is ${JSON.stringify(text)}, must be ${wanted}`, importCommand);
+  };
+  const [hasHeader, hasNone] = [call.flags.has("header"), call.flags.has("no-header")];
+  if (hasHeader && hasNone) throw usageError("--header and --no-header contradict each other", importCommand);
+  return {
+    from: numberFlag(call, "from", importCommand) ?? 1,
+    prefix: bytesFlag(call, "prefix"),
+    hasHeader: hasHeader || hasNone ? hasHeader : undefined,
+    format: flag("format", `one of ${formats.join(", ")}`, (text) =>
+      formats.find((name) => name === text.toLowerCase()),
+    ),
+    delimiter: flag("delimiter", "one character other than a quote, or tab", (text) =>
+      text === "tab" || text === "\\t" ? "\t" : /^[^"\r\n]$/u.exec(text)?.[0],
+    ),
+    encoding: flag("encoding", "an encoding such as windows-1252 or shift_jis", encodingOf),
+    timeZone: flag("time-zone", "a zone such as UTC, +01:00 or Europe/Berlin", (text) =>
+      isTimeZone(text) ? text : undefined,
+    ),
+    dateOrder: flag("date-order", "dmy or mdy", (text) =>
+      text === "dmy" || text === "mdy" ? text : undefined,
+    ),
+  };
+}
+
+function encodingOf(name: string): string | undefined {
+  try {
+    return new TextDecoder(name as "utf-8").encoding;
+  } catch {
+    return undefined;
+  }
+}
+
+interface Source {
+  chunks(): AsyncIterable<Bytes>;
+  /** Returns the percentage read so far, for the progress line, such as "41%, ". Empty when the input's size is unknown. */
+  share(): string;
+}
+
+function sourceOf(context: Context, { positionals }: Call): Source {
+  const [path] = positionals as [string];
+  if (path === "-") return { chunks: () => context.stdin.chunks(), share: () => "" };
+  const file = context.openFile(path);
+  if (file === undefined)
+    throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
+  let done = 0;
+  return {
+    async *chunks() {
+      for (const chunk of file.chunks) {
+        done += chunk.length;
+        yield chunk;
+        // The file is read synchronously. Yield to the event loop, so that server replies and signals are handled.
+        await new Promise((resume) => setImmediate(resume));
+      }
+    },
+    share: () => (file.bytes === 0 ? "" : `${percentOf({ done, total: file.bytes })}, `),
+  };
+}
+
+interface Survey {
+  count: number;
+  skipped: number;
+  readonly firstKeys: Bytes[];
+}
+
+/** Reads the whole file, so that a dry run finds every mistake in it. */
+async function survey(
+  entries: AsyncIterable<Entry>,
+  show: (count: number) => void,
+  signal: AbortSignal,
+): Promise<Survey> {
+  const found: Survey = { count: 0, skipped: 0, firstKeys: [] };
+  for await (const entry of entries) {
+    if (signal.aborted) break;
+    const { key, hasLease } = entry.read();
+    if (hasLease) found.skipped++;
+    else if (++found.count <= shownKeysMax) found.firstKeys.push(key);
+    else if (found.count % 1000 === 0) show(found.count);
+  }
+  return found;
+}
+
+function surveyText(
+  format: string,
+  { count, firstKeys }: Survey,
+  { format: output, encoding }: Settings,
+): string {
+  if (output === "json")
+    return jsonLine({ format, count, first: firstKeys.map((key) => jsonField("key", key, encoding)) });
+  const shown = firstKeys.map((key) =>
+    abridged(encoding === "bytes" ? showBytes(key) : encodeText(key, encoding), 200),
+  );
+  const lines = [...shown, ...(count > shown.length ? ["..."] : [])].map((line) => `  ${line}\n`);
+  return `format: ${format}\nwould import ${keysText(count)}\n${lines.join("")}`;
+}
+
+function tellSkipped(context: Context, skipped: number): void {
+  if (skipped > 0) context.stderr.write(`left out ${keysText(skipped)} with a lease\n`);
+}
+
+/**
+ * Stops a failed import, and returns the exit status. Prints the error, and tells the user at which line to resume with
+ * --from.
+ */
+async function tellFailure(context: Context, job: ImportJob, from: number, error: unknown): Promise<number> {
+  const hasStored = await job.stop();
+  const isTold = error instanceof DamagedLine || error instanceof Interruption;
+  if (!hasStored && !isTold) throw error;
+  const stored = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
+  // A whole JSON document may be one line.
+  const atStart = hasStored ? "\nkvraft: some keys are stored; the import can be repeated" : "";
+  tellError(
+    context,
+    error,
+    job.nextLine === 1 ? atStart : `\nkvraft: ${stored}continue with --from ${job.nextLine}`,
+  );
+  // After a failure such as a lost connection, exit with the status `unknown`. The error itself may map to the status
+  // `notDone` ("nothing was changed"), but that would be wrong here: some lines are already stored.
+  const isExact = isTold || error instanceof KvraftError || failedOutcomeOf(error) === "refused";
+  return isExact ? exitStatusOf(error) : exitStatus.unknown;
+}

@@ -1,0 +1,238 @@
+/** Reads JSON: lines of records, arrays of records, etcd's answer to a get, and objects with a member for each key. */
+import { jsonValuesMax, measureJson } from "../../client/request-size.ts";
+import { compactJson, endOfBlanks, endOfValue, memberOf } from "../../json/value-bytes.ts";
+import { type Bytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
+import { abridged } from "../../lib/text.ts";
+import { readLines } from "../input.ts";
+import { JsonWindow } from "./json-window.ts";
+import { DamagedLine, damaged, type Entry, notUtf8, type Reading } from "./reading.ts";
+import {
+  type Fields,
+  isKeyField,
+  isValueField,
+  originOf,
+  putOfAny,
+  textBytes,
+  wantedRecord,
+} from "./record.ts";
+
+/** Up to this length, a value cannot take much memory, and is parsed at once. */
+const shortBytesMax = 256 * 1024;
+/** An object that shows no sign of a record within these limits has a member for each key. */
+const [aheadMembersMax, aheadBytesMax] = [2_000, 32 * 1024 * 1024];
+const etcdMembers = ["header", "kvs", "more", "count"];
+
+/** Reads a record from each line. A damaged line spoils no other, so --from can pass over it. */
+export async function* jsonLines(
+  chunks: AsyncIterable<Bytes>,
+  reading: Reading,
+  first = 1,
+): AsyncGenerator<Entry> {
+  let line = first - 1;
+  for await (const text of readLines(chunks, first)) {
+    line++;
+    // Joining two files can put two records on a line.
+    for (let at = endOfBlanks(text, 0); at < text.length; ) {
+      const end = (text[at] === 0x7b && endOfValue(text, at)) || text.length;
+      const next = endOfBlanks(text, end + Number(text[end] === 0x2c));
+      const isCut = next === text.length || text[next] === 0x7b;
+      yield recordEntry(text.subarray(at, isCut ? end : text.length), reading, line, true);
+      at = isCut ? next : text.length;
+    }
+  }
+  reading.lineCount = line;
+}
+
+export async function* jsonEntries(chunks: AsyncIterable<Bytes>, reading: Reading): AsyncGenerator<Entry> {
+  const window = new JsonWindow(chunks);
+  let shape: Shape | undefined;
+  for (let next = await window.next(); next !== ""; next = await window.next()) {
+    if (next === "[") yield* items(window, reading);
+    else if (next === "," && shape === "record") window.take(1);
+    else if (next !== "{" || shape === "keys")
+      throw unexpected(window, shape ? "the end of the file" : '"{" or "["');
+    else {
+      if (shape !== "record") shape = await shapeOf(window, reading);
+      if (shape === "lines") return yield* jsonLines(window.rest(), reading, window.line);
+      if (shape === "record") yield await nextRecord(window, reading);
+      else yield* shape === "etcd" ? etcdAnswer(window, reading) : keys(window, reading);
+    }
+  }
+  reading.lineCount = window.line;
+}
+
+type Shape = "lines" | "record" | "etcd" | "keys";
+
+/** Looks at the object that comes next, and takes nothing. */
+async function shapeOf(window: JsonWindow, { options: { format } }: Reading): Promise<Shape> {
+  const names: string[] = [];
+  let at = await window.afterBlanks(1);
+  let hasField = false;
+  while (window.at(at) === '"') {
+    if (hasField ? names.length > jsonValuesMax : names.length === aheadMembersMax || at > aheadBytesMax)
+      break;
+    const nameEnd = await window.afterValue(at);
+    const name = nameIn(window.bytes.subarray(at, nameEnd)) ?? "";
+    names.push(name);
+    hasField ||= isKeyField(name) || isValueField(name);
+    const start = await window.afterBlanks((await window.afterBlanks(nameEnd)) + 1);
+    const mayBeEtcd =
+      (format ?? "etcd") === "etcd" &&
+      names.length <= etcdMembers.length &&
+      names.every((name) => etcdMembers.includes(name));
+    if (mayBeEtcd && (await isOfEtcd(window, name, start))) return "etcd";
+    at = await window.afterBlanks(await window.afterValue(start));
+    if (window.at(at) === ",") at = await window.afterBlanks(at + 1);
+  }
+  const isClosed = window.at(at) === "}";
+  const object = window.bytes.subarray(0, at + 1);
+  const records = object.includes(0x0a) && isClosed ? "record" : "lines";
+  if (format !== undefined && format !== "json") return records;
+  if (!hasField) return "keys";
+  const isWhole = names.some(isKeyField) && names.some(isValueField);
+  if (format === undefined && isWhole && records === "lines" && window.at(at) !== '"') return records;
+  const isFollowed = isClosed && ["{", ","].includes(window.at(await window.afterBlanks(at + 1)));
+  if (isFollowed) return records;
+  if (format === "json" || window.at(at) === '"') return "keys";
+  const isExported =
+    (isWhole && names.includes("modified")) || originOf(Object.fromEntries(names.map((name) => [name, 0])));
+  if (isExported || !isClosed) return records;
+  const problem = isWhole
+    ? "the object may be one record"
+    : `found no field "${names.some(isKeyField) ? "value" : "key"}" of a record`;
+  const ways = isWhole ? "give --format kvraft for that, or --format json" : "give --format json";
+  throw new DamagedLine(window.line, `${problem}; ${ways} to store each member as a key`);
+}
+
+/** Whether this member is the header or the records of etcd. Only the first record is read. */
+async function isOfEtcd(window: JsonWindow, name: string, offset: number): Promise<boolean> {
+  if (name !== "header" && (name !== "kvs" || window.at(offset) !== "[")) return false;
+  const start = name === "kvs" ? await window.afterBlanks(offset + 1) : offset;
+  const end = await window.afterValue(start);
+  return /"(cluster_id|raft_term|mod_revision)"/.test(fromUtf8(window.bytes.subarray(start, end)));
+}
+
+async function* items(window: JsonWindow, reading: Reading): AsyncGenerator<Entry> {
+  window.take(1);
+  while ((await window.next()) !== "]") {
+    if (window.at(0) === "") throw unexpected(window, 'a record or "]"');
+    yield await nextRecord(window, reading);
+    await takeComma(window, "]");
+  }
+  window.take(1);
+}
+
+async function nextRecord(window: JsonWindow, reading: Reading): Promise<Entry> {
+  const { line } = window;
+  return recordEntry(window.take(await window.afterValue(0)), reading, line, false);
+}
+
+/** Yields each member of an object when its value comes next. The caller takes the value and the comma. */
+async function* members(window: JsonWindow): AsyncGenerator<{ name: string; line: number }> {
+  window.take(1);
+  while ((await window.next()) !== "}") {
+    const { line } = window;
+    const end = await window.afterValue(0);
+    const name = nameIn(window.bytes.subarray(0, end));
+    if (name === undefined) throw unexpected(window, "a name in double quotes");
+    window.take(end);
+    if ((await window.next()) !== ":") throw unexpected(window, '":"');
+    window.take(1);
+    await window.next();
+    yield { name, line };
+  }
+  window.take(1);
+}
+
+async function* keys(window: JsonWindow, reading: Reading): AsyncGenerator<Entry> {
+  reading.format ??= "json";
+  for await (const { name, line } of members(window)) {
+    const text = window.take(await window.afterValue(0));
+    // Only the comma shows that the value is whole.
+    await takeComma(window, "}");
+    const read = () => {
+      const value = parse(text, "wanted a JSON value");
+      const stored = typeof value === "string" ? value : fromUtf8(compactJson(text));
+      return { type: "put", key: textBytes(name, "key"), value: textBytes(stored, "value") } as const;
+    };
+    yield { line, bytes: text.length, read };
+  }
+}
+
+async function* etcdAnswer(window: JsonWindow, reading: Reading): AsyncGenerator<Entry> {
+  reading.format ??= "etcd";
+  const first = window.line;
+  let missing = 0;
+  for await (const { name, line } of members(window)) {
+    if (name === "kvs" && window.at(0) === "[") {
+      for await (const entry of items(window, reading)) {
+        missing--;
+        yield entry;
+      }
+    } else {
+      const text = window.take(await window.afterValue(0));
+      if (name === "count") missing += Number(fromUtf8(text).replaceAll('"', ""));
+    }
+    await takeComma(window, "}");
+    if (!etcdMembers.includes(name))
+      reading.warn(line, "a member that is no part of etcd's answer to a get is ignored");
+  }
+  if (missing > 0)
+    reading.warn(
+      first,
+      "etcd has counted more keys than the file has; export without --limit and --count-only",
+    );
+}
+
+async function takeComma(window: JsonWindow, end: string): Promise<void> {
+  const next = await window.next();
+  if (next === ",") window.take(1);
+  else if (next !== end) throw unexpected(window, `"," or "${end}"`);
+}
+
+function unexpected({ bytes, line }: JsonWindow, wanted: string): DamagedLine {
+  const [text = ""] = fromUtf8(bytes.subarray(0, 256)).split(/[\r\n]/);
+  if (text.includes("\ufffd") && fromUtf8Strict(bytes.subarray(0, endOfValue(bytes, 0))) === undefined)
+    return new DamagedLine(line, notUtf8);
+  const found = bytes.length === 0 ? "the end of the file" : JSON.stringify(abridged(text));
+  return new DamagedLine(line, `not valid JSON: found ${found}, wanted ${wanted}`);
+}
+
+function nameIn(text: Bytes): string | undefined {
+  try {
+    return text[0] === 0x22 ? JSON.parse(fromUtf8Strict(text) ?? "") : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function recordEntry(text: Bytes, reading: Reading, line: number, isLine: boolean): Entry {
+  const read = () => {
+    const fields = parse(text, wantedRecord);
+    if (typeof fields !== "object" || fields === null || Array.isArray(fields))
+      throw found(text, wantedRecord);
+    return putOfAny(fields as Fields, reading, line, isLine, (name) =>
+      fromUtf8(memberOf(compactJson(text), name)),
+    );
+  };
+  return { line, bytes: text.length, read };
+}
+
+function parse(bytes: Bytes, wanted: string): unknown {
+  if (bytes.length > shortBytesMax && measureJson(bytes, "The record") > jsonValuesMax)
+    throw damaged(`found more than ${jsonValuesMax} values in the JSON, ${wanted}`);
+  const text = fromUtf8Strict(bytes);
+  if (text === undefined) throw damaged(notUtf8);
+  try {
+    return JSON.parse(text);
+  } catch {}
+  try {
+    return JSON.parse(fromUtf8(compactJson(bytes)));
+  } catch {
+    throw found(bytes, wanted);
+  }
+}
+
+function found(bytes: Bytes, wanted: string): Error {
+  return damaged(`found ${JSON.stringify(abridged(fromUtf8(bytes.subarray(0, 256))))}, ${wanted}`);
+}

@@ -1,0 +1,83 @@
+import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+
+export const formats = ["kvraft", "etcd", "consul", "json", "yaml", "csv", "tsv", "env"] as const;
+export type Format = (typeof formats)[number];
+
+/** What the flags say about a file. Whatever is missing must follow from the content. */
+export interface ReadingOptions {
+  readonly format?: Format | undefined;
+  readonly hasHeader?: boolean | undefined;
+  readonly delimiter?: string | undefined;
+  readonly encoding?: string | undefined;
+  readonly timeZone?: string | undefined;
+  readonly dateOrder?: "dmy" | "mdy" | undefined;
+  readonly prefix?: Bytes | undefined;
+  /** The first line to import. */
+  readonly from: number;
+}
+
+export interface ImportedPut {
+  readonly type: "put";
+  readonly key: Bytes;
+  readonly value: Bytes;
+  /** In ms since 1970. */
+  readonly expires?: number | undefined;
+  readonly ttlMs?: number | undefined;
+  readonly hasLease?: boolean;
+}
+
+/** One key of a file. It is decoded on demand, so that --from passes over a damaged one. */
+export interface Entry {
+  /** The line on which it begins. */
+  readonly line: number;
+  /** About how long its text is. */
+  readonly bytes: number;
+  read(): ImportedPut;
+}
+
+/** The state of reading one file, which the readers of all formats share. */
+export class Reading {
+  readonly options: ReadingOptions;
+  /** The format that was named or recognised. */
+  format: Format | undefined;
+  /** The number of lines, once the file has been read. */
+  lineCount = 0;
+  readonly #warnings = new Map<string, { line: number; count: number }>();
+
+  constructor(options: ReadingOptions) {
+    this.options = options;
+    this.format = options.format;
+  }
+
+  /** Each text is told once, so it must not quote the file. */
+  warn(line: number, text: string): void {
+    const warning = this.#warnings.get(text) ?? { line, count: 0 };
+    warning.count++;
+    this.#warnings.set(text, warning);
+  }
+
+  get warnings(): string[] {
+    return [...this.#warnings].map(
+      ([text, { line, count }]) => `line ${line}${count > 1 ? ` and ${count - 1} more` : ""}: ${text}`,
+    );
+  }
+}
+
+/** A mistake in the file, with the number of its line. */
+export class DamagedLine extends KvraftError {
+  readonly line: number;
+
+  constructor(line: number, problem: string) {
+    super("INVALID_ARGUMENT", `Cannot import line ${line}: ${problem}`);
+    this.line = line;
+  }
+}
+
+/** A mistake in an entry. Whoever calls `read` adds the line. */
+export function damaged(problem: string): KvraftError {
+  return new KvraftError("INVALID_ARGUMENT", problem);
+}
+
+export const notUtf8 =
+  "found bytes that are not UTF-8 text; name their encoding, as in --encoding windows-1252";

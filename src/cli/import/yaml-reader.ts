@@ -1,0 +1,201 @@
+/** Reads YAML: a mapping with a member for each key, or a list of records. */
+import type * as Yaml from "yaml";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
+import { messageOf } from "../../lib/error.ts";
+import { abridged } from "../../lib/text.ts";
+import { DamagedLine, damaged, type Entry, type ImportedPut, type Reading } from "./reading.ts";
+import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
+import { textLines } from "./text-lines.ts";
+
+/** The parser needs about a kilobyte for each word. So it gets the file in pieces of whole top-level members. */
+const pieceLengthMin = 64 * 1024;
+/** The most words and marks of a piece that cannot be cut. */
+const piecePartsMax = 1_000_000;
+
+export async function* yamlEntries(chunks: AsyncIterable<Bytes>, reading: Reading): AsyncGenerator<Entry> {
+  const parser = new PieceParser(await import("yaml"), reading);
+  let [piece, first] = ["", 1];
+  let isList: boolean | undefined;
+  for await (const text of textLines(chunks, reading)) {
+    const isItem = /^-(\s|$)/.test(text);
+    const isMember = /^[^\s#%:[\]{},.-]/.test(text);
+    if (/^(---|\.\.\.)/.test(text)) isList = undefined;
+    else if (isItem || isMember) isList ??= isItem;
+    // In a mapping, the items of a member's list need no indentation.
+    if (piece.length >= pieceLengthMin && (isList ? isItem : isMember) && parser.canCut) {
+      yield* parser.entries(piece, first);
+      [piece, first] = ["", reading.lineCount];
+    }
+    if (/^(--- *)?[[{]/.test(text)) parser.canCut = false;
+    piece += `${text.replace(/^([\w./-]+:|-)\u00a0/, "$1 ").replace(/^ ?\t\s*$/, "")}\n`;
+    if (piece.length > 64 * 1024 * 1024) throw tooLong(first);
+  }
+  yield* parser.entries(piece, first);
+}
+
+function tooLong(line: number): DamagedLine {
+  return new DamagedLine(
+    line,
+    "the YAML value is too large; write each top-level member at the start of a line, or use JSON",
+  );
+}
+
+/** A scalar that YAML reads as a number, a boolean or null. It keeps its text, so that `1.10` and `007` lose no digit. */
+class Plain {
+  readonly text: string;
+  readonly json: string;
+
+  constructor(text: string, value: unknown) {
+    this.text = value === null && text !== "" ? "null" : text;
+    const isJsonNumber = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i.test(text);
+    this.json = typeof value !== "number" ? String(value) : isJsonNumber ? text : JSON.stringify(text);
+  }
+}
+
+class PieceParser {
+  readonly #yaml: typeof Yaml;
+  readonly #reading: Reading;
+  /** The values with an anchor, by its name. An alias may lie in a later piece. */
+  readonly #anchored = new Map<string, { value: unknown; size: number }>();
+  /** About how many bytes the values have, with each alias counted in full. */
+  #size = 0;
+  /** A document in brackets needs no indentation, so its lines tell nothing. */
+  canCut = true;
+
+  constructor(yaml: typeof Yaml, reading: Reading) {
+    this.#yaml = yaml;
+    this.#reading = reading;
+  }
+
+  *entries(text: string, first: number): Generator<Entry> {
+    const { isMap, isSeq, isScalar, Lexer, LineCounter, parseAllDocuments } = this.#yaml;
+    if (text.length > piecePartsMax && !new Lexer().lex(text).drop(piecePartsMax).next().done)
+      throw tooLong(first);
+    const lineCounter = new LineCounter();
+    const lineAt = (offset = 0) => first - 1 + lineCounter.linePos(offset).line;
+    const options = { lineCounter, prettyErrors: false, uniqueKeys: false };
+    for (const { contents, errors, warnings } of parseAllDocuments(text, options)) {
+      const [error] = [...errors, ...warnings];
+      if (error !== undefined)
+        throw new DamagedLine(lineAt(error.pos[0]), `not valid YAML: ${abridged(error.message, 200)}`);
+      const line = lineAt(contents?.range[0]);
+      if (isSeq(contents)) for (const item of contents.items) yield this.#record(item, lineAt(item.range[0]));
+      else if (isMap(contents)) {
+        this.#checkIsNoRecord(
+          contents.items.map(({ key }) => String(key)),
+          line,
+        );
+        for (const pair of contents.items) yield* this.#members(pair, lineAt(pair.key?.range[0]));
+      } else if (contents !== null && !(isScalar(contents) && contents.source === ""))
+        throw new DamagedLine(
+          line,
+          'found a single YAML value, wanted "key: value" lines or a list of records',
+        );
+    }
+  }
+
+  #checkIsNoRecord(names: readonly string[], line: number): void {
+    if (this.#reading.options.format !== undefined || !names.some(isKeyField) || !names.some(isValueField))
+      return;
+    const ways =
+      'write it as an item of a list ("- key: a"), or give --format yaml to store each member as a key';
+    throw new DamagedLine(line, `the mapping may be one record; ${ways}`);
+  }
+
+  *#members(pair: Yaml.Pair, line: number): Generator<Entry> {
+    const members = new Map<string, unknown>();
+    const bytes = this.#measure(line, () => this.#add(pair, members));
+    for (const [name, value] of members) {
+      const read = (): ImportedPut => ({
+        type: "put",
+        key: textBytes(name, "key"),
+        value: value instanceof Uint8Array ? value : textBytes(textOf(value), "value"),
+      });
+      yield { line, bytes, read };
+    }
+  }
+
+  #record(item: unknown, line: number): Entry {
+    let record: unknown;
+    const bytes = this.#measure(line, () => {
+      record = this.#valueOf(item);
+    });
+    const read = () => {
+      if (!(record instanceof Map))
+        throw damaged('wanted a record with "key" and "value" as each item of the list');
+      const isAbsent = (name: string, value: unknown) =>
+        value instanceof Plain && value.json === "null" && !isValueField(name);
+      const fields = [...record].filter(([name, value]) => !isAbsent(name, value));
+      const texts = Object.fromEntries(
+        fields.map(([name, value]) => [name, value instanceof Uint8Array ? value : textOf(value)]),
+      );
+      return putOfAny(texts, this.#reading, line, false, String);
+    };
+    return { line, bytes, read };
+  }
+
+  #measure(line: number, convert: () => void): number {
+    this.#size = 0;
+    try {
+      convert();
+    } catch (error) {
+      throw new DamagedLine(line, messageOf(error));
+    }
+    // A few aliases of aliases can stand for gigabytes.
+    if (this.#size > 64 * 1024 * 1024) throw tooLong(line);
+    return this.#size;
+  }
+
+  #valueOf(node: unknown): unknown {
+    const { isAlias, isMap, isScalar, isSeq } = this.#yaml;
+    if (isAlias(node)) {
+      const anchored = this.#anchored.get(node.source);
+      if (anchored === undefined)
+        throw damaged(`found the alias *${abridged(node.source)} without an earlier anchor`);
+      this.#size += anchored.size;
+      return anchored.value;
+    }
+    const before = this.#size;
+    this.#size += 16;
+    let value: unknown = new Plain("", null);
+    if (isSeq(node)) value = node.items.map((item) => this.#valueOf(item));
+    else if (isMap(node))
+      value = node.items.reduce((members, pair) => this.#add(pair, members), new Map<string, unknown>());
+    else if (isScalar(node)) {
+      const { value: scalar, source = "" } = node;
+      this.#size += source.length;
+      if (scalar instanceof Uint8Array || typeof scalar === "string") value = scalar;
+      else
+        value =
+          scalar === null || ["number", "boolean"].includes(typeof scalar)
+            ? new Plain(source, scalar)
+            : source;
+    } else if (node !== null) throw damaged("found a YAML type that JSON does not have");
+    const { anchor } = (node ?? {}) as { anchor?: string };
+    if (anchor !== undefined) this.#anchored.set(anchor, { value, size: this.#size - before });
+    return value;
+  }
+
+  #add({ key, value }: Yaml.Pair, members: Map<string, unknown>): Map<string, unknown> {
+    const [given, member] = [this.#valueOf(key), this.#valueOf(value)];
+    const name = given instanceof Uint8Array ? fromUtf8(given) : given instanceof Plain ? given.text : given;
+    if (typeof name !== "string") throw damaged("found a list or a mapping as a key, wanted text");
+    const merged = name === "<<" ? [member].flat() : [];
+    if (merged.length === 0 || !merged.every((each) => each instanceof Map)) return members.set(name, member);
+    for (const [name, value] of merged.flatMap((each) => [...each]))
+      if (!members.has(name)) members.set(name, value);
+    return members;
+  }
+}
+
+function textOf(value: unknown): string {
+  return typeof value === "string" ? value : value instanceof Plain ? value.text : jsonOf(value);
+}
+
+function jsonOf(value: unknown): string {
+  if (value instanceof Plain) return value.json;
+  if (Array.isArray(value)) return `[${value.map(jsonOf).join(",")}]`;
+  if (value instanceof Map)
+    return `{${[...value].map(([name, member]) => `${JSON.stringify(name)}:${jsonOf(member)}`).join(",")}}`;
+  return JSON.stringify(value instanceof Uint8Array ? value.toBase64() : value);
+}
