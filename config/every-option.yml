@@ -1,9 +1,11 @@
 # Every key of a server's configuration. What is commented out stands at its default.
-# Durations are written like 50ms, 5s, 1m, or as a number of milliseconds;
-# sizes like 64KiB, 8MiB, 1GiB, or as a number of bytes.
+# Durations are written like 50ms, 5s, 1h30m, or as a number of milliseconds;
+# sizes like 8GB (powers of 1000), 8GiB or 8Gi (powers of 1024), or as a number of bytes.
+# A path may begin with ~/ for the home folder. Variables such as $HOME are not expanded, and give a warning.
+# An address to listen on such as ":8001" means 0.0.0.0:8001.
 #
 # Each setting can also be an environment variable: KVRAFT_ and its path in capitals, such as KVRAFT_ME, KVRAFT_DATADIR,
-# KVRAFT_LIMITS_KEYBYTES, KVRAFT_SERVERS_0_PORT, or KVRAFT_SERVERS='[{ip: 10.0.0.1, port: 5001}]'. It overrides this file,
+# KVRAFT_LIMITS_KEYBYTES, KVRAFT_SERVERS_0_PORT, or KVRAFT_SERVERS=db1:5001,db2:5001,db3:5001. It overrides this file,
 # and the flag --me overrides both. A server whose environment has KVRAFT_SERVERS and KVRAFT_ME needs no file.
 
 # This server's place in the list below, from 0. The only key that differs between the servers.
@@ -13,6 +15,7 @@ me: 0
 # All servers of the cluster, in the same order on each of them. 3 servers survive the failure of 1, 5 of 2, 7 of 3.
 # An even number survives no more failures than one server fewer. At most 15.
 #
+# A server with only ip and port may be written as "host:port".
 # Two more keys of a server are optional, and are part of the list that has to be the same on each server:
 # - peerPort: 6001   a port for the other servers alone, so that a firewall can keep clients away from it. Without it they
 #                    use the port for clients.

@@ -14,6 +14,7 @@ import {
 import { KvraftError } from "../lib/error.ts";
 import { abridged, withoutControls } from "../lib/text.ts";
 import { GivenSettings, variableOf } from "./given-settings.ts";
+import { plainYaml } from "./plain-yaml.ts";
 import { suggest } from "./suggest.ts";
 import { hasTooManyParts, yamlPartsMax } from "./yaml-size.ts";
 
@@ -113,7 +114,7 @@ export function parseMapping(
   }
   // Turn off the YAML library's check for duplicate keys. `Mapping` does that check, and gives a better error, which
   // includes the line where the key first occurred.
-  const document = parseDocument(withPlainSpaces(text), {
+  const document = parseDocument(plainYaml(text), {
     lineCounter: lines,
     prettyErrors: false,
     uniqueKeys: false,
@@ -139,16 +140,6 @@ export function parseMapping(
   );
   problems.throwIfAny();
   return new Mapping(source, undefined, "", 1);
-}
-
-/**
- * Text from a web page has no-break spaces. YAML takes them for letters, also in indentation and after `key:`. It also
- * refuses a tab in a blank line.
- */
-function withPlainSpaces(text: string): string {
-  return text
-    .replaceAll(/^[ \t]+$/gm, "")
-    .replaceAll(/^[ \u00a0-]*(?:\w+\u00a0?:[ \u00a0]*)?/gm, (start) => start.replaceAll("\u00a0", " "));
 }
 
 /** One YAML mapping of the configuration, with overrides from flags and variables. A null value is treated as absent. */

@@ -27,7 +27,7 @@ export function endOfBlanks(bytes: Bytes, start: number): number {
     if (isBlank(byte)) at++;
     else if (byte === 0xc2 && bytes[at + 1] === 0xa0) at += 2;
     else if (byte === 0xef && bytes[at + 1] === 0xbb && bytes[at + 2] === 0xbf) at += 3;
-    else if (byte === slash && bytes[at + 1] === slash)
+    else if (byte === 0x23 || (byte === slash && bytes[at + 1] === slash))
       while (at < bytes.length && bytes[at] !== lineFeed) at++;
     else if (byte === slash && bytes[at + 1] === star) {
       at += 4;
@@ -78,6 +78,16 @@ export function compactJson(bytes: Bytes): Bytes {
     at = next;
   }
   return compact.subarray(0, length);
+}
+
+/** Overwrites comments and commas after a last item with spaces. The lines keep their numbers. */
+export function eraseComments(bytes: Bytes): void {
+  for (let at = 0, last = -1; at < bytes.length; ) {
+    for (const end = endOfBlanks(bytes, at); at < end; at++) if (bytes[at] !== lineFeed) bytes[at] = space;
+    if (bytes[last] === comma && closes(bytes[at])) bytes[last] = space;
+    last = at;
+    at = endOfToken(bytes, at);
+  }
 }
 
 function respelt(token: Bytes): Bytes {

@@ -36,13 +36,10 @@ export async function entriesOf(
   const input = await plainInput(decoded(await unpacked(chunks), options.encoding), options);
   const head = textOf(input);
   const lines = head.split(/\r\n|\n|\r/);
-  if (continuesInRecords(lines, options)) return jsonLines(input.all(), reading);
+  const hasTableFlag = options.hasHeader !== undefined || options.delimiter !== undefined;
+  if (!hasTableFlag && continuesInRecords(lines, options)) return jsonLines(input.all(), reading);
   const format = options.format ?? recognised(head, lines, name, options);
-  if (
-    format !== "csv" &&
-    format !== "tsv" &&
-    (options.hasHeader !== undefined || options.delimiter !== undefined)
-  )
+  if (format !== "csv" && format !== "tsv" && hasTableFlag)
     throw new KvraftError(
       "USAGE",
       `Cannot use --header, --no-header or --delimiter with the format ${format}; they are for tables`,
@@ -133,14 +130,14 @@ function continuesInRecords(lines: readonly string[], { from, format = "kvraft" 
 function recognised(head: string, lines: readonly string[], name: string, options: ReadingOptions): Format {
   const named = formatOfName(name);
   const filled = lines.filter((line) => !/^\s*(#|$)/.test(line));
-  const start = head.replaceAll(/^\s*\/\/.*|^\s*\/\*.*\*\//gm, "").trimStart();
+  const start = head.replaceAll(/^\s*(\/\/|#).*|^\s*\/\*.*\*\//gm, "").trimStart();
   if (
     /^(\/\*|\{\s*("|\}|\/|$)|\[\s*(\{\s*("|\/|$)|[[\]]|$)|$)/.test(start) &&
     !(named === "yaml" && /^\s*#/m.test(head))
   )
     return "json";
   if (options.hasHeader !== undefined || options.delimiter !== undefined) return "csv";
-  if (filled.length === 0) return "env";
+  if (filled.length === 0) return "yaml";
   const fitting: Format[] = [];
   if (namedHeader(lines) !== undefined) fitting.push("csv");
   if (assignment.test(filled[0]!) && !/^sep=.$/i.test(filled[0]!.trim())) fitting.push("env");
@@ -155,17 +152,19 @@ function recognised(head: string, lines: readonly string[], name: string, option
       line,
       `the file fits several formats; give ${fitting.map((each) => `--format ${each}`).join(" or ")}`,
     );
-  if (/^[[{]/.test(start) || filled.some(isRecord)) return "json";
+  if (/^(\{|\[\s*["\d{])/.test(start) || filled.some(isRecord)) return "json";
   if (filled.some((line) => /[,;\t|]/.test(line))) return "csv";
   throw new DamagedLine(
     line,
-    "found no known format; wanted JSON, YAML, CSV, TSV or NAME=value lines, or --format",
+    "found no known format; wanted JSON, YAML, CSV, TSV or NAME=value lines (etcdctl needs -w json)",
   );
 }
 
 function isYaml(lines: readonly string[]): boolean {
   const isMember = (line: string) =>
-    /^(-(\s|$)|---|%YAML|\{\s*[\w./-]+:\s|("[^"]*"|'[^']*'|[^,;\t"[{]+?):(\s|$))/.test(line.trimStart());
+    /^(-(\s|$)|---|%YAML|(\[\s*)?\{\s*[\w./-]+:\s|("[^"]*"|'[^']*'|[^,;\t"[{]+?):(\s|$))/.test(
+      line.trimStart(),
+    );
   return isMember(lines[0]!) && lines.every((line) => /^([\s\]}]|\.\.\.)/.test(line) || isMember(line));
 }
 

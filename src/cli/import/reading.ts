@@ -44,6 +44,7 @@ export class Reading {
   /** The number of lines, once the file has been read. */
   lineCount = 0;
   readonly #warnings = new Map<string, { line: number; count: number }>();
+  readonly #withdrawn = new Set<string>();
 
   constructor(options: ReadingOptions) {
     this.options = options;
@@ -57,10 +58,15 @@ export class Reading {
     this.#warnings.set(text, warning);
   }
 
+  /** Takes a warning back, also for the lines to come. */
+  withdraw(text: string): void {
+    this.#withdrawn.add(text);
+  }
+
   get warnings(): string[] {
-    return [...this.#warnings].map(
-      ([text, { line, count }]) => `line ${line}${count > 1 ? ` and ${count - 1} more` : ""}: ${text}`,
-    );
+    return [...this.#warnings]
+      .filter(([text]) => !this.#withdrawn.has(text))
+      .map(([text, { line, count }]) => `line ${line}${count > 1 ? ` and ${count - 1} more` : ""}: ${text}`);
   }
 }
 

@@ -148,6 +148,8 @@ export function textBytes(
   return decodeField(text, form.encoding, what);
 }
 
+const noValues = "no record has a value, so all values are empty; export without --keys-only";
+
 function foreignPut(fields: Fields, format: "etcd" | "consul", reading: Reading, line: number): ImportedPut {
   const { Key, Value, Flags, Session, key = Key, value = Value, flags = Flags, lease = Session } = fields;
   const decode = (text: unknown, name: string) => {
@@ -157,11 +159,8 @@ function foreignPut(fields: Fields, format: "etcd" | "consul", reading: Reading,
       `"${name}" is not base64, as ${format} writes it; --format kvraft stores it as it is written`,
     );
   };
-  if (format === "etcd" && value === undefined)
-    reading.warn(
-      line,
-      "the record has no value, and gets an empty one; etcdctl get --keys-only leaves out all values",
-    );
+  if (format === "etcd" && value === undefined) reading.warn(line, noValues);
+  else reading.withdraw(noValues);
   if (Number(flags ?? 0) !== 0)
     reading.warn(line, 'the field "flags" is ignored, because keys of kvraft have none');
   return {

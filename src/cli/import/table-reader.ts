@@ -103,7 +103,8 @@ async function* rowsOf(
   yield* parsed((done) => parser.end(done));
 }
 
-const strayQuote = 'found more text after a closing quote; inside of quotes, write a quote as ""';
+const strayQuote =
+  'found more text after a closing quote; write quotes around the whole value, and each quote in it as ""';
 const problems: Readonly<Record<string, string>> = {
   CSV_QUOTE_NOT_CLOSED: 'the quote " is not closed',
   CSV_MAX_RECORD_SIZE: "the row is too long, or one of its quotes is not closed",

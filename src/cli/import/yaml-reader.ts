@@ -1,5 +1,6 @@
 /** Reads YAML: a mapping with a member for each key, or a list of records. */
 import type * as Yaml from "yaml";
+import { plainYaml } from "../../config/plain-yaml.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
@@ -27,7 +28,7 @@ export async function* yamlEntries(chunks: AsyncIterable<Bytes>, reading: Readin
       [piece, first] = ["", reading.lineCount];
     }
     if (/^(--- *)?[[{]/.test(text)) parser.canCut = false;
-    piece += `${text.replace(/^([\w./-]+:|-)\u00a0/, "$1 ").replace(/^ ?\t\s*$/, "")}\n`;
+    piece += `${text}\n`;
     if (piece.length > 64 * 1024 * 1024) throw tooLong(first);
   }
   yield* parser.entries(piece, first);
@@ -74,7 +75,7 @@ class PieceParser {
     const lineCounter = new LineCounter();
     const lineAt = (offset = 0) => first - 1 + lineCounter.linePos(offset).line;
     const options = { lineCounter, prettyErrors: false, uniqueKeys: false };
-    for (const { contents, errors, warnings } of parseAllDocuments(text, options)) {
+    for (const { contents, errors, warnings } of parseAllDocuments(plainYaml(text), options)) {
       const [error] = [...errors, ...warnings];
       if (error !== undefined)
         throw new DamagedLine(lineAt(error.pos[0]), `not valid YAML: ${abridged(error.message, 200)}`);

@@ -1,5 +1,6 @@
 import { NewTransaction } from "../../client/writes/transaction-builder.ts";
 import { resultJson } from "../../json/transaction-result.ts";
+import { endOfBlanks, eraseComments } from "../../json/value-bytes.ts";
 import type { Transaction } from "../../kv/transaction/transaction.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
@@ -78,8 +79,8 @@ async function readTransaction(context: Context, { positionals, settings }: Call
   if (content === undefined)
     throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
   const text = await plainContent(content);
-  const isJson = text.find((byte) => byte > 0x20) === 0x7b;
-  if (!isJson) return parseText(text, settings, path);
+  if (text[endOfBlanks(text, 0)] !== 0x7b) return parseText(text, settings, path);
+  eraseComments(text);
   const { parseTransaction } = await import("../../json/transaction.ts");
   return parseTransaction(text, path);
 }

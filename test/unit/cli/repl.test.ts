@@ -111,7 +111,7 @@ describe("commands from a pipe", () => {
       world.client.put = () => Promise.reject(new FakeKvError(outcome, "it failed"));
       const result = await pipe(world, "put a 1\nget a\n", "-e", "a:1");
       expect([result.status, result.out]).toEqual([status, ""]);
-      expect(result.err).toEndWith("kvraft: it failed\n");
+      expect(result.err).toEndWith("kvraft: line 1: it failed\n");
     }
   });
 

@@ -28,7 +28,7 @@ describe.each(savedForms)("saved with %s", (_, save) => {
   });
 
   test("a transaction", async () => {
-    const json = '{"then":[\n{"type":"put","key":"bird","value":"große Möwe"}]}\n';
+    const json = '// Once\n{"then":[\n{"type":"put","key":"bird","value":"große Möwe"},]}\n';
     for (const text of ['# Once\nif missing bird\nthen\n  put bird "große Möwe"\n', json])
       expect(await run("txn", save(text))).toMatchObject({ status: 0, stored: { bird: "große Möwe" } });
   });

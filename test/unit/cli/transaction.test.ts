@@ -250,8 +250,8 @@ describe("a transaction in JSON", () => {
     ['{"then": [{"type": "increment", "by": 61}]}', 'increment needs the field "key"'],
     ['{"then": [{"type": "list", "count": 1}]}', '"count" must be true or false'],
     ['{"then": [{"type": "increment", "key": "a", "by": 1.0}]}', '"by" must be a whole number of 64 bits'],
-    ['{"then": [],}', 'not valid JSON: found "}", wanted the name of a field in double quotes'],
-    ['{"then": [1,]}', 'not valid JSON: found "]", wanted a value'],
+    ['{"then": [],,}', 'not valid JSON: found ",", wanted the name of a field in double quotes'],
+    ['{"then": [1,,]}', 'not valid JSON: found ",", wanted a value'],
     ['{"then": []} x', 'not valid JSON: found "x", wanted the end of the text'],
     ['{"then": [], "then": []}', 'the field "then" is there twice'],
     [
@@ -277,7 +277,7 @@ describe("a transaction in JSON", () => {
   test("names the line of each problem", async () => {
     const text = '{\n"then": [\n{"type": "put",\n"key": "a",\n"value": "\\n"},\n{"type": "get",\n"key": 5}]}';
     expect((await txn(new World(), text)).err).toContain('line 7: "key" must be a string');
-    expect((await txn(new World(), text.replace("5", "\n5,"))).err).toContain("line 8: not valid JSON");
+    expect((await txn(new World(), text.replace("5", "\n5,,"))).err).toContain("line 8: not valid JSON");
     const latin1 = new Uint8Array(Buffer.from(text.replace('"a"', '"\xfc"'), "latin1"));
     expect((await txn(new World(), latin1)).err).toContain("line 4: found bytes that are not UTF-8 text");
   });
