@@ -3,6 +3,7 @@ import { pipeline, Readable } from "node:stream";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { fenceAtStart } from "../../lib/saved-text.ts";
+import { abridged } from "../../lib/text.ts";
 import { chunksOf, decoded, Peeked, plainContent, readAll } from "../input.ts";
 import { assignment, envEntries } from "./env-reader.ts";
 import { jsonEntries, jsonLines } from "./json-reader.ts";
@@ -156,7 +157,7 @@ function recognised(head: string, lines: readonly string[], name: string, option
   if (filled.some((line) => /[,;\t|]/.test(line))) return "csv";
   throw new DamagedLine(
     line,
-    "found no known format; wanted JSON, YAML, CSV, TSV or NAME=value lines (etcdctl needs -w json)",
+    `found ${JSON.stringify(abridged(filled[0]!))}, wanted JSON (etcdctl needs -w json), YAML, CSV, TSV or NAME=value`,
   );
 }
 

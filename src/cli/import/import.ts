@@ -232,7 +232,9 @@ async function tellFailure(context: Context, job: ImportJob, from: number, error
   tellError(
     context,
     error,
-    job.nextLine === 1 ? atStart : `\nkvraft: ${stored}continue with --from ${job.nextLine}`,
+    job.nextLine === 1 && error instanceof DamagedLine
+      ? atStart
+      : `\nkvraft: ${stored}continue with --from ${job.nextLine}`,
   );
   // After a failure such as a lost connection, exit with the status `unknown`. The error itself may map to the status
   // `notDone` ("nothing was changed"), but that would be wrong here: some lines are already stored.

@@ -168,7 +168,7 @@ test.each<[string | Bytes, string, ...string[]]>([
   ],
   ["A=b: c\n", "--format env or --format yaml"],
   ['\nA="open\nB=1\n', 'line 2: the quote " is not closed'],
-  ["just words\n", "found no known format"],
+  ["just words\n", 'found "just words", wanted JSON'],
   ["A=1\n", "they are for tables", "--format", "env", "--header"],
   ["key,value,expires\na,1,2031-03-04 10:00\n", "--time-zone"],
   ["key,value,expires\na,1,03/04/2031 10:00 UTC\n", "--date-order"],

@@ -250,8 +250,8 @@ describe("a transaction in JSON", () => {
     ['{"then": [{"type": "increment", "by": 61}]}', 'increment needs the field "key"'],
     ['{"then": [{"type": "list", "count": 1}]}', '"count" must be true or false'],
     ['{"then": [{"type": "increment", "key": "a", "by": 1.0}]}', '"by" must be a whole number of 64 bits'],
-    ['{"then": [],,}', 'not valid JSON: found ",", wanted the name of a field in double quotes'],
-    ['{"then": [1,,]}', 'not valid JSON: found ",", wanted a value'],
+    ['{"then": [],,}', 'not valid JSON: found "}", wanted the name of a field in double quotes'],
+    ['{"then": [1,,]}', 'not valid JSON: found "]", wanted a value'],
     ['{"then": []} x', 'not valid JSON: found "x", wanted the end of the text'],
     ['{"then": [], "then": []}', 'the field "then" is there twice'],
     [
