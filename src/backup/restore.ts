@@ -10,7 +10,7 @@ import type { ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
 import { namesIn } from "../env/disk/names-in.ts";
 import type { Env } from "../env/env.ts";
-import { checkFeatureLevel, supportedLevel } from "../kv/feature-level.ts";
+import { checkFeatureLevel, headsLevel, supportedLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { Store } from "../leveldb/store.ts";
 import { formatAddresses } from "../lib/address.ts";
@@ -74,7 +74,7 @@ export async function restore(
     const origin = { checksum: checked.checksum, servers: formatAddresses(servers), level: checked.level };
     writeIdentity(env.disk, dataDir, unstartedIdentity("restoring", me, origin));
     Store.destroy(env, `${dataDir}/store`);
-    await makeStore(`${dataDir}/store`, restoredState(checked, rows), revision, checked.bytes, options);
+    await makeStore(`${dataDir}/store`, restoredState(checked, rows), revision, checked, options);
     writeIdentity(env.disk, dataDir, unstartedIdentity("prepared", me, origin));
     return revision;
   } finally {
@@ -106,7 +106,7 @@ async function makeStore(
   folder: string,
   chunks: Iterable<Bytes>,
   revision: number,
-  bytes: number,
+  { bytes, level }: CheckedBackup,
   { env, progress }: RestoreOptions,
 ): Promise<void> {
   const outcome = Promise.withResolvers<void>();
@@ -118,6 +118,7 @@ async function makeStore(
     failed: outcome.reject,
   });
   try {
+    if (level >= headsLevel) store.keepHeads();
     let [waiting, done] = [0, 0];
     let consumed = Promise.withResolvers<void>();
     const install = store.beginInstall({

@@ -2,10 +2,12 @@
  * Reads the state of a stopped node: its store, plus the log entries not yet applied to the store. Both are opened as at
  * a normal startup, except that all writes stay in memory, so the data folder does not change.
  */
+
 import type { Disk, DiskLock } from "../env/disk/disk.ts";
 import { OverlayDisk } from "../env/disk/overlay-disk.ts";
 import type { Env } from "../env/env.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
+import { localPrefix } from "../kv/keys.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { assert, unreachable } from "../lib/assert.ts";
@@ -176,11 +178,15 @@ export class StoppedNode {
     this.#machine.save();
   }
 
-  /** Returns all rows of the state in the order of their keys. Call `replay` first. */
+  /** Returns all replicated rows in the order of their keys. Call `replay` first. */
   *rows(): Generator<StateRow> {
     const iterator = this.#store.newIterator();
     try {
-      for (iterator.seekToFirst(); iterator.valid(); iterator.next()) {
+      for (
+        iterator.seekToFirst();
+        iterator.valid() && iterator.compareKey(localPrefix) < 0;
+        iterator.next()
+      ) {
         const key = iterator.key();
         yield { key, ...this.#store.getRecord(key)! };
       }

@@ -21,6 +21,9 @@ export const overdueLevel = 5;
 /** The feature level that adds the transactions of type `wide-transaction` (command.ts). */
 export const wideLevel = 5;
 
+/** From this level on, the files of the store may have heads, which older builds cannot read. */
+export const headsLevel = 5;
+
 /** From this feature level on, a session keeps the branches of a transaction whose result it has dropped. */
 export const branchesLevel = 5;
 

@@ -35,6 +35,8 @@ export const sessionPrefix: Bytes = toUtf8("s");
 export const signingKeysKey: Bytes = toUtf8("us");
 /** The prefix of store keys that are private to this node and not replicated. They sort after all replicated keys. */
 export const localPrefix: Bytes = toUtf8("x");
+/** See saved-gaps.ts. */
+export const gapsKey: Bytes = toUtf8("xg");
 
 /** Returns the key in the store for a client's key: `k`, then the client's key, which may be empty. */
 export function userKey(key: Bytes): Bytes {

@@ -1,6 +1,7 @@
-import { type Bytes, compareBytes, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes, successorOf } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
-import { type KeyRange, rangeOfKey } from "./key-range.ts";
+import { ColdRead } from "../lib/cold-read.ts";
+import type { KeyRange } from "./key-range.ts";
 import { encodeKeyRecord, encodeLife, type KeyRecord } from "./key-record.ts";
 import { userKey, userKeysEnd } from "./keys.ts";
 import { deletedRow, isList, pageEnd, type RangeRead, rangeReadBytes, recordRow } from "./range-read.ts";
@@ -21,6 +22,8 @@ export interface PageLimits {
 const visitsMax = 4096;
 /** A range read calls `PageLimits.hasTime` once per this many scanned keys. */
 const visitsPerCheck = 32;
+/** One call of `countSome` is as much work as this many visits. */
+const visitsPerCount = 256;
 /** About how many bytes a row has besides its key and its value. */
 const rowOverheadBytes = 24;
 
@@ -101,20 +104,25 @@ class PageWriter {
    */
   #versions(key: Bytes): Partial<RangeRead> | undefined {
     let last = 0;
-    for (const version of this.#store.versions(userKey(key), this.#sequence)) {
-      if (this.#isComplete) return undefined;
-      const { sequence, isDeleted } = version;
-      const record = { ...version, modified: sequence };
-      if (!this.#mayVisit() || !this.#hasRoomFor(key.length + record.value.length))
-        return { revision: last - 1 };
-      this.#output.u8(isDeleted ? deletedRow : recordRow);
-      this.#output.bytes(key);
-      if (isDeleted) this.#output.varint(sequence);
-      else encodeKeyRecord(this.#output, record);
-      this.count++;
-      last = sequence;
+    try {
+      for (const version of this.#store.versions(userKey(key), this.#sequence)) {
+        if (this.#isComplete) return undefined;
+        const { sequence, isDeleted } = version;
+        const record = { ...version, modified: sequence };
+        if (!this.#mayVisit() || !this.#hasRoomFor(key.length + record.value.length))
+          return { revision: last - 1 };
+        this.#output.u8(isDeleted ? deletedRow : recordRow);
+        this.#output.bytes(key);
+        if (isDeleted) this.#output.varint(sequence);
+        else encodeKeyRecord(this.#output, record);
+        this.count++;
+        last = sequence;
+      }
+      return undefined;
+    } catch (error) {
+      endsPage(error, last > 0);
+      return { revision: last - 1 };
     }
-    return undefined;
   }
 
   /**
@@ -125,24 +133,55 @@ class PageWriter {
     const first = userKey(start);
     const last = end === undefined ? userKeysEnd : userKey(end);
     if (compareBytes(first, last) >= 0) return undefined;
-    const iterator = this.#store.newIterator({ showsDeletions: true, reusesMemory: true, ...this.#sequence });
+    const { reads, limit } = this.#read;
+    if (reads === "count" && limit === 0) return this.#count(first, last, end);
+    const readsHeads = reads !== "records";
+    const iterator = this.#store.newIterator({
+      showsDeletions: true,
+      reusesMemory: true,
+      readsHeads,
+      ...this.#sequence,
+    });
+    // The key of the last row that was visited. The iterator reuses its row, and keeps the bytes until it is closed.
+    let [bytes, keyStart, keyEnd] = [emptyBytes, 0, 0];
     try {
-      iterator.seek(isReverse ? last : first);
-      if (isReverse)
-        if (iterator.valid()) iterator.prev();
-        else iterator.seekToLast();
+      if (isReverse) iterator.seekBefore(last);
+      else iterator.seek(first);
       for (; iterator.valid(); isReverse ? iterator.prev() : iterator.next()) {
         const row = iterator.row();
         const isInside = isReverse ? row.compareKey(first) >= 0 : row.compareKey(last) < 0;
-        if (!isInside || this.#isComplete) return undefined;
-        if (this.#mayVisit() && (row.isDeleted || this.#copyRow(row))) continue;
-        const key = row.bytes.slice(row.keyStart + 1, row.keyEnd);
-        return isReverse ? { start, end: rangeOfKey(key).end } : { start: key, end };
+        if (!isInside) return undefined;
+        if (!this.#mayVisit() || (!row.isDeleted && !this.#copyRow(row))) {
+          const key = row.bytes.slice(row.keyStart + 1, row.keyEnd);
+          return isReverse ? { start, end: successorOf(key) } : { start: key, end };
+        }
+        if (this.#isComplete) return undefined;
+        ({ bytes, keyStart, keyEnd } = row);
       }
       return undefined;
+    } catch (error) {
+      endsPage(error, this.#visits > 0);
+      const key = bytes.slice(keyStart + 1, keyEnd);
+      return isReverse ? { start, end: key } : { start: successorOf(key), end };
     } finally {
       iterator.close();
     }
+  }
+
+  #count(first: Bytes, last: Bytes, end: Bytes | undefined): KeyRange | undefined {
+    let start = first;
+    try {
+      do {
+        const counted = this.#store.countSome({ start, end: last }, this.#sequence);
+        this.count += counted.count;
+        this.#visits += visitsPerCount;
+        start = counted.end;
+        if (compareBytes(start, last) >= 0) return undefined;
+      } while (mayVisit(this.#visits, 0, this.#limits));
+    } catch (error) {
+      endsPage(error, this.#visits > 0);
+    }
+    return { start: start.slice(1), end };
   }
 
   /** Looks up `keys` and adds the existing ones to the page. Returns the keys left for the next page, if any. */
@@ -150,10 +189,22 @@ class PageWriter {
     for (let at = 0; at < keys.length && !this.#isComplete; at++) {
       const key = keys[at]!;
       if (!this.#mayVisit()) return keys.slice(at);
-      const record = this.#store.getRecord(userKey(key), this.#sequence);
-      if (record !== undefined && !this.#found(key, record)) return keys.slice(at);
+      try {
+        const record = this.#recordOf(userKey(key));
+        if (record !== undefined && !this.#found(key, record)) return keys.slice(at);
+      } catch (error) {
+        endsPage(error, at > 0);
+        return keys.slice(at);
+      }
     }
     return undefined;
+  }
+
+  /** The value is empty unless the read wants it. */
+  #recordOf(key: Bytes): KeyRecord | undefined {
+    if (this.#read.reads === "records") return this.#store.getRecord(key, this.#sequence);
+    const head = this.#store.getWholeHead(key, this.#sequence);
+    return head && { ...head, value: emptyBytes };
   }
 
   /** Whether the request's `limit` on the number of rows is reached. */
@@ -172,11 +223,10 @@ class PageWriter {
   #found(key: Bytes, record: KeyRecord): boolean {
     const { reads } = this.#read;
     if (reads !== "count") {
-      if (!this.#hasRoomFor(key.length + (reads === "records" ? record.value.length : 0))) return false;
+      if (!this.#hasRoomFor(key.length + record.value.length)) return false;
       this.#output.u8(recordRow);
       this.#output.bytes(key);
-      if (reads !== "keys")
-        encodeKeyRecord(this.#output, reads === "heads" ? { ...record, value: emptyBytes } : record);
+      if (reads !== "keys") encodeKeyRecord(this.#output, record);
     }
     this.count++;
     return true;
@@ -207,4 +257,9 @@ class PageWriter {
     const bytes = rowOverheadBytes + length;
     return this.#output.length - this.#start + bytes <= this.#limits.bytesMax;
   }
+}
+
+/** A read that would wait for the disk ends a page that has got somewhere. Any other error is thrown again. */
+function endsPage(error: unknown, hasGotSomewhere: boolean): void {
+  if (!(error instanceof ColdRead && hasGotSomewhere)) throw error;
 }

@@ -2,6 +2,7 @@ import { assert, unreachable } from "../lib/assert.ts";
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
+import type { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError, messageOf, replaceNodeAdvice } from "../lib/error.ts";
 import { type BootRow, decodeBoots } from "./admitted-boots.ts";
 import { branchesOf } from "./branches.ts";
@@ -19,12 +20,13 @@ import { executeSweep } from "./commands/sweep.ts";
 import { executeTest } from "./commands/test.ts";
 import { TransactionExecution } from "./commands/transaction.ts";
 import { executeUsers } from "./commands/users.ts";
+import type { DiskWaits } from "./disk-waits.ts";
 import { type Execution, type OnChange, type Steps, stepBytes } from "./execution.ts";
 import { ExpireExecution } from "./expiry/expire-execution.ts";
 import type { OutdatedRows } from "./expiry/expiry-index.ts";
 import { Overdue } from "./expiry/overdue.ts";
 import type { FeatureLevel } from "./feature-level.ts";
-import { historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
+import { headsLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
 import type { HistoryListener } from "./history/event-log.ts";
 import type { Event } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
@@ -37,6 +39,7 @@ import {
   sessionNameOf,
   sessionPrefix,
   userKey,
+  userKeysEnd,
 } from "./keys.ts";
 import { writeLeasePage } from "./lease/lease-page.ts";
 import type { LeaseTable } from "./lease/lease-table.ts";
@@ -45,6 +48,7 @@ import { type PageLimits, writePage } from "./page-writer.ts";
 import { isAboutLeases, type RangeRead } from "./range-read.ts";
 import { plainResult, type Result } from "./result.ts";
 import { isDecided, statusNumber } from "./result-status.ts";
+import { loadGaps, saveGaps } from "./saved-gaps.ts";
 import { SessionTable, type SessionVerdict } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { AtSequence, StateStore } from "./state-store.ts";
@@ -102,6 +106,8 @@ export class StateMachine {
    * How many more keys a long-running command may visit before it must pause and let the event loop run. See `sliceSteps`.
    */
   #stepsLeft = sliceSteps;
+  /** The entry of a short command that waits for the disk. It has not begun. */
+  #unbegun: Pick<Running, "index" | "data"> | undefined;
   #writing: Writing | undefined;
   #loading: Generator<undefined, void, undefined> | undefined;
 
@@ -128,11 +134,14 @@ export class StateMachine {
     state.events.listener ??= this.#writing?.listener;
     this.#writing = undefined;
     this.#running = undefined;
+    this.#unbegun = undefined;
     this.#loading?.return();
     this.#applied = applied;
     try {
       const meta = readMeta(store, state.supportedLevel);
       state.featureLevel = meta.level;
+      if (meta.level >= headsLevel) store.keepHeads();
+      loadGaps(store, meta.revision);
       state.revision = meta.revision;
       state.clockMs = meta.clockMs;
       state.wallOffsetMs = meta.wallMs - meta.clockMs;
@@ -328,6 +337,10 @@ export class StateMachine {
     const state = this.#state;
     const command = decodeOrStop(index, data);
     const clockMs = Math.max(state.clockMs, command.timeMs);
+    if (this.#reads(command, clockMs) && !state.waits.attempt(this.#readAhead, command)) {
+      this.#unbegun = { index, data };
+      return undefined;
+    }
     const { session, principal } = command;
     if (session !== undefined) {
       const verdict = this.#sessions.admit(session, principal, clockMs);
@@ -362,9 +375,22 @@ export class StateMachine {
 
   /** Continues the command that `applyCommand` has paused. Returns its result, or undefined if the command pauses again. */
   continueCommand(): Result | undefined {
+    const unbegun = this.#unbegun;
+    this.#unbegun = undefined;
+    if (unbegun !== undefined) return this.applyCommand(unbegun.index, unbegun.data);
     assert(this.#running !== undefined, "a command is continued that has begun");
     this.#stepsLeft = sliceSteps;
     return this.#run(this.#running);
+  }
+
+  /** A command that waits for the disk must not be continued before `resume` is called. */
+  get waits(): Pick<DiskWaits, "isWaiting" | "count" | "resume"> {
+    return this.#state.waits;
+  }
+
+  /** Runs `read`, which reads this state, without waiting for the disk. See `Store.atOnce`. */
+  atOnce<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead {
+    return this.#state.store.atOnce(read, given);
   }
 
   /** Applies a configuration entry (the member list) by writing it to the store, so that snapshots include the list. */
@@ -393,6 +419,34 @@ export class StateMachine {
   /** Returns the record that a key had at a revision. Requires a revision from `compactRevision` to the present one. */
   getRecordAt(key: Bytes, revision: number): KeyRecord | undefined {
     return this.#state.store.getRecord(userKey(key), { sequence: revision });
+  }
+
+  /**
+   * Counts the keys from `start` on, until it has visited `visitsMax` keys and tombstones. Unlike the count of a page, it
+   * remembers nothing that writes would have to keep right.
+   */
+  countKeys(start: Bytes, visitsMax: number): { readonly count: number; readonly next: Bytes | undefined } {
+    const iterator = this.#state.store.newIterator({
+      showsDeletions: true,
+      readsHeads: true,
+      reusesMemory: true,
+      ...this.#shown,
+    });
+    try {
+      let count = 0;
+      iterator.seek(userKey(start));
+      for (
+        let visits = 0;
+        iterator.valid() && iterator.compareKey(userKeysEnd) < 0;
+        visits++, iterator.next()
+      ) {
+        if (visits === visitsMax) return { count, next: iterator.key().slice(1) };
+        if (!iterator.isDeleted()) count++;
+      }
+      return { count, next: undefined };
+    } finally {
+      iterator.close();
+    }
   }
 
   /** Registers the listener for future changes of keys. It replaces the previous listener. */
@@ -464,6 +518,7 @@ export class StateMachine {
     if (this.#sessions.hasChanges) return false;
     if (featureLevel < historyLevel) store.raiseHistoryFloor(revision);
     events.save(revision);
+    saveGaps(store, revision);
     const meta = {
       level: featureLevel,
       revision,
@@ -520,6 +575,20 @@ export class StateMachine {
     return this.#writing && { sequence: this.#writing.revision };
   }
 
+  /** Whether this is a short command that reads the store. */
+  #reads({ type }: Command, clockMs: number): boolean {
+    const { expiries, wallOffsetMs } = this.#state;
+    return type === "put"
+      ? expiries.firstMs <= clockMs + wallOffsetMs
+      : type === "delete" || type === "sweep";
+  }
+
+  readonly #readAhead = (command: Command): void => {
+    const { store, expiries } = this.#state;
+    if (command.type === "sweep") for (const row of command.rows) expiries.isOutdated(row);
+    else if (command.type === "put" || command.type === "delete") store.getHead(userKey(command.key));
+  };
+
   #runAfter(
     overdue: Overdue,
     index: number,
@@ -534,7 +603,7 @@ export class StateMachine {
   #run(running: Running): Result | undefined {
     if (this.#writing !== undefined) return this.#write(running, this.#writing);
     const { execution } = running;
-    while (this.#stepsLeft > 0) {
+    while (this.#stepsLeft > 0 && !this.#state.waits.isWaiting) {
       const readBefore = execution.readBytes;
       if (execution.step()) return this.#finish(running);
       this.#stepsLeft -= 1 + (execution.readBytes - readBefore) / stepBytes;
@@ -549,11 +618,7 @@ export class StateMachine {
     this.#advance(index);
     state.clockMs = Math.max(state.clockMs, command.timeMs);
     const steps = execution.finish(this.#noteChange);
-    if (!execution.isLarge)
-      for (;;) {
-        const { done, value } = steps.next();
-        if (done === true) return this.#end(running, value);
-      }
+    if (!execution.isLarge) return this.#end(running, state.waits.toEnd(steps));
     // Watchers must not see a part of a revision. They read it from the store when it is complete.
     const wasDue = Overdue.at(state, state.clockMs) !== undefined;
     this.#writing = { steps, revision, wasDue, listener: events.listener };
@@ -562,7 +627,7 @@ export class StateMachine {
   }
 
   #write(running: Running, { steps, revision, listener }: Writing): Result | undefined {
-    for (; this.#stepsLeft > 0; this.#stepsLeft--) {
+    for (; this.#stepsLeft > 0 && !this.#state.waits.isWaiting; this.#stepsLeft--) {
       const { done, value } = steps.next();
       if (done !== true) continue;
       this.#writing = undefined;

@@ -1,13 +1,22 @@
-import type { FoundExpiry } from "../leveldb/read/found-version.ts";
+import type { Counted } from "../leveldb/read/census.ts";
+import type { Gap } from "../leveldb/read/gaps.ts";
 import type { KeyVersion } from "../leveldb/read/key-versions.ts";
-import type { KeyRecord, Lifetime } from "../leveldb/record.ts";
+import type { Span } from "../leveldb/read/span-list.ts";
+import type { KeyHead, KeyRecord, Lifetime, WholeHead } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { ColdRead } from "../lib/cold-read.ts";
 
 /** The methods of `Store` that the state machine uses. Its sequence numbers serve as the database's revisions. */
 export interface StateStore {
   get(key: Bytes, options?: AtSequence): Bytes | undefined;
   getRecord(key: Bytes, options?: AtSequence): KeyRecord | undefined;
-  getExpiry(key: Bytes): FoundExpiry;
+  getHead(key: Bytes): KeyHead | undefined;
+  getWholeHead(key: Bytes, options?: AtSequence): WholeHead | undefined;
+  countSome(span: Span, options?: AtSequence): Counted;
+  atOnce<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead;
+  keepHeads(): void;
+  readonly gaps: readonly Gap[];
+  addGap(gap: Gap): void;
   /** Returns the versions of a key that the store still has, newest first. */
   versions(key: Bytes, options?: AtSequence): Iterable<KeyVersion>;
   put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void;
@@ -25,6 +34,7 @@ export interface AtSequence {
 
 export interface StoreIteratorOptions {
   readonly showsDeletions?: boolean;
+  readonly readsHeads?: boolean;
   /** A hint that the caller needs only the keys in [start, end). The iterator may still return other keys. */
   readonly range?: { readonly start: Bytes; readonly end: Bytes };
   /** Recycles buffers to speed up long scans. The returned keys and values become invalid when the iterator is closed. */
@@ -34,10 +44,11 @@ export interface StoreIteratorOptions {
 export interface StoreIterator {
   valid(): boolean;
   seek(target: Bytes): void;
-  seekToLast(): void;
+  seekBefore(target: Bytes): void;
   next(): void;
   prev(): void;
   key(): Bytes;
+  compareKey(key: Bytes): number;
   isDeleted(): boolean;
   value(): Bytes;
   /** Returns the current key's value and metadata. The iterator must not be on a deleted key. */

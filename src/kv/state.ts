@@ -1,5 +1,6 @@
 import type { BootRow } from "./admitted-boots.ts";
 import type { Author } from "./command-head.ts";
+import { DiskWaits } from "./disk-waits.ts";
 import { ExpiryIndex } from "./expiry/expiry-index.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import { EventLog } from "./history/event-log.ts";
@@ -25,6 +26,8 @@ export interface UsersListener {
 /** The part of the replicated state that commands read and change: all of it except the sessions. */
 export interface State {
   readonly store: StateStore;
+  /** Not replicated. */
+  readonly waits: DiskWaits;
   /** The highest feature level that this server supports. A level defines which commands and formats may be used. */
   readonly supportedLevel: FeatureLevel;
   /** The cluster's current feature level, which decides how commands are applied. It never decreases. */
@@ -59,6 +62,7 @@ export function emptyState(store: StateStore, supportedLevel: FeatureLevel): Sta
   const leases = new LeaseTable(store);
   return Object.assign(clocks, {
     store,
+    waits: new DiskWaits(store),
     supportedLevel,
     featureLevel: 1,
     revision: 1,

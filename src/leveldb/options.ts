@@ -117,10 +117,12 @@ export interface IteratorOptions extends ReadOptions {
    */
   readonly range?: VersionedRange;
   /**
-   * Whether the iterator also stops at deleted keys whose tombstones still exist. This bounds the time of one `next()`,
-   * which otherwise may have to skip many tombstones. Default: false.
+   * Whether the iterator also stops at some of the deleted keys whose tombstones still exist. This bounds the time of one
+   * `next()`, which otherwise may have to skip many tombstones. Default: false.
    */
   readonly showsDeletions?: boolean;
+  /** Whether the caller needs no values. Then the iterator reads no large ones, and shows none. Default: false. */
+  readonly readsHeads?: boolean;
   /**
    * Whether the iterator's buffers are recycled on `close`, which reduces garbage collection. If so, the keys and values
    * that it returned are invalid after `close`. Default: false.
@@ -137,8 +139,11 @@ export class Snapshot {
   readonly sequence: number;
   /** The memory and the files that the snapshot reads. Only the store that made the snapshot uses this field. */
   readonly view: View;
+  /** The value of `Gaps.changes` when the snapshot was made. */
+  readonly changes: number;
 
-  constructor(view: View) {
+  constructor(view: View, changes: number) {
+    this.changes = changes;
     this.sequence = view.sequence;
     this.view = view;
   }

@@ -82,9 +82,9 @@ export function approximateSize(runs: readonly Run[], range: Range): number {
       const isOutside =
         compareBytes(range.start, file.largest) > 0 || compareBytes(range.limit, file.smallest) <= 0;
       if (isOutside || compareBytes(range.start, range.limit) >= 0) continue;
-      const from = compareBytes(range.start, file.smallest) <= 0 ? 0 : table.blockOf(range.start);
+      const from = compareBytes(range.start, file.smallest) <= 0 ? 0 : table.rows.blockOf(range.start);
       const isToEnd = compareBytes(range.limit, file.largest) > 0;
-      const to = isToEnd ? footer.dataBlocks : table.blockOf(range.limit);
+      const to = isToEnd ? footer.dataBlocks : table.rows.blockOf(range.limit);
       bytes += Math.round((file.bytes * (to - from)) / footer.dataBlocks);
     }
   return bytes;

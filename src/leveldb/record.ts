@@ -37,6 +37,15 @@ export interface KeyRecord extends Lifetime {
   readonly count: number;
 }
 
+/** What a key's newest version tells by itself, without its value and without its older versions. */
+export interface KeyHead extends Lifetime {
+  readonly modified: number;
+  readonly valueBytes: number;
+}
+
+/** A record with only the length of its value. */
+export interface WholeHead extends KeyHead, Pick<KeyRecord, "created" | "count"> {}
+
 /**
  * A decoded record: the value and metadata of one version of a key, as one memtable or run stores them. The version's
  * sequence number is stored beside the record, not in it.
@@ -226,6 +235,7 @@ interface StoredPlace extends MutableLife {
   isDeleted: boolean;
   valueStart: number;
   valueEnd: number;
+  valueBytes: number;
   lease: string | undefined;
   expires: number | undefined;
 }
@@ -239,6 +249,7 @@ export function readStored(bytes: Bytes, start: number, end: number, place: Stor
   place.isDeleted = isTombstoneAt(bytes, start);
   place.valueStart = place.isDeleted ? end : valueStart(bytes, start);
   place.valueEnd = end;
+  place.valueBytes = end - place.valueStart;
   if (place.valueStart > end) throw new DecodeError("a record ends inside its header");
   place.lease = undefined;
   place.expires = undefined;

@@ -13,8 +13,10 @@
  * a precondition. Violating it is a bug in the caller, and throws an AssertionError.
  */
 import type { DiskLock } from "../env/disk/disk.ts";
+import type { ColdReads } from "../env/tables/tables.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../lib/bytes.ts";
+import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import { filesPerMemtable, pauseEveryBytes, pauseMsMax, pressureOf, sealedMax } from "./backpressure.ts";
 import { DurableScan, type ScanOptions } from "./install/durable-scan.ts";
@@ -23,20 +25,14 @@ import type { Applied } from "./manifest.ts";
 import { Memtable, MemtablePool } from "./memtable/memtable.ts";
 import { type IteratorOptions, type ReadOptions, Snapshot, type StoreOptions, viewOf } from "./options.ts";
 import { approximateSize, propertyOf, type Range, type StoreState } from "./properties.ts";
-import {
-  expiryIn,
-  type FoundExpiry,
-  type FoundVersion,
-  recordIn,
-  valueBelow,
-  valueIn,
-  versionIn,
-  versionsIn,
-} from "./read/found-version.ts";
+import { Census, type Counted } from "./read/census.ts";
+import { type Gap, Gaps } from "./read/gaps.ts";
+import { headIn, type Layers, recordIn, valueIn, wholeHeadIn } from "./read/key-lookup.ts";
 import { KeyVersions } from "./read/key-versions.ts";
 import { MergingIterator } from "./read/merging-iterator.ts";
+import type { Span } from "./read/span-list.ts";
 import { View } from "./read/view.ts";
-import type { KeyRecord, Lifetime } from "./record.ts";
+import type { KeyHead, KeyRecord, Lifetime, WholeHead } from "./record.ts";
 import { checkReadable, isVersioned, type Retention } from "./retention.ts";
 import { BlockCache } from "./run/block-cache.ts";
 import { RunFolder, type StoreEnv } from "./run/run-folder.ts";
@@ -44,6 +40,8 @@ import { type Settings, settingsOf } from "./settings.ts";
 import { destroyFolder, openFolder } from "./store-folder.ts";
 import { UpkeepThread } from "./upkeep/upkeep-thread.ts";
 import type { WriteBatch } from "./write-batch.ts";
+
+const survey = { showsDeletions: true, readsHeads: true };
 
 export class Store {
   readonly #upkeep: UpkeepThread;
@@ -58,6 +56,15 @@ export class Store {
   readonly #views = new Set<View>();
   /** Open iterators and scans; `close` closes them. */
   readonly #readers = new Set<{ close(): void }>();
+  readonly #cold: ColdReads;
+  readonly #gaps = new Gaps(() => this.#iterator(survey, undefined));
+  readonly #census = new Census({
+    sequence: () => this.#sequence,
+    open: (sequence) => this.#iterator({ ...survey, reusesMemory: true, sequence }, this.#gaps),
+    has: (key) => this.#hasAtOnce(key),
+  });
+  /** The present layers, as `#layersOf` has listed them last. */
+  #layers: Layers & { readonly sealed?: unknown } = { memory: [], runs: [] };
   #memtable: Memtable;
   #sequence: number;
   /**
@@ -99,6 +106,7 @@ export class Store {
   ) {
     const { memtableBytesMax, memtableBytesMin, cacheBytesMax, ...forWorker } = settings;
     this.#lock = lock;
+    this.#cold = env.tables.cold;
     this.#memtableBytesMax = memtableBytesMax;
     this.#memtableBytesMin = memtableBytesMin;
     const { versioned, dropped } = options;
@@ -199,10 +207,7 @@ export class Store {
    */
   get(key: Bytes, options?: ReadOptions): Bytes | undefined {
     this.#checkOpen();
-    if (options !== undefined) return valueIn(this.#versions(key, options).next().value);
-    const address = this.#memtable.find(key);
-    if (address !== -1) return this.#memtable.memory.value(address);
-    return valueBelow(this.#upkeep.sealed, this.#upkeep.runs.runs, key);
+    return valueIn(this.#layersOf(options), key, this.#sequenceOf(options, key), options?.fillCache ?? true);
   }
 
   /**
@@ -211,13 +216,60 @@ export class Store {
    */
   getRecord(key: Bytes, options?: ReadOptions): KeyRecord | undefined {
     this.#checkOpen();
-    return recordIn(this.#versions(key, options));
+    return recordIn(this.#layersOf(options), key, this.#sequenceOf(options, key), options?.fillCache ?? true);
   }
 
-  /** Returns the expiry time of `key` and the size of its value, without copying the value. Throws as `get` does. */
-  getExpiry(key: Bytes): FoundExpiry {
+  /** Returns what the newest version of `key` tells without its value. Reads no large value. Throws as `get` does. */
+  getHead(key: Bytes): KeyHead | undefined {
     this.#checkOpen();
-    return expiryIn(this.#memtable, this.#upkeep.sealed, this.#upkeep.runs.runs, key);
+    return headIn(this.#layersOf(undefined), key, Infinity);
+  }
+
+  /** Like `getRecord`, but with only the length of the value. Reads no large value. */
+  getWholeHead(key: Bytes, options?: ReadOptions): WholeHead | undefined {
+    this.#checkOpen();
+    return wholeHeadIn(this.#layersOf(options), key, this.#sequenceOf(options, key));
+  }
+
+  /**
+   * Counts the keys in a first part of `span`, with a bounded amount of work. The span must lie in the range
+   * `versioned`. Reads no large values. Throws as `newIterator` and its iterator do.
+   */
+  countSome(span: Span, options?: Pick<ReadOptions, "sequence">): Counted {
+    this.#checkOpen();
+    return this.#census.countSome(span, Math.min(this.#sequenceOf(options), this.#sequence));
+  }
+
+  /** The spans that are known to have no live key. They make iterators faster, and change no result. */
+  get gaps(): readonly Gap[] {
+    return this.#gaps.all;
+  }
+
+  /** Takes a span that `gaps` has returned in an earlier process. Requires that no key in it was put since then. */
+  addGap(gap: Gap): void {
+    this.#gaps.add(gap);
+  }
+
+  /**
+   * Runs `read` without waiting for the disk. A read of the store that would have to wait throws a ColdRead instead, and
+   * an iterator is then invalid until its next seek. If `read` lets that through, it is returned.
+   */
+  atOnce<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead {
+    const { mayWait } = this.#cold;
+    this.#cold.mayWait = false;
+    try {
+      return read(given);
+    } catch (error) {
+      if (error instanceof ColdRead) return error;
+      throw error;
+    } finally {
+      this.#cold.mayWait = mayWait;
+    }
+  }
+
+  /** From now on, new files with large values get heads. kvraft 0.5.0 cannot open a store with such a file. */
+  keepHeads(): void {
+    this.#upkeep.keepHeads();
   }
 
   /**
@@ -249,7 +301,7 @@ export class Store {
    */
   put(key: Bytes, value: Bytes, sequence = this.#sequence + 1, lifetime?: Lifetime): void {
     this.#beginWrite(sequence);
-    this.#memtable.put(key, value, sequence, lifetime);
+    this.#put(key, value, sequence, lifetime);
     if (this.#autoFlush) this.#endWrite();
   }
 
@@ -259,7 +311,7 @@ export class Store {
    */
   delete(key: Bytes, sequence = this.#sequence + 1): void {
     this.#beginWrite(sequence);
-    this.#memtable.delete(key, sequence);
+    this.#delete(key, sequence);
     if (this.#autoFlush) this.#endWrite();
   }
 
@@ -271,8 +323,8 @@ export class Store {
   write(batch: WriteBatch, sequence = this.#sequence + 1): void {
     this.#beginWrite(sequence);
     batch.iterate({
-      put: (key, value) => this.#memtable.put(key, value, sequence),
-      delete: (key) => this.#memtable.delete(key, sequence),
+      put: (key, value) => this.#put(key, value, sequence),
+      delete: (key) => this.#delete(key, sequence),
     });
     if (this.#autoFlush) this.#endWrite();
   }
@@ -284,14 +336,7 @@ export class Store {
    */
   newIterator(options?: IteratorOptions): MergingIterator {
     this.#checkOpen();
-    const sequence = this.#sequenceOf(options);
-    const view = viewOf(options)?.share() ?? this.#takeView();
-    const range = sequence < view.sequence ? this.#retention.versioned : options?.range;
-    const { showsDeletions = false, reusesMemory = false, fillCache = false } = options ?? {};
-    const what = { sequence, range, showsDeletions, reusesMemory, fillCache };
-    const iterator = new MergingIterator(view, what, (closed) => this.#readers.delete(closed));
-    this.#readers.add(iterator);
-    return iterator;
+    return this.#iterator(options, this.#gaps);
   }
 
   /**
@@ -302,7 +347,7 @@ export class Store {
     this.#checkOpen();
     const view = this.#takeView();
     this.#views.add(view);
-    return new Snapshot(view);
+    return new Snapshot(view, this.#gaps.changes);
   }
 
   /**
@@ -449,6 +494,7 @@ export class Store {
    */
   raiseHistoryFloor(sequence: number): void {
     this.#checkOpen();
+    this.#gaps.changes++;
     this.#raisedFloor = Math.max(this.#raisedFloor, Math.min(sequence, this.#sequence));
   }
 
@@ -515,6 +561,8 @@ export class Store {
    * number from the installed data. The old memtable stays in memory while iterators or snapshots use it.
    */
   #followInstall(): void {
+    this.#gaps.clear();
+    this.#census.clear();
     this.#memtable.done();
     this.#memtable = this.#newMemtable();
     this.#sequence = this.#upkeep.runs.manifest.sequence;
@@ -533,19 +581,56 @@ export class Store {
     return View.take(this.#memtables, this.#upkeep.runs.runs, this.#sequence);
   }
 
-  /**
-   * Searches the memtables and runs, newest first. From each one, yields the newest version of `key` that is visible at
-   * the snapshot or sequence number in `options`.
-   */
-  *#versions(key: Bytes, options: ReadOptions | undefined): IterableIterator<FoundVersion, undefined> {
-    const sequence = this.#sequenceOf(options, key);
+  #layersOf(options: ReadOptions | undefined): Layers {
     const view = viewOf(options);
-    const memory = view?.memory ?? this.#memtables.map((memtable) => ({ memtable, stamp: undefined }));
-    for (const { memtable, stamp } of memory) {
-      const version = versionIn(memtable, key, stamp, sequence);
-      if (version !== undefined) yield version;
+    if (view !== undefined) return view;
+    const { sealed, runs } = this.#upkeep;
+    if (
+      this.#layers.runs !== runs.runs ||
+      this.#layers.sealed !== sealed ||
+      this.#layers.memory[0]?.memtable !== this.#memtable
+    )
+      this.#layers = { memory: [{ memtable: this.#memtable }, ...sealed], sealed, runs: runs.runs };
+    return this.#layers;
+  }
+
+  #iterator(options: IteratorOptions | undefined, gaps: Gaps | undefined): MergingIterator {
+    const sequence = this.#sequenceOf(options);
+    const view = viewOf(options)?.share() ?? this.#takeView();
+    const range = sequence < view.sequence ? this.#retention.versioned : options?.range;
+    const {
+      showsDeletions = false,
+      reusesMemory = false,
+      fillCache = false,
+      readsHeads = false,
+    } = options ?? {};
+    const { changes } = options?.snapshot ?? this.#gaps;
+    const what = { sequence, range, showsDeletions, reusesMemory, fillCache, readsHeads, gaps, changes };
+    const iterator = new MergingIterator(view, what, (closed) => this.#readers.delete(closed));
+    this.#readers.add(iterator);
+    return iterator;
+  }
+
+  /** A write must not fail or wait for the sake of a count, so trouble gives undefined. */
+  #hasAtOnce(key: Bytes): boolean | undefined {
+    try {
+      const head = this.atOnce((wanted) => this.getHead(wanted), key);
+      return head instanceof ColdRead ? undefined : head !== undefined;
+    } catch (error) {
+      if (error instanceof KvraftError) return undefined;
+      throw error;
     }
-    yield* versionsIn(view?.runs ?? this.#upkeep.runs.runs, key, sequence, options?.fillCache);
+  }
+
+  #put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void {
+    this.#gaps.willPut(key);
+    this.#census.willWrite(key, true, sequence);
+    this.#memtable.put(key, value, sequence, lifetime);
+  }
+
+  #delete(key: Bytes, sequence: number): void {
+    this.#census.willWrite(key, false, sequence);
+    this.#memtable.delete(key, sequence);
   }
 
   /**
@@ -567,6 +652,7 @@ export class Store {
     assert(Number.isSafeInteger(sequence), "a sequence number is a safe integer");
     assert(sequence >= this.#sequence, "sequence numbers never go back");
     this.#sequence = sequence;
+    this.#gaps.changes++;
     this.#memtable.beginWrite();
   }
 

@@ -101,3 +101,10 @@ export function ownedBytes(bytes: Bytes, chunk: Bytes): Bytes {
 }
 
 const smallChunkBytes = 1024;
+
+/** Returns the bytes that sort right after `bytes`. */
+export function successorOf(bytes: Bytes): Bytes {
+  const next = new Uint8Array(bytes.length + 1);
+  next.set(bytes);
+  return next;
+}

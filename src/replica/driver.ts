@@ -169,11 +169,11 @@ export class Driver {
   #hasDrained = false;
   /**
    * These two fields detect a stalled store. `#hasWaited` is true if, since the last tick, committed entries had to wait for
-   * the store. `#workerSlices` is the number of work steps that the store's worker had finished at the last tick. The store
-   * is stalled if entries had to wait and the worker has finished no further step.
+   * the store. `#storeSteps` is the number of work steps and cold reads that the store had finished at the last tick. The
+   * store is stalled if entries had to wait and it has finished no further step.
    */
   #hasWaited = false;
-  #workerSlices = 0;
+  #storeSteps = 0;
   /**
    * The ticks since the driver last reported the write rate to the store (`#reportWriteRate`). `#writeRateIndex` is the
    * applied index at the time of that report.
@@ -190,6 +190,7 @@ export class Driver {
     this.#appliedTerm = options.store.applied.term;
     this.#sealedIndex = this.#appliedIndex;
     this.#configuration = options.raft.configuration;
+    options.machine.waits.resume = () => this.schedule();
     this.#tickedAtMs = options.clock.monotonicMs();
     this.#timer = options.clock.after(options.tickMs, () => this.#onTimer());
     this.schedule();
@@ -413,9 +414,10 @@ export class Driver {
     // has nothing to report.
     if (!this.#hasDrained) return;
     this.#hasDrained = false;
-    const { store, tickMs } = this.#options;
-    const isHeldUp = this.#hasWaited && store.workerSlices === this.#workerSlices;
-    this.#workerSlices = store.workerSlices;
+    const { store, machine, tickMs } = this.#options;
+    const storeSteps = store.workerSlices + machine.waits.count;
+    const isHeldUp = this.#hasWaited && storeSteps === this.#storeSteps;
+    this.#storeSteps = storeSteps;
     this.#hasWaited = false;
     this.#raft.reportStore(isHeldUp);
     this.meter.storeHeldUpMs = isHeldUp ? this.meter.storeHeldUpMs + tickMs : 0;
@@ -545,10 +547,10 @@ export class Driver {
 
   /**
    * Returns how many bytes of entries may be applied now. The limit shrinks as the store's background work falls behind,
-   * and is 0 while a snapshot is being installed.
+   * and is 0 while a snapshot is being installed or a command waits for the disk.
    */
   #applyBytesMax(): number {
-    if (this.#isInstalling) return 0;
+    if (this.#isInstalling || this.#options.machine.waits.isWaiting) return 0;
     const { pressure } = this.#options.store;
     // Only a flush lowers the pressure, and no flush can begin before a large command has written all its changes.
     if (pressure === 0 || this.#options.machine.isWriting) return Number.POSITIVE_INFINITY;

@@ -34,6 +34,7 @@ import {
 import type { Identity } from "./folder/identity.ts";
 import { Freshness } from "./freshness.ts";
 import { HistoryCompaction } from "./history/history-compaction.ts";
+import { KeyCount } from "./key-count.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
 import { KnownMembers, storedMembers } from "./members/known-members.ts";
@@ -132,6 +133,7 @@ export class Replica {
   readonly peers: Peers;
   readonly addresses: MemberAddresses;
   readonly #options: ReplicaOptions;
+  readonly keyCount: KeyCount;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
   #isRemoved = false;
@@ -192,6 +194,7 @@ export class Replica {
         time: this.time,
         log: (line) => options.log("error", line),
       });
+      this.keyCount = new KeyCount(env.clock, this.machine);
       this.freshness = this.#makeFreshness();
       this.#snapshotFetch = this.#makeSnapshotFetch();
       this.#corruptionCheck = this.#makeCorruptionCheck();
@@ -289,6 +292,7 @@ export class Replica {
   /** Stops Raft, the state transfer and the search for members' new addresses. The store's worker continues to merge. */
   stop(): void {
     this.driver.stop();
+    this.keyCount.stop();
     this.#snapshotFetch.stop();
     this.addresses.stop();
   }

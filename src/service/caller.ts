@@ -92,6 +92,8 @@ interface AnyRead extends Caller {
    * such check. The service sets it.
    */
   leaseMs: number;
+  /** How often the read has had to wait for the disk. The service sets it. */
+  coldReads?: number;
 }
 
 /** Reads one key. */

@@ -532,7 +532,7 @@ export class KvService {
   /** The number of requests that wait for their answer. */
   get inFlightCount(): number {
     const { forwarder } = this.#options;
-    const reads = this.#waitingReads + this.#ready.count + this.#postponed.count;
+    const reads = this.#waitingReads + this.#ready.count + this.#ready.coldCount + this.#postponed.count;
     return this.#waiters.count + this.#waitingRenewals + reads + forwarder.count;
   }
 }

@@ -1,7 +1,9 @@
 import type { Clock } from "../env/clock.ts";
+import type { KeyRecord } from "../kv/key-record.ts";
 import { isAboutLeases, type RangeRead } from "../kv/range-read.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import { ColdRead, coldReadsMax } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
@@ -10,13 +12,13 @@ import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { Gate } from "./access/gate.ts";
 import type { IndexRead, KeyRead, PageRead, Read, ReadHead, Source } from "./caller.ts";
 import { ReadRotation } from "./read-rotation.ts";
-import { pageBytesMax, pageMs, readTurnMs } from "./service-limits.ts";
+import { listBytesMax, listMs, pageBytesMax, pageMs, readTurnMs } from "./service-limits.ts";
 
 export interface ReadyReadsOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
   readonly gate: Gate;
-  readonly driver: Pick<Driver, "applied">;
+  readonly driver: Pick<Driver, "applied" | "schedule">;
   readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
   /**
@@ -40,6 +42,8 @@ export class ReadyReads {
   readonly #options: ReadyReadsOptions;
   readonly #small = new ReadRotation<SmallRead>((read) => this.#answer(read));
   readonly #pages = new ReadRotation<PageRead>((read) => this.#answerPage(read));
+  /** The number of reads that wait for the disk. */
+  coldCount = 0;
   /**
    * The time (monotonic ms) at which this turn of the event loop stops answering single-key reads. The remaining reads wait
    * for the next turn. 0 until this turn begins to answer reads.
@@ -113,16 +117,47 @@ export class ReadyReads {
     }
     const head = this.#headFor(read);
     try {
-      if (this.#isPostponed(read, read.key)) return 0;
-      const found = read.wantsRecord ? machine.getRecord(read.key) : machine.get(read.key);
+      const found = this.#atOnce(this.#lookUp, read);
+      if (found === "postponed") return 0;
       if (found === undefined) read.value(undefined, head);
       else if (found instanceof Uint8Array) read.value(found, head);
       else read.record(found, head);
       return found === undefined ? 0 : found instanceof Uint8Array ? found.length : found.value.length;
     } catch (error) {
-      refuseUnreadable(read, error);
+      this.#failed(read, error);
       return 0;
     }
+  }
+
+  readonly #lookUp = (read: KeyRead): KeyRecord | Bytes | undefined | "postponed" => {
+    const { machine } = this.#options;
+    if (this.#isPostponed(read, read.key)) return "postponed";
+    return read.wantsRecord ? machine.getRecord(read.key) : machine.get(read.key);
+  };
+
+  /** Throws a ColdRead instead of waiting for the disk. `work` must send no answer, because that may start other work. */
+  #atOnce<One extends Read, Found>(work: (read: One) => Found, read: One): Found {
+    if ((read.coldReads ?? 0) >= coldReadsMax) return work(read);
+    const found = this.#options.machine.atOnce(work, read);
+    if (found instanceof ColdRead) throw found;
+    return found;
+  }
+
+  /**
+   * A read that would wait for the disk is set aside, and comes back when its bytes are there. An error of the store fails
+   * the read with `ErrLevelDB`, and the node keeps running. Any other error is thrown again.
+   */
+  #failed(read: Read, error: unknown): void {
+    if (error instanceof KvraftError) return read.refused("ErrLevelDB", error.message);
+    if (!(error instanceof ColdRead)) throw error;
+    read.source.hold(read.waitingBytes);
+    read.coldReads = (read.coldReads ?? 0) + 1;
+    this.coldCount++;
+    error.whenFetched(() => {
+      this.coldCount--;
+      if (read.source.isOpen) this.add([read]);
+      this.#options.driver.schedule();
+    });
   }
 
   /**
@@ -131,7 +166,7 @@ export class ReadyReads {
    */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;
-    const { revision, bytesMax } = read.range;
+    const { revision, bytesMax, limit } = read.range;
     read.source.hold(-read.waitingBytes);
     if (this.#isRefused(read)) return 0;
     if (clock.monotonicMs() >= read.deadlineMs) {
@@ -146,18 +181,22 @@ export class ReadyReads {
       const text = `Revision ${revision} is not kept any more; the oldest one that can be read is ${oldestRevision}`;
       read.refused("ErrCompacted", text, { oldestRevision });
     } else {
-      const untilMs = clock.monotonicMs() + pageMs;
+      const untilMs = clock.monotonicMs() + (limit === 0 ? pageMs : listMs);
+      const ownBytesMax = limit === 0 ? pageBytesMax : listBytesMax;
       const limits = {
-        bytesMax: bytesMax === 0 ? pageBytesMax : Math.min(bytesMax, pageBytesMax),
+        bytesMax: bytesMax === 0 ? ownBytesMax : Math.min(bytesMax, ownBytesMax),
         hasTime: () => clock.monotonicMs() < untilMs,
       };
       const leaseMs = isAboutLeases(read.range) ? time.leaseMs : undefined;
       try {
-        if (revision === 0 && this.#isPostponed(read, read.range)) return Number.POSITIVE_INFINITY;
+        if (revision === 0 && this.#atOnce(() => this.#isPostponed(read, read.range), read))
+          return Number.POSITIVE_INFINITY;
         revisionsInUse.note(revision === 0 ? machine.revision : revision);
-        read.page(this.#headFor(read), (answer) => machine.writePage(answer, read.range, limits, leaseMs));
+        read.page(this.#headFor(read), (answer) =>
+          this.#atOnce(() => machine.writePage(answer, read.range, limits, leaseMs), read),
+        );
       } catch (error) {
-        refuseUnreadable(read, error);
+        this.#failed(read, error);
       }
     }
     return Number.POSITIVE_INFINITY;
@@ -187,15 +226,6 @@ export class ReadyReads {
     const { machine, freshness } = this.#options;
     return { revision: machine.revision, ageMs: read.isStale ? freshness.ageMs : undefined };
   }
-}
-
-/**
- * Fails the read with `ErrLevelDB` if `error` is a store error (KvraftError). The node keeps running, because a failed read
- * is no reason to stop it. Rethrows any other error.
- */
-function refuseUnreadable(read: Read, error: unknown): void {
-  if (!(error instanceof KvraftError)) throw error;
-  read.refused("ErrLevelDB", error.message);
 }
 
 function isPage(read: Read): read is PageRead {

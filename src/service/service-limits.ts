@@ -73,3 +73,6 @@ export const pageMs = 1;
  * reply fits into a 128 KiB buffer and takes about 0.5 ms. Larger pages do not raise the throughput.
  */
 export const pageBytesMax = 124 * 1024;
+/** A read with a limit is a list that its client waits for as a whole. Its pages may be larger and take longer. */
+export const listBytesMax = 2 * 1024 * 1024;
+export const listMs = 4;

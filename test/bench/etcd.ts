@@ -1,14 +1,18 @@
-/** etcd's Go client puts the same load on three members of etcd and on three of kvraft, in turns. Both sync their logs. */
+/**
+ * Three members of etcd and three of kvraft get the same workloads, in turns. Both sync their logs. etcd's Go client runs
+ * against both, and kvraft's own client against kvraft. Each load has one shared client.
+ */
 
 import { join } from "node:path";
 import { Cluster } from "../e2e/cluster.ts";
 import { background, goProgram, outputOf } from "../e2e/outside/programs.ts";
 import { freePorts } from "../e2e/ports.ts";
-import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
+import { cleanUp, temporaryFolder, track } from "../e2e/processes.ts";
 import { until } from "../e2e/wait.ts";
 import { printTable } from "./markdown.ts";
-import { numberOption, numbersOption } from "./options.ts";
-import { totalCpuMs } from "./processes.ts";
+import { namesOption, numberOption } from "./options.ts";
+import { awaitIdle, totalCpuMs } from "./processes.ts";
+import { workloads } from "./workloads.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];
 const load = await goProgram("load");
@@ -34,37 +38,80 @@ async function startEtcdCluster() {
   return { urls, pids: members.map(({ child }) => child.pid) };
 }
 
-async function measure({ urls, pids }, operation, callers, forSeconds = seconds) {
-  const beforeMs = totalCpuMs(pids);
-  const flags = [`-operation=${operation}`, `-callers=${callers}`, `-duration=${forSeconds}s`];
-  const [rate, count] = (await outputOf([load, `-endpoints=${urls}`, ...flags])).split(" ").map(Number);
+async function measureGo({ urls, pids }, name, callers, forSeconds) {
+  const flags = [`-workload=${name}`, `-callers=${callers}`, `-duration=${forSeconds}s`];
+  const child = track(
+    Bun.spawn([load, `-endpoints=${urls}`, ...flags], { stdout: "pipe", stderr: "inherit" }),
+  );
+  let [output, beforeMs] = ["", undefined];
+  for await (const chunk of child.stdout) {
+    beforeMs ??= totalCpuMs(pids);
+    output += Buffer.from(chunk);
+  }
+  if ((await child.exited) !== 0) throw new Error(`The workload ${name} has failed`);
+  const [rate, count] = output.split("\n")[1].split(" ").map(Number);
   return { rate, micros: (1000 * (totalCpuMs(pids) - beforeMs)) / count };
+}
+
+async function measureNative({ cluster, pids }, name, callers, forSeconds) {
+  await using client = cluster.client({ timeoutMs: 60_000 });
+  const request = await workloads[name].begin(client, callers);
+  const [beforeMs, beganMs] = [totalCpuMs(pids), performance.now()];
+  let count = 0;
+  const repeat = async (_, caller) => {
+    for (; performance.now() - beganMs < 1000 * forSeconds; count++) await request(caller);
+  };
+  await Promise.all(Array.from({ length: callers }, repeat));
+  return {
+    rate: (1000 * count) / (performance.now() - beganMs),
+    micros: (1000 * (totalCpuMs(pids) - beforeMs)) / count,
+  };
 }
 
 const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
 
-try {
+async function compare(name) {
   await using cluster = await Cluster.start({ etcd: {} });
-  const ours = { urls: cluster.etcdUrls, pids: cluster.servers.map(({ pid }) => pid) };
+  const ours = { cluster, urls: cluster.etcdUrls, pids: cluster.servers.map(({ pid }) => pid) };
   const theirs = await startEtcdCluster();
-  const rows = [];
-  for (const callers of numbersOption("CLIENTS", [64]))
-    for (const operation of ["put", "get"]) {
-      const pairs = [];
-      for (const side of [ours, theirs]) await measure(side, operation, callers, numberOption("WARM_UP", 10));
-      for (let round = 0; round < rounds; round++)
-        pairs.push([await measure(ours, operation, callers), await measure(theirs, operation, callers)]);
-      const figure = (of) => median(pairs.map(of));
-      const both = (field) => [0, 1].map((side) => figure((pair) => pair[side][field]));
-      rows.push([
-        operation,
-        callers,
-        ...both("rate"),
-        figure(([a, b]) => a.rate / b.rate),
-        ...both("micros"),
-      ]);
+  const callers = numberOption("CLIENTS", workloads[name].callers);
+  for (const { urls } of [theirs, ours])
+    await outputOf([load, `-endpoints=${urls}`, `-workload=${name}`, "-prepare"]);
+  const sides = [
+    (forSeconds) => measureGo(theirs, name, callers, forSeconds),
+    (forSeconds) => measureNative(ours, name, callers, forSeconds),
+    (forSeconds) => measureGo(ours, name, callers, forSeconds),
+  ];
+  for (const measure of sides) await measure(numberOption("WARM_UP", 10));
+  const results = [];
+  for (let round = 0; round < rounds; round++) {
+    results.push([]);
+    for (const measure of sides) {
+      await awaitIdle([...ours.pids, ...theirs.pids], 300, 5000);
+      results[round].push(await measure(seconds));
     }
-  printTable(["", "callers", "kvraft per s", "etcd per s", "ratio", "kvraft µs", "etcd µs"], rows);
-} finally {
-  await cleanUp();
+  }
+  const figure = (of) => median(results.map(of));
+  const ratios = (side) => [
+    figure((all) => all[side].micros),
+    figure((all) => all[0].micros / all[side].micros),
+    figure((all) => all[side].rate / all[0].rate),
+  ];
+  return [
+    name,
+    callers,
+    figure(([etcd]) => etcd.rate),
+    figure(([etcd]) => etcd.micros),
+    ...ratios(1),
+    ...ratios(2),
+  ];
 }
+
+const rows = [];
+for (const name of namesOption("ONLY", Object.keys(workloads))) {
+  console.error(`Measuring ${name}`);
+  rows.push(await compare(name).finally(cleanUp));
+}
+const ofSide = (side) => [`${side} µs`, "etcd's µs / these", "rate / etcd's"];
+printTable(["", "callers", "etcd per s", "etcd µs", ...ofSide("native"), ...ofSide("etcd port")], rows);
+process.exit();

@@ -15,10 +15,12 @@
  * page. Byte 20 of the header says how many bytes are reserved at the end of each page: none in Bun's own SQLite, some in
  * Apple's. Numbers are big endian. All functions throw DecodeError for a damaged file, but do not verify block checksums.
  */
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+
+import { fstatSync, openSync, readSync } from "node:fs";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { codeOf } from "../error-code.ts";
+import { PagedFile, PageReads } from "./page-reads.ts";
 import { type FoundBlock, type MemoryFor, pageBytes } from "./tables.ts";
 
 export const schema = "CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT";
@@ -32,9 +34,12 @@ const [innerHeaderBytes, leafHeaderBytes] = [12, 8];
 const levelsMax = 5;
 /** The most SQLite overflow pages to read in one system call. Small enough for the buffer to fit in the CPU cache. */
 const overflowPagesMax = 32;
+/** A scan that must wait for the disk fetches this many pages. */
+const scanPages = 128;
 
 export class SqliteBlocks {
-  readonly #descriptor: number;
+  readonly #file: PagedFile;
+  readonly #reads: PageReads;
   readonly #pages: number;
   /** The bytes of a page without the reserved ones. */
   #usableBytes = pageBytes;
@@ -44,7 +49,7 @@ export class SqliteBlocks {
 
   /** Yields the blocks that are still readable in a damaged file. Scans every page instead of trusting the B-tree. */
   static *salvage(path: string): IterableIterator<FoundBlock> {
-    const file = new SqliteBlocks(path, true);
+    const file = new SqliteBlocks(path, new PageReads(), true);
     try {
       file.#usableBytes = file.#findUsableBytes();
       for (const { number, page, at } of file.#findCells()) {
@@ -57,16 +62,23 @@ export class SqliteBlocks {
   }
 
   /** Opens a table file, or throws. A repair sets `isDamaged` to open the file without reading the header and the B-tree. */
-  constructor(path: string, isDamaged = false) {
-    this.#descriptor = openSync(path, "r");
+  constructor(path: string, reads: PageReads, isDamaged = false) {
+    this.#file = new PagedFile(openSync(path, "r"));
+    this.#reads = reads;
+    const { mayWait } = reads;
+    reads.mayWait = true;
     try {
-      this.#pages = isDamaged ? Math.floor(fstatSync(this.#descriptor).size / pageBytes) : this.#checkFile();
+      this.#pages = isDamaged
+        ? Math.floor(fstatSync(this.#file.descriptor).size / pageBytes)
+        : this.#checkFile();
       const { leaves, lastBlocks } = isDamaged ? { leaves: [], lastBlocks: [] } : this.#findLeaves();
       this.#leaves = Uint32Array.from(leaves);
       this.#lastBlocks = Uint32Array.from(lastBlocks);
     } catch (error) {
       this.close();
       throw error;
+    } finally {
+      reads.mayWait = mayWait;
     }
   }
 
@@ -86,7 +98,7 @@ export class SqliteBlocks {
       leaves[leaf + count] === page + count
     )
       count++;
-    const bytes = this.#read(page, count, memoryFor);
+    const bytes = this.#read(page, count, memoryFor, count === 1 ? 1 : scanPages);
     const first = leaf === 0 ? 0 : lastBlocks[leaf - 1]! + 1;
     if (count === 1) return [this.#block(bytes, number, first)];
     return Array.from({ length: count }, (_, at) => {
@@ -96,7 +108,7 @@ export class SqliteBlocks {
   }
 
   close(): void {
-    closeSync(this.#descriptor);
+    this.#file.close();
   }
 
   /** Returns the position in `#leaves` of the leaf page that holds block `number`. */
@@ -156,7 +168,12 @@ export class SqliteBlocks {
         overflowPagesMax,
         this.#pages - first + 1,
       );
-      const pages = this.#read(first, Math.max(1, count), lendOverflowMemory);
+      const pages = this.#read(
+        first,
+        Math.max(1, count),
+        lendOverflowMemory,
+        Math.ceil((length - filled) / furtherBytes),
+      );
       for (let used = 0; used < count && next === first + used; used++, filled += furtherBytes) {
         const from = used * pageBytes + 4;
         next = readU32(pages, from - 4);
@@ -168,10 +185,10 @@ export class SqliteBlocks {
 
   /** Validates the file's size, SQLite header and schema. Returns the number of pages. */
   #checkFile(): number {
-    const { size } = fstatSync(this.#descriptor);
+    const { size } = fstatSync(this.#file.descriptor);
     if (size < 2 * pageBytes || size % pageBytes !== 0) throw new DecodeError(`it has ${size} bytes`);
     const page = new Uint8Array(pageBytes);
-    readSync(this.#descriptor, page, 0, pageBytes, 0);
+    readSync(this.#file.descriptor, page, 0, pageBytes, 0);
     const text = Buffer.from(page.buffer).toString("latin1");
     if (!text.startsWith("SQLite format 3\0") || readU16(page, 16) !== pageBytes)
       throw new DecodeError("it is not a database");
@@ -188,7 +205,7 @@ export class SqliteBlocks {
    */
   #findUsableBytes(): number {
     const header = new Uint8Array(21);
-    ifReadable(() => readSync(this.#descriptor, header, 0, header.length, 0));
+    ifReadable(() => readSync(this.#file.descriptor, header, 0, header.length, 0));
     const votes = new Map([[pageBytes - header[20]!, 0.5]]);
     for (let number = rootPage; number <= this.#pages; number++)
       for (const usable of ifReadable(() => usableSizesOf(this.#read(number))) ?? [])
@@ -242,10 +259,16 @@ export class SqliteBlocks {
     below.lastBlocks.push(last);
   }
 
-  #read(page: number, count = 1, memoryFor: MemoryFor = newMemory): Bytes {
+  /** If the pages must be fetched from the disk, `wanted` pages are. */
+  #read(page: number, count = 1, memoryFor: MemoryFor = newMemory, wanted = count): Bytes {
     if (page < rootPage || page + count - 1 > this.#pages) throw new DecodeError(`it has no page ${page}`);
     const bytes = memoryFor(count * pageBytes);
-    const read = readSync(this.#descriptor, bytes, 0, bytes.length, (page - 1) * pageBytes);
+    const read = this.#reads.read(
+      this.#file,
+      bytes,
+      page - 1,
+      Math.max(count, Math.min(wanted, this.#pages - page + 1)),
+    );
     if (read < bytes.length) throw new DecodeError(`it ends after ${read} bytes of page ${page}`);
     return bytes;
   }

@@ -8,15 +8,18 @@
  * overflow pages, which it shares with no other block. A new file has no journal on disk, because an unfinished file is
  * never read. SQLite builds the files, and sqlite-blocks.ts reads them.
  */
+
 import { Database, SQLiteError, type Statement } from "bun:sqlite";
 import { closeSync, fdatasyncSync, fstatSync, fsyncSync, openSync, rmSync, statSync } from "node:fs";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import { ColdRead } from "../../lib/cold-read.ts";
 import { type ErrorCode, KvraftError, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
 import { descriptorLimit } from "../descriptor-limit.ts";
 import { codeOf } from "../error-code.ts";
 import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
+import { type FileCalls, PageReads } from "./page-reads.ts";
 import { SqliteBlocks, schema } from "./sqlite-blocks.ts";
 import {
   type FoundBlock,
@@ -47,10 +50,12 @@ let uncollectedBytes = 0;
 
 /** Implements `Tables` with one SQLite file for each of the store's table files. Each thread has its own instance. */
 export class SqliteTables implements Tables {
+  readonly cold: PageReads;
   readonly #open: OpenTables;
 
   /** `openMax` is the largest number of files that are open at the same time. */
-  constructor(openMax = openTablesMaxOf(descriptorLimit())) {
+  constructor(openMax = openTablesMaxOf(descriptorLimit()), calls?: FileCalls) {
+    this.cold = new PageReads(calls);
     this.#open = new OpenTables(openMax);
   }
 
@@ -59,7 +64,7 @@ export class SqliteTables implements Tables {
   }
 
   open(path: string): Table {
-    return new SqliteTable(path, this.#open);
+    return new SqliteTable(path, this.#open, this.cold);
   }
 
   *salvage(path: string): Iterable<FoundBlock> {
@@ -207,10 +212,12 @@ class SqliteTable implements Table, Closable {
   lastUse = 0;
   readonly #path: string;
   readonly #open: OpenTables;
+  readonly #reads: PageReads;
   /** The open file, or undefined while it is closed. `OpenTables` may close it to free a descriptor; a read reopens it. */
   #file: SqliteBlocks | undefined;
 
-  constructor(path: string, open: OpenTables) {
+  constructor(path: string, open: OpenTables, reads: PageReads) {
+    this.#reads = reads;
     this.#path = path;
     this.#open = open;
     this.#file = this.#openFile();
@@ -230,7 +237,7 @@ class SqliteTable implements Table, Closable {
         if (memoryFor === undefined || length > pageBytes) countGarbage(length);
       return blocks;
     } catch (error) {
-      throw failure("read", this.#path, error);
+      throw error instanceof ColdRead ? error : failure("read", this.#path, error);
     }
   }
 
@@ -246,15 +253,15 @@ class SqliteTable implements Table, Closable {
 
   #openFile(): SqliteBlocks {
     this.#open.makeRoom();
-    const file = withRoom(this.#open, () => openBlocks(this.#path));
+    const file = withRoom(this.#open, () => openBlocks(this.#path, this.#reads));
     this.#open.add(this);
     return file;
   }
 }
 
-function openBlocks(path: string): SqliteBlocks {
+function openBlocks(path: string, reads: PageReads): SqliteBlocks {
   try {
-    return new SqliteBlocks(path);
+    return new SqliteBlocks(path, reads);
   } catch (error) {
     throw failure("open", path, error);
   }

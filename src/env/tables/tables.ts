@@ -5,6 +5,7 @@ import type { Bytes } from "../../lib/bytes.ts";
  * block's content is left to the store. Failures are KvraftErrors (IO_ERROR, NO_SPACE, CORRUPTION).
  */
 export interface Tables {
+  readonly cold: ColdReads;
   /** Starts to build a new table file. An unfinished file at the same path is replaced. */
   begin(path: string): TableBuilder;
   open(path: string): Table;
@@ -13,6 +14,11 @@ export interface Tables {
    * number, and a block may be corrupt. Throws if the file cannot be opened.
    */
   salvage(path: string): Iterable<FoundBlock>;
+}
+
+export interface ColdReads {
+  /** While this is false, a read of a block that would wait for the disk throws a ColdRead. It is true at first. */
+  mayWait: boolean;
 }
 
 export interface FoundBlock {

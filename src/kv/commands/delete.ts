@@ -28,7 +28,7 @@ export function checkDelete(reader: ByteReader): void {
 /** Deletes a key. When there is no such key, nothing changes, and the status is ErrNoKey. */
 export function executeDelete(state: State, command: DeleteCommand): Result {
   const key = userKey(command.key);
-  if (state.store.get(key) === undefined) return plainResult("ErrNoKey", state.revision);
+  if (state.store.getHead(key) === undefined) return plainResult("ErrNoKey", state.revision);
   state.store.delete(key, ++state.revision);
   state.leases.detach(command.key, state.revision);
   if (state.featureLevel >= historyLevel) state.events.add(state.revision, "delete", command.key, 0, true);

@@ -7,6 +7,7 @@ import type { Result } from "../result.ts";
 import { type State, wallMsAt } from "../state.ts";
 import { expireBytesMax } from "../state-limits.ts";
 import type { StoreIterator } from "../state-store.ts";
+import { StoreWalk } from "../store-walk.ts";
 import { keyOfRow, rowCovers, timeOfRow } from "./expiry-index.ts";
 import { deleteExpired, endLease } from "./overdue.ts";
 
@@ -28,7 +29,7 @@ export class ExpireExecution implements Execution {
    */
   readonly #rowsMax: number;
   /** Iterates over the expiry index, which lists keys by expiry time. Undefined if no key can have expired yet. */
-  readonly #iterator: StoreIterator | undefined;
+  readonly #walk: StoreWalk | undefined;
   /** The rows of the expiry index that this command has processed. `finish` deletes them. */
   readonly #rows: Bytes[] = [];
   #nextRow: Bytes;
@@ -48,13 +49,14 @@ export class ExpireExecution implements Execution {
     this.#rowsMax = this.#isLeaseDue(timeMs) ? Math.floor(count / 2) : count;
     this.#nextRow = state.expiries.walkFrom;
     if (state.expiries.firstMs > this.#upToMs) return;
-    this.#iterator = state.store.newIterator({ showsDeletions: true });
-    this.#iterator.seek(this.#nextRow);
+    this.#walk = new StoreWalk(state, this.#nextRow);
   }
 
   step(): boolean {
-    const iterator = this.#iterator;
-    if (iterator === undefined) return true;
+    const walk = this.#walk;
+    if (walk === undefined) return true;
+    if (!walk.arrive()) return false;
+    const { iterator } = walk;
     const row = iterator.valid() ? iterator.key() : emptyBytes;
     if (row[0] !== expiryPrefix) return this.#stopAt(emptyBytes);
     // Skip tombstones, and never stop the scan at one, because all replicas must stop at the same row. Each replica compacts
@@ -62,9 +64,9 @@ export class ExpireExecution implements Execution {
     if (!iterator.isDeleted()) {
       const isFull = this.#rows.length === this.#rowsMax || this.readBytes >= expireBytesMax;
       if (isFull || timeOfRow(row) > this.#upToMs) return this.#stopAt(row);
-      this.#take(row, iterator.value());
+      if (!this.#state.waits.attempt(this.#take, iterator)) return false;
     }
-    iterator.next();
+    walk.leave();
     return false;
   }
 
@@ -89,22 +91,23 @@ export class ExpireExecution implements Execution {
   }
 
   abandon(): void {
-    this.#iterator?.close();
+    this.#walk?.close();
   }
 
-  #take(row: Bytes, value: Bytes): void {
+  readonly #take = (iterator: StoreIterator): void => {
+    const [row, value] = [iterator.key(), iterator.value()];
     const key = keyOfRow(row);
-    const { expires, valueBytes } = this.#state.store.getExpiry(userKey(key));
+    const { expires, valueBytes = 0 } = this.#state.store.getHead(userKey(key)) ?? {};
     this.#rows.push(row);
     this.readBytes += key.length + valueBytes;
     if (expires === undefined) return;
     if (expires <= this.#upToMs) this.#expired.set(nameOf(key), key);
     else if (rowCovers(row, value, expires)) this.#early.push({ key, expires });
-  }
+  };
 
   #stopAt(row: Bytes): true {
     this.#nextRow = copyBytes(row);
-    this.#iterator?.close();
+    this.#walk?.close();
     return true;
   }
 

@@ -87,7 +87,7 @@ export class ExpiryIndex {
   isOutdated(row: Bytes): boolean {
     const value = this.#store.get(row);
     return (
-      value !== undefined && !rowCovers(row, value, this.#store.getExpiry(userKey(keyOfRow(row))).expires)
+      value !== undefined && !rowCovers(row, value, this.#store.getHead(userKey(keyOfRow(row)))?.expires)
     );
   }
 
@@ -102,7 +102,7 @@ export class ExpiryIndex {
         if (found.rows.length === sweptRowsMax || bytes >= expireBytesMax || !mayGoOn())
           return { ...found, next: row };
         if (iterator.isDeleted()) continue;
-        const { expires, valueBytes } = this.#store.getExpiry(userKey(keyOfRow(row)));
+        const { expires, valueBytes = 0 } = this.#store.getHead(userKey(keyOfRow(row))) ?? {};
         bytes += row.length + valueBytes;
         if (rowCovers(row, iterator.value(), expires)) found.keptCount++;
         else found.rows.push(row);

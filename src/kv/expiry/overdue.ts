@@ -54,7 +54,7 @@ export class Overdue {
     const lease = leases.leaseOf(key);
     if (lease !== undefined && this.hasLease(lease)) return true;
     if (expiries.firstMs > this.#wallMs) return false;
-    const { expires = Number.POSITIVE_INFINITY, valueBytes } = store.getExpiry(userKey(key));
+    const { expires = Number.POSITIVE_INFINITY, valueBytes = 0 } = store.getHead(userKey(key)) ?? {};
     if (expires > this.#wallMs) return false;
     const name = nameOf(key);
     if (!this.#keys.has(name) && this.#spend(1, key.length + valueBytes)) this.#keys.set(name, key.slice());
@@ -67,7 +67,7 @@ export class Overdue {
     if (isAboutLeases(read)) return true;
     if (isList(keys)) return keys.length > examinedRowsMax || keys.some((key) => this.hasKey(key));
     const end = keys.end === undefined ? userKeysEnd : userKey(keys.end);
-    const iterator = this.#state.store.newIterator({ showsDeletions: true });
+    const iterator = this.#state.store.newIterator({ showsDeletions: true, readsHeads: true });
     try {
       iterator.seek(userKey(keys.start));
       for (let rows = 0; iterator.valid() && iterator.row().compareKey(end) < 0; iterator.next())

@@ -44,7 +44,7 @@ export function newEventIterator(store: StateStore): StoreIterator {
 export function lastRow(store: StateStore): EventRow | undefined {
   const iterator = newEventIterator(store);
   try {
-    seekBefore(iterator, eventsEnd);
+    iterator.seekBefore(eventsEnd);
     return rowAt(iterator);
   } finally {
     iterator.close();
@@ -134,15 +134,8 @@ function seekRow(iterator: StoreIterator, revision: number): void {
   const key = eventRowKey({ revision, part: 0 });
   iterator.seek(key);
   if (iterator.valid() && compareBytes(iterator.key(), key) === 0) return;
-  seekBefore(iterator, key);
+  iterator.seekBefore(key);
   if (!iterator.valid() || eventRowPlace(iterator.key()) === undefined) iterator.seek(key);
-}
-
-/** Positions `iterator` at the last key that is less than `key`. */
-function seekBefore(iterator: StoreIterator, key: Bytes): void {
-  iterator.seek(key);
-  if (iterator.valid()) iterator.prev();
-  else iterator.seekToLast();
 }
 
 /**

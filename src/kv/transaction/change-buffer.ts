@@ -1,10 +1,10 @@
-import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, successorOf } from "../../lib/bytes.ts";
 import type { OnChange } from "../execution.ts";
 import type { KeyRange } from "../key-range.ts";
 import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import type { StateStore } from "../state-store.ts";
-import { type DeletedParts, StoredKeys } from "./stored-keys.ts";
+import type { Parts, StoredKeys } from "./stored-keys.ts";
 
 /** A key's lease and expiry, and whether the key is pinned to the lease. */
 export interface HeldLifetime extends Lifetime {
@@ -46,12 +46,14 @@ export interface Clearance {
 
 /** What a `ChangeBuffer` needs from its transaction. */
 export interface BufferOwner {
-  /** Lets scans skip key ranges that hold only tombstones. All buffers of one transaction share it. */
-  readonly deletedParts: DeletedParts;
+  /** All buffers of one transaction share it. */
+  readonly stored: StoredKeys;
   /** Called when a scan passes a key that the buffer has deleted, by a change or by a clearance, to count that work. */
   passed(by: "change" | "clearance"): void;
   /** A stored key for which this is true counts as missing. */
   isOverdue(key: Bytes): boolean;
+  /** Prepares `isOverdue`. Returns false if the transaction must pause and call this again. */
+  mayAskOverdue(key: Bytes): boolean;
 }
 
 /**
@@ -85,21 +87,27 @@ export class ChangeBuffer {
     this.#owner = owner;
   }
 
-  /** Bytes of the values that were read from the store. */
+  /** Bytes of the values of the keys that were read from the store. They count for a limit, also if only a head was read. */
   get readBytes(): number {
     return this.#readBytes;
   }
 
   get(key: Bytes): Bytes | undefined {
     const change = this.#find(userKey(key));
-    return change === undefined ? this.#read(key) : change.value;
+    return change === undefined ? this.#read(key, "record")?.value : change.value;
   }
 
-  getRecord(key: Bytes): KeyRecord | undefined {
+  has(key: Bytes): boolean {
     const change = this.#find(userKey(key));
-    if (change === undefined) return this.isCleared(key) ? undefined : this.#readRecord(key);
+    return (change === undefined ? this.#read(key, "head") : change.value) !== undefined;
+  }
+
+  /** Returns the `part` of a key, or more. */
+  getPart<Part extends keyof Parts>(key: Bytes, part: Part): Parts[Part] | KeyRecord | undefined {
+    const change = this.#find(userKey(key));
+    if (change === undefined) return this.#read(key, part);
     if (change.value === undefined) return undefined;
-    const older = change.isNewLife ? undefined : this.#readRecord(key);
+    const older = change.isNewLife ? undefined : this.#readStored(key, "wholeHead");
     return {
       value: change.value,
       created: older?.created ?? this.#revision,
@@ -107,6 +115,10 @@ export class ChangeBuffer {
       count: (older?.count ?? 0) + 1,
       ...change.lifetime,
     };
+  }
+
+  getRecord(key: Bytes): KeyRecord | undefined {
+    return this.getPart(key, "record");
   }
 
   /** Returns the lease and expiry that the transaction has given to a key; undefined when it has not changed the key. */
@@ -135,7 +147,8 @@ export class ChangeBuffer {
     // transaction has not changed it yet (`before` is undefined), it must be in the store, and no lookup is needed.
     const isStored =
       before === undefined ||
-      (before.isStored ?? (this.isCleared(key) ? this.#isStored(key) : this.#read(key) !== undefined));
+      (before.isStored ??
+        (this.isCleared(key) ? this.#isStored(key) : this.#read(key, "head") !== undefined));
     this.#become(
       { key: stored, userKey: key, value: undefined, lifetime: endless, isNewLife: false, isStored },
       before,
@@ -177,32 +190,35 @@ export class ChangeBuffer {
    * the caller can pause in a long series of tombstones. The caller may put or delete the key just yielded.
    */
   *keysIn(range: KeyRange): IterableIterator<Bytes | undefined> {
-    const end = range.end === undefined ? userKeysEnd : userKey(range.end);
-    const start = userKey(range.start);
-    const inStore = new StoredKeys(this.#store, start, this.#owner.deletedParts);
-    try {
-      let at = this.#placeOf(start);
-      for (;;) {
-        const stored = inStore.key ?? end;
-        const changed = this.#changes[at]?.key ?? end;
-        const order = compareBytes(stored, changed);
-        const key = order <= 0 ? stored : changed;
-        if (compareBytes(key, end) >= 0) return;
-        const isLive =
-          order < 0
-            ? !inStore.isDeleted && this.#isShown(key.subarray(1))
-            : this.#changes[at]!.value !== undefined;
-        if (order >= 0 && !isLive) this.#owner.passed("change");
-        if (order <= 0) inStore.next();
-        yield isLive ? key.subarray(1) : undefined;
-        // Find the position again: during the `yield`, the caller may have inserted this key into `#changes`.
-        at = this.#placeOf(key);
-        const change = this.#changes[at];
-        if (change !== undefined && compareBytes(change.key, key) === 0) at++;
+    let next = userKey(range.start);
+    for (const key of this.#owner.stored.keysIn(range)) {
+      if (key === undefined) {
+        yield undefined;
+        continue;
       }
-    } finally {
-      inStore.close();
+      const stored = userKey(key);
+      if (this.#changes.length > 0) yield* this.#changedIn(next, stored);
+      next = successorOf(stored);
+      while (!this.#owner.mayAskOverdue(key)) yield undefined;
+      const change = this.#find(stored);
+      if (change !== undefined) yield this.#keyIfLive(change);
+      else yield this.#isShown(key) ? key : undefined;
     }
+    yield* this.#changedIn(next, range.end === undefined ? userKeysEnd : userKey(range.end));
+  }
+
+  *#changedIn(start: Bytes, end: Bytes): IterableIterator<Bytes | undefined> {
+    for (let at = this.#placeOf(start); at < this.#changes.length; at++) {
+      const change = this.#changes[at]!;
+      if (compareBytes(change.key, end) >= 0) return;
+      yield this.#keyIfLive(change);
+    }
+  }
+
+  #keyIfLive({ userKey, value }: Change): Bytes | undefined {
+    if (value !== undefined) return userKey;
+    this.#owner.passed("change");
+    return undefined;
   }
 
   /**
@@ -230,20 +246,17 @@ export class ChangeBuffer {
   }
 
   #isStored(key: Bytes): boolean {
-    return !this.#owner.isOverdue(key) && this.#store.get(userKey(key)) !== undefined;
+    return !this.#owner.isOverdue(key) && this.#owner.stored.get(key, "head") !== undefined;
   }
 
-  #read(key: Bytes): Bytes | undefined {
-    const value =
-      this.isCleared(key) || this.#owner.isOverdue(key) ? undefined : this.#store.get(userKey(key));
-    if (value !== undefined) this.#readBytes += value.length;
-    return value;
+  #read<Part extends keyof Parts>(key: Bytes, part: Part): Parts[Part] | undefined {
+    return this.isCleared(key) ? undefined : this.#readStored(key, part);
   }
 
-  #readRecord(key: Bytes): KeyRecord | undefined {
-    const record = this.#owner.isOverdue(key) ? undefined : this.#store.getRecord(userKey(key));
-    if (record !== undefined) this.#readBytes += record.value.length;
-    return record;
+  #readStored<Part extends keyof Parts>(key: Bytes, part: Part): Parts[Part] | undefined {
+    const found = this.#owner.isOverdue(key) ? undefined : this.#owner.stored.get(key, part);
+    if (found !== undefined) this.#readBytes += valueBytesOf(found);
+    return found;
   }
 
   #become(next: Omit<Change, "order">, before: Change | undefined): void {
@@ -269,4 +282,8 @@ export class ChangeBuffer {
     }
     return from;
   }
+}
+
+export function valueBytesOf(found: Parts[keyof Parts]): number {
+  return "value" in found ? found.value.length : found.valueBytes;
 }

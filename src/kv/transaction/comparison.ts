@@ -108,10 +108,10 @@ function checkId(reader: ByteReader): void {
 }
 
 /**
- * Returns whether a comparison is true for one key. `record` is the record of the key, or undefined when there is no such
- * key.
+ * Returns whether a comparison is true for one key. `record` has at least the subject of the comparison, and is undefined
+ * when there is no such key.
  */
-export function isTrueFor(comparison: Comparison, record: KeyRecord | undefined): boolean {
+export function isTrueFor(comparison: Comparison, record: Partial<KeyRecord> | undefined): boolean {
   if (comparison.subject === "value") return isValueTrue(comparison, record?.value);
   if (comparison.subject === "lease") {
     const lease = record?.lease ?? noLease;
@@ -120,12 +120,12 @@ export function isTrueFor(comparison: Comparison, record: KeyRecord | undefined)
       Number(lease > comparison.operand) - Number(lease < comparison.operand),
     );
   }
-  const found = record === undefined ? 0 : record[comparison.subject];
+  const found = record?.[comparison.subject] ?? 0;
   return isRelated(comparison.relation, found - comparison.operand);
 }
 
 /** Whether `relation` holds between a key's `value` and `operand`. False for a missing key (`value` is undefined). */
-export function isValueTrue(
+function isValueTrue(
   { relation, operand }: Comparison & { readonly subject: "value" },
   value: Bytes | undefined,
 ): boolean {

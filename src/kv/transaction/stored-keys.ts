@@ -1,142 +1,73 @@
-import { type Bytes, compareBytes, copyBetween } from "../../lib/bytes.ts";
+import type { KeyHead, WholeHead } from "../../leveldb/record.ts";
+import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import type { KeyRange } from "../key-range.ts";
+import type { KeyRecord } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
-import type { AtSequence, StateStore, StoreIterator } from "../state-store.ts";
+import type { State } from "../state.ts";
+import type { AtSequence } from "../state-store.ts";
+import { StoreWalk } from "../store-walk.ts";
 
-/** A key range of the store that contains only tombstones, from `start` (inclusive) to `end` (exclusive). */
-interface DeletedPart {
-  readonly start: Bytes;
-  readonly end: Bytes;
-}
-
-/** When a scan passes at least this many consecutive tombstones, it remembers their range, so that later scans skip it. */
-const rememberedKeysMin = 16;
-
-/**
- * Remembers key ranges that contain only tombstones, so that a transaction scans them only once. This is safe, because the
- * store does not change during a transaction. One transaction can have thousands of range operations. If each scanned
- * millions of tombstones, the transaction could block all writes for hours.
- */
-export class DeletedParts {
-  /** Key ranges that contain only tombstones. They are sorted and do not overlap. */
-  readonly #parts: DeletedPart[] = [];
-
-  /** If `key` lies in a cached range of tombstones, returns the end of that range (exclusive). Otherwise undefined. */
-  endAt(key: Bytes): Bytes | undefined {
-    const part = this.#parts[this.#firstEndingAfter(key)];
-    return part !== undefined && compareBytes(part.start, key) <= 0 ? part.end : undefined;
-  }
-
-  add(start: Bytes, end: Bytes): void {
-    const parts = this.#parts;
-    const from = this.#firstEndingAfter(start);
-    let to = from;
-    while (to < parts.length && compareBytes(parts[to]!.start, end) <= 0) to++;
-    const [first, last] = [parts[from], parts[to - 1]];
-    const joined =
-      to === from ? { start, end } : { start: lower(first!.start, start), end: higher(last!.end, end) };
-    parts.splice(from, to - from, joined);
-  }
-
-  #firstEndingAfter(key: Bytes): number {
-    let [from, to] = [0, this.#parts.length];
-    while (from < to) {
-      const middle = (from + to) >>> 1;
-      if (compareBytes(this.#parts[middle]!.end, key) <= 0) from = middle + 1;
-      else to = middle;
-    }
-    return from;
-  }
-}
-
-function lower(one: Bytes, other: Bytes): Bytes {
-  return compareBytes(one, other) < 0 ? one : other;
-}
-
-function higher(one: Bytes, other: Bytes): Bytes {
-  return compareBytes(one, other) > 0 ? one : other;
+/** What a transaction can read of a key, from the cheapest to the dearest. */
+export interface Parts {
+  readonly head: KeyHead;
+  readonly wholeHead: WholeHead;
+  readonly record: KeyRecord;
 }
 
 /**
- * Iterates over the store's keys from `start` on. The current key may be a tombstone, so check `isDeleted`. When the
- * iterator passes many tombstones in a row, it records their key range in the cache `deleted`. It skips the ranges that are
- * already in that cache, so the same tombstones are not scanned again.
+ * The clients' keys in the store, as one transaction reads them. The store does not change meanwhile, so what was read of
+ * the last key is remembered.
  */
 export class StoredKeys {
-  readonly #iterator: StoreIterator;
-  readonly #deleted: DeletedParts;
-  /**
-   * `#rowStart` is the first key of the current series of consecutive tombstones, and `#rowKeys` counts these tombstones.
-   * The scan remembers a long series, so that later scans can skip it.
-   */
-  #rowStart: Bytes | undefined;
-  #rowKeys = 0;
+  readonly #state: Pick<State, "store" | "waits">;
+  #key: Bytes | undefined;
+  #parts: { -readonly [Part in keyof Parts]?: Parts[Part] | null } = {};
 
-  constructor(store: StateStore, start: Bytes, deleted: DeletedParts) {
-    this.#iterator = store.newIterator({ showsDeletions: true });
-    this.#deleted = deleted;
-    this.#iterator.seek(start);
-    this.#arrive();
+  constructor(state: Pick<State, "store" | "waits">) {
+    this.#state = state;
   }
 
-  /** The current key; undefined after the last one. */
-  get key(): Bytes | undefined {
-    return this.#iterator.valid() ? this.#iterator.key() : undefined;
+  /** Prepares `get`. Returns false if the transaction must pause and call this again. */
+  load(key: Bytes, part: keyof Parts): boolean {
+    this.#turnTo(key);
+    return this.#parts[part] !== undefined || this.#state.waits.attempt(this.#load, part);
   }
 
-  /** Whether the current key is a tombstone. Requires that `key` is defined. */
-  get isDeleted(): boolean {
-    return this.#iterator.isDeleted();
+  get<Part extends keyof Parts>(key: Bytes, part: Part): Parts[Part] | undefined {
+    this.#turnTo(key);
+    this.#load(part);
+    return (this.#parts[part] as Parts[Part] | null) ?? undefined;
   }
 
-  next(): void {
-    this.#iterator.next();
-    this.#arrive();
-  }
-
-  close(): void {
-    this.#endRow();
-    this.#iterator.close();
-  }
-
-  #arrive(): void {
-    const iterator = this.#iterator;
-    if (!iterator.valid() || !iterator.isDeleted()) return this.#endRow();
-    const key = iterator.key();
-    this.#rowStart ??= key;
-    this.#rowKeys++;
-    const end = this.#deleted.endAt(key);
-    if (end === undefined) return;
-    iterator.seek(end);
-    this.#rowKeys += rememberedKeysMin;
-    if (!iterator.valid() || !iterator.isDeleted()) this.#endRow();
-  }
-
-  #endRow(): void {
-    if (this.#rowStart !== undefined && this.#rowKeys >= rememberedKeysMin)
-      this.#deleted.add(this.#rowStart, this.key ?? userKeysEnd);
-    this.#rowStart = undefined;
-    this.#rowKeys = 0;
-  }
-}
-
-/**
- * Yields the clients' keys in a range of the store, at a revision or at the present one. Undefined stands for a tombstone.
- */
-export function* storedKeysIn(
-  store: StateStore,
-  range: KeyRange,
-  at?: AtSequence,
-): Generator<Bytes | undefined> {
-  const end = range.end === undefined ? userKeysEnd : userKey(range.end);
-  const iterator = store.newIterator({ showsDeletions: true, ...at });
-  try {
-    for (iterator.seek(userKey(range.start)); iterator.valid(); iterator.next()) {
-      const row = iterator.row();
-      if (row.compareKey(end) >= 0) return;
-      yield row.isDeleted ? undefined : copyBetween(row.bytes, row.keyStart + 1, row.keyEnd);
+  /** Yields the keys of a range, at a revision or at the present one. Undefined is a chance to pause. */
+  *keysIn(range: KeyRange, at?: AtSequence): Generator<Bytes | undefined, void> {
+    const end = range.end === undefined ? userKeysEnd : userKey(range.end);
+    const walk = new StoreWalk(this.#state, userKey(range.start), { readsHeads: true, ...at });
+    const { iterator } = walk;
+    try {
+      for (; ; walk.leave()) {
+        while (!walk.arrive()) yield undefined;
+        if (!iterator.valid() || iterator.compareKey(end) >= 0) return;
+        yield iterator.isDeleted() ? undefined : iterator.key().slice(1);
+      }
+    } finally {
+      walk.close();
     }
-  } finally {
-    iterator.close();
   }
+
+  #turnTo(key: Bytes): void {
+    if (this.#key !== undefined && equalBytes(key, this.#key)) return;
+    this.#key = key;
+    this.#parts = {};
+  }
+
+  readonly #load = (part: keyof Parts): void => {
+    const parts = this.#parts;
+    if (parts[part] !== undefined) return;
+    const { store } = this.#state;
+    const key = userKey(this.#key!);
+    if (part === "head") parts.head = parts.wholeHead ?? store.getHead(key) ?? null;
+    else if (part === "wholeHead") parts.wholeHead = store.getWholeHead(key) ?? null;
+    else parts.record = store.getRecord(key) ?? null;
+  };
 }

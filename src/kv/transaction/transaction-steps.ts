@@ -1,5 +1,5 @@
 import { unreachable } from "../../lib/assert.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { Steps } from "../execution.ts";
 import type { Overdue } from "../expiry/overdue.ts";
@@ -21,12 +21,12 @@ import {
   visitedKeysMax,
 } from "../state-limits.ts";
 import type { AtSequence } from "../state-store.ts";
-import { type BufferOwner, ChangeBuffer } from "./change-buffer.ts";
-import { type Comparison, isTrueFor, isValueTrue } from "./comparison.ts";
+import { type BufferOwner, ChangeBuffer, valueBytesOf } from "./change-buffer.ts";
+import { type Comparison, isTrueFor } from "./comparison.ts";
 import { addToNumber } from "./decimal-number.ts";
 import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
 import type { Expiry } from "./put-operation.ts";
-import { DeletedParts, storedKeysIn } from "./stored-keys.ts";
+import { type Parts, StoredKeys } from "./stored-keys.ts";
 import type {
   AddOperation,
   DeleteOperation,
@@ -57,6 +57,14 @@ export interface Circumstances {
 /** A clear or a revocation deletes this many keys one by one, and the rest as one `Clearance`. */
 const listedKeysMax = 64;
 
+const comparedParts = {
+  value: "record",
+  created: "wholeHead",
+  count: "wholeHead",
+  modified: "head",
+  lease: "head",
+} as const;
+
 const never = (): boolean => false;
 
 /**
@@ -67,6 +75,7 @@ export class TransactionSteps {
   readonly buffer: ChangeBuffer;
   readonly leases: LeaseChanges;
   readonly #state: State;
+  readonly #stored: StoredKeys;
   readonly #wallMs: number;
   readonly #isOverdue: (key: Bytes) => boolean;
   /** The encoded results of the operations. transaction-result.ts describes the format. */
@@ -86,11 +95,13 @@ export class TransactionSteps {
     const { store } = state;
     this.#state = state;
     this.#wallMs = wallMs;
+    this.#stored = new StoredKeys(state);
     this.#isOverdue = overdue === undefined ? never : (key) => overdue.hasKey(key);
     const isLeaseOverdue = overdue === undefined ? never : (id: string) => overdue.hasLease(id);
     this.leases = new LeaseChanges(state.leases, leaseLimits, isLeaseOverdue);
     const owner: BufferOwner = {
-      deletedParts: new DeletedParts(),
+      stored: this.#stored,
+      mayAskOverdue: (key) => this.#load(key, undefined),
       passed: (by) => (by === "change" ? this.#visit() : this.#scan()),
       isOverdue: this.#isOverdue,
     };
@@ -151,12 +162,12 @@ export class TransactionSteps {
   *#isTrue(comparison: Comparison): Steps<boolean> {
     const { keys } = comparison;
     const before = this.#before;
+    const part = comparedParts[comparison.subject];
     yield;
     if (keys instanceof Uint8Array) {
       this.#visit();
-      // Fast path: a comparison of the value does not need the key's metadata.
-      if (comparison.subject === "value") return isValueTrue(comparison, before.get(keys));
-      return isTrueFor(comparison, before.getRecord(keys));
+      while (!this.#load(keys, part)) yield;
+      return isTrueFor(comparison, before.getPart(keys, part));
     }
     let isEmpty = true;
     for (const key of before.keysIn(keys)) {
@@ -164,7 +175,8 @@ export class TransactionSteps {
       if (key === undefined) continue;
       this.#visit();
       isEmpty = false;
-      if (!isTrueFor(comparison, before.getRecord(key))) return false;
+      while (!this.#load(key, part)) yield;
+      if (!isTrueFor(comparison, before.getPart(key, part))) return false;
     }
     return !isEmpty || isTrueFor(comparison, undefined);
   }
@@ -177,6 +189,7 @@ export class TransactionSteps {
     if ("range" in operation) return yield* this.#deleteRange(operation);
     if (operation.type === "revoke") return yield* this.#revoke(operation);
     this.#visit();
+    while (operation.type !== "grant" && !this.#load(operation.key, partFor(operation))) yield;
     switch (operation.type) {
       case "get":
         return this.#get(operation);
@@ -207,7 +220,7 @@ export class TransactionSteps {
     if (typeof expiry !== "object" || !("atMs" in expiry) || expiry.atMs > this.#wallMs)
       return this.#set(key, next, lease, expiry, isPinned);
     if (lease !== undefined && lease !== "keep" && !this.leases.has(lease)) return "ErrNoLease";
-    if (this.buffer.get(key) !== undefined) this.#remove(key);
+    if (this.buffer.has(key)) this.#remove(key);
     return "OK";
   }
 
@@ -257,10 +270,10 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Skip `getRecord` if no key has an expiry, so that all members get the same result. The call counts towards
+    // Skip the read if no key has an expiry, so that all members get the same result. The call counts towards
     // `readBytesMax`, so it can make the transaction fail, but old builds without expiries never make this call. Once a key
     // has an expiry, the call is safe: expiries need feature level 3, so no member runs such an old build.
-    return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
+    return this.#state.expiries.isEmpty ? undefined : this.buffer.getPart(key, "head")?.expires;
   }
 
   /**
@@ -277,6 +290,7 @@ export class TransactionSteps {
       const isListed = count < listedMax || this.buffer.changedLifetime(key) !== undefined;
       if (isListed) this.#visit();
       else this.#scan(key);
+      while (!this.#load(key, undefined)) yield;
       if (this.#leaseOf(key) !== lease) continue;
       if (isListed) this.#remove(key);
       else cleared++;
@@ -295,7 +309,7 @@ export class TransactionSteps {
 
   #delete({ key, returnsPrevious }: DeleteOperation): Status {
     const { buffer } = this;
-    if (buffer.get(key) === undefined) return "ErrNoKey";
+    if (!buffer.has(key)) return "ErrNoKey";
     if (returnsPrevious) this.#previous(buffer.getRecord(key));
     this.#remove(key);
     return "OK";
@@ -322,6 +336,7 @@ export class TransactionSteps {
       this.#visit();
       count++;
       if (reads === "count") continue;
+      while (reads === "records" && !this.#load(key, "record")) yield;
       this.#row(key, reads === "records" ? buffer.getRecord(key) : undefined);
     }
     if (reads === "count") payload.varint(count);
@@ -331,19 +346,26 @@ export class TransactionSteps {
 
   *#query(query: Query): Steps<Status> {
     const { range, revision } = query;
-    const { store, revision: present, compactRevision } = this.#state;
+    const { revision: present, compactRevision } = this.#state;
     if (revision > present || (revision > 0 && revision < compactRevision)) {
       this.wantedRevision = revision;
       return "ErrRevision";
     }
     const at = revision === 0 ? undefined : { sequence: revision };
     const selector = new Selector(query);
-    for (const key of at === undefined ? this.buffer.keysIn(range) : storedKeysIn(store, range, at)) {
+    const part = query.reads === "records" || query.sortBy === "value" ? "record" : "wholeHead";
+    for (const key of at === undefined ? this.buffer.keysIn(range) : this.#stored.keysIn(range, at)) {
       yield;
       if (key === undefined) continue;
       this.#scan();
       if (!selector.wantsRecord) selector.pass(1);
-      else selector.add(key, at === undefined ? this.buffer.getRecord(key)! : this.#pastRecord(key, at));
+      else {
+        while (at === undefined && !this.#load(key, part)) yield;
+        selector.add(
+          key,
+          recordOf(at === undefined ? this.buffer.getPart(key, part)! : yield* this.#past(key, part, at)),
+        );
+      }
       if (selector.bytes > 2 * returnedBytesMax) throw new TooMuch();
     }
     const { rows, hasMore } = selector.finish();
@@ -356,10 +378,21 @@ export class TransactionSteps {
     return "OK";
   }
 
-  #pastRecord(key: Bytes, at: AtSequence): KeyRecord {
-    const record = this.#state.store.getRecord(userKey(key), at)!;
-    this.#pastBytes += record.value.length;
-    return record;
+  *#past(key: Bytes, part: "record" | "wholeHead", at: AtSequence): Steps<Parts[typeof part]> {
+    const { store, waits } = this.#state;
+    let found!: Parts[typeof part];
+    const read = (stored: Bytes): void => {
+      found = (part === "record" ? store.getRecord(stored, at) : store.getWholeHead(stored, at))!;
+    };
+    while (!waits.attempt(read, userKey(key))) yield;
+    this.#pastBytes += valueBytesOf(found);
+    return found;
+  }
+
+  /** Reads ahead what the next step needs of a key. Returns false if the transaction must pause and call this again. */
+  #load(key: Bytes, part: keyof Parts | undefined): boolean {
+    if (this.#isOverdue !== never && !this.#stored.load(key, "head")) return false;
+    return part === undefined || this.#stored.load(key, part);
   }
 
   *#deleteRange({ type, range, returnsPrevious }: DeleteRangeOperation): Steps<Status> {
@@ -372,16 +405,16 @@ export class TransactionSteps {
       const isListed = count++ < listedMax || buffer.changedLifetime(key) !== undefined;
       if (isListed) this.#visit();
       else this.#scan(key);
+      while (returnsPrevious && !this.#load(key, "record")) yield;
       if (returnsPrevious) this.#row(key, buffer.getRecord(key));
       if (isListed) this.#remove(key);
       else cleared++;
     }
-    const { store } = this.#state;
     if (cleared > 0)
       buffer.clear({
         count: cleared,
         has: (key) => isInRange(range, key),
-        keys: () => storedKeysIn(store, range),
+        keys: () => this.#stored.keysIn(range),
       });
     if (returnsPrevious) payload.u8(endMark);
     payload.varint(count);
@@ -434,4 +467,18 @@ export class TransactionSteps {
  */
 function hasFailed(operation: Operation, status: Status): boolean {
   return status !== "ErrNoKey" || (operation.type !== "get" && operation.type !== "delete");
+}
+
+/** Returns what an operation reads of its key, if anything. */
+function partFor(
+  operation: GetOperation | PutOperation | DeleteOperation | AddOperation,
+): keyof Parts | undefined {
+  if (operation.type === "get" || operation.type === "add" || operation.returnsPrevious) return "record";
+  if (operation.type === "delete") return "head";
+  if (operation.value === undefined) return "record";
+  return operation.expiry === "keep" ? "head" : undefined;
+}
+
+function recordOf(found: Parts["record" | "wholeHead"]): KeyRecord {
+  return "value" in found ? found : { ...found, value: emptyBytes };
 }

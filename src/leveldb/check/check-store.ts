@@ -16,7 +16,7 @@ import {
   runPath,
 } from "../folder-names.ts";
 import { filesOf, type Manifest, type RunState, readManifest, type TableFile } from "../manifest.ts";
-import { printableKey } from "../run/table.ts";
+import { printableKey } from "../printable-key.ts";
 import { metaBlocks } from "../run/table-footer.ts";
 import { checkTable } from "./check-table.ts";
 

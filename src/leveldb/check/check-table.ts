@@ -6,13 +6,14 @@ import { KvraftError } from "../../lib/error.ts";
 import { type Finding, problemOf } from "../../lib/examination.ts";
 import { hashRange } from "../key-hash.ts";
 import type { TableFile } from "../manifest.ts";
+import { printableKey } from "../printable-key.ts";
 import { decodeRecord } from "../record.ts";
 import { checkBlock, checksumBytes, RowPointer } from "../run/block.ts";
 import { BlockIndex, sharedBytesOf } from "../run/block-index.ts";
 import { mayContain } from "../run/bloom-filter.ts";
+import { seedOfHeads } from "../run/heads.ts";
 import { rowsOf } from "../run/packed-block.ts";
-import { printableKey } from "../run/table.ts";
-import { chainSeed, decodeFooter, metaBlocks, type TableFooter } from "../run/table-footer.ts";
+import { chainSeed, dataBlocksOf, decodeFooter, type TableFooter } from "../run/table-footer.ts";
 
 /** `checkTable` yields its progress after this many blocks, which take about a millisecond to check. */
 const blocksPerStep = 64;
@@ -87,8 +88,10 @@ class TableCheck {
   }
 
   *#run(): Generator<number> {
-    const dataBlocks = this.#file.blocks - metaBlocks;
-    const [filter, index, footer] = [0, 1, 2].map((at) => this.#block(dataBlocks + at));
+    const dataBlocks = dataBlocksOf(this.#file);
+    const [filter, index, footer] = [dataBlocks, dataBlocks + 1, this.#file.blocks - 1].map((at) =>
+      this.#block(at),
+    );
     this.#reportBadRange();
     const decoded = this.#footer(footer);
     this.#filter = filter && payloadOf(filter);
@@ -100,6 +103,11 @@ class TableCheck {
     }
     this.#reportBadRange();
     for (const block of [filter, index]) this.#addToChain(block);
+    for (let number = dataBlocks + 2; number < this.#file.blocks - 1; number++) {
+      this.#addToChain(this.#block(number, seedOfHeads(this.#file.number)));
+      if (number % blocksPerStep === blocksPerStep - 1) yield number + 1;
+    }
+    this.#reportBadRange();
     this.#reportRowProblems();
     if (this.#badBlocks === 0 && decoded !== undefined) this.#compareFooter(decoded);
     yield this.#file.blocks;
@@ -111,10 +119,10 @@ class TableCheck {
    * Reads a block and returns all its bytes, including its checksum. If the block is damaged, adds a finding and
    * returns undefined.
    */
-  #block(number: number): Bytes | undefined {
+  #block(number: number, seed = this.#file.number): Bytes | undefined {
     try {
       const bytes = this.#blocks!.block(number);
-      checkBlock(bytes, this.#file.number, number);
+      checkBlock(bytes, seed, number);
       return bytes;
     } catch (error) {
       if (error instanceof DecodeError) this.#badBlock(number, error.message, "CORRUPTION");
@@ -148,8 +156,8 @@ class TableCheck {
   }
 
   #decodeIndex(payload: Bytes): BlockIndex | undefined {
-    const { smallest, largest, blocks } = this.#file;
-    const dataBlocks = blocks - metaBlocks;
+    const { smallest, largest } = this.#file;
+    const dataBlocks = dataBlocksOf(this.#file);
     const place = { block: dataBlocks + 1 };
     try {
       const index = new BlockIndex(payload, sharedBytesOf(smallest, largest));
@@ -178,14 +186,14 @@ class TableCheck {
       const footer = decodeFooter(payloadOf(block));
       const isSame =
         footer.rows === rows &&
-        footer.dataBlocks === blocks - metaBlocks &&
+        footer.dataBlocks === dataBlocksOf(this.#file) &&
         equalBytes(footer.smallest, smallest) &&
         equalBytes(footer.largest, largest);
       if (!isSame)
         this.#find(
           place,
           `a footer of ${footer.rows} rows in ${footer.dataBlocks} blocks, from ${rangeOf(footer)}`,
-          `${rows} rows in ${blocks - metaBlocks} blocks, from ${rangeOf(this.#file)}, as MANIFEST says`,
+          `${rows} rows in ${dataBlocksOf(this.#file)} blocks, from ${rangeOf(this.#file)}, as MANIFEST says`,
         );
       return footer;
     } catch (error) {

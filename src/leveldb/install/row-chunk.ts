@@ -19,7 +19,6 @@
  */
 import { type Bytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
-import type { FoundVersion } from "../read/found-version.ts";
 import { decodeRecord } from "../record.ts";
 import type { RowSink, RowSource } from "../run/row-stream.ts";
 
@@ -27,8 +26,11 @@ import type { RowSink, RowSource } from "../run/row-stream.ts";
 const rowHeaderBytesMax = 24;
 
 /** A decoded row of a chunk. `key` and `record` point into the chunk's memory and are not copies. */
-export interface LiveRow extends FoundVersion {
+export interface LiveRow {
   readonly key: Bytes;
+  readonly sequence: number;
+  /** The encoded value with its metadata, or a tombstone. record.ts describes the bytes. */
+  readonly record: Bytes;
 }
 
 /**

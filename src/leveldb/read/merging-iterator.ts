@@ -4,8 +4,10 @@ import { KvraftError } from "../../lib/error.ts";
 import { foldLife, type KeyRecord, type Life, type MutableLife, withLifetime } from "../record.ts";
 import type { VersionedRange } from "../retention.ts";
 import type { Cursor } from "./cursor.ts";
+import type { Gaps, Moment } from "./gaps.ts";
 import { ScanMemory } from "./scan-memory.ts";
 import { ShownRow } from "./shown-row.ts";
+import type { Span } from "./span-list.ts";
 import type { View } from "./view.ts";
 
 export interface ShownState {
@@ -15,7 +17,15 @@ export interface ShownState {
   /** Whether `close` recycles the iterator's buffers, which invalidates the keys and values that it returned. */
   readonly reusesMemory: boolean;
   readonly fillCache: boolean;
+  readonly readsHeads: boolean;
+  /** Without this, the iterator passes every tombstone. */
+  readonly gaps: Gaps | undefined;
+  /** The value of `Gaps.changes` when the view was taken. */
+  readonly changes: number;
 }
+
+/** Fewer tombstones in a row are passed faster than a gap is found and jumped over. */
+const tombstonesBeforeJump = 8;
 
 /**
  * Iterates over the keys that a store had when the iterator was created. Later writes, flushes and merges do not affect it.
@@ -50,6 +60,14 @@ export class MergingIterator {
   readonly #row = new ShownRow();
   readonly #memory: ScanMemory | undefined;
   #failure: KvraftError | undefined;
+  readonly #gaps: Gaps | undefined;
+  readonly #moment: Moment;
+  /** The first of the tombstones that the iterator has met since its last live key or its last seek. */
+  #firstTombstone: Bytes | undefined;
+  /** After this many more tombstones, the iterator looks for a gap. */
+  #untilJump = 0;
+  /** The looks in a row that have found no gap. Each one doubles the pause. */
+  #vainLooks = 0;
 
   /**
    * Creates an iterator over `view` that ignores versions above `sequence` and keys outside `range`. `close` releases
@@ -57,7 +75,7 @@ export class MergingIterator {
    */
   constructor(
     view: View,
-    { sequence, range, showsDeletions, reusesMemory, fillCache }: ShownState,
+    { sequence, range, showsDeletions, reusesMemory, fillCache, readsHeads, gaps, changes }: ShownState,
     closed: (iterator: MergingIterator) => void,
   ) {
     this.#range = range;
@@ -65,7 +83,9 @@ export class MergingIterator {
     this.#showsDeletions = showsDeletions;
     this.#closed = closed;
     if (reusesMemory) this.#memory = new ScanMemory();
-    this.#cursors = view.cursors(sequence, this.#memory?.take, fillCache);
+    this.#cursors = view.cursors(sequence, { memoryFor: this.#memory?.take, fillCache, readsHeads });
+    this.#gaps = gaps;
+    this.#moment = { changes, sequence };
   }
 
   /** Whether the iterator is positioned on a key. */
@@ -101,6 +121,13 @@ export class MergingIterator {
     this.#seekAll(1, (cursor) => cursor.seek(first, this.#range?.end));
   }
 
+  /** Moves to the last key before `target`. */
+  seekBefore(target: Bytes): void {
+    const end = this.#range?.end;
+    const last = end !== undefined && compareBytes(target, end) > 0 ? end : target;
+    this.#seekAll(-1, (cursor) => cursor.seekBefore(last));
+  }
+
   /**
    * Moves to the next key; after the last key the iterator is invalid. Requires valid(), as do `prev`, `key` and
    * `value`.
@@ -117,6 +144,11 @@ export class MergingIterator {
   /** The current key. The caller may keep it and must not change its bytes. */
   key(): Bytes {
     return this.#validCursor().key;
+  }
+
+  /** Same as `compareBytes(this.key(), key)`, but without allocating. */
+  compareKey(key: Bytes): number {
+    return this.#validCursor().compareKey(key);
   }
 
   /**
@@ -189,6 +221,7 @@ export class MergingIterator {
   #seekAll(direction: 1 | -1, seek: (cursor: Cursor) => void): void {
     const cursors = this.#openCursors();
     this.#failure = undefined;
+    this.#firstTombstone = undefined;
     try {
       for (const cursor of cursors) seek(cursor);
       this.#findShownKey(direction);
@@ -219,6 +252,7 @@ export class MergingIterator {
 
   #turn(current: Cursor, direction: 1 | -1): void {
     const { key } = current;
+    this.#firstTombstone = undefined;
     for (const cursor of this.#openCursors()) {
       if (cursor === current) continue;
       if (direction === 1) cursor.seekAfter(key);
@@ -235,9 +269,44 @@ export class MergingIterator {
       (this.#otherKey === undefined || current.compareKey(this.#otherKey) * direction < 0)
     ) {
       if (this.#isOutside(current)) return this.#end();
-      if (this.#showsDeletions || !current.isTombstone()) return;
+      if (this.#stopsAt(current, direction)) return;
     }
     this.#findShownKey(direction);
+  }
+
+  /** Returns whether the key of `current` is shown. If not, moves the cursors beyond it, or beyond its whole gap. */
+  #stopsAt(current: Cursor, direction: 1 | -1): boolean {
+    if (!current.isTombstone()) {
+      this.#firstTombstone = undefined;
+      return true;
+    }
+    const gap = this.#gapAround(current);
+    if (gap === undefined) {
+      if (!this.#showsDeletions) this.#leave(current, direction);
+      return this.#showsDeletions;
+    }
+    for (const cursor of this.#openCursors()) {
+      if (!cursor.isValid) continue;
+      if (direction === 1 && cursor.compareKey(gap.end) < 0) cursor.seek(gap.end, this.#range?.end);
+      else if (direction === -1 && cursor.compareKey(gap.start) >= 0) cursor.seekBefore(gap.start);
+    }
+    return false;
+  }
+
+  #gapAround(tombstone: Cursor): Span | undefined {
+    if (this.#gaps === undefined) return undefined;
+    if (this.#firstTombstone === undefined) {
+      this.#firstTombstone = tombstone.key;
+      this.#untilJump = tombstonesBeforeJump;
+      this.#vainLooks = 0;
+    }
+    if (--this.#untilJump > 0) return undefined;
+    const gap = this.#gaps.around(this.#firstTombstone, tombstone.key, this.#moment);
+    this.#vainLooks = gap === undefined ? this.#vainLooks + 1 : 0;
+    this.#untilJump = tombstonesBeforeJump * 2 ** this.#vainLooks;
+    // The key may be alive by now, and then no survey from it can succeed.
+    if (gap === undefined) this.#firstTombstone = tombstone.key;
+    return gap;
   }
 
   /**
@@ -251,8 +320,7 @@ export class MergingIterator {
       this.#current = nearest;
       if (nearest === undefined) return;
       if (this.#isOutside(nearest)) return this.#end();
-      if (this.#showsDeletions || !nearest.isTombstone()) return;
-      this.#leave(nearest, direction);
+      if (this.#stopsAt(nearest, direction)) return;
     }
   }
 

@@ -13,6 +13,8 @@ export class ShownRow implements MutableLife {
   /** Offset of the value in `bytes`. Meaningless if `isDeleted`. */
   valueStart = 0;
   valueEnd = 0;
+  /** The length of the value, also in a read of heads, in which the offsets may show an empty one. */
+  valueBytes = 0;
   created = 0;
   modified = 0;
   count = 0;

@@ -1,11 +1,10 @@
-import type { MemoryFor } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { hashKey } from "../key-hash.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import { MemtableCursor } from "../memtable/memtable-cursor.ts";
 import type { Run } from "../run/run.ts";
-import { RunCursor } from "../run/run-cursor.ts";
+import { type BlockReading, RunCursor } from "../run/run-cursor.ts";
 import type { Cursor } from "./cursor.ts";
 
 /** A memtable at one moment. `stamp` is its write counter at that moment (`Memtable.pin`). Readers ignore later writes. */
@@ -51,10 +50,10 @@ export class View {
   }
 
   /** Returns one cursor for each memtable and each run, newest first. The cursors see no version above `sequence`. */
-  cursors(sequence: number, memoryFor?: MemoryFor, fillCache = false): Cursor[] {
+  cursors(sequence: number, reading?: BlockReading): Cursor[] {
     return [
       ...this.memory.map(({ memtable, stamp }) => new MemtableCursor(memtable, stamp, sequence)),
-      ...this.runs.map((run) => new RunCursor(run, sequence, memoryFor, fillCache)),
+      ...this.runs.map((run) => new RunCursor(run, sequence, reading)),
     ];
   }
 
@@ -63,7 +62,9 @@ export class View {
     const hash = hashKey(key);
     return [
       ...this.memory.map(({ memtable, stamp }) => new MemtableCursor(memtable, stamp, sequence)),
-      ...this.runs.filter((run) => run.mayContain(key, hash)).map((run) => new RunCursor(run, sequence)),
+      ...this.runs
+        .filter((run) => run.tableOf(key, hash) !== undefined)
+        .map((run) => new RunCursor(run, sequence)),
     ];
   }
 

@@ -10,11 +10,11 @@ import { decodeRecord } from "../record.ts";
 import { checksumBytes, openBlock, type RowBlock, RowPointer } from "../run/block.ts";
 import { rowsOf } from "../run/packed-block.ts";
 import type { RowSink } from "../run/row-stream.ts";
-import { chainSeed, decodeFooter, metaBlocks } from "../run/table-footer.ts";
+import { chainSeed, dataBlocksOf, decodeFooter } from "../run/table-footer.ts";
 import type { DamagedFile, LostKeys } from "./repair-report.ts";
 
 /** The facts about a table file that a repair takes from MANIFEST or from the file's footer. */
-type Description = Pick<TableFile, "rows" | "blocks" | "checksum" | "smallest" | "largest">;
+type Description = Pick<TableFile, "rows" | "checksum" | "smallest" | "largest">;
 
 interface Version {
   readonly key: Bytes;
@@ -39,7 +39,7 @@ export function salvageFile(
   // all or part of this file was overwritten with a file of the same name from another store. The checksums of the single
   // blocks cannot detect that, because the foreign blocks are valid too.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
-  const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
+  const dataBlocks = part === undefined ? (footer?.dataBlocks ?? Infinity) : dataBlocksOf(part.file);
   const lostKeys: LostKeys[] = [];
   const pointer = new RowPointer(emptyBytes);
   let last: Version | undefined;
@@ -87,7 +87,9 @@ function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): I
  * In the result, `isMixed` means that some blocks come from another file: all blocks are present and valid, but their
  * combined checksum differs from the one in the footer.
  */
-function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isMixed: boolean }) | undefined {
+function findFooter(
+  blocks: Iterable<FoundBlock>,
+): (Description & { readonly dataBlocks: number; readonly isMixed: boolean }) | undefined {
   let last: FoundBlock | undefined;
   let [chain, count] = [chainSeed, 0];
   for (const block of blocks) {
@@ -100,7 +102,7 @@ function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isM
   const footer = unlessDamaged(() => decodeFooter(bytes.subarray(0, -checksumBytes)));
   if (footer === undefined) return undefined;
   const checksum = readU32(bytes, bytes.length - checksumBytes);
-  return { ...footer, blocks: number + 1, checksum, isMixed: count === number + 1 && chain !== footer.chain };
+  return { ...footer, checksum, isMixed: count === number + 1 && chain !== footer.chain };
 }
 
 /**

@@ -4,17 +4,25 @@ import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import type { Cursor } from "../read/cursor.ts";
 import type { ShownRow } from "../read/shown-row.ts";
-import { isTombstoneRecord, type MutableLife, readLife, readStored, valueBetween } from "../record.ts";
+import { isTombstoneRecord, type MutableLife, readLife, valueBetween } from "../record.ts";
 import { type RowBlock, RowPointer } from "./block.ts";
 import { BlocksAhead } from "./blocks-ahead.ts";
 import type { Run } from "./run.ts";
-import type { Table } from "./table.ts";
+import type { Section } from "./section.ts";
 
 /**
  * To skip a key's versions, a cursor steps over at most this many rows before it switches to a binary search. A key may
  * have millions of versions.
  */
 const stepsMax = 8;
+
+export interface BlockReading {
+  /** Allocates the buffers that blocks are read into. They must not be reused while the cursor is in use. */
+  readonly memoryFor?: MemoryFor | undefined;
+  readonly fillCache?: boolean;
+  /** If true, the cursor must not be asked for values. */
+  readonly readsHeads?: boolean;
+}
 
 /**
  * A cursor over the keys of a run, giving the newest version of each key at or below `sequence`. It holds no SQLite
@@ -28,6 +36,7 @@ export class RunCursor implements Cursor {
    * block. `#block` is undefined while the cursor is invalid.
    */
   #part = -1;
+  #section: Section | undefined;
   #blockNumber = 0;
   #block: RowBlock | undefined;
   readonly #pointer = new RowPointer(emptyBytes);
@@ -40,10 +49,15 @@ export class RunCursor implements Cursor {
   readonly #ahead: BlocksAhead;
   /** Whether the blocks that the cursor reads go into the cache. */
   readonly #fillCache: boolean;
+  readonly #readsHeads: boolean;
 
-  /** `memoryFor` allocates the buffers that blocks are read into. They must not be reused while the cursor is in use. */
-  constructor(run: Run, sequence: number, memoryFor?: MemoryFor, fillCache = false) {
+  constructor(
+    run: Run,
+    sequence: number,
+    { memoryFor, fillCache = false, readsHeads = false }: BlockReading = {},
+  ) {
     this.#fillCache = fillCache;
+    this.#readsHeads = readsHeads;
     this.#run = run;
     this.#ahead = new BlocksAhead(memoryFor);
     this.#sequence = sequence;
@@ -98,16 +112,7 @@ export class RunCursor implements Cursor {
 
   readRow(row: ShownRow): void {
     this.#checkValid();
-    const { bytes, keyStart, keyEnd, recordEnd, sequence } = this.#pointer;
-    row.bytes = bytes;
-    row.keyStart = keyStart;
-    row.keyEnd = keyEnd;
-    row.modified = sequence;
-    try {
-      readStored(bytes, keyEnd, recordEnd, row);
-    } catch (error) {
-      throw this.#named(error);
-    }
+    this.#section!.show(this.#pointer, row);
   }
 
   readLife(life: MutableLife): void {
@@ -159,8 +164,8 @@ export class RunCursor implements Cursor {
     if (part === undefined || compareBytes(target, part.from ?? part.table.file.smallest) <= 0)
       this.#enterPartBackward(at - 1);
     else {
-      const block = this.#enter(at, part.table.blockOf(target));
-      this.#stepBackward(part.table.lowerBound(block, this.#pointer, target, Infinity));
+      const block = this.#enter(at, this.#sectionOf(at).blockOf(target));
+      this.#stepBackward(this.#sectionOf(at).lowerBound(block, this.#pointer, target, Infinity));
     }
     this.#settleBackward();
   }
@@ -250,20 +255,19 @@ export class RunCursor implements Cursor {
    * number `sequence`. If the file has no such row, moves to the start of the next file.
    */
   #seekInPart(at: number, target: Bytes, sequence: number): void {
-    const { table } = this.#run.parts[at]!;
-    const blockNumber = table.blockOf(target, sequence, this.#pointer, this.#fillCache);
+    const section = this.#sectionOf(at);
+    const blockNumber = section.blockOf(target, sequence, this.#pointer, this.#fillCache);
     const block = this.#enter(at, blockNumber);
-    const row = table.lowerBound(block, this.#pointer, target, sequence);
+    const row = section.lowerBound(block, this.#pointer, target, sequence);
     if (row < block.count) this.#loadRow(row);
-    else if (blockNumber + 1 < table.footer.dataBlocks) this.#load(at, blockNumber + 1, 0);
+    else if (blockNumber + 1 < section.blocks) this.#load(at, blockNumber + 1, 0);
     else this.#enterPartForward(at + 1);
   }
 
   #stepForward(): void {
     const row = this.#pointer.row + 1;
     if (row < this.#block!.count) this.#loadRow(row);
-    else if (this.#blockNumber + 1 < this.#table().footer.dataBlocks)
-      this.#load(this.#part, this.#blockNumber + 1, 0);
+    else if (this.#blockNumber + 1 < this.#section!.blocks) this.#load(this.#part, this.#blockNumber + 1, 0);
     else this.#enterPartForward(this.#part + 1);
   }
 
@@ -290,7 +294,7 @@ export class RunCursor implements Cursor {
   #enterPartBackward(at: number): void {
     const part = this.#run.parts[at];
     if (part === undefined) return this.#invalidate();
-    this.#loadLast(at, part.table.footer.dataBlocks - 1);
+    this.#loadLast(at, this.#sectionOf(at).blocks - 1);
   }
 
   #load(part: number, blockNumber: number, row: number): void {
@@ -304,7 +308,7 @@ export class RunCursor implements Cursor {
 
   #loadRow(row: number): void {
     this.#key = undefined;
-    this.#table().load(this.#pointer, this.#block!, row);
+    this.#section!.load(this.#pointer, this.#block!, row);
   }
 
   /** Moves the cursor to a block. Reads the block unless it is the current or the previously visited one. */
@@ -315,15 +319,17 @@ export class RunCursor implements Cursor {
       this.#last = { part: this.#part, blockNumber: this.#blockNumber, block };
     }
     const isLast = last !== undefined && last.part === part && last.blockNumber === blockNumber;
-    const entered = isLast ? last.block : this.#read(this.#run.parts[part]!.table, blockNumber);
+    const section = this.#sectionOf(part);
+    const entered = isLast ? last.block : this.#read(section, blockNumber);
+    this.#section = section;
     this.#part = part;
     this.#blockNumber = blockNumber;
     this.#block = entered;
     return entered;
   }
 
-  #read(table: Table, blockNumber: number): RowBlock {
-    return this.#fillCache ? table.rows(blockNumber) : table.rowsAhead(blockNumber, this.#ahead);
+  #read(section: Section, blockNumber: number): RowBlock {
+    return this.#fillCache ? section.rows(blockNumber) : section.rowsAhead(blockNumber, this.#ahead);
   }
 
   /**
@@ -335,10 +341,11 @@ export class RunCursor implements Cursor {
     const at = this.#run.partOf(start);
     const table = this.#run.parts[at]?.table;
     if (table === undefined || compareBytes(table.file.smallest, end) >= 0) return true;
-    const blockNumber = table.blockOf(start);
-    if (table.blockOf(end) > blockNumber) return false;
+    const section = this.#sectionOf(at);
+    const blockNumber = section.blockOf(start);
+    if (section.blockOf(end) > blockNumber) return false;
     const block = this.#enter(at, blockNumber);
-    return table.lowerBound(block, this.#pointer, start, Infinity) === block.count;
+    return section.lowerBound(block, this.#pointer, start, Infinity) === block.count;
   }
 
   #invalidate(): void {
@@ -346,13 +353,14 @@ export class RunCursor implements Cursor {
     this.#block = undefined;
   }
 
-  #table(): Table {
-    return this.#run.parts[this.#part]!.table;
+  #sectionOf(part: number): Section {
+    const { table } = this.#run.parts[part]!;
+    return this.#readsHeads ? table.heads : table.rows;
   }
 
   /** Converts a DecodeError into a CORRUPTION error that names the current file. Returns other errors unchanged. */
   #named(error: unknown): unknown {
-    return error instanceof DecodeError ? this.#table().damaged(error.message, error) : error;
+    return error instanceof DecodeError ? this.#section!.table.damaged(error.message, error) : error;
   }
 
   #checkValid(): void {

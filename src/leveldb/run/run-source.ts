@@ -60,7 +60,7 @@ export class RunSource implements RowSource {
     const table = this.#table!;
     const row = this.#pointer.row + 1;
     this.#rows++;
-    if (row < this.#block!.count) table.load(this.#pointer, this.#block!, row);
+    if (row < this.#block!.count) table.rows.load(this.#pointer, this.#block!, row);
     else if (this.#blockNumber + 1 < table.footer.dataBlocks) this.#load(table, this.#blockNumber + 1);
     else this.#endPart(table);
   }
@@ -90,14 +90,14 @@ export class RunSource implements RowSource {
     const table = this.#open(part.file);
     this.#table = table;
     const { from } = part;
-    this.#load(table, from === undefined ? 0 : table.blockOf(from));
+    this.#load(table, from === undefined ? 0 : table.rows.blockOf(from));
     while (from !== undefined && this.#pointer.compareKey(from) < 0) this.advance();
   }
 
   #load(table: Table, blockNumber: number): void {
     this.#blockNumber = blockNumber;
-    this.#block = table.rowsAhead(blockNumber, this.#ahead);
-    table.load(this.#pointer, this.#block, 0);
+    this.#block = table.rows.rowsAhead(blockNumber, this.#ahead);
+    table.rows.load(this.#pointer, this.#block, 0);
   }
 }
 

@@ -1,7 +1,6 @@
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import type { RunState } from "../manifest.ts";
-import type { RowPointer } from "./block.ts";
-import type { StoredVersion, Table } from "./table.ts";
+import type { Table } from "./table.ts";
 
 /**
  * An open file of a run. The rows with keys before `from` do not belong to the run any more, because a merge has
@@ -22,25 +21,8 @@ export class Run {
     this.parts = state.parts.map(({ file, from }) => ({ table: tableOf(file.number), from }));
   }
 
-  /** Returns the newest version of the key at or below `sequence`. `hash` is the hash of the key. */
-  get(key: Bytes, hash: number, sequence: number, fillCache = true): StoredVersion | undefined {
-    return this.#tableOf(key, hash)?.get(key, sequence, fillCache);
-  }
-
-  /**
-   * Returns a pointer to the row with the newest version of `key`, without copying the row. The next read of any table may
-   * overwrite the bytes that it points to.
-   */
-  find(key: Bytes, hash: number): RowPointer | undefined {
-    return this.#tableOf(key, hash)?.find(key, Infinity, true);
-  }
-
-  /** Returns false only if the run certainly has no version of the key. */
-  mayContain(key: Bytes, hash: number): boolean {
-    return this.#tableOf(key, hash) !== undefined;
-  }
-
-  #tableOf(key: Bytes, hash: number): Table | undefined {
+  /** Returns the file that may have the key; undefined if the run certainly has no version of it. */
+  tableOf(key: Bytes, hash: number): Table | undefined {
     const part = this.parts[this.partOf(key)];
     if (part === undefined) return undefined;
     const { table, from } = part;

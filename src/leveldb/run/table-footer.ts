@@ -15,15 +15,17 @@
  *   reveal that.
  * - `sample` lists some keys with their sizes, to estimate how much garbage the store has (key-sample.ts).
  *
- * A file begins with the blocks of rows. The filter, the index and the footer follow.
+ * A file begins with the blocks of rows. The filter, the index, perhaps heads with their index, and the footer follow.
  *
  * Example: file 1 contains only the row of the example in block.ts. This is its footer, followed by the footer block's
  * checksum:
  *
  *     6B 76 72 61 66 74 52 4E  01 00  01 01 01 07 07 03  01 6B 01 6B  92 DC 44 5E  00  DD 35 46 1E
  */
+
 import { type Bytes, equalBytes, toUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import type { TableFile } from "../manifest.ts";
 import { decodeSample, encodeSample, type KeySample } from "./key-sample.ts";
 
 export interface TableFooter {
@@ -40,8 +42,13 @@ export interface TableFooter {
 }
 
 export const chainSeed = 0x72756e73;
-/** Number of blocks after the blocks of rows: filter, index and footer. */
+/** Number of blocks after the blocks of rows in a file without heads: filter, index and footer. */
 export const metaBlocks = 3;
+
+/** Returns how many blocks of rows a file has. */
+export function dataBlocksOf({ blocks, headBlocks }: Pick<TableFile, "blocks" | "headBlocks">): number {
+  return blocks - metaBlocks - (headBlocks === undefined ? 0 : headBlocks + 1);
+}
 
 const magic = toUtf8("kvraftRN");
 const footerFormat = 1;

@@ -13,6 +13,8 @@ export interface TableLayout {
   readonly filterBitsPerKey: number;
   readonly compression: Compression;
   readonly compressionLevel: number;
+  /** Whether files with large values get heads (heads.ts). */
+  readonly keepsHeads?: boolean;
 }
 
 /** The settings that servers write table files with. Every released version can read such files. */

@@ -10,8 +10,9 @@ import { AgingCounter } from "./aging.ts";
 import { checksumBytes, sealBlock } from "./block.ts";
 import { BlockBuilder } from "./block-builder.ts";
 import { buildFilter } from "./bloom-filter.ts";
+import { HeadsBuilder, seedOfHeads } from "./heads.ts";
 import { type FileSample, KeySampler } from "./key-sample.ts";
-import { chainSeed, encodeFooter, metaBlocks } from "./table-footer.ts";
+import { chainSeed, encodeFooter } from "./table-footer.ts";
 import { defaultLayout } from "./table-layout.ts";
 
 /**
@@ -22,6 +23,7 @@ export class TableWriter {
   readonly #number: number;
   readonly #table: TableBuilder;
   readonly #builder: BlockBuilder;
+  readonly #heads: HeadsBuilder | undefined;
   readonly #filterBitsPerKey: number;
   readonly #sampler = new KeySampler();
   readonly #aging = new AgingCounter();
@@ -48,6 +50,7 @@ export class TableWriter {
    */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));
+    if (layout.keepsHeads === true) this.#heads = new HeadsBuilder();
     this.#filterBitsPerKey = layout.filterBitsPerKey;
     this.#dropped = dropped;
     this.#number = number;
@@ -82,6 +85,7 @@ export class TableWriter {
     else this.#aging.add(this.#lastSequence, recordEnd - keyStart);
     this.#noteRow(recordEnd - keyStart, sequence);
     this.#builder.add(bytes, keyStart, keyEnd, recordEnd, sequence);
+    this.#heads?.add(bytes, keyStart, keyEnd, recordEnd, sequence, bytes[keyStart] !== this.#dropped?.prefix);
   }
 
   /**
@@ -97,6 +101,7 @@ export class TableWriter {
     const dataBlocks = this.#blocks;
     this.#addMeta(buildFilter(this.#hashes.subarray(0, this.#keys), this.#filterBitsPerKey));
     this.#addMeta(index);
+    const headBlocks = this.#addHeads();
     const footer = {
       rows: this.#rows,
       keys: this.#keys,
@@ -110,7 +115,6 @@ export class TableWriter {
       sample: this.#sampler.take(),
     };
     const checksum = this.#addMeta(encodeFooter(footer));
-    assert(this.#blocks === dataBlocks + metaBlocks, "filter, index and footer end a file");
     this.#table.finish();
     const { rows, smallest, largest, sample } = footer;
     const { sequenceMin, sequenceMax } = footer;
@@ -122,6 +126,7 @@ export class TableWriter {
       smallest,
       largest,
       ...(this.#builder.hasPacked && { isPacked: true }),
+      ...(headBlocks > 0 && { headBlocks }),
       aging: this.#aging.take().map(({ floor, bytes }) => ({ floor, bytes: Math.floor(bytes * shrunk) })),
       sample: { ...sample, sequenceMin, sequenceMax },
     };
@@ -166,15 +171,25 @@ export class TableWriter {
     if (sequence > this.#sequenceMax) this.#sequenceMax = sequence;
   }
 
-  #addMeta(payload: Bytes): number {
+  /** Writes the heads and their index, if they are worth their space. Returns the number of blocks with heads. */
+  #addHeads(): number {
+    if (this.#heads?.isWorthIt !== true) return 0;
+    const [first, seed] = [this.#blocks, seedOfHeads(this.#number)];
+    const index = this.#heads.finish((block, end) => this.#addSealed(block, end, seed));
+    const count = this.#blocks - first;
+    this.#addMeta(index, seed);
+    return count;
+  }
+
+  #addMeta(payload: Bytes, seed = this.#number): number {
     const block = new Uint8Array(payload.length + checksumBytes);
     block.set(payload);
-    return this.#addSealed(block, payload.length);
+    return this.#addSealed(block, payload.length, seed);
   }
 
   /** Appends the checksum to the payload block[0, end), and writes the block to the table file. Returns the checksum. */
-  #addSealed(block: Bytes, end: number): number {
-    const checksum = sealBlock(block, end, this.#number, this.#blocks++);
+  #addSealed(block: Bytes, end: number, seed = this.#number): number {
+    const checksum = sealBlock(block, end, seed, this.#blocks++);
     this.#table.add(block.subarray(0, end + checksumBytes));
     this.#bytes += end + checksumBytes;
     this.#chain = crc32(block.subarray(end, end + checksumBytes), this.#chain);

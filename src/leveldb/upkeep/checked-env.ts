@@ -42,6 +42,7 @@ export function checkedEnv(env: WorkerEnv, check: () => void): WorkerEnv {
       syncFolder: disk.syncFolder.bind(disk),
     },
     tables: {
+      cold: env.tables.cold,
       begin: checked(tables.begin.bind(tables)),
       open: tables.open.bind(tables),
       salvage: tables.salvage.bind(tables),

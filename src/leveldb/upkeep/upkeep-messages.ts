@@ -47,6 +47,8 @@ export type UpkeepOrder =
   | { readonly kind: "compact"; readonly range: CompactedRange }
   /** Says whether the write load is low. Under low load, the worker merges more eagerly to reclaim disk space. */
   | { readonly kind: "rest"; readonly isResting: boolean }
+  /** Write files with this layout from now on. */
+  | { readonly kind: "layout"; readonly layout: TableLayout }
   | ({ readonly kind: "install" } & InstallOrder);
 
 /** Cumulative statistics of flushes and merges since the worker thread started. */

@@ -47,7 +47,7 @@ export interface UpkeepThreadOptions extends UpkeepOptions {
 export class UpkeepThread {
   readonly runs: RunFolder;
   readonly #env: StoreEnv;
-  readonly #options: UpkeepThreadOptions;
+  #options: UpkeepThreadOptions;
   readonly #lockId: string | undefined;
   #thread: WorkerThread | undefined;
   /** The sealed memtables, newest first, because reads begin with the newest. */
@@ -141,6 +141,13 @@ export class UpkeepThread {
     this.#sealed = [sealed, ...this.#sealed];
     const { memtable, ...state } = sealed;
     this.#send({ kind: "flush", parts: memtable.parts(), ...state });
+  }
+
+  keepHeads(): void {
+    if (this.#options.layout.keepsHeads === true) return;
+    const layout = { ...this.#options.layout, keepsHeads: true };
+    this.#options = { ...this.#options, layout };
+    if (this.#thread !== undefined) this.#send({ kind: "layout", layout });
   }
 
   rest(isResting: boolean): void {

@@ -167,6 +167,9 @@ export class Upkeep implements WorkerService {
       case "rest":
         this.#isResting = order.isResting;
         return;
+      case "layout":
+        this.#options = { ...this.#options, layout: order.layout };
+        return;
       case "install":
         return this.#receiveInstall(order);
       default:

@@ -4,6 +4,7 @@ import type { EventPage, PageEvent, Selection } from "../../kv/history/watch-mes
 import { isInRange } from "../../kv/key-range.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
+import { ColdRead } from "../../lib/cold-read.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
 import { placeOf, type RecentEvents } from "./recent-events.ts";
 import { SharedPages, type Step } from "./shared-pages.ts";
@@ -111,7 +112,13 @@ export class EventPages {
       if (bytes >= pageBytes / 4 && blockOf(events[at]!) > blockOf(events[at - 1]!)) break;
       if ((at - start) % eventsPerLook === eventsPerLook - 1 && this.#clock.monotonicMs() >= untilMs) break;
       if (!isWanted(selection, events[at]!)) continue;
-      const event = this.#withRecords(events[at]!, selection, events === bucket.recent);
+      let event: PageEvent | undefined;
+      try {
+        event = this.#withRecords(events[at]!, selection, events === bucket.recent);
+      } catch (error) {
+        if (error instanceof ColdRead && at > start) break;
+        throw error;
+      }
       if (event === undefined) return undefined;
       chosen.push(event);
       bytes +=

@@ -90,6 +90,8 @@ export class Watcher implements Linked<Watcher>, Position {
   hasBegun = false;
   /** True if the last page of events sent to this watcher brought it up to date, as of the time when the page was built. */
   isCaughtUp = false;
+  /** How often its next page has had to wait for the disk. */
+  coldReads = 0;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;
   isListed = false;

@@ -6,6 +6,7 @@ import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/h
 import type { Status } from "../../kv/result-status.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
+import { ColdRead, coldReadsMax } from "../../lib/cold-read.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
 import type { Driver } from "../../replica/driver.ts";
@@ -358,19 +359,41 @@ export class Watches implements HistoryListener {
   #serve(watcher: Watcher): void {
     const { bucket, sink } = watcher;
     if (sink.source.isBacklogged()) return watcher.moveTo(this.#sources.get(sink.source)!.blocked);
-    const stretch = this.#stretch;
+    if (watcher.revision < bucket.since && !this.#stretch?.serves(watcher))
+      return watcher.moveTo(this.#behind);
     try {
-      if (watcher.revision >= bucket.since)
-        this.#send(
-          watcher,
-          this.#pages.next(watcher, bucket.recent, { revision: this.#options.machine.revision + 1, part: 0 }),
-        );
-      else if (stretch?.serves(watcher))
-        this.#send(watcher, this.#pages.next(watcher, stretch.eventsOf(bucket), stretch.end));
-      else watcher.moveTo(this.#behind);
+      const step = this.#read(this.#nextPage, watcher);
+      if (!(step instanceof ColdRead)) this.#send(watcher, step);
     } catch (error) {
       this.#endUnreadable(watcher, error);
     }
+  }
+
+  readonly #nextPage = (watcher: Watcher): Step | undefined => {
+    const { bucket } = watcher;
+    if (watcher.revision < bucket.since)
+      return this.#pages.next(watcher, this.#stretch!.eventsOf(bucket), this.#stretch!.end);
+    return this.#pages.next(watcher, bucket.recent, {
+      revision: this.#options.machine.revision + 1,
+      part: 0,
+    });
+  };
+
+  /** Runs `read`. If it would wait for the disk, the watcher is set aside until the bytes are there. */
+  #read<Found>(read: (watcher: Watcher) => Found, watcher: Watcher): Found | ColdRead {
+    const found =
+      watcher.coldReads < coldReadsMax ? this.#options.machine.atOnce(read, watcher) : read(watcher);
+    if (!(found instanceof ColdRead)) {
+      watcher.coldReads = 0;
+      return found;
+    }
+    const waiting = new LinkedList<Watcher>();
+    watcher.coldReads++;
+    watcher.moveTo(waiting);
+    found.whenFetched(() => {
+      if (waiting.first !== undefined) this.#enqueue(watcher);
+    });
+    return found;
   }
 
   #send(watcher: Watcher, step: Step | undefined): void {
@@ -403,7 +426,11 @@ export class Watches implements HistoryListener {
     if (!this.#canServe(first.selection, first.revision))
       return this.#end(first, this.#compacted(first.revision));
     try {
-      if (!this.#stretch?.serves(first)) this.#stretch = new Stretch(machine, this.#index, first);
+      const stretch = this.#stretch?.serves(first)
+        ? this.#stretch
+        : this.#read((from) => new Stretch(machine, this.#index, from), first);
+      if (stretch instanceof ColdRead) return;
+      this.#stretch = stretch;
     } catch (error) {
       return this.#endUnreadable(first, error);
     }

@@ -143,6 +143,7 @@ export class Machine {
   level = supportedLevel;
   server: KVServer | undefined;
   clock: ProcessClock | undefined;
+  tables: MemoryTables | undefined;
   #net: ProcessNet | undefined;
   /** The error with which the last process ended by itself. Undefined while it runs. */
   failure: KvraftError | undefined;
@@ -194,6 +195,7 @@ export class Machine {
     const net = new ProcessNet(this.world.net);
     const { disk } = this;
     const tables = new MemoryTables(disk);
+    this.tables = tables;
     const env: Env = {
       clock,
       net,

@@ -2,6 +2,7 @@
  * The parts of run files and of MANIFEST, with correct checksums: blocks of rows, filters, indexes, footers with their
  * samples, and whole files of such blocks. A correct checksum does not guarantee that the content is valid.
  */
+
 import type { Prng } from "../../../src/env/prng.ts";
 import { hashKey } from "../../../src/leveldb/key-hash.ts";
 import {
@@ -33,6 +34,7 @@ import { ByteReader, DecodeError, readU32 } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { MemoryDisk } from "../../unit/leveldb/memory-disk.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
+import { versionIn } from "../../unit/leveldb/rows.ts";
 import { ensure, ensureEqual, type FuzzTarget, withinMemory } from "./fuzzer.ts";
 import { mutate, randomBytes, randomNumber, randomOrMutated } from "./mutate.ts";
 import { encoded } from "./values.ts";
@@ -207,9 +209,9 @@ function checkFile(
 
 function readKey(table: Table, key: Bytes): void {
   table.mayContain(hashKey(key));
-  const found = table.get(key, Infinity);
+  const found = versionIn(table, key, Infinity);
   ensure(found === undefined || found.sequence >= 0, "a version has a sequence number");
-  const at = table.blockOf(key);
+  const at = table.rows.blockOf(key);
   ensure(at >= 0 && at < table.footer.dataBlocks, "a key is looked for inside of the file");
 }
 
@@ -232,7 +234,11 @@ function someFile(prng: Prng): { blocks: Bytes[]; file: Omit<TableFile, "checksu
   const file = { ...rest, bytes: disk.read(path)!.length };
   const table = new Table(tables, folder, file, undefined);
   for (const { key, sequence, record } of rows) {
-    ensureEqual(table.get(key, sequence), { sequence, record }, "a file yields what was written into it");
+    ensureEqual(
+      versionIn(table, key, sequence),
+      { sequence, record },
+      "a file yields what was written into it",
+    );
     ensure(table.mayContain(hashKey(key)), "a filter lets pass what was written");
   }
   const blocks = Array.from({ length: file.blocks }, (__, number) => table.payload(number));

@@ -33,6 +33,8 @@ export interface DrawOptions {
   readonly hasUsers?: boolean | undefined;
   /** Whether all disks are slow all the time. Default: in some worlds, if no other option is given. */
   readonly hasSlowDisks?: boolean | undefined;
+  /** Whether reads of tables may have to wait for the disk. Default: in some worlds, if no other option is given. */
+  readonly hasColdReads?: boolean | undefined;
 }
 
 const incidentKinds: readonly IncidentKind[] = [
@@ -64,10 +66,17 @@ const incidentKinds: readonly IncidentKind[] = [
  * far enough to fail in an interesting way.
  */
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
-  const plan = drawPrograms(seed, options);
+  const plan = drawColdReads(seed, options);
   const prng = new Prng(seed ^ slowStream);
   const hasSlowDisks = options.hasSlowDisks ?? (Object.keys(options).length === 0 && prng.chance(1, 12));
   return hasSlowDisks ? drawSlowDisks(plan, prng) : plan;
+}
+
+function drawColdReads(seed: number, options: DrawOptions): Plan {
+  const plan = drawPrograms(seed, options);
+  const prng = new Prng(seed ^ coldStream);
+  if (!(options.hasColdReads ?? (Object.keys(options).length === 0 && prng.chance(1, 4)))) return plan;
+  return { ...plan, machines: plan.machines.map((machine) => ({ ...machine, coldReadMs: prng.int(1, 5) })) };
 }
 
 function drawPrograms(seed: number, options: DrawOptions): Plan {
@@ -386,6 +395,7 @@ const manyKeys = 64;
 /** The value is arbitrary. With this one, the seeds in sim.test.ts still give the worlds that once failed. */
 const laterStream = 0x57_1a;
 const hangStream = 0x4a_46;
+const coldStream = 0xc0_1d;
 const setBackStream = 0x5e_7b;
 const copyStream = 0xc0_91;
 const foreignStream = 0xf0_1e;

@@ -273,6 +273,8 @@ export interface MachinePlan {
   readonly writeMsMin: number;
   readonly writeMsMax: number;
   readonly syncMsMax: number;
+  /** How long a cold read of a table takes; absent when no read is cold. */
+  readonly coldReadMs?: number;
   /** The highest level that its first build supports; absent when all machines support the same. */
   readonly level?: number;
 }
@@ -386,7 +388,8 @@ export function describePlan(plan: Plan): string[] {
     `  network: ${weather.latencyMsMin}..${weather.latencyMsMax} ms, of 1000 frames ${weather.lossPerMille} lost, ` +
       `${weather.duplicatePerMille} twice, ${weather.delayPerMille} late by up to ${weather.delayMsMax} ms` +
       `${weather.isChopped ? ", in pieces" : ""}`,
-    `  clocks: ${clocks.join(", ")}; writes ms: ${disks.join(", ")}`,
+    `  clocks: ${clocks.join(", ")}; writes ms: ${disks.join(", ")}` +
+      `${plan.machines[0].coldReadMs === undefined ? "" : "; some reads are cold"}`,
     `  limits: memtable ${limits.memtableBytes}, segment ${limits.segmentBytes}, uncommitted ${limits.uncommittedBytes} bytes, ` +
       `tail ${limits.logTailEntries} entries or ${limits.logTailBytes} bytes, agreement every ${limits.agreementEntries} entries; ` +
       `values up to ${plan.valueBytesMax}`,

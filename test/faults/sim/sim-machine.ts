@@ -178,6 +178,17 @@ export class SimMachine {
     return this.#isStopping;
   }
 
+  /** A third of the blocks that were not fetched lately are cold. */
+  #fetcherOf(process: SimProcess) {
+    const { coldReadMs } = this.plan;
+    if (coldReadMs === undefined) return undefined;
+    return (fetch: () => void) => {
+      const isCold = this.#prng.chance(1, 3);
+      if (isCold) process.after(coldReadMs, fetch);
+      return isCold;
+    };
+  }
+
   /** Starts the process, unless it runs already or must stay down. */
   start(): void {
     if (this.isUp || this.isHeldDown || this.isBroken || this.isSpare) return;
@@ -190,7 +201,7 @@ export class SimMachine {
       clock: process,
       net: net.of(process, this.name),
       disk,
-      tables: new MemoryTables(disk),
+      tables: new MemoryTables(disk, this.#fetcherOf(process)),
       workers: new SimWorkers(timeline, process, this.disk, this.storeWork),
       passwords: quickPasswords(process),
       random32: () => this.#prng.u32(),

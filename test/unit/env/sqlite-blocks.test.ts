@@ -2,6 +2,7 @@ import { constants, Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { LevelDB } from "../../../src/embedded/embedded-level-db.ts";
+import { PageReads } from "../../../src/env/tables/page-reads.ts";
 import { SqliteBlocks, schema } from "../../../src/env/tables/sqlite-blocks.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 
@@ -19,7 +20,7 @@ test("long blocks are read correctly when their pages are scattered over the fil
   database.run("DELETE FROM block WHERE number % 2 = 0");
   for (const [number, bytes] of blocks.entries()) insert(number, bytes);
   database.close();
-  const file = new SqliteBlocks(path);
+  const file = new SqliteBlocks(path, new PageReads());
   const found = blocks.map((_, number) => file.blocks(number, 1)[0]!);
   file.close();
   expect(found.map((bytes, number) => Buffer.compare(bytes, blocks[number]!))).toEqual([0, 0, 0]);
@@ -51,7 +52,7 @@ test.each([0, 1, 12, 32, 255])(
       database.run("INSERT INTO block VALUES (?, ?)", [number, bytes]);
     database.close();
     reserve(path, reserved);
-    const file = new SqliteBlocks(path);
+    const file = new SqliteBlocks(path, new PageReads());
     const found = [];
     while (found.length < blocks.length)
       found.push(...file.blocks(found.length, blocks.length - found.length));

@@ -18,7 +18,7 @@ const ids = [0x01, 0xa1, 0xa2, 0xff, 0x100].map(leaseId);
 
 class Walk {
   readonly model = new TransactionModel();
-  readonly replica = new TimedReplica();
+  readonly replica = Object.assign(new TimedReplica(), { isCold: true });
   readonly #prng: Prng;
   readonly #drawn: Drawn;
   readonly #seen: Set<string>;

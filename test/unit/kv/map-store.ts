@@ -29,10 +29,27 @@ export class MapStore implements StateStore {
     return this.#records.get(toHex(key));
   }
 
-  getExpiry(key: Bytes): ReturnType<StateStore["getExpiry"]> {
-    const record = this.getRecord(key);
-    return { expires: record?.expires, valueBytes: record?.value.length ?? 0 };
+  getHead(key: Bytes) {
+    return this.getWholeHead(key);
   }
+
+  getWholeHead(key: Bytes) {
+    const { value, ...life } = this.getRecord(key) ?? {};
+    return value && { ...life, valueBytes: value.length };
+  }
+
+  countSome({ start, end }) {
+    const keys = [...this.#records.keys()].filter((key) => key >= toHex(start) && key < toHex(end));
+    return { count: keys.length, end };
+  }
+
+  atOnce(read, given) {
+    return read(given);
+  }
+
+  readonly gaps = [];
+  addGap(): void {}
+  keepHeads(): void {}
 
   versions(key: Bytes): ReturnType<StateStore["versions"]> {
     const record = this.getRecord(key);
@@ -71,14 +88,16 @@ export class MapStore implements StateStore {
         at = keys.findIndex((key) => compareBytes(key, target) >= 0);
         if (at < 0) at = keys.length;
       },
-      seekToLast: () => {
-        at = keys.length === 0 ? 0 : keys.length - 1;
+      seekBefore(target) {
+        at = keys.findLastIndex((key) => compareBytes(key, target) < 0);
+        if (at < 0) at = keys.length;
       },
       next: () => void at++,
       prev: () => {
         at = at === 0 ? keys.length : at - 1;
       },
       key: () => keys[at]!,
+      compareKey: (key) => compareBytes(keys[at]!, key),
       isDeleted: () => false,
       record: () => records.get(toHex(keys[at]!))!,
       row: () => storedRow(keys[at]!, records.get(toHex(keys[at]!))!),

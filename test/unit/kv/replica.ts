@@ -1,4 +1,5 @@
 import { stateRetention } from "../../../src/kv/history/state-retention.ts";
+import { localPrefix } from "../../../src/kv/keys.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { Store } from "../../../src/leveldb/store.ts";
@@ -17,14 +18,25 @@ export function applyWhole(machine: StateMachine, index: number, data: Bytes): R
 /** A replica on the real store, in memory. A crash can remove everything that was not flushed. */
 export class Replica {
   readonly disk = new MemoryDisk();
-  readonly #tables = new MemoryTables(this.disk);
-  readonly #workers = new MemoryWorkers({ disk: this.disk, tables: this.#tables });
+  readonly tables = new MemoryTables(this.disk);
+  readonly #workers = new MemoryWorkers({ disk: this.disk, tables: this.tables });
   db = this.#open();
   machine = new StateMachine(this.db, 0);
   applied = 0;
+  /** Whether commands must wait for every block that they have not read lately. */
+  isCold = false;
 
   apply(data: Bytes): Result {
-    return applyWhole(this.machine, ++this.applied, data);
+    const { machine, tables } = this;
+    if (!this.isCold) return applyWhole(machine, ++this.applied, data);
+    const fetches = [];
+    tables.fetchLater = (fetch) => fetches.push(fetch) > 0;
+    machine.waits.resume = () => {};
+    let result = machine.applyCommand(++this.applied, data);
+    for (; result === undefined; result = machine.continueCommand())
+      for (const fetch of fetches.splice(0)) fetch();
+    tables.fetchLater = machine.waits.resume = undefined;
+    return result;
   }
 
   flush(): void {
@@ -53,7 +65,7 @@ export class Replica {
         throw error;
       },
     });
-    const scan = other.db.scanDurable({ withHistory: true });
+    const scan = other.db.scanDurable({ withHistory: true, limit: localPrefix });
     for (let rows = scan.read(4096); rows !== undefined; rows = scan.read(4096)) install.add(rows);
     const { sequence, applied, historyFloor } = scan;
     install.finish({ sequence, applied, historyFloor });
@@ -66,7 +78,7 @@ export class Replica {
 
   #open(): Store {
     const options = { ...stateRetention, createIfMissing: true, runsMax: 2, memtableBytesMax: 1 << 20 };
-    const env = { disk: this.disk, tables: this.#tables, workers: this.#workers };
+    const env = { disk: this.disk, tables: this.tables, workers: this.#workers };
     return Store.open(env, "data", options);
   }
 }

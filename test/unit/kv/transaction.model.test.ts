@@ -72,6 +72,7 @@ test("random transactions behave like a simple model, also after restarts and st
   eachSeed(12, (prng) => {
     const model = new TransactionModel();
     const [steady, restarting] = [new Replica(), new Replica()];
+    restarting.isCold = true;
     const drawn = fewKeys(prng, () => model.revision);
     const log: Bytes[] = [];
     let session: SessionStamp | undefined;

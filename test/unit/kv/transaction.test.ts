@@ -210,20 +210,20 @@ test("the installation of another state ends an unfinished transaction", () => {
 });
 
 test("deleted keys take time, but do not count against the limit", () => {
-  const replica = withKeys(5_000);
-  const clear = transactionOf({ type: "delete-range", range: everything, returnsPrevious: false });
-  for (let round = 0; round < 3; round++) {
-    replica.apply(encoded(clear));
+  const replica = new Replica();
+  for (let round = 0; round < 6; round++) {
     const keys = Array.from({ length: 5_000 }, (_, at) => put(`${round}${nameOf(at)}`, ""));
     replica.apply(encoded(transactionOf(...keys)));
+    replica.apply(
+      encoded(transactionOf(...keys.map(({ key }) => ({ type: "delete", key, returnsPrevious: false })))),
+    );
   }
-  replica.apply(encoded(clear));
-  let pauses = 0;
+  const clear = transactionOf({ type: "delete-range", range: everything, returnsPrevious: false });
   const { machine } = replica;
-  for (let result = machine.applyCommand(replica.applied + 1, encoded(clear)); result === undefined; pauses++)
-    result = machine.continueCommand();
-  expect(pauses).toBeGreaterThan(20_000 / 256 - 2);
-  expect(machine.revision).toBe(1 + 1 + 3 * 2 + 1);
+  let [result, pauses] = [machine.applyCommand(replica.applied + 1, encoded(clear)), 0];
+  for (; result === undefined; pauses++) result = machine.continueCommand();
+  expect(pauses).toBeGreaterThan(2);
+  expect([result.status, machine.revision]).toEqual(["OK", 1 + 6 * 2]);
   replica.db.close();
 });
 

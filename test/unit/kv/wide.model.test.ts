@@ -15,6 +15,7 @@ const names = Array.from({ length: 300 }, (_, at) => `k${100 + at}`);
 test("transactions with queries and clears behave like a simple model", () => {
   eachSeed(10, (prng) => {
     const [model, replica] = [new TransactionModel(), new TimedReplica(wideLevel)];
+    replica.isCold = true;
     Object.assign(model, { clockMs: replica.nowMs, wallMs: replica.wallMs });
     const drawn = {
       // Few keys, so that operations meet, and far enough into the range to be part of a clearance.

@@ -4,6 +4,7 @@ import { pageBytes } from "../../../src/env/tables/tables.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
+import { ColdRead } from "../../../src/lib/cold-read.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 
 /** Stores blocks one after the other in the files of a Disk, so that a crash of the disk affects them. */
@@ -13,9 +14,14 @@ export class MemoryTables implements Tables {
   openCount = 0;
   blocksRead = 0;
   bytesRead = 0;
+  readonly cold = { mayWait: true };
+  /** Makes blocks cold: it gets the fetch of each block that was not fetched lately, and returns whether it will run it. */
+  fetchLater: ((fetch: () => void) => boolean) | undefined;
+  readonly #fetched = new Set<Bytes>();
 
-  constructor(disk: Disk) {
+  constructor(disk: Disk, fetchLater = undefined) {
     this.#disk = disk;
+    this.fetchLater = fetchLater;
   }
 
   begin(path: string): TableBuilder {
@@ -42,13 +48,14 @@ export class MemoryTables implements Tables {
       assert(isOpen, "a table is read before it is closed");
       const block = blocks[number];
       if (block === undefined) throw damaged(path, `block ${number} is missing`);
+      this.#checkWarm(block);
       this.bytesRead += block.length;
       return block.slice();
     };
     return {
       block: read,
       blocks: (number, most, memoryFor) => {
-        const count = Math.max(1, Math.min(most, blocks.length - number));
+        const count = this.fetchLater === undefined ? Math.max(1, Math.min(most, blocks.length - number)) : 1;
         const memory = memoryFor?.(count * pageBytes).fill(0xee);
         return Array.from({ length: count }, (_, at) => {
           const block = read(number + at);
@@ -62,6 +69,17 @@ export class MemoryTables implements Tables {
         this.openCount--;
       },
     };
+  }
+
+  #checkWarm(block: Bytes): void {
+    if (this.cold.mayWait || this.fetchLater === undefined || this.#fetched.has(block)) return;
+    const cold = new ColdRead();
+    const fetch = () => {
+      if (this.#fetched.size >= 32) this.#fetched.delete(this.#fetched.values().next().value);
+      this.#fetched.add(block);
+      cold.fetched();
+    };
+    if (this.fetchLater(fetch)) throw cold;
   }
 }
 

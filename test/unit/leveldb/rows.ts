@@ -75,3 +75,9 @@ export class RunFiles {
     return new Run({ id: 1, parts: files }, (number) => tables.get(number)!);
   }
 }
+
+/** Returns a copy of the newest version of `key` in a file, at or below `sequence`. */
+export function versionIn(table, key, sequence) {
+  const row = table?.rows.find(key, sequence, true);
+  return row && { sequence: row.sequence, record: row.record().slice() };
+}

@@ -1,4 +1,5 @@
 /** A cursor over a run visits each key once, in the newest visible version, for any files and blocks. */
+
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import { hashKey } from "../../../src/leveldb/key-hash.ts";
@@ -10,7 +11,7 @@ import { type Bytes, compareBytes, equalBytes, toHex } from "../../../src/lib/by
 import { moveCursor } from "./cursor-walk.ts";
 import { randomKey } from "./random-keys.ts";
 import { randomRows } from "./random-rows.ts";
-import { type Row, RunFiles } from "./rows.ts";
+import { type Row, RunFiles, versionIn } from "./rows.ts";
 import { eachSeed } from "./seed.ts";
 
 /** A run whose files may be cut, and the rows that belong to it. */
@@ -86,7 +87,7 @@ test("reads of single keys find the rows of a run, and no rows that a merge has 
     for (const key of [...keys, ...Array.from({ length: 20 }, () => randomKey(prng))]) {
       const sequence = prng.pick([Infinity, prng.int(0, 40)]);
       const expected = rows.find((row) => equalBytes(row.key, key) && row.sequence <= sequence);
-      const found = run.get(key, hashKey(key), sequence);
+      const found = versionIn(run.tableOf(key, hashKey(key)), key, sequence);
       expect(found?.sequence, `SEED=${seed} ${toHex(key)}`).toBe(expected?.sequence);
       expect(found?.record, `SEED=${seed} ${toHex(key)}`).toEqual(expected?.record);
     }

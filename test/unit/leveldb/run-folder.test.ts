@@ -6,6 +6,7 @@ import { BlockCache } from "../../../src/leveldb/run/block-cache.ts";
 import { RunFolder } from "../../../src/leveldb/run/run-folder.ts";
 import { TableWriter } from "../../../src/leveldb/run/table-writer.ts";
 import { concatBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { versionIn } from "./rows.ts";
 import { folder, TextStore, text } from "./text-store.ts";
 
 test("a file that was opened early stays open through a MANIFEST that does not name it yet", () => {
@@ -34,7 +35,7 @@ test("a file that was opened early stays open through a MANIFEST that does not n
   expect(unneeded).toEqual([]);
   const run: RunState = { id: 51, parts: [{ file: { ...file, bytes: 1 }, from: undefined }] };
   runs.follow({ ...before, sequence: 2, runs: [run, ...before.runs] });
-  const found = runs.runs[0]!.get(key, hashKey(key), Infinity);
+  const found = versionIn(runs.runs[0]!.tableOf(key, hashKey(key)), key, Infinity);
   expect(text(valueOfRecord(found!.record))).toBe("2");
   runs.follow(before);
   expect(unneeded).toEqual([50]);

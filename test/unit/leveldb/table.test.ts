@@ -11,7 +11,7 @@ import { concatBytes, equalBytes, fromUtf8, toHex, toUtf8 } from "../../../src/l
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import { randomRows } from "./random-rows.ts";
-import { addRow, put, putBytes, RunFiles, tombstone } from "./rows.ts";
+import { addRow, put, putBytes, RunFiles, tombstone, versionIn } from "./rows.ts";
 import { eachSeed } from "./seed.ts";
 
 test("every version is found at its sequence number, and no others", () => {
@@ -24,7 +24,7 @@ test("every version is found at its sequence number, and no others", () => {
       if (versions.length > 0) expect(table.mayContain(hashKey(key))).toBe(true);
       for (const sequence of [Infinity, 0, prng.int(0, 60), versions[0]?.sequence ?? 1]) {
         const expected = versions.find((row) => row.sequence <= sequence);
-        const found = table.get(key, sequence);
+        const found = versionIn(table, key, sequence);
         const where = `SEED=${seed} ${toHex(key)} at ${sequence}`;
         expect(found?.sequence, where).toBe(expected?.sequence);
         expect(found?.record, where).toEqual(expected?.record);
@@ -91,8 +91,8 @@ test("a block fills one page, unless a single row is larger, and the next block 
   expect(sizes.filter((size) => size > pageBlockBytes).length).toBe(1);
   const full = sizes.slice(0, -1).filter((size) => size > pageBlockBytes - 200);
   expect(full.length).toBeGreaterThanOrEqual(sizes.length - 3);
-  expect(table.get(rows[1500]!.key, Infinity)?.record).toEqual(rows[1500]!.record);
-  expect(table.get(rows[1501]!.key, Infinity)?.record).toEqual(rows[1501]!.record);
+  expect(versionIn(table, rows[1500]!.key, Infinity)?.record).toEqual(rows[1500]!.record);
+  expect(versionIn(table, rows[1501]!.key, Infinity)?.record).toEqual(rows[1501]!.record);
 });
 
 test("rows that are added out of order are a bug", () => {
@@ -119,11 +119,11 @@ test("reads of single keys fill the cache and scans do not, but both use it", ()
   const rows = Array.from({ length: 2000 }, (_, place) => put(`key${1000 + place}`, 1));
   const table = files.open(files.build(rows));
   const ahead = new BlocksAhead();
-  table.rowsAhead(1, ahead);
+  table.rows.rowsAhead(1, ahead);
   expect(files.cache.bytes).toBe(0);
-  table.get(rows[0]!.key, Infinity);
+  versionIn(table, rows[0]!.key, Infinity);
   expect(files.cache.bytes).toBe(pageBlockBytes);
-  expect(table.rowsAhead(0, ahead)).toBe(table.rows(0));
+  expect(table.rows.rowsAhead(0, ahead)).toBe(table.rows.rows(0));
 });
 
 test("a file closes when its last holder releases it, and reports this once", () => {
@@ -131,7 +131,7 @@ test("a file closes when its last holder releases it, and reports this once", ()
   const table = files.open(files.build([put("a", 1)]));
   table.hold();
   table.release();
-  expect(fromUtf8(table.get(toUtf8("a"), Infinity)!.record).endsWith("a@1")).toBe(true);
+  expect(fromUtf8(versionIn(table, toUtf8("a"), Infinity)!.record).endsWith("a@1")).toBe(true);
   table.release();
   expect(files.tables.openCount).toBe(0);
   expect(() => table.hold()).toThrow(AssertionError);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { printableKey } from "../../../src/leveldb/run/table.ts";
+import { printableKey } from "../../../src/leveldb/printable-key.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { decodeRefusal, encodeRefusal } from "../../../src/rpc/reply.ts";

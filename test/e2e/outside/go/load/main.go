@@ -1,4 +1,5 @@
-// Load puts or gets keys through etcd's own client, and prints the requests per second.
+// Load runs one workload through etcd's own client, and prints the requests per second and their number.
+// With -prepare, it writes the data of the workload instead. test/bench/workloads.ts has the same ones for kvraft's client.
 package main
 
 import (
@@ -13,39 +14,136 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 )
+
+var (
+	ctx          = context.Background()
+	client       *clientv3.Client
+	small, large = strings.Repeat("v", 256), strings.Repeat("v", 2048)
+	callers      = flag.Int("callers", 64, "requests at once")
+)
+
+type workload struct {
+	prepare func()
+	// Returns the request that one caller repeats.
+	begin func(caller int) func()
+}
+
+var workloads = map[string]workload{
+	"put": {func() {}, each(func() { must(client.Put(ctx, keyOf(rand.Intn(10_000)), small)) })},
+	"get": {fill(10_000, small), each(func() { must(client.Get(ctx, keyOf(rand.Intn(10_000)))) })},
+	"page": {fill(50_000, large), each(func() {
+		first := rand.Intn(49_500)
+		page := must(client.Get(ctx, keyOf(first), clientv3.WithRange("key0"), clientv3.WithLimit(500)))
+		expect(len(page.Kvs) == 500 && int(page.Count) == 50_000-first)
+	})},
+	"queue": {func() { wear(300_000, keyOf); must(client.Put(ctx, keyOf(300_000), small)) }, each(func() {
+		expect(len(must(client.Get(ctx, "key/", clientv3.WithFirstKey()...)).Kvs) == 1)
+	})},
+	"lock": {func() { wear(20_000, func(int) string { return fmt.Sprintf("key/%016x", rand.Int63()) }) }, func(int) func() {
+		mutex := concurrency.NewMutex(must(concurrency.NewSession(client)), "key")
+		return func() { expect(mutex.Lock(ctx) == nil && mutex.Unlock(ctx) == nil) }
+	}},
+	"compare": {fill(50_000, large), compareAndPut},
+	"mixed": {fill(100_000, small), func(caller int) func() {
+		zipf := rand.NewZipf(rand.New(rand.NewSource(int64(caller))), 1.01, 1, 99_999)
+		return func() {
+			if key := keyOf(int(zipf.Uint64())); rand.Intn(2) == 0 {
+				must(client.Get(ctx, key))
+			} else {
+				must(client.Put(ctx, key, small))
+			}
+		}
+	}},
+}
+
+var revisions []int64
+
+// Each caller has keys of its own, and knows their revisions.
+func compareAndPut(caller int) func() {
+	if caller == 0 {
+		for _, record := range must(client.Get(ctx, "key/", clientv3.WithPrefix(), clientv3.WithKeysOnly())).Kvs {
+			revisions = append(revisions, record.ModRevision)
+		}
+		go func() {
+			for range client.Watch(ctx, "key/", clientv3.WithPrefix()) {
+			}
+		}()
+	}
+	return func() {
+		at := caller + *callers*rand.Intn(len(revisions) / *callers)
+		isUnchanged := clientv3.Compare(clientv3.ModRevision(keyOf(at)), "=", revisions[at])
+		answer := must(client.Txn(ctx).If(isUnchanged).Then(clientv3.OpPut(keyOf(at), large)).Commit())
+		expect(answer.Succeeded)
+		revisions[at] = answer.Header.Revision
+	}
+}
 
 func main() {
 	endpoints := flag.String("endpoints", "", "URLs, with commas")
-	operation := flag.String("operation", "put", "put or get")
-	callers := flag.Int("callers", 64, "requests at once")
+	name := flag.String("workload", "put", "")
+	prepares := flag.Bool("prepare", false, "")
 	duration := flag.Duration("duration", 3*time.Second, "")
 	flag.Parse()
-	client, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 10 * time.Second})
-	if err != nil {
-		log.Fatal(err)
+	client = must(clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 10 * time.Second}))
+	if *prepares {
+		workloads[*name].prepare()
+		return
 	}
-	value := strings.Repeat("v", 256)
+	var requests []func()
+	for caller := range *callers {
+		requests = append(requests, workloads[*name].begin(caller))
+	}
+	// The caller begins to measure here.
+	fmt.Println("ready")
 	var count atomic.Int64
 	var group sync.WaitGroup
 	began := time.Now()
-	for range *callers {
+	for _, request := range requests {
 		group.Go(func() {
-			for time.Since(began) < *duration {
-				key := fmt.Sprintf("key/%05d", rand.Intn(10_000))
-				var err error
-				if *operation == "put" {
-					_, err = client.Put(context.Background(), key, value)
-				} else {
-					_, err = client.Get(context.Background(), key)
-				}
-				if err != nil {
-					log.Fatal(err)
-				}
-				count.Add(1)
+			for ; time.Since(began) < *duration; count.Add(1) {
+				request()
 			}
 		})
 	}
 	group.Wait()
 	fmt.Println(float64(count.Load())/time.Since(began).Seconds(), count.Load())
+}
+
+func keyOf(at int) string { return fmt.Sprintf("key/%06d", at) }
+
+func each(request func()) func(int) func() { return func(int) func() { return request } }
+
+func fill(count int, value string) func() {
+	return func() { inBatches(count, func(at int) clientv3.Op { return clientv3.OpPut(keyOf(at), value) }) }
+}
+
+func wear(count int, nameOf func(int) string) {
+	names := make([]string, count)
+	inBatches(count, func(at int) clientv3.Op { names[at] = nameOf(at); return clientv3.OpPut(names[at], "") })
+	inBatches(count, func(at int) clientv3.Op { return clientv3.OpDelete(names[at]) })
+}
+
+func inBatches(count int, operationOf func(int) clientv3.Op) {
+	for first := 0; first < count; first += 100 {
+		var operations []clientv3.Op
+		for at := first; at < first+100; at++ {
+			operations = append(operations, operationOf(at))
+		}
+		must(client.Txn(ctx).Then(operations...).Commit())
+	}
+}
+
+func expect(isRight bool) {
+	if !isRight {
+		log.Panic("the answer is wrong")
+	}
+}
+
+func must[Answer any](answer Answer, err error) Answer {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return answer
 }

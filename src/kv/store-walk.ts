@@ -1,0 +1,47 @@
+import type { Bytes } from "../lib/bytes.ts";
+import { successorOf } from "../lib/bytes.ts";
+import type { State } from "./state.ts";
+import type { AtSequence, StoreIterator, StoreIteratorOptions } from "./state-store.ts";
+
+/** Goes forward through the store's keys for a command, with tombstones. A step may have to wait for the disk. */
+export class StoreWalk {
+  /** It may be read after `arrive` has returned true. */
+  readonly iterator: StoreIterator;
+  readonly #waits: State["waits"];
+  /** What `arrive` has to do: nothing, step beyond `#key`, seek it, or seek beyond it because the step was cut short. */
+  #move: "none" | "next" | "seek" | "seek-next" = "seek";
+  #key: Bytes;
+
+  constructor(
+    { store, waits }: Pick<State, "store" | "waits">,
+    start: Bytes,
+    options?: AtSequence & StoreIteratorOptions,
+  ) {
+    this.iterator = store.newIterator({ showsDeletions: true, ...options });
+    this.#waits = waits;
+    this.#key = start;
+  }
+
+  /** The next `arrive` moves to the next key. */
+  leave(): void {
+    this.#key = this.iterator.key();
+    this.#move = "next";
+  }
+
+  /** Returns false if the command must pause and call this again. */
+  arrive(): boolean {
+    return this.#move === "none" || this.#waits.attempt(StoreWalk.#arrive, this);
+  }
+
+  close(): void {
+    this.iterator.close();
+  }
+
+  static #arrive(walk: StoreWalk): void {
+    if (walk.#move === "next") {
+      walk.#move = "seek-next";
+      walk.iterator.next();
+    } else walk.iterator.seek(walk.#move === "seek" ? walk.#key : successorOf(walk.#key));
+    walk.#move = "none";
+  }
+}

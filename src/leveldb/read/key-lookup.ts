@@ -1,0 +1,109 @@
+/** Reads of one key. They ask the layers, newest first, and read values only from the layer that answers. */
+import { pageBytes } from "../../env/tables/tables.ts";
+import { type Bytes, copyBetween, emptyBytes } from "../../lib/bytes.ts";
+import { hashKey } from "../key-hash.ts";
+import type { Memtable } from "../memtable/memtable.ts";
+import {
+  foldLife,
+  type KeyHead,
+  type KeyRecord,
+  type Life,
+  type WholeHead,
+  withLifetime,
+} from "../record.ts";
+import type { Run } from "../run/run.ts";
+import { ShownRow } from "./shown-row.ts";
+
+/** The memtables and runs of one state, newest first. Without a `stamp`, all writes of a memtable count. */
+export interface Layers {
+  readonly memory: readonly { readonly memtable: Memtable; readonly stamp?: number }[];
+  readonly runs: readonly Run[];
+}
+
+/** The version that `find` has found last. */
+const row = new ShownRow();
+
+/** Each function returns undefined for a missing key, and ignores versions above `sequence`. */
+export function valueIn(layers: Layers, key: Bytes, sequence: number, fillCache: boolean): Bytes | undefined {
+  const layer = find(layers, 0, key, sequence, "rows", fillCache);
+  return layer === -1 || row.isDeleted ? undefined : keptValue(layer < layers.memory.length);
+}
+
+export function recordIn(
+  layers: Layers,
+  key: Bytes,
+  sequence: number,
+  fillCache: boolean,
+): KeyRecord | undefined {
+  const layer = find(layers, 0, key, sequence, "rows", fillCache);
+  if (layer === -1 || row.isDeleted) return undefined;
+  const value = keptValue(layer < layers.memory.length);
+  const record = withLifetime({ value, created: 0, modified: row.modified, count: 0 }, row);
+  ({ created: record.created, count: record.count } = wholeLife(layers, layer, key, sequence, fillCache));
+  return record;
+}
+
+export function headIn(layers: Layers, key: Bytes, sequence: number): KeyHead | undefined {
+  return find(layers, 0, key, sequence, "heads", true) === -1 || row.isDeleted ? undefined : foundHead();
+}
+
+export function wholeHeadIn(layers: Layers, key: Bytes, sequence: number): WholeHead | undefined {
+  const layer = find(layers, 0, key, sequence, "heads", true);
+  if (layer === -1 || row.isDeleted) return undefined;
+  const head = foundHead();
+  const { created, count } = wholeLife(layers, layer, key, sequence, true);
+  return Object.assign(head, { created, count });
+}
+
+function foundHead(): KeyHead {
+  return { modified: row.modified, valueBytes: row.valueBytes, lease: row.lease, expires: row.expires };
+}
+
+/** Completes `created` and `count` of the found version with the versions in the layers below `layer`. */
+function wholeLife(layers: Layers, layer: number, key: Bytes, sequence: number, fillCache: boolean): Life {
+  let life: Life = { created: row.created, count: row.count, isComplete: row.isComplete };
+  for (let at = layer; !life.isComplete; ) {
+    at = find(layers, at + 1, key, sequence, "heads", fillCache);
+    if (at === -1) break;
+    const { created, count, isComplete, isDeleted, modified } = row;
+    life = foldLife(life, { created, count, isComplete, isTombstone: isDeleted, sequence: modified });
+  }
+  return life;
+}
+
+/** Points `row` at the first version in the layers from the number `from` on. Returns the number of its layer, or -1. */
+function find(
+  { memory, runs }: Layers,
+  from: number,
+  key: Bytes,
+  sequence: number,
+  reads: "rows" | "heads",
+  fillCache: boolean,
+): number {
+  for (let at = from; at < memory.length; at++) {
+    const { memtable, stamp } = memory[at]!;
+    const address = memtable.find(key, stamp, sequence);
+    if (address === -1) continue;
+    memtable.memory.readRow(address, row);
+    return at;
+  }
+  const hash = hashKey(key);
+  for (let at = Math.max(0, from - memory.length); at < runs.length; at++) {
+    const table = runs[at]!.tableOf(key, hash);
+    if (table === undefined) continue;
+    const section = reads === "rows" ? table.rows : table.heads;
+    const pointer = section.find(key, sequence, fillCache);
+    if (pointer === undefined) continue;
+    section.show(pointer, row);
+    return memory.length + at;
+  }
+  return -1;
+}
+
+/** Memtables and single pages are used again, so their bytes are copied. A larger block belongs to its reader. */
+function keptValue(isInMemtable: boolean): Bytes {
+  const { bytes, valueStart, valueEnd, valueBytes } = row;
+  if (isInMemtable || valueBytes <= pageBytes) return copyBetween(bytes, valueStart, valueEnd);
+  row.bytes = emptyBytes;
+  return bytes.subarray(valueStart, valueEnd);
+}

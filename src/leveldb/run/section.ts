@@ -1,0 +1,212 @@
+import { pageBytes, type Table as TableBlocks } from "../../env/tables/tables.ts";
+import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { TableFile } from "../manifest.ts";
+import { printableKey } from "../printable-key.ts";
+import type { ShownRow } from "../read/shown-row.ts";
+import { isTombstoneRecord, readStored } from "../record.ts";
+import { checkBlock, openBlock, type RowBlock, RowPointer } from "./block.ts";
+import type { BlockCache } from "./block-cache.ts";
+import { BlockIndex, sharedBytesOf } from "./block-index.ts";
+import type { BlocksAhead } from "./blocks-ahead.ts";
+import { readHead, seedOfHeads } from "./heads.ts";
+import { rowsOf } from "./packed-block.ts";
+import type { TableFooter } from "./table-footer.ts";
+
+/**
+ * A reusable buffer for a block that is read for a single-key lookup and will not be cached. All tables of a thread share
+ * it.
+ */
+const sharedPage = new Uint8Array(pageBytes);
+const lendSharedPage = (): Bytes => sharedPage;
+
+/** What a section needs of its `Table`. */
+interface SectionOwner {
+  readonly file: TableFile;
+  readonly footer: TableFooter;
+  decoding<T>(run: () => T): T;
+  damaged(what: string, cause?: unknown): Error;
+}
+
+/** The sorted blocks of one file that hold its rows, or those that hold its heads. Here they are numbered from 0. */
+export class Section {
+  readonly table: SectionOwner;
+  readonly blocks: number;
+  readonly #file: TableBlocks;
+  readonly #cache: BlockCache | undefined;
+  readonly #hasHeads: boolean;
+  /** The number of its first block in the file. */
+  readonly #first: number;
+  readonly #seed: number;
+  readonly #index: BlockIndex;
+  /** Scratch row pointer, reused by every lookup to avoid an allocation. */
+  readonly #pointer = new RowPointer(emptyBytes);
+
+  /** Reads the index. Throws CORRUPTION if it is damaged. */
+  constructor(table: SectionOwner, file: TableBlocks, cache: BlockCache | undefined, kind: "rows" | "heads") {
+    const { number, smallest, largest, headBlocks = 0 } = table.file;
+    const { dataBlocks } = table.footer;
+    this.table = table;
+    this.#file = file;
+    this.#cache = cache;
+    this.#hasHeads = kind === "heads";
+    this.#first = this.#hasHeads ? dataBlocks + 2 : 0;
+    this.#seed = this.#hasHeads ? seedOfHeads(number) : number;
+    this.blocks = this.#hasHeads ? headBlocks : dataBlocks;
+    const indexAt = this.#hasHeads ? this.#first + headBlocks : dataBlocks + 1;
+    const readIndex = (): BlockIndex =>
+      new BlockIndex(openBlock(file.block(indexAt), this.#seed, indexAt), sharedBytesOf(smallest, largest));
+    this.#index = table.decoding(readIndex);
+    if (this.#index.blocks !== this.blocks)
+      throw table.damaged(`its index is of ${this.#index.blocks} blocks, not ${this.blocks}`);
+  }
+
+  get indexBytes(): number {
+    return this.#index.bytes;
+  }
+
+  /** Makes `row` show the row at `pointer`, without a copy. */
+  show({ bytes, keyStart, keyEnd, recordEnd, sequence }: RowPointer, row: ShownRow): void {
+    row.bytes = bytes;
+    row.keyStart = keyStart;
+    row.keyEnd = keyEnd;
+    row.modified = sequence;
+    try {
+      readStored(bytes, keyEnd, recordEnd, row);
+      if (this.#hasHeads) readHead(bytes, row);
+    } catch (error) {
+      throw error instanceof DecodeError ? this.table.damaged(error.message, error) : error;
+    }
+  }
+
+  /**
+   * Returns the newest version of `key` at or below `sequence`, in a buffer that the next read of any table may overwrite.
+   * For damaged data, throws CORRUPTION and names the key.
+   */
+  find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
+    try {
+      const row = this.#find(key, sequence, fillCache);
+      // `isTombstoneRecord` throws if the record's header is damaged. Call it here, where the error can still name the file.
+      if (row !== undefined) isTombstoneRecord(row.bytes, row.keyEnd, row.recordEnd);
+      return row;
+    } catch (thrown) {
+      const error = thrown instanceof DecodeError ? this.table.damaged(thrown.message, thrown) : thrown;
+      if (!(error instanceof KvraftError && error.code === "CORRUPTION")) throw error;
+      throw new KvraftError("CORRUPTION", `Cannot read the key ${printableKey(key)}: ${error.message}`, {
+        cause: error,
+      });
+    }
+  }
+
+  /** Returns a block of rows, from the cache if possible. With `fillCache`, a block from the file goes into the cache. */
+  rows(block: number, fillCache = true): RowBlock {
+    const cached = this.#cache?.get(this.table.file.number, this.#first + block);
+    if (cached !== undefined) return cached;
+    const rows = this.#checkRows(block, this.#file.block(this.#first + block));
+    if (fillCache) this.#cache?.add(this.table.file.number, this.#first + block, rows);
+    return rows;
+  }
+
+  /**
+   * Returns a block for a sequential scan, using read-ahead. The block is not added to the cache, so that scans do not
+   * evict the blocks of point reads.
+   */
+  rowsAhead(block: number, ahead: BlocksAhead): RowBlock {
+    const cached = this.#cache?.get(this.table.file.number, this.#first + block);
+    return (
+      cached ?? this.#checkRows(block, ahead.read(this.#file, this.#first + block, this.#first + this.blocks))
+    );
+  }
+
+  /**
+   * Returns the index of the first row in `block` at or after (`key`, `sequence`); `block.count` if there is none.
+   * Overwrites `pointer`.
+   */
+  lowerBound(block: RowBlock, pointer: RowPointer, key: Bytes, sequence: number): number {
+    let from = 0;
+    let to = block.count;
+    while (from < to) {
+      const middle = (from + to) >>> 1;
+      this.load(pointer, block, middle);
+      if (pointer.isBefore(key, sequence)) from = middle + 1;
+      else to = middle;
+    }
+    return from;
+  }
+
+  load(pointer: RowPointer, block: RowBlock, row: number): void {
+    try {
+      pointer.load(block, row);
+    } catch (error) {
+      throw error instanceof DecodeError ? this.table.damaged(error.message, error) : error;
+    }
+  }
+
+  /**
+   * Returns the number of the block in which a search for (`key`, `sequence`) should start. The first row at or after
+   * (`key`, `sequence`) is either in that block, or is the first row of the next block. For a key outside the file's range,
+   * returns the first or the last block. `pointer` is scratch space and may be overwritten.
+   */
+  blockOf(key: Bytes, sequence = Infinity, pointer = this.#pointer, fillCache = false): number {
+    if (compareBytes(key, this.table.file.smallest) < 0) return 0;
+    if (compareBytes(key, this.table.file.largest) > 0) return this.blocks - 1;
+    return this.#blockOf(key, sequence, pointer, fillCache);
+  }
+
+  #blockOf(key: Bytes, sequence: number, pointer: RowPointer, fillCache: boolean): number {
+    let from = this.#index.blockOf(key);
+    if (sequence === Infinity) return from;
+    // The versions of one key may span many blocks. Find the block for `sequence` with a binary search that compares with
+    // the last row of each block.
+    let to = this.#index.lastBlockOf(key);
+    while (from < to) {
+      const middle = (from + to) >>> 1;
+      const block = this.rows(middle, fillCache);
+      this.load(pointer, block, block.count - 1);
+      if (pointer.isBefore(key, sequence)) from = middle + 1;
+      else to = middle;
+    }
+    return from;
+  }
+
+  #checkRows(block: number, bytes: Bytes): RowBlock {
+    try {
+      checkBlock(bytes, this.#seed, this.#first + block);
+      return rowsOf(bytes);
+    } catch (error) {
+      throw error instanceof DecodeError ? this.table.damaged(error.message, error) : error;
+    }
+  }
+
+  #find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
+    const pointer = this.#pointer;
+    let at = this.#blockOf(key, sequence, pointer, fillCache);
+    let block = this.#borrowRows(at, fillCache);
+    let row = this.lowerBound(block, pointer, key, sequence);
+    if (row === block.count) {
+      if (++at === this.blocks) return undefined;
+      block = this.#borrowRows(at, fillCache);
+      row = 0;
+    }
+    this.load(pointer, block, row);
+    return pointer.compareKey(key) === 0 && pointer.sequence <= sequence ? pointer : undefined;
+  }
+
+  /**
+   * Returns a block of rows, from the cache if possible. The block may be in a reused buffer, so it is valid only until the
+   * next `#borrowRows` call on any table.
+   */
+  #borrowRows(block: number, fillCache: boolean): RowBlock {
+    const { number } = this.table.file;
+    const place = this.#first + block;
+    const cached = this.#cache?.borrow(number, place);
+    if (cached !== undefined) return cached;
+    const page = fillCache ? this.#cache?.admit(number, place) : undefined;
+    const bytes = this.#file.blocks(place, 1, page === undefined ? lendSharedPage : () => page)[0]!;
+    const rows = this.#checkRows(block, bytes);
+    if (page !== undefined)
+      this.#cache?.add(number, place, rows, rows.bytes.length > pageBytes ? undefined : page);
+    return rows;
+  }
+}

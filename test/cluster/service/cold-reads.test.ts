@@ -1,0 +1,69 @@
+import { expect, test } from "bun:test";
+import { World } from "../server/world.ts";
+
+// Goal: a read that waits for the disk holds up nobody but its own client, and the commands behind its own command.
+// Method: whole servers in memory, whose reads of tables end when the test says so.
+
+const textOf = (at) => `${at}`.repeat(3000).slice(0, 3000);
+
+async function started() {
+  const world = new World(3);
+  world.start();
+  const client = world.client(60_000);
+  for (let at = 0; at < 20; at++) await world.wait(client.put(`cold/${at}`, textOf(at)));
+  for (const machine of world.machines) await machine.stop();
+  world.start();
+  await world.wait(client.put("warm", "1"));
+  const fetches = [];
+  for (const { tables } of world.machines) tables.fetchLater = (fetch) => fetches.push(fetch) > 0;
+  /** Lets the disks answer until the promise is settled. */
+  const withDisks = async (promise) => {
+    let isSettled = false;
+    promise.finally(() => (isSettled = true));
+    while (!isSettled) {
+      fetches.shift()?.();
+      await world.run(1);
+    }
+    return promise;
+  };
+  return { world, client, fetches, withDisks };
+}
+
+async function firstEvents(watch, count) {
+  const values = [];
+  for await (const { events } of watch) if (values.push(events[0].record.value.length) === count) break;
+  return values;
+}
+
+test.each([
+  ["get", (client) => client.get("cold/7"), textOf(7)],
+  ["count", (client) => client.count({ prefix: "cold/" }), 20],
+  ["scan", async (client) => (await Array.fromAsync(client.scan({ prefix: "cold/" }))).length, 20],
+  ["watch", (client) => firstEvents(client.watch({ prefix: "cold/", from: 2 }), 20), Array(20).fill(3000)],
+])("a cold %s waits alone", async (_, ask, wanted) => {
+  const { world, client, fetches, withDisks } = await started();
+  const [other, leader] = [world.client(60_000), world.leader];
+  const cold = ask(other);
+  await world.until(() => fetches.length > 0, "the read is cold");
+  await world.run(900);
+  await world.wait(client.put("warm", "2"));
+  expect(await world.wait(client.get("warm"))).toBe("2");
+  expect(await withDisks(cold)).toEqual(wanted);
+  expect(world.leader).toBe(leader);
+  await world.stop();
+});
+
+test("while a command waits for the disk, the loop goes on, and later commands keep their order", async () => {
+  const { world, client, fetches, withDisks } = await started();
+  const leader = world.leader;
+  const done = Promise.all([
+    client.delete("cold/3"),
+    client.putIfAbsent("cold/3", "new"),
+    client.putIfAbsent("cold/19", "new"),
+  ]);
+  await world.until(() => fetches.length === 3, "each member waits");
+  await world.run(900);
+  expect([world.leader, fetches.length]).toEqual([leader, 3]);
+  expect(await withDisks(done)).toEqual([true, true, false]);
+  await world.stop();
+});

@@ -1,0 +1,17 @@
+import { expect, test } from "bun:test";
+import { KeyCount } from "../../../src/replica/key-count.ts";
+import { put, TimedReplica } from "../kv/timed-replica.ts";
+import { ManualClock } from "../rpc/memory-net.ts";
+
+test("few keys are counted at once, and many in the background", () => {
+  const [replica, clock] = [new TimedReplica(5), new ManualClock()];
+  const keys = new KeyCount(clock, replica.machine);
+  expect(keys.ask()).toBe(0);
+  replica.run(put(""), put("a"));
+  expect(keys.ask()).toBe(2);
+  replica.run(...Array.from({ length: 9000 }, (_, at) => put(`k${at}`)));
+  expect(keys.ask()).toBe(2);
+  clock.run(1000);
+  expect(keys.ask()).toBe(9002);
+  replica.db.close();
+});
