@@ -110,7 +110,11 @@ async function compare(name) {
 const rows = [];
 for (const name of namesOption("ONLY", Object.keys(workloads))) {
   console.error(`Measuring ${name}`);
-  rows.push(await compare(name).finally(cleanUp));
+  try {
+    rows.push(await compare(name));
+  } finally {
+    await cleanUp();
+  }
 }
 const ofSide = (side) => [`${side} µs`, "etcd's µs / these", "rate / etcd's"];
 printTable(["", "callers", "etcd per s", "etcd µs", ...ofSide("native"), ...ofSide("etcd port")], rows);
