@@ -12,3 +12,14 @@ export function plainYaml(text: string): string {
   if (hasBlock || /^[ \t]* [^\s#]/m.test(spaced) || !/(: *|^- .*)\n\t/m.test(spaced)) return spaced;
   return spaced.replaceAll(/^\t+/gm, (tabs) => "  ".repeat(tabs.length));
 }
+
+/** The parser often blames something else, or the line before, when a tab indents a line. */
+export function yamlProblem(
+  lines: readonly string[],
+  line: number,
+  message: string,
+): { line: number; problem: string } {
+  const at = lines.slice(line - 1, line + 1).findIndex((each) => /^ *\t\s*[^\s#]/.test(each));
+  const cause = at === -1 ? message : "Tabs are not allowed as indentation";
+  return { line: line + Math.max(0, at), problem: `not valid YAML: ${cause}` };
+}

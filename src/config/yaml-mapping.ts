@@ -14,7 +14,7 @@ import {
 import { KvraftError } from "../lib/error.ts";
 import { abridged, withoutControls } from "../lib/text.ts";
 import { GivenSettings, variableOf } from "./given-settings.ts";
-import { plainYaml } from "./plain-yaml.ts";
+import { plainYaml, yamlProblem } from "./plain-yaml.ts";
 import { suggest } from "./suggest.ts";
 import { hasTooManyParts, yamlPartsMax } from "./yaml-size.ts";
 
@@ -112,15 +112,19 @@ export function parseMapping(
     problems.add(1, "", `more than ${yamlPartsMax} words and marks`, wanted);
     problems.throwIfAny();
   }
+  const plain = plainYaml(text);
   // Turn off the YAML library's check for duplicate keys. `Mapping` does that check, and gives a better error, which
   // includes the line where the key first occurred.
-  const document = parseDocument(plainYaml(text), {
+  const document = parseDocument(plain, {
     lineCounter: lines,
     prettyErrors: false,
     uniqueKeys: false,
   });
-  for (const error of [...document.errors, ...document.warnings])
-    problems.addText(lines.linePos(error.pos[0]).line, `not valid YAML: ${error.message}`);
+  const plainLines = plain.split("\n");
+  for (const error of [...document.errors, ...document.warnings]) {
+    const { line, problem } = yamlProblem(plainLines, lines.linePos(error.pos[0]).line, error.message);
+    problems.addText(line, problem);
+  }
   problems.throwIfAny();
   const source: Source = {
     anchored: anchoredNodes(document),

@@ -1,6 +1,6 @@
 /** Reads YAML: a mapping with a member for each key, or a list of records. */
 import type * as Yaml from "yaml";
-import { plainYaml } from "../../config/plain-yaml.ts";
+import { plainYaml, yamlProblem } from "../../config/plain-yaml.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
@@ -74,11 +74,18 @@ class PieceParser {
       throw tooLong(first);
     const lineCounter = new LineCounter();
     const lineAt = (offset = 0) => first - 1 + lineCounter.linePos(offset).line;
+    const plain = plainYaml(text);
     const options = { lineCounter, prettyErrors: false, uniqueKeys: false };
-    for (const { contents, errors, warnings } of parseAllDocuments(plainYaml(text), options)) {
+    for (const { contents, errors, warnings } of parseAllDocuments(plain, options)) {
       const [error] = [...errors, ...warnings];
-      if (error !== undefined)
-        throw new DamagedLine(lineAt(error.pos[0]), `not valid YAML: ${abridged(error.message, 200)}`);
+      if (error !== undefined) {
+        const found = yamlProblem(
+          plain.split("\n"),
+          lineCounter.linePos(error.pos[0]).line,
+          abridged(error.message, 200),
+        );
+        throw new DamagedLine(first - 1 + found.line, found.problem);
+      }
       const line = lineAt(contents?.range[0]);
       if (isSeq(contents)) for (const item of contents.items) yield this.#record(item, lineAt(item.range[0]));
       else if (isMap(contents)) {

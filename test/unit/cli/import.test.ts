@@ -166,6 +166,7 @@ test.each<[string | Bytes, string, ...string[]]>([
     "--from",
     "41",
   ],
+  ["- key: a\n\tvalue: b\n  ttl: 5s\n", "line 2: not valid YAML: Tabs are not allowed"],
   ["A=b: c\n", "--format env or --format yaml"],
   ['\nA="open\nB=1\n', 'line 2: the quote " is not closed'],
   ["just words\n", 'found "just words", wanted JSON'],

@@ -130,6 +130,13 @@ http: {listen: ":9001"}
     await expect(configOf("me: 0\nservers: [0.0.0.0:7001]")).rejects.toThrow("s.yml:2: servers[0].ip");
   });
 
+  test("may be indented with tabs, but not with both tabs and spaces", async () => {
+    expect((await configOf(`${start}history:\n\tage: 2s\n`)).history.ageMs).toBe(2000);
+    await expect(configOf("me: 0\nservers:\n\t- ip: a\n    port: 1\n")).rejects.toThrow(
+      "s.yml:3: not valid YAML: Tabs",
+    );
+  });
+
   test("of a client lists its servers as text", async () => {
     const world = new World();
     world.files.set("c.yml", toUtf8("servers:\n  - db1:7001\n"));
