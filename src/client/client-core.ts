@@ -11,6 +11,7 @@ import { ExpectedCluster } from "../rpc/expected-cluster.ts";
 import { noId } from "../rpc/hello.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { checkClusterId, checkEnds, checkTimeout } from "./arguments/given-options.ts";
+import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
 import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs, olderClusterMs } from "./client-limits.ts";
@@ -52,6 +53,7 @@ export class ClientCore {
   #olderUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(given: readonly ClientEnd[], options: KVClientOptions) {
+    checkOptions("make a client", options, optionsOf.client);
     // Clients share no connection: it has one login, and either client would close it for both.
     const ends = checkEnds(given).map((end) => (end.isUsed ? end.twin() : end));
     const env = options.env ?? realClientEnv();

@@ -74,4 +74,6 @@ export interface ClientEnv {
   readonly net: Dialer;
   /** Returns a unique string on each call. Session names and lease ids are made from it. Default: `nanoid`. */
   readonly newName?: () => string;
+  /** Returns the value of the key of a lock, which tells who holds it. Without this function, the value is empty. */
+  readonly holder?: () => string;
 }

@@ -2,10 +2,11 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
-import { type GivenBytes, keepBytes } from "./arguments/given-bytes.ts";
+import { bytesOf, type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
 import { givesLifetime } from "./arguments/given-lifetime.ts";
-import { checkRevision } from "./arguments/given-numbers.ts";
-import { type GivenRange, rangeToDelete } from "./arguments/given-range.ts";
+import { checkI64, checkRevision } from "./arguments/given-numbers.ts";
+import { type GivenRange, isRange, keyOf, rangeToDelete } from "./arguments/given-range.ts";
+import { checkOptions, optionsOf, refusalOf } from "./arguments/unknown-options.ts";
 import {
   abortable,
   type CallOptions,
@@ -14,6 +15,7 @@ import {
   type WriteOptions,
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
+import { jsonOf, parseJson } from "./json-values.ts";
 import { KVError } from "./kv-error.ts";
 import {
   type RangeOptions,
@@ -23,10 +25,15 @@ import {
   type VersionsOptions,
 } from "./reads/range-reads.ts";
 import type { Scan } from "./reads/scan.ts";
-import type { KeyVersion, ScannedRecord } from "./reads/scanned-record.ts";
+import {
+  type FoundRecord,
+  type KeyVersion,
+  RecordOfKey,
+  type ScannedRecord,
+} from "./reads/scanned-record.ts";
 import { readStale, type Stale, type StaleOptions } from "./reads/stale-read.ts";
-import type { KeyRecord } from "./remaining-time.ts";
-import { type BatchChange, CompoundWrites, readRevision } from "./writes/compound-writes.ts";
+import { type BatchChange, CompoundWrites, readRevision, transactionOf } from "./writes/compound-writes.ts";
+import { runWithLifetime } from "./writes/default-lifetime.ts";
 import { readKept, readRecord, readText } from "./writes/kept-value.ts";
 import { deleteRange } from "./writes/range-deletion.ts";
 import { exactText, type NextValue, ReadThenWrite } from "./writes/read-then-write.ts";
@@ -44,7 +51,7 @@ export class KeyClient {
     this.#core = core;
     this.#ranges = new RangeReads(core.reads, timeoutMs);
     this.#compound = new CompoundWrites(send);
-    const getRecord = (key: Bytes, options: CallOptions) => this.getRecord(key, options);
+    const getRecord = (key: Bytes, options: CallOptions) => this.#read(key, withLife, readRecord, options);
     this.#readThenWrite = new ReadThenWrite({ clock: env.clock, send, getRecord, newName, timeoutMs });
   }
 
@@ -53,23 +60,38 @@ export class KeyClient {
    * U+FFFD. Rejects with a KVError, whose outcome is `not-done` or `refused`.
    */
   get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
+    const refusal = refusalOf("get", options, optionsOf.get);
+    if (refusal !== undefined) return refusal;
     if (options.revision !== undefined) return this.#getAt(key, options).then((record) => record?.valueText);
     return this.#read(key, 0, readText, options);
   }
 
   /** Returns the value of a key as bytes, or undefined when the key does not exist. Rejects as `get` does. */
   getBytes(key: GivenBytes, options: ReadOptions = {}): Promise<Bytes | undefined> {
+    const refusal = refusalOf("get", options, optionsOf.get);
+    if (refusal !== undefined) return refusal;
     if (options.revision !== undefined) return this.#getAt(key, options).then((record) => record?.value);
     return this.#read(key, 0, readKept, options);
+  }
+
+  /**
+   * Returns the parsed JSON value of a key, or undefined when the key does not exist. Nothing checks that it is a `Value`.
+   * Rejects as `get` does, or with the code `NotJson`.
+   */
+  async getJson<Value = unknown>(key: GivenBytes, options: ReadOptions = {}): Promise<Value | undefined> {
+    const bytes = await this.getBytes(key, options);
+    return bytes === undefined ? undefined : (parseJson(bytes) as Value);
   }
 
   /**
    * Returns a key's value with its metadata, such as the revisions at which the key was created and last changed. Returns
    * undefined when the key does not exist. Rejects as `get` does.
    */
-  getRecord(key: GivenBytes, options: ReadOptions = {}): Promise<KeyRecord | undefined> {
+  getRecord(key: GivenBytes, options: ReadOptions = {}): Promise<FoundRecord | undefined> {
+    const refusal = refusalOf("get", options, optionsOf.get);
+    if (refusal !== undefined) return refusal;
     if (options.revision !== undefined) return this.#getAt(key, options);
-    return this.#read(key, withLife, readRecord, options);
+    return this.#read(key, withLife, readFound, options);
   }
 
   /**
@@ -77,7 +99,7 @@ export class KeyClient {
    * key. Rejects as `get` does.
    */
   getMany(keys: Iterable<GivenBytes>, options: ReadOptions = {}): Promise<(ScannedRecord | undefined)[]> {
-    return this.#ranges.getMany(keys, options);
+    return refusalOf("get", options, optionsOf.get) ?? this.#ranges.getMany(keys, options);
   }
 
   /**
@@ -92,12 +114,16 @@ export class KeyClient {
    * for await (const { keyText, valueText } of client.scan({ prefix: "user/" })) console.log(keyText, valueText);
    */
   scan(options: ScanOptions = {}): Scan<ScannedRecord> {
+    if (isRange(options)) checkOptions("scan", options, optionsOf.scan);
     return this.#ranges.scan(options);
   }
 
   /** Counts the keys of a range. A large range takes several requests, each with the full timeout. Rejects as `get` does. */
   count(options: RangeOptions = {}): Promise<number> {
-    return this.#ranges.count(options);
+    return (
+      (isRange(options) ? refusalOf("count", options, optionsOf.count) : undefined) ??
+      this.#ranges.count(options)
+    );
   }
 
   /**
@@ -105,6 +131,7 @@ export class KeyClient {
    * newer versions. Iterate over the result with `for await`.
    */
   versions(key: GivenBytes, options: VersionsOptions = {}): Scan<KeyVersion> {
+    checkOptions("read the versions", options, optionsOf.versions);
     return this.#ranges.versions(key, options);
   }
 
@@ -116,14 +143,21 @@ export class KeyClient {
    * Rejects with a KVError. The code `ErrStale` (outcome `refused`) means that servers answered, but none could guarantee
    * `maxAgeMs`. All other failures have the outcome `not-done`.
    */
-  async getStale(key: GivenBytes, options: StaleOptions = {}): Promise<Stale<KeyRecord>> {
+  async getStale(key: GivenBytes, options: StaleOptions = {}): Promise<Stale<FoundRecord>> {
+    checkOptions("get", options, optionsOf.getStale);
     const kept = keepBytes("key", key);
     this.#core.checkOpen("get");
     const { clock } = this.#core.env;
     const deadlineMs = clock.monotonicMs() + timeoutOf(options, this.#core.timeoutMs);
     return abortable(options.signal, "get", (resolve, reject) => {
       const deadline = { leftMs: () => deadlineMs - clock.monotonicMs() };
-      readStale(this.#core.search.ends, kept, readRecord, options, deadline).then(resolve, reject);
+      readStale(
+        this.#core.search.ends,
+        kept,
+        (payload, head) => readFound(payload, head, kept),
+        options,
+        deadline,
+      ).then(resolve, reject);
       return () => reject(new KVError("not-done", "Aborted", "Cannot get: the call was aborted"));
     });
   }
@@ -137,6 +171,8 @@ export class KeyClient {
    * lease that the key had.
    */
   put(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<number> {
+    const refusal = refusalOf("put", options, optionsOf.put);
+    if (refusal !== undefined) return refusal;
     if (options.whileHeld !== undefined || givesLifetime(options))
       return this.#compound.put(key, value, options);
     const change = () =>
@@ -144,8 +180,15 @@ export class KeyClient {
     return this.#core.write("put", change, readRevision, options);
   }
 
+  /** Does the same as `put` with the JSON text of `value`. Rejects with TypeError if JSON cannot hold the value. */
+  async putJson(key: GivenBytes, value: unknown, options: PutOptions = {}): Promise<number> {
+    return this.put(key, jsonOf(value), options);
+  }
+
   /** Removes a key. Resolves with true when the key existed, and with false when it did not. Rejects as `put` does. */
   delete(key: GivenBytes, options: WriteOptions = {}): Promise<boolean> {
+    const refusal = refusalOf("delete", options, optionsOf.delete);
+    if (refusal !== undefined) return refusal;
     if (options.whileHeld !== undefined) return this.#compound.delete(key, options);
     return this.#core.write(
       "delete",
@@ -160,17 +203,22 @@ export class KeyClient {
    * key does not exist. Rejects as `put` does.
    */
   expire(key: GivenBytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
-    return this.#compound.expire(key, ttlMs, options);
+    return (
+      refusalOf("set the time to live", options, optionsOf.write) ??
+      this.#compound.expire(key, ttlMs, options)
+    );
   }
 
   /** Removes the time to live of a key. Its value and its lease stay. Resolves and rejects as `expire` does. */
   persist(key: GivenBytes, options: WriteOptions = {}): Promise<boolean> {
-    return this.#compound.persist(key, options);
+    return (
+      refusalOf("remove the time to live", options, optionsOf.write) ?? this.#compound.persist(key, options)
+    );
   }
 
   /** Creates a key only if it does not exist yet, and resolves with whether it did so. Rejects as `put` does. */
   putIfAbsent(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<boolean> {
-    return this.#compound.putIfAbsent(key, value, options);
+    return refusalOf("put", options, optionsOf.put) ?? this.#compound.putIfAbsent(key, value, options);
   }
 
   /**
@@ -183,7 +231,9 @@ export class KeyClient {
     value: GivenBytes,
     options: PutOptions = {},
   ): Promise<boolean> {
-    return this.#compound.compareAndSet(key, expected, value, options);
+    return (
+      refusalOf("put", options, optionsOf.put) ?? this.#compound.compareAndSet(key, expected, value, options)
+    );
   }
 
   /**
@@ -196,28 +246,33 @@ export class KeyClient {
     revision: number,
     options: PutOptions = {},
   ): Promise<boolean> {
-    return this.#compound.putIfRevision(key, value, revision, options);
+    return (
+      refusalOf("put", options, optionsOf.put) ?? this.#compound.putIfRevision(key, value, revision, options)
+    );
   }
 
   /**
    * Adds `by` to a key's value, and resolves with the sum. The value is a signed 64-bit integer, stored as decimal text. A
-   * missing key counts as 0.
+   * missing key counts as 0. The key keeps its time to live and its lease; if it has neither, it gets those of `options`.
    *
    * Rejects as `put` does. Also rejects if the value is not such an integer (`ErrNotNumber`), or if the sum does not fit
    * (`ErrOverflow`). In these two cases the key is unchanged, but the error's `outcome` is `done`, because the servers ran
    * the call.
    */
-  increment(key: GivenBytes, by: bigint | number = 1, options: WriteOptions = {}): Promise<bigint> {
+  increment(key: GivenBytes, by: bigint | number = 1, options: PutOptions = {}): Promise<bigint> {
+    const refusal = refusalOf("increment", options, optionsOf.put);
+    if (refusal !== undefined) return refusal;
+    if (givesLifetime(options)) return this.#incrementWithLifetime(key, by, options);
     return this.#compound.increment(key, by, options);
   }
 
   /**
    * Puts and deletes several keys atomically: other programs see all changes or none. Resolves with the revision of the
-   * changes. If a key appears more than once, its last change wins. At most 10,000 changes are possible. Rejects as `put`
-   * does.
+   * changes. If a key appears more than once, its last change wins. At most 10,000 changes are possible. A put without
+   * a lifetime gets that of `options`. Rejects as `put` does.
    */
-  batch(changes: Iterable<BatchChange>, options: WriteOptions = {}): Promise<number> {
-    return this.#compound.batch(changes, options);
+  batch(changes: Iterable<BatchChange>, options: PutOptions = {}): Promise<number> {
+    return refusalOf("write the batch", options, optionsOf.put) ?? this.#compound.batch(changes, options);
   }
 
   /**
@@ -228,26 +283,27 @@ export class KeyClient {
    * call to delete the rest.
    */
   async deleteRange(range: GivenRange, options: WriteOptions = {}): Promise<number> {
+    checkOptions("delete the range", options, optionsOf.deleteRange);
     return deleteRange(this.#core.send, this.#ranges, rangeToDelete(range), options);
   }
 
   /**
    * Moves the value of the key `from` to the key `to`, atomically. Resolves with false, and changes nothing, when `from`
    * does not exist, or when `to` exists and `overwrite` is not true. The time to live and the lease move with the value.
-   * Rejects as `put` does.
+   * If it has neither, it gets those of `options`. Rejects as `put` does.
    */
   rename(
     from: GivenBytes,
     to: GivenBytes,
-    options: WriteOptions & { readonly overwrite?: boolean } = {},
+    options: PutOptions & { readonly overwrite?: boolean } = {},
   ): Promise<boolean> {
-    return this.#readThenWrite.rename(from, to, options);
+    return refusalOf("rename", options, optionsOf.rename) ?? this.#readThenWrite.rename(from, to, options);
   }
 
   /**
    * Atomically replaces a key's value with `next(value)`. Resolves with the revision of the write. `next` gets the value
    * as text. A value that is not UTF-8 text is refused with the code `NotText`: use `updateBytes` for it. The key keeps
-   * its time to live and its lease.
+   * its time to live and its lease; if it has neither, it gets those of `options`.
    *
    * When another program changes the key meanwhile, the client calls `next` again with the newer value, until the time
    * limit has passed. `next` gets undefined when the key does not exist. If `next` returns undefined, the key is deleted.
@@ -256,13 +312,18 @@ export class KeyClient {
    * @example
    * await client.update("visits", (value) => `${Number(value ?? 0) + 1}`);
    */
-  update(key: GivenBytes, next: NextValue, options: WriteOptions = {}): Promise<number> {
-    return this.#readThenWrite.update(key, exactText, next, options);
+  update(key: GivenBytes, next: NextValue, options: PutOptions = {}): Promise<number> {
+    return (
+      refusalOf("update", options, optionsOf.put) ?? this.#readThenWrite.update(key, exactText, next, options)
+    );
   }
 
   /** Does the same as `update`, but `next` gets the value as bytes. */
-  updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: WriteOptions = {}): Promise<number> {
-    return this.#readThenWrite.update(key, (value) => value, next, options);
+  updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions = {}): Promise<number> {
+    return (
+      refusalOf("update", options, optionsOf.put) ??
+      this.#readThenWrite.update(key, (value) => value, next, options)
+    );
   }
 
   /**
@@ -270,7 +331,8 @@ export class KeyClient {
    * builder to run the transaction. All changes have one revision, and other programs see all of them or none.
    *
    * A false condition is not an error: the result's `isTrue` says which branch ran. Rejects as `put` does. If the option
-   * `whileHeld` names a lock that is no longer held, neither `then` nor `else` runs.
+   * `whileHeld` names a lock that is no longer held, neither `then` nor `else` runs. A lifetime in `options` is for
+   * each written key that has none of its own.
    *
    * @example
    * const { isTrue, results } = await client
@@ -279,7 +341,8 @@ export class KeyClient {
    *   .then(operations.put("door", "closed"), operations.add("visits", 1))
    *   .else(operations.get("door"));
    */
-  transaction(options: WriteOptions = {}): NewTransaction {
+  transaction(options: PutOptions = {}): NewTransaction {
+    checkOptions("make the transaction", options, optionsOf.put);
     return new NewTransaction(this.#core.send, options);
   }
 
@@ -289,6 +352,7 @@ export class KeyClient {
    * `put` does, or with `ErrRevision` if `revision` is already discarded or does not exist yet.
    */
   async compact(revision?: number, options: CallOptions = {}): Promise<number> {
+    checkOptions("compact the history", options, optionsOf.compact);
     const change = { type: "compact", revision: checkRevision(revision) } as const;
     return this.#core.send("compact the history", change, (payload) => payload.varint(), options);
   }
@@ -296,21 +360,27 @@ export class KeyClient {
   #read<T>(
     key: GivenBytes,
     flags: number,
-    decode: (payload: ByteReader, head: AnswerHead) => T,
+    decode: (payload: ByteReader, head: AnswerHead, key: KeptBytes) => T,
     options: CallOptions,
   ): Promise<T | undefined> {
     return abortable(options.signal, "get", (resolve, reject) => {
+      const kept = keepBytes("key", key);
       const read = this.#core.reads.read<T>({
         name: "get",
-        key: keepBytes("key", key),
+        key: kept,
         flags,
-        decode,
+        decode: (payload, head) => decode(payload, head, kept),
         timeoutMs: timeoutOf(options, this.#core.timeoutMs),
         resolve,
         reject,
       });
       return () => this.#core.reads.abort(read);
     });
+  }
+
+  async #incrementWithLifetime(key: GivenBytes, by: bigint | number, options: PutOptions): Promise<bigint> {
+    const asked = transactionOf([], [{ type: "add", key: keyOf(key), by: checkI64(by) }]);
+    return (await runWithLifetime(this.#core.send, "increment", asked, options)).results[0]!.sum!;
   }
 
   async #getAt(key: GivenBytes, options: ReadOptions): Promise<ScannedRecord | undefined> {
@@ -324,4 +394,8 @@ export class KeyClient {
  */
 function readTrue(): boolean {
   return true;
+}
+
+function readFound(payload: ByteReader, head: AnswerHead, key: KeptBytes): FoundRecord {
+  return new RecordOfKey(bytesOf(key), readRecord(payload, head));
 }

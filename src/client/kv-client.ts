@@ -14,13 +14,14 @@
 
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import { type Address, parseAddress } from "../lib/address.ts";
-import type { ClientEnd } from "../rpc/client-end.ts";
+import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
-import { checkAddress } from "./arguments/given-options.ts";
-import type { GivenRange } from "./arguments/given-range.ts";
+import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
+import { type GivenRange, isRange } from "./arguments/given-range.ts";
+import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
 import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, getClientEnds, tryConnect } from "./client-ends.ts";
@@ -37,11 +38,18 @@ import { type GrantOptions, type LeaseOptions, Leases } from "./lease/leases.ts"
 import { OwnLeases } from "./lease/own-leases.ts";
 import { Acquisition, type LockOptions } from "./lock/acquisition.ts";
 import { Leadership, type Lock } from "./lock/lock.ts";
-import { LockQueue } from "./lock/lock-queue.ts";
+import { LockQueue, type QueueClient } from "./lock/lock-queue.ts";
 import { SpareKeys } from "./lock/spare-keys.ts";
-import type { RangeOptions, ReadOptions, ScanOptions, VersionsOptions } from "./reads/range-reads.ts";
+import { Namespace } from "./namespace.ts";
+import {
+  type RangeOptions,
+  RangeReads,
+  type ReadOptions,
+  type ScanOptions,
+  type VersionsOptions,
+} from "./reads/range-reads.ts";
 import type { Scan } from "./reads/scan.ts";
-import type { KeyVersion, ScannedRecord } from "./reads/scanned-record.ts";
+import type { FoundRecord, KeyVersion, ScannedRecord } from "./reads/scanned-record.ts";
 import { SnapshotStream } from "./reads/snapshot-stream.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import type { KeyRecord } from "./remaining-time.ts";
@@ -70,10 +78,9 @@ import type {
 export type { Access } from "../kv/users/user-change.ts";
 export type { Address } from "../lib/address.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
-export { ClientEnd } from "../rpc/client-end.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
 export type { GivenServers } from "./arguments/given-options.ts";
-export type { Outcome } from "./kv-error.ts";
+export type { KVErrorCode, Outcome } from "./kv-error.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
 export type {
   Auth,
@@ -88,6 +95,7 @@ export type {
   FollowOptions,
   FollowUpdate,
   FoundRange,
+  FoundRecord,
   GivenBytes,
   GivenLease,
   GivenLifetime,
@@ -109,6 +117,7 @@ export type {
   MemberList,
   MemberReference,
   MemberStatus,
+  Namespace,
   NewTransaction,
   NextValue,
   NodeStatus,
@@ -140,7 +149,7 @@ export type {
 };
 /** Another name of `KeyRecord`. */
 export type KVRecord = KeyRecord;
-export { clientEndsOf, compare, getClientEnds, KVError, operations, tryConnect };
+export { ClientEnd, clientEndsOf, compare, getClientEnds, KVError, operations, tryConnect };
 
 export interface SnapshotOptions {
   /**
@@ -154,15 +163,23 @@ export interface SnapshotOptions {
 }
 
 /**
- * Makes a client of a cluster. `servers` is a URL such as `kvraft://db1:5001,db2:5001`, or the connections that
- * `getClientEnds` or `clientEndsOf` has made. Closing the client closes these connections. In the place of one that
- * belongs to another client, the client makes its own. Throws TypeError when an argument is not valid.
+ * Makes a client of a cluster. `servers` is a URL such as `kvraft://db1:5001,db2:5001`, a list such as
+ * `["db1:5001", "db2:5001"]`, or the connections that `getClientEnds` or `clientEndsOf` has made. Closing the client closes
+ * these connections. In the place of one that belongs to another client, the client makes its own. Throws TypeError when an
+ * argument is not valid.
  */
 export function makeKVClient(
-  servers: string | readonly ClientEnd[],
+  servers: GivenServers | readonly ClientEnd[],
   options: KVClientOptions = {},
 ): KVClient {
-  return new KVClient(typeof servers === "string" ? clientEndsOf(servers, options.env) : servers, options);
+  return new KVClient(areAddresses(servers) ? clientEndsOf(servers, options.env) : servers, options);
+}
+
+function areAddresses(servers: GivenServers | readonly ClientEnd[]): servers is GivenServers {
+  return (
+    typeof servers === "string" ||
+    (Array.isArray(servers) && !servers.some((each) => each instanceof ClientEnd))
+  );
 }
 
 /**
@@ -197,6 +214,8 @@ export class KVClient extends KeyClient {
   readonly #spareKeys = new SpareKeys();
   readonly #members: MemberCalls;
   readonly #watches: ClientWatches;
+  /** `scan` and `watch` for the client's own use, with options that were checked for another call. */
+  readonly #reader: QueueClient;
   /** The connections of the open `SnapshotStream`s, one per stream. `close` closes them. */
   readonly #snapshotEnds = new Set<ClientEnd>();
 
@@ -211,6 +230,8 @@ export class KVClient extends KeyClient {
     this.auth = new Auth(core);
     this.#ownLeases = new OwnLeases(core, this.leases);
     this.#watches = new ClientWatches(core);
+    const ranges = new RangeReads(core.reads, core.timeoutMs);
+    this.#reader = { scan: (given = {}) => ranges.scan(given), watch: (given) => this.#watches.watch(given) };
     this.#members = new MemberCalls(core.calls, core.timeoutMs);
   }
 
@@ -218,6 +239,16 @@ export class KVClient extends KeyClient {
   get clusterId(): string | undefined {
     const { clusterId } = this.#core.cluster;
     return clusterId === noId ? undefined : clusterId;
+  }
+
+  /**
+   * Returns a view of the keys that begin with `prefix`. It shares this client's connections, and ends with it.
+   *
+   * @example
+   * await client.namespace("app/").put("a", "1"); // writes app/a
+   */
+  namespace(prefix: GivenBytes): Namespace {
+    return new Namespace(this, prefix);
   }
 
   /**
@@ -241,6 +272,7 @@ export class KVClient extends KeyClient {
    *   for (const { type, keyText, record } of events) console.log(type, keyText, record?.valueText);
    */
   watch(options: WatchOptions = {}): Watch {
+    if (isRange(options)) checkOptions("watch", options, optionsOf.watch);
     return this.#watches.watch(options);
   }
 
@@ -250,7 +282,8 @@ export class KVClient extends KeyClient {
    * request is sent until iteration starts. Iteration throws the same errors as `scan` and `watch`.
    */
   follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
-    return follow(this, options);
+    if (isRange(options)) checkOptions("follow", options, optionsOf.follow);
+    return follow(this.#reader, options);
   }
 
   /**
@@ -258,10 +291,11 @@ export class KVClient extends KeyClient {
    * aborted when the program cannot rely on the lease any more. Rejects as `put` does.
    *
    * @example
-   * await using lease = await client.lease({ ttlMs: 10_000 });
+   * const lease = await client.lease({ ttlMs: 10_000 });
    * await client.put("workers/7", "10.0.0.7", { lease });
    */
   async lease(options: LeaseOptions): Promise<Lease> {
+    checkOptions("grant the lease", options, optionsOf.lease);
     const grant = (id: string, rest: CallOptions) => this.leases.grant({ ...rest, ttlMs: options.ttlMs, id });
     return (await this.#ownLeases.begin(options, grant)).lease;
   }
@@ -269,16 +303,21 @@ export class KVClient extends KeyClient {
   /**
    * Acquires the lock `name`. The lock is not reentrant. Waiters get it in the order in which their requests reached the
    * servers. To join the queue, the call writes a key with the prefix `name + "/"`. This write can fail like `put`.
+   * The key's value names this process: `{"host":"web1","pid":123}`.
    *
    * While another holder has the lock, a queued call keeps waiting, even if the cluster is down. It rejects with `Locked`
    * after `waitMs`, and with `Aborted` if `signal` is aborted. `signal` does not release an acquired lock.
    *
    * @example
-   * await using lock = await client.lock("report");
-   * await client.put("result", await compute(lock.signal), { whileHeld: lock });
+   * const lock = await client.lock("report");
+   * try {
+   *   await client.put("result", await compute(lock.signal), { whileHeld: lock });
+   * } finally {
+   *   await lock.release();
+   * }
    */
   lock(name: GivenBytes, options: LockOptions = {}): Promise<Lock> {
-    return this.#acquire(name, "", options);
+    return this.#acquire(name, this.#core.env.holder?.() ?? "", options);
   }
 
   /**
@@ -295,7 +334,8 @@ export class KVClient extends KeyClient {
    * if there is no holder. The record's `created` revision is the fencing token. Rejects as `get` does.
    */
   async leaderOf(name: GivenBytes, options: CallOptions = {}): Promise<ScannedRecord | undefined> {
-    return (await new LockQueue(this, name).read(options)).records[0];
+    checkOptions("find the leader", options, optionsOf.get);
+    return (await new LockQueue(this.#reader, name).read(options)).records[0];
   }
 
   /**
@@ -305,7 +345,8 @@ export class KVClient extends KeyClient {
    * that the servers have compacted away the unread changes, it skips to the current leader.
    */
   observe(name: GivenBytes, options: CallOptions = {}): AsyncIterable<ScannedRecord | undefined> {
-    return new LockQueue(this, name).observe(options);
+    checkOptions("observe", options, optionsOf.call);
+    return new LockQueue(this.#reader, name).observe(options);
   }
 
   /**
@@ -375,7 +416,9 @@ export class KVClient extends KeyClient {
    * const snapshot = await client.snapshot({ fresh: true });
    * for await (const rows of snapshot) file.write(rows);
    */
-  async snapshot({ fresh = false, from }: SnapshotOptions = {}): Promise<SnapshotStream> {
+  async snapshot(options: SnapshotOptions = {}): Promise<SnapshotStream> {
+    checkOptions(snapshotAction, options, optionsOf.snapshot);
+    const { fresh = false, from } = options;
     const address = from === undefined ? await this.#freshAddress() : checkAddress(from);
     this.#core.checkOpen(snapshotAction);
     const end = this.#core.endOf(address);
@@ -422,7 +465,8 @@ export class KVClient extends KeyClient {
   }
 
   async #acquire(name: GivenBytes, value: GivenBytes, options: LockOptions): Promise<Lock> {
-    const queue = new LockQueue(this, name);
+    checkOptions("acquire the lock", options, optionsOf.lock);
+    const queue = new LockQueue(this.#reader, name);
     return new Acquisition(this.#core, this.#ownLeases, this.#spareKeys, queue, options).run(
       valueBytes(value),
     );

@@ -1,4 +1,4 @@
-import type { DecidedStatus } from "../kv/result-status.ts";
+import type { DecidedStatus, Status } from "../kv/result-status.ts";
 import { leaseKeysMax, leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv/state-limits.ts";
 
 /**
@@ -11,6 +11,23 @@ import { leaseKeysMax, leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv
  */
 export type Outcome = "not-done" | "refused" | "done" | "unknown";
 
+/** The code of a KVError. It may be any string, because later versions add codes. */
+export type KVErrorCode =
+  | Exclude<Status, "OK">
+  | "Deadline"
+  | "Aborted"
+  | "Closed"
+  | "Unreachable"
+  | "ErrStale"
+  | "NotText"
+  | "NotJson"
+  | "Locked"
+  | "LockLost"
+  | "LeaseLost"
+  | "Released"
+  | "Damaged"
+  | (string & {});
+
 /**
  * A call failed. `outcome` says whether the call may have changed anything. `code` names the reason:
  *
@@ -21,6 +38,7 @@ export type Outcome = "not-done" | "refused" | "done" | "unknown";
  * - `Unreachable`: no server answered a stale read, or with `failFast` nothing listens on any port
  * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
  * - `NotText`: `update` found a value that is not UTF-8 text; use `updateBytes` instead
+ * - `NotJson`: `getJson` found a value that is not JSON
  * - `Locked`: another program still held the lock after `waitMs`
  * - `LockLost`: the lock passed as `whileHeld` is not held any more
  * - `LeaseLost`, `Released`: only as the abort reason of the signals `lease.lost` and `lock.signal`
@@ -29,7 +47,7 @@ export type Outcome = "not-done" | "refused" | "done" | "unknown";
 export class KVError extends Error {
   override readonly name = "KVError";
   readonly outcome: Outcome;
-  readonly code: string;
+  readonly code: KVErrorCode;
   /** Only with the code `ErrCompacted`: the oldest revision that can still be read. */
   declare readonly oldestRevision?: number;
   /** Only with the code `ErrResultGone`: the revision of the database after the call. */
@@ -37,7 +55,7 @@ export class KVError extends Error {
   /** Only with the code `ErrResultGone`: whether the conditions were true. Servers below feature level 5 do not know it. */
   declare readonly isTrue?: boolean;
 
-  constructor(outcome: Outcome, code: string, message: string, oldestRevision?: number) {
+  constructor(outcome: Outcome, code: KVErrorCode, message: string, oldestRevision?: number) {
     super(message);
     this.outcome = outcome;
     this.code = code;
@@ -45,7 +63,7 @@ export class KVError extends Error {
   }
 }
 
-export function hasCode(error: unknown, code: string): boolean {
+export function hasCode(error: unknown, code: KVErrorCode): boolean {
   return error instanceof KVError && error.code === code;
 }
 

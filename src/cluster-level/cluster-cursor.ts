@@ -94,7 +94,8 @@ export class RangeCursor {
     const revision = await this.#options.revision;
     const limit = Math.min(Math.max(count, this.#nextScanRows), this.#rowsLeft, Number.MAX_SAFE_INTEGER);
     this.#nextScanRows = limit * scanGrowth;
-    const scan = this.#client.scan({ ...this.#options, ...rest, revision, limit });
+    const { range: _, ...options } = this.#options;
+    const scan = this.#client.scan({ ...options, ...rest, revision, limit });
     return { rows: scan[Symbol.asyncIterator](), rowsLeft: limit };
   }
 }

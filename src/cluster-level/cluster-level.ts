@@ -116,7 +116,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
     const space = new KeySpace(keyOf(prefix));
     super(manifest, others);
     this.#cluster = cluster;
-    this.#options = others;
+    const { keyEncoding: _key, valueEncoding: _value, ...ofClient } = others;
+    this.#options = ofClient;
     this.#clock = (options.env ?? realClientEnv()).clock;
     this.#space = space;
   }

@@ -1,3 +1,4 @@
+import { hostname } from "node:os";
 import { BunClock } from "./bun-clock.ts";
 import type { Clock } from "./clock.ts";
 import { BunNet } from "./net/bun-net.ts";
@@ -5,7 +6,15 @@ import type { Dialer } from "./net/net.ts";
 import { NodeNet } from "./net/node-net.ts";
 
 /** Returns the real clock and the real network of a client, on Bun or on Node.js. `BunClock` works on both. */
-export function realClientEnv(): { readonly clock: Clock; readonly net: Dialer } {
+export function realClientEnv(): {
+  readonly clock: Clock;
+  readonly net: Dialer;
+  readonly holder?: () => string;
+} {
   const clock = new BunClock();
-  return { clock, net: "Bun" in globalThis ? new BunNet() : new NodeNet(clock) };
+  return { clock, net: "Bun" in globalThis ? new BunNet() : new NodeNet(clock), holder };
+}
+
+function holder(): string {
+  return JSON.stringify({ host: hostname(), pid: process.pid });
 }

@@ -52,7 +52,8 @@ export const listCommand: Command = {
         return exitStatus.done;
       });
     return withClient(context, call.settings, async (client) => {
-      const count = await client.count(options);
+      const { keysOnly: _keysOnly, reverse: _reverse, ...range } = options;
+      const count = await client.count(range);
       context.stdout.write(call.settings.format === "json" ? jsonLine({ count }) : `${count}\n`);
       return exitStatus.done;
     });

@@ -29,7 +29,7 @@ export function keepBytes(what: "key" | "value", given: GivenBytes): KeptBytes {
   }
   throw new TypeError(
     `Cannot use ${nameOf(given)} as a ${what}: wanted a string, a Uint8Array or another view of an ArrayBuffer, or ` +
-      "an ArrayBuffer",
+      `an ArrayBuffer${what === "value" && isPlain(given) ? "; putJson stores an object" : ""}`,
   );
 }
 
@@ -75,6 +75,10 @@ function checkWithin(what: string, view: ArrayBufferView): void {
       `Cannot use this view as a ${what}: its buffer has become shorter, and the bytes of the view are gone`,
     );
   }
+}
+
+function isPlain(given: unknown): boolean {
+  return Array.isArray(given) || given?.constructor === Object;
 }
 
 function nameOf(given: unknown): string {

@@ -42,6 +42,11 @@ export function lifetimeOf({ ttlMs, expires, lease }: GivenLifetime): PutLifetim
   };
 }
 
+/** Returns the lifetime of a key's record if it has one, and otherwise `fallback`. */
+export function lifetimeOr(own: GivenLifetime | undefined, fallback: PutLifetime): PutLifetime {
+  return own !== undefined && givesLifetime(own) ? lifetimeOf(own) : fallback;
+}
+
 export function checkTtl(given: number): number {
   if (Number.isInteger(given) && given >= ttlMsMin && given <= ttlMsMax) return given;
   throw new TypeError(

@@ -2,6 +2,7 @@ import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "./given-bytes.ts";
 import { shown } from "./given-options.ts";
+import { checkOptions, optionsOf } from "./unknown-options.ts";
 
 /** A range of keys, compared byte by byte. A key must match every field that is set, so `{}` means all keys. */
 export interface GivenRange {
@@ -52,6 +53,7 @@ export function isRange(given: unknown): given is GivenRange {
 /** Like `rangeOf`, but throws TypeError for a range without any bound, so that `{}` cannot delete all keys by accident. */
 export function rangeToDelete(given: GivenRange): KeyRange {
   const range = rangeOf(given);
+  checkOptions("delete the range", given, optionsOf.rangeToDelete);
   if (given.prefix !== undefined || given.start !== undefined || given.end !== undefined) return range;
   throw new TypeError(
     'Cannot delete a range without prefix, start and end; to delete all keys, give {prefix: ""}',

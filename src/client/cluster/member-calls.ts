@@ -5,6 +5,7 @@ import type { ClientEnd } from "../../rpc/client-end.ts";
 import { noId } from "../../rpc/hello.ts";
 import { type ChangeMembers, encodeChangeMembers, type NamedMember } from "../../rpc/member-messages.ts";
 import { type Method, method } from "../../rpc/method.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import { attemptTimeoutMs, membersPatienceMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
@@ -49,6 +50,7 @@ export class MemberCalls {
 
   /** Returns the leader's list of members. If the client does not find the leader in time, returns another member's list. */
   async list(options: CallOptions): Promise<MemberList> {
+    checkOptions("list the members", options, optionsOf.call);
     let listFromFollower: MemberList | undefined;
     const redirect = (list: MemberList, end: ClientEnd): { leader: Address | undefined } | undefined => {
       if (isToldByLeader(list) || list.leader === formatAddress(end.address)) return undefined;
@@ -93,6 +95,7 @@ export class MemberCalls {
     options: CallOptions,
     write: (body: ByteWriter) => void,
   ): Promise<void> {
+    checkOptions(name, options, optionsOf.call);
     const timeoutMs = timeoutOf(options, this.#timeoutMs);
     const request = {
       name,

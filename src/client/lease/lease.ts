@@ -1,3 +1,4 @@
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { CallOptions } from "../call-options.ts";
 import { ignoreKVError } from "../kv-error.ts";
 import type { LeaseState } from "./lease-state.ts";
@@ -39,6 +40,7 @@ export class Lease {
    * when the servers do not answer; then the lease ends after its time to live.
    */
   async revoke(options: CallOptions = {}): Promise<void> {
+    checkOptions("revoke the lease", options, optionsOf.write);
     this.#state.end("Released", "the program has given it up");
     await (this.#state.release?.(options) ?? this.#leases.revoke(this.id, options));
   }

@@ -2,6 +2,7 @@ import { decodeLeasePage, type ListedLease, leaseKeysRead, leasesRead } from "..
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import { checkTtl, type GivenLease, leaseIdOf } from "../arguments/given-lifetime.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { hasCode } from "../kv-error.ts";
@@ -39,6 +40,7 @@ export class Leases {
    * with `ErrLeaseExists` if the given id is in use.
    */
   async grant(options: GrantOptions): Promise<string> {
+    checkOptions("grant the lease", options, optionsOf.grant);
     const ttlMs = checkTtl(options?.ttlMs);
     const lease = options.id === undefined ? newLeaseId(this.#core) : leaseIdOf(options.id);
     const change = changeOf(transactionOf([], [{ type: "grant", lease, ttlMs }]), true);
@@ -48,12 +50,14 @@ export class Leases {
 
   /** Renews a lease once. Returns its full time to live in ms, or undefined if the lease does not exist. */
   async renew(lease: GivenLease, options: CallOptions = {}): Promise<number | undefined> {
+    checkOptions("renew the lease", options, optionsOf.call);
     const [ttlMs] = (await renew(this.#core, [leaseIdOf(lease)], options)).ttlsMs;
     return ttlMs === 0 ? undefined : ttlMs;
   }
 
   /** Ends a lease, and deletes its keys atomically. Resolves with false when the lease does not exist. */
   async revoke(lease: GivenLease, options: CallOptions = {}): Promise<boolean> {
+    checkOptions("revoke the lease", options, optionsOf.write);
     const change = changeOf(transactionOf([], [{ type: "revoke", lease: leaseIdOf(lease) }]), true);
     try {
       await this.#core.send("revoke the lease", change, readRevision, options);
@@ -66,6 +70,7 @@ export class Leases {
 
   /** Yields all leases in the order of their ids. A lease that begins or ends during the loop may be left out. */
   async *list(options: CallOptions = {}): AsyncGenerator<ListedLease, undefined> {
+    checkOptions("list the leases", options, optionsOf.call);
     for await (const page of this.#ranges.pagesOf(
       { name: "list the leases", decode: readLeases },
       leasesRead(),
@@ -80,6 +85,7 @@ export class Leases {
     options: CallOptions = {},
   ): Promise<(ListedLease & { readonly keys: readonly Bytes[] }) | undefined> {
     const [id, name] = [leaseIdOf(lease), "show the lease"];
+    checkOptions(name, options, optionsOf.call);
     const keys: Bytes[] = [];
     const decode = (payload: ByteReader) => readRecords(payload, "keys");
     for await (const page of this.#ranges.pagesOf({ name, decode }, leaseKeysRead(id), options))

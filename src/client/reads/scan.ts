@@ -27,6 +27,21 @@ export class Scan<Row> implements AsyncIterable<Row> {
     return this.#revision;
   }
 
+  /** Returns a scan of the same rows, each changed by `change`. */
+  static map<From, To>(scan: Scan<From>, change: (row: From) => To): Scan<To> {
+    return new Scan(scan.#asked, scan.#signal, async (request, signal) => {
+      const page = await scan.#ask(request, signal);
+      return { ...page, rows: page.rows.map(change) };
+    });
+  }
+
+  /** Reads all rows into memory. */
+  async toArray(): Promise<Row[]> {
+    const rows: Row[] = [];
+    for await (const row of this) rows.push(row);
+    return rows;
+  }
+
   [Symbol.asyncIterator](): AsyncIterator<Row, undefined> {
     const first = rangeReadBytes({ ...this.#asked, revision: this.#revision ?? 0 });
     return new RowIterator(first, this.#signal, async (request, signal) => {

@@ -1,9 +1,62 @@
 import { decodeLifetime, endless, withLifetime } from "../../kv/key-record.ts";
 import { deletedRow, pageEnd, type RangeRead, recordRow } from "../../kv/range-read.ts";
-import { type Bytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
 import { type ByteReader, DecodeError } from "../../lib/codec.ts";
+import type { KeyRecord } from "../remaining-time.ts";
 import { withRemainingTime } from "../remaining-time.ts";
 import { readKept } from "../writes/kept-value.ts";
+
+/** The method with which `console.log` of Node.js and Bun asks an object what to show. */
+export const inspect: unique symbol = Symbol.for("nodejs.util.inspect.custom");
+
+/** Returns the fields of a record for `console.log`. A key or a value that is UTF-8 appears as its text. */
+export function readable({ key, value, ...rest }: { readonly key: Bytes; readonly value?: Bytes }): object {
+  const [keyText, valueText] = [fromUtf8Strict(key), value && fromUtf8Strict(value)];
+  return {
+    ...(keyText === undefined ? { key } : { keyText }),
+    ...(value && (valueText === undefined ? { value } : { valueText })),
+    ...rest,
+  };
+}
+
+/** The record of a key that the program has named. */
+export interface FoundRecord extends KeyRecord {
+  readonly key: Bytes;
+  /** The key as text. Bytes that are not UTF-8 become U+FFFD. */
+  readonly keyText: string;
+  /** The value as text. Bytes that are not UTF-8 become U+FFFD. */
+  readonly valueText: string;
+}
+
+/** Its own fields are exactly those of a KeyRecord, because programs compare, copy and serialize them. */
+export class RecordOfKey implements FoundRecord {
+  readonly #key: Bytes;
+  declare readonly value: Bytes;
+  declare readonly created: number;
+  declare readonly modified: number;
+  declare readonly count: number;
+
+  constructor(key: Bytes, record: KeyRecord) {
+    this.#key = key;
+    Object.assign(this, record);
+  }
+
+  get key(): Bytes {
+    return this.#key;
+  }
+
+  get keyText(): string {
+    return fromUtf8(this.#key);
+  }
+
+  get valueText(): string {
+    return fromUtf8(this.value);
+  }
+
+  [inspect](): object {
+    return readable({ ...this, key: this.#key });
+  }
+}
 
 /**
  * A key with its value and metadata. Keeping a record is cheap: its key and value never keep a much larger receive buffer
@@ -54,10 +107,22 @@ export class ScannedRecord {
   get valueText(): string {
     return fromUtf8(this.value);
   }
+
+  [inspect](): object {
+    return readable(this);
+  }
+}
+
+/** Returns the record with the first `length` bytes of its key left out. */
+export function withoutPrefix(record: ScannedRecord, length: number): ScannedRecord {
+  const { key, value, created, modified, count, remainingMs } = record;
+  const shorter = new ScannedRecord(key.slice(length), value, created, modified, count, record);
+  return remainingMs === undefined ? shorter : Object.assign(shorter, { remainingMs });
 }
 
 /** One version in a key's history: its state right after a put or a delete. */
 export class KeyVersion {
+  readonly #key: Bytes;
   /** The revision of the change. */
   readonly revision: number;
   /** Whether the change has deleted the key. Then the value is empty, and `created` and `count` are 0. */
@@ -73,6 +138,7 @@ export class KeyVersion {
   declare readonly expires?: number;
 
   constructor(
+    key: Bytes,
     revision: number,
     isDeleted: boolean,
     value: Bytes,
@@ -80,6 +146,7 @@ export class KeyVersion {
     count: number,
     lifetime = endless,
   ) {
+    this.#key = key;
     this.revision = revision;
     this.isDeleted = isDeleted;
     this.value = value;
@@ -88,9 +155,22 @@ export class KeyVersion {
     withLifetime(this, lifetime);
   }
 
+  get key(): Bytes {
+    return this.#key;
+  }
+
+  /** The key as text. Bytes that are not UTF-8 become U+FFFD. */
+  get keyText(): string {
+    return fromUtf8(this.#key);
+  }
+
   /** The value as text. Bytes that are not UTF-8 become U+FFFD. */
   get valueText(): string {
     return fromUtf8(this.value);
+  }
+
+  [inspect](): object {
+    return readable({ ...this, key: this.#key });
   }
 }
 
@@ -147,13 +227,13 @@ function readRecordRow(payload: ByteReader, mark: number): ScannedRecord {
 }
 
 function readVersionRow(payload: ByteReader, mark: number): KeyVersion {
-  payload.skip();
-  if (mark === deletedRow) return new KeyVersion(payload.varint(), true, emptyBytes, 0, 0);
+  const key = readKept(payload);
+  if (mark === deletedRow) return new KeyVersion(key, payload.varint(), true, emptyBytes, 0, 0);
   if (mark !== recordRow) throw unknownMark(mark);
   const value = readKept(payload);
   const lifetime = decodeLifetime(payload);
   const [created, modified, count] = [payload.varint(), payload.varint(), payload.varint()];
-  return new KeyVersion(modified, false, value, created, count, lifetime);
+  return new KeyVersion(key, modified, false, value, created, count, lifetime);
 }
 
 function unknownMark(mark: number): DecodeError {

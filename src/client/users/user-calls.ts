@@ -1,6 +1,8 @@
 /** The requests behind `client.users`, `client.roles` and `client.auth`. */
+
 import { decodeHash, type UserChange } from "../../kv/users/user-change.ts";
 import { method } from "../../rpc/method.ts";
+import { checkOptions, optionsOf, refusalOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs, passwordAttemptMs } from "../client-limits.ts";
@@ -15,11 +17,14 @@ export function changeUsers(
   change: UserChange,
   options: CallOptions,
 ): Promise<void> {
-  return core.write(
-    name,
-    () => ({ type: "users", change }),
-    () => {},
-    options,
+  return (
+    refusalOf(name, options, optionsOf.call) ??
+    core.write(
+      name,
+      () => ({ type: "users", change }),
+      () => {},
+      options,
+    )
   );
 }
 
@@ -79,6 +84,7 @@ export async function askAboutUsers<T>(
   request: LeaderRequest<T>,
   options: CallOptions,
 ): Promise<T> {
+  checkOptions(request.name, options, optionsOf.call);
   try {
     return (await core.calls.call(request, timeoutOf(options, core.timeoutMs), options.signal)).payload;
   } catch (error) {

@@ -3,7 +3,7 @@ import { decodeEventPage } from "../../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, copyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
-import { ScannedRecord } from "../reads/scanned-record.ts";
+import { inspect, readable, ScannedRecord } from "../reads/scanned-record.ts";
 import { keptValue } from "../writes/kept-value.ts";
 
 /** A change of a key. Several watches of one client may get the same object, so a program must not change its bytes. */
@@ -35,6 +35,15 @@ export class WatchEvent {
   /** The key as text. Bytes that are not UTF-8 become U+FFFD. */
   get keyText(): string {
     return fromUtf8(this.key);
+  }
+
+  /** The new value as text. Undefined when the key was deleted. */
+  get valueText(): string | undefined {
+    return this.record?.valueText;
+  }
+
+  [inspect](): object {
+    return readable(this);
   }
 }
 

@@ -3,6 +3,7 @@ import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts
 import { checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
 import { type GivenRange, isRange, keyOf, rangeOf } from "../arguments/given-range.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 
 /** A condition for a transaction's `if`. Create one with `compare`, for example `compare.valueOf("a").is("1")`. */
 export class Comparison {
@@ -27,9 +28,17 @@ export interface Comparable<Operand> {
  * key of the range must fulfil the condition.
  *
  * For a missing key, `createdOf`, `modifiedOf`, `countOf` and `leaseOf` see 0, and each condition on its value is false.
- * A range without keys counts as one missing key. So `compare.createdOf("a").is(0)` says that "a" does not exist.
+ * A range without keys counts as one missing key.
  */
 export const compare = {
+  /** True if the key does not exist, or if the range has no key. */
+  missing(keys: GivenBytes | GivenRange): Comparison {
+    return numberOf("created")(keys).is(0);
+  },
+  /** True if the key exists, or if the range has a key. */
+  exists(keys: GivenBytes | GivenRange): Comparison {
+    return numberOf("created")(keys).isGreater(0);
+  },
   /** Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. Values are compared byte by byte. */
   valueOf(keys: GivenBytes | GivenRange): Comparable<GivenBytes> {
     return comparable(keys, (asked, operand) => ({
@@ -65,6 +74,7 @@ function comparable<Operand>(
   given: GivenBytes | GivenRange,
   withOperand: (asked: Asked, operand: Operand) => WireComparison,
 ): Comparable<Operand> {
+  if (isRange(given)) checkOptions("compare a range", given, optionsOf.range);
   const keys = isRange(given) ? rangeOf(given) : keyOf(given);
   const of = (relation: Asked["relation"]) => (operand: Operand) =>
     new Comparison(withOperand({ keys, relation }, operand));

@@ -4,10 +4,17 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
-import { checkTtl, type GivenLifetime, lifetimeOf, type PutLifetime } from "../arguments/given-lifetime.ts";
+import {
+  checkTtl,
+  type GivenLifetime,
+  lifetimeOf,
+  lifetimeOr,
+  type PutLifetime,
+} from "../arguments/given-lifetime.ts";
 import { checkI64, checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";
 import { keyOf } from "../arguments/given-range.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { PutOptions, WriteOptions } from "../call-options.ts";
 import { changeOf, type SendChange } from "./change.ts";
 
@@ -93,8 +100,9 @@ export class CompoundWrites {
     return this.#send("increment", changeOf(transactionOf([], [add])), readSum, options);
   }
 
-  async batch(changes: Iterable<BatchChange>, options: WriteOptions): Promise<number> {
-    const operations = Array.from(changes, operationOf);
+  async batch(changes: Iterable<BatchChange>, options: PutOptions): Promise<number> {
+    const lifetime = lifetimeOf(options);
+    const operations = Array.from(changes, (change) => operationOf(change, lifetime));
     const change = changeOf(transactionOf([], operations), true);
     return this.#send("write the batch", change, readRevision, options);
   }
@@ -137,8 +145,15 @@ export function valueBytes(given: GivenBytes): Bytes {
   return bytesOf(keepBytes("value", given));
 }
 
-function operationOf(change: BatchChange): Operation {
-  if (change?.type === "put") return putOf(keyOf(change.key), valueBytes(change.value), lifetimeOf(change));
+function operationOf(change: BatchChange, lifetime: PutLifetime): Operation {
+  if (change?.type === "put" || change?.type === "delete")
+    checkOptions(
+      "write the batch",
+      change,
+      change.type === "put" ? optionsOf.batchPut : optionsOf.batchDelete,
+    );
+  if (change?.type === "put")
+    return putOf(keyOf(change.key), valueBytes(change.value), lifetimeOr(change, lifetime));
   if (change?.type === "delete") return deleteOf(keyOf(change.key));
   throw new TypeError(
     `Cannot write the batch: found ${shown(change)}, wanted {type: "put", key, value} or {type: "delete", key}`,

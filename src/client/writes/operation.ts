@@ -17,8 +17,15 @@ export class Operation<Result> {
   /** The operation in the form that is sent to the servers. */
   readonly asked: WireOperation;
   readonly resultOf: (result: OperationResult, context: ResultContext) => Result;
+  /** For an inner transaction, the prefix of the namespace that has made it. */
+  readonly prefix: Bytes | undefined;
 
-  constructor(asked: WireOperation, resultOf: (result: OperationResult, context: ResultContext) => Result) {
+  constructor(
+    asked: WireOperation,
+    resultOf: (result: OperationResult, context: ResultContext) => Result,
+    prefix?: Bytes,
+  ) {
+    this.prefix = prefix;
     this.asked = asked;
     this.resultOf = resultOf;
   }

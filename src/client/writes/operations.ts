@@ -1,11 +1,12 @@
 import type { OperationResult, Row } from "../../kv/transaction/transaction-result.ts";
-import { copyBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkTtl, type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
 import { checkI64, checkLimit } from "../arguments/given-numbers.ts";
-import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "../arguments/given-range.ts";
-import { ScannedRecord } from "../reads/scanned-record.ts";
-import { type KeyRecord, withRemainingTime } from "../remaining-time.ts";
+import { type GivenRange, isRange, keyOf, rangeOf, rangeToDelete } from "../arguments/given-range.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import { type FoundRecord, RecordOfKey, ScannedRecord } from "../reads/scanned-record.ts";
+import { withRemainingTime } from "../remaining-time.ts";
 import { putOf } from "./compound-writes.ts";
 import { keptRecord, keptValue } from "./kept-value.ts";
 import { Operation, type ResultContext } from "./operation.ts";
@@ -28,12 +29,14 @@ export interface Previous {
  */
 export const operations = {
   /** Reads a key. The result is its record, or undefined when the key does not exist. */
-  get(key: GivenBytes): Operation<KeyRecord | undefined> {
-    return new Operation({ type: "get", key: keyOf(key) }, recordOf);
+  get(key: GivenBytes): Operation<FoundRecord | undefined> {
+    const asked = { type: "get", key: keyOf(key) } as const;
+    return new Operation(asked, recordOf(asked.key));
   },
 
   /** Reads the keys of a range. With `keysOnly`, it reads no values, and the records have only a key. */
   range(range: GivenRange & { readonly limit?: number; readonly keysOnly?: boolean }): Operation<FoundRange> {
+    if (isRange(range)) checkOptions("read the range", range, optionsOf.rangeOperation);
     const reads = range.keysOnly === true ? "keys" : "records";
     return new Operation(
       { type: "range", range: rangeOf(range), reads, limit: checkLimit(range.limit) },
@@ -44,6 +47,7 @@ export const operations = {
   /** Counts the keys of a range. */
   count(range: GivenRange): Operation<number> {
     const asked = { type: "range", range: rangeOf(range), reads: "count", limit: 0 } as const;
+    checkOptions("count", range, optionsOf.range);
     return new Operation(asked, countOf);
   },
 
@@ -54,6 +58,7 @@ export const operations = {
    * live and its lease unless `lifetime` gives them. A missing key fails the whole transaction with `ErrNoKey`.
    */
   touch(key: GivenBytes, lifetime: GivenLifetime = {}): Operation<undefined> {
+    checkOptions("touch", lifetime, optionsOf.touchOperation);
     return new Operation(putOf(keyOf(key), undefined, lifetimeOf(lifetime)), nothing);
   },
 
@@ -76,7 +81,8 @@ export const operations = {
    * the sum. When the value is not a number, the whole transaction fails with the code `ErrNotNumber`; when the sum is
    * too large, with `ErrOverflow`.
    */
-  add(key: GivenBytes, by: bigint | number = 1): Operation<bigint> {
+  add(key: GivenBytes, by: bigint | number = 1, noOptions?: undefined): Operation<bigint> {
+    checkOptions("add", noOptions, optionsOf.addOperation);
     return new Operation({ type: "add", key: keyOf(key), by: checkI64(by) }, ({ sum }) => sum!);
   },
 
@@ -89,8 +95,14 @@ export const operations = {
       throw new TypeError("Cannot use this as an inner transaction: wanted client.transaction().then(...)");
     if (inner.needsLock)
       throw new TypeError("Cannot use whileHeld in an inner transaction: give it to the outermost one");
-    return new Operation({ type: "transaction", transaction: inner.asked }, ({ transaction }, context) =>
-      inner.resultOf(transaction!, context),
+    if (inner.givesLifetime)
+      throw new TypeError(
+        "Cannot use ttlMs, expires or lease in an inner transaction: give it to the outermost one",
+      );
+    return new Operation(
+      { type: "transaction", transaction: inner.asked },
+      ({ transaction }, context) => inner.resultOf(transaction!, context),
+      inner.prefix,
     );
   },
 } as const;
@@ -100,27 +112,31 @@ function put(
   key: GivenBytes,
   value: GivenBytes,
   options: Previous & GivenLifetime,
-): Operation<KeyRecord | undefined>;
+): Operation<FoundRecord | undefined>;
 function put(key: GivenBytes, value: GivenBytes, options?: GivenLifetime): Operation<undefined>;
 function put(
   key: GivenBytes,
   value: GivenBytes,
-  { returnsPrevious = false, ...lifetime }: { readonly returnsPrevious?: boolean } & GivenLifetime = {},
-): Operation<KeyRecord | undefined> {
+  options: { readonly returnsPrevious?: boolean } & GivenLifetime = {},
+): Operation<FoundRecord | undefined> {
+  checkOptions("put", options, optionsOf.putOperation);
+  const { returnsPrevious = false } = options;
   const asked = { type: "put", key: keyOf(key), value: bytesOf(keepBytes("value", value)) } as const;
-  return new Operation({ ...asked, returnsPrevious, ...lifetimeOf(lifetime) }, recordOf);
+  return new Operation({ ...asked, returnsPrevious, ...lifetimeOf(options) }, recordOf(asked.key));
 }
 
 /** Deletes a key. The result is whether the key existed or, with `returnsPrevious`, the deleted record. */
 function deleteKey(key: GivenBytes): Operation<boolean>;
-function deleteKey(key: GivenBytes, options: Previous): Operation<KeyRecord | undefined>;
+function deleteKey(key: GivenBytes, options: Previous): Operation<FoundRecord | undefined>;
 function deleteKey(
   key: GivenBytes,
-  { returnsPrevious = false }: { readonly returnsPrevious?: boolean } = {},
-): Operation<boolean | KeyRecord | undefined> {
+  options: { readonly returnsPrevious?: boolean } = {},
+): Operation<boolean | FoundRecord | undefined> {
+  checkOptions("delete", options, optionsOf.deleteOperation);
+  const { returnsPrevious = false } = options;
   const asked = { type: "delete", key: keyOf(key), returnsPrevious } as const;
   return returnsPrevious
-    ? new Operation(asked, recordOf)
+    ? new Operation(asked, recordOf(asked.key))
     : new Operation(asked, ({ status }) => status === "OK");
 }
 
@@ -129,8 +145,10 @@ function deleteRange(range: GivenRange): Operation<number>;
 function deleteRange(range: GivenRange, options: Previous): Operation<readonly ScannedRecord[]>;
 function deleteRange(
   range: GivenRange,
-  { returnsPrevious = false }: { readonly returnsPrevious?: boolean } = {},
+  options: { readonly returnsPrevious?: boolean } = {},
 ): Operation<number | readonly ScannedRecord[]> {
+  checkOptions("delete", options, optionsOf.deleteOperation);
+  const { returnsPrevious = false } = options;
   const asked = { type: "delete-range", range: rangeToDelete(range), returnsPrevious } as const;
   return returnsPrevious
     ? new Operation(asked, ({ rows = [] }, context) => recordsOf(rows, context))
@@ -143,8 +161,9 @@ function countOf({ count }: OperationResult): number {
   return count ?? 0;
 }
 
-function recordOf({ record }: OperationResult, { source, wallMs }: ResultContext): KeyRecord | undefined {
-  return record === undefined ? undefined : withRemainingTime(keptRecord(record, source), wallMs);
+function recordOf(key: Bytes) {
+  return ({ record }: OperationResult, { source, wallMs }: ResultContext): FoundRecord | undefined =>
+    record && new RecordOfKey(key, withRemainingTime(keptRecord(record, source), wallMs));
 }
 
 function recordsOf(rows: readonly Row[], { source, wallMs }: ResultContext): ScannedRecord[] {

@@ -6,9 +6,9 @@ import { type Bytes, equalBytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
-import { lifetimeOf } from "../arguments/given-lifetime.ts";
+import { lifetimeOf, lifetimeOr } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
-import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
+import { abortable, type CallOptions, type PutOptions, timeoutOf } from "../call-options.ts";
 import { conflictPauseMsMax } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { changeOf, type SendChange } from "./change.ts";
@@ -63,15 +63,15 @@ export class ReadThenWrite {
     key: GivenBytes,
     read: (value: Bytes) => Value,
     next: NextValue<Value>,
-    options: CallOptions,
+    options: PutOptions,
   ): Promise<number> {
-    const kept = keyOf(key);
+    const [kept, lifetime] = [keyOf(key), lifetimeOf(options)];
     if (typeof next !== "function")
       throw new TypeError("Cannot update: wanted a function that returns the new value of the key");
     const written = await this.#write("update", kept, options, async (record) => {
       const value = await next(record && read(record.value));
       return [
-        value === undefined ? deleteOf(kept) : putOf(kept, valueBytes(value), record && lifetimeOf(record)),
+        value === undefined ? deleteOf(kept) : putOf(kept, valueBytes(value), lifetimeOr(record, lifetime)),
       ];
     });
     return written!.revision;
@@ -80,15 +80,15 @@ export class ReadThenWrite {
   async rename(
     from: GivenBytes,
     to: GivenBytes,
-    options: CallOptions & { readonly overwrite?: boolean },
+    options: PutOptions & { readonly overwrite?: boolean },
   ): Promise<boolean> {
-    const [source, target] = [keyOf(from), keyOf(to)];
+    const [source, target, lifetime] = [keyOf(from), keyOf(to), lifetimeOf(options)];
     const isFree = { subject: "created", relation: "equal", keys: target, operand: 0 } as const;
     const written = await this.#write("rename", source, options, (record) => {
       if (record === undefined) return undefined;
       const move = equalBytes(source, target)
         ? []
-        : [deleteOf(source), putOf(target, record.value, lifetimeOf(record))];
+        : [deleteOf(source), putOf(target, record.value, lifetimeOr(record, lifetime))];
       const transaction = transactionOf(options.overwrite === true ? [] : [isFree], move);
       return [{ type: "transaction", transaction }];
     });

@@ -3,13 +3,18 @@ import {
   decodeTransactionResult,
   type TransactionResult as WireResult,
 } from "../../kv/transaction/transaction-result.ts";
+import { type Bytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { givesLifetime } from "../arguments/given-lifetime.ts";
 import { shown } from "../arguments/given-options.ts";
-import type { WriteOptions } from "../call-options.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import type { PutOptions } from "../call-options.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { Comparison } from "./comparisons.ts";
+import { runWithLifetime } from "./default-lifetime.ts";
 import { Operation, type ResultContext } from "./operation.ts";
+import { prefixedTransaction, unprefixedResult } from "./prefixed-transaction.ts";
 
 type Operations = readonly Operation<unknown>[];
 
@@ -39,7 +44,9 @@ export interface ElseResult<Else extends Operations> {
 /** The function that sends a transaction, and its options. Each stage of the transaction builder passes them on. */
 interface Origin {
   readonly send: SendChange;
-  readonly options: WriteOptions;
+  readonly options: PutOptions;
+  /** The prefix of the namespace, which all keys of the transaction get. Empty outside of a namespace. */
+  readonly prefix: Bytes;
 }
 
 interface Parts extends Origin {
@@ -52,8 +59,13 @@ interface Parts extends Origin {
 export class NewTransaction {
   readonly #origin: Origin;
 
-  constructor(send: SendChange, options: WriteOptions = {}) {
-    this.#origin = { send, options };
+  constructor(send: SendChange, options: PutOptions = {}, prefix = emptyBytes) {
+    this.#origin = { send, options, prefix };
+  }
+
+  /** Returns the same builder for the keys of a namespace. */
+  static within(empty: NewTransaction, prefix: Bytes): NewTransaction {
+    return new NewTransaction(empty.#origin.send, empty.#origin.options, prefix);
   }
 
   /** Runs a transaction that is in the servers' form already, and returns their result as it is. */
@@ -79,7 +91,7 @@ export class NewTransaction {
   /** Adds the operations. They run in order, and each one sees the effects of the earlier ones. */
   // biome-ignore lint/suspicious/noThenProperty: `then` is the natural name after `if`. `await` gets a TypeError.
   then<Then extends Operations>(...operations: Then): ReadyTransaction<ThenResult<Then>> {
-    const ifTrue = checkOperations(operations);
+    const ifTrue = checkOperations(operations, this.#origin);
     return new ReadyTransaction({ ...this.#origin, comparisons: [], ifTrue, ifFalse: [] });
   }
 }
@@ -104,7 +116,7 @@ export class ConditionalTransaction {
     return new CompleteTransaction({
       ...this.#origin,
       comparisons,
-      ifTrue: checkOperations(operations),
+      ifTrue: checkOperations(operations, this.#origin),
       ifFalse: [],
     });
   }
@@ -137,19 +149,37 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
    * Runs the transaction. It enters the write queue before `run` returns, so this client's later writes are applied after
    * it. Rejects with a KVError as `put` does.
    */
-  run(options: WriteOptions = {}): Promise<Result> {
+  run(options: PutOptions = {}): Promise<Result> {
     this.#result ??= this.#run(options);
     return this.#result;
   }
 
-  async #run(options: WriteOptions): Promise<Result> {
-    const { asked } = this;
+  async #run(options: PutOptions): Promise<Result> {
+    const name = "run the transaction";
+    checkOptions(name, options, optionsOf.put);
+    const { send, prefix } = this.parts;
+    const [asked, all] = [prefixedTransaction(this.asked, prefix), { ...this.parts.options, ...options }];
+    if (givesLifetime(all)) {
+      const result = await runWithLifetime(send, name, asked, all);
+      return this.resultOf(unprefixedResult(result, prefix), result);
+    }
     const read = (payload: ByteReader, { revision, wallMs }: AnswerHead) =>
-      this.resultOf(decodeTransactionResult(payload, asked), { source: payload.source, revision, wallMs });
-    return this.parts.send("run the transaction", changeOf(asked), read, {
-      ...this.parts.options,
-      ...options,
-    });
+      this.resultOf(unprefixedResult(decodeTransactionResult(payload, asked), prefix), {
+        source: payload.source,
+        revision,
+        wallMs,
+      });
+    return send(name, changeOf(asked), read, all);
+  }
+
+  /** Whether the options of the transaction have a lifetime. */
+  get givesLifetime(): boolean {
+    return givesLifetime(this.parts.options);
+  }
+
+  /** The prefix of the namespace that has made the transaction. */
+  get prefix(): Bytes {
+    return this.parts.prefix;
   }
 
   /** Whether the transaction may run only while a lock is held (the option `whileHeld`). */
@@ -185,13 +215,18 @@ export class CompleteTransaction<Then extends Operations> extends ReadyTransacti
 > {
   /** Adds the operations that run when a condition is false. */
   else<Else extends Operations>(...operations: Else): ReadyTransaction<ThenResult<Then> | ElseResult<Else>> {
-    return new ReadyTransaction({ ...this.parts, ifFalse: checkOperations(operations) });
+    return new ReadyTransaction({ ...this.parts, ifFalse: checkOperations(operations, this.parts) });
   }
 }
 
-function checkOperations<Given extends Operations>(operations: Given): Given {
-  for (const given of operations)
+function checkOperations<Given extends Operations>(operations: Given, { prefix }: Origin): Given {
+  for (const given of operations) {
     if (!(given instanceof Operation)) throw notA("an operation", given, 'operations.put("a", "1")');
+    if (given.prefix !== undefined && !equalBytes(given.prefix, prefix))
+      throw new TypeError(
+        "Cannot use an inner transaction of another namespace: make both with the same one",
+      );
+  }
   return operations;
 }
 

@@ -56,7 +56,8 @@ class EventStream {
     this.#received = received;
     try {
       const onDelay = (reason: string | undefined) => this.#delayed(reason);
-      this.#watch = client.watch({ ...given, ...position, signal: exchange.signal, onDelay });
+      const { encoding: _, ...watched } = given;
+      this.#watch = client.watch({ ...watched, ...position, signal: exchange.signal, onDelay });
     } catch (error) {
       throw error instanceof TypeError ? new HttpError(400, "BadRequest", error.message) : error;
     }
@@ -87,7 +88,7 @@ class EventStream {
     const isOwnStart = this.#received === 0 && before + 1 === given.from;
     if (!headers.get("last-event-id") || isOwnStart || seen <= host.gateway.revision) return;
     // This member may lag. A watch without `from` starts at the leader's revision, and needs no further permission.
-    const { from: _, ...keys } = given;
+    const { from: _from, encoding: _encoding, ...keys } = given;
     using probe = client.watch({ ...keys, signal: exchange.signal });
     const present = await probe.started;
     if (seen <= present) return;

@@ -7,7 +7,7 @@ import { onStage } from "./stage.ts";
 test(
   "the program in docs/locks.md runs",
   onStage(async ({ client }) => {
-    const [, code] = /```ts\n(.*?)```/s.exec(readFileSync("docs/locks.md", "utf8"))!;
+    const [, code] = /```js\n(.*?)```/s.exec(readFileSync("docs/locks.md", "utf8"))!;
     const run = new Function("client", "operations", "console", `return (async () => { ${code} })();`);
     const printed: unknown[] = [];
     await run(client, operations, { log: (value: unknown) => printed.push(value) });

@@ -102,6 +102,29 @@ test.each(Object.entries(runtimes))(
   },
 );
 
+test("the short samples of the documentation are JavaScript for Node.js 20, and those that end by themselves run", async () => {
+  // The embedded database needs Bun.
+  const pages = [...new Glob("docs/*.md").scanSync(root)].filter((page) => page !== "docs/level.md");
+  const samples = pages.flatMap((page) =>
+    Array.from(
+      readFileSync(join(root, page), "utf8").matchAll(/(?<!-->\n)^```[jt]s\n(.*?)^```/gms),
+      ([, source]) => ({ page, source }),
+    ),
+  );
+  expect(samples.length).toBeGreaterThanOrEqual(7);
+  const start = `import * as kvraft from "kvraft";
+    Object.assign(globalThis, kvraft, { client: kvraft.makeKVClient("${url}", { timeoutMs: 60_000 }) });
+    process.on("warning", (warning) => { throw warning; });`;
+  for (const { page, source } of samples) {
+    const runs = ["docs/library.md", "docs/locks.md"].includes(page);
+    await project.run(
+      node,
+      ...(runs ? [] : ["--check"]),
+      project.write("sample.js", `${start}\n${source}\nawait client.close();`),
+    );
+  }
+});
+
 test("on Bun, a program starts a server and opens an embedded store, and both keep their data", async () => {
   const single = new Cluster({ nodes: 1 });
   const source = `import { makeKVClient } from "kvraft";
@@ -158,7 +181,10 @@ describe("with abstract-level", () => {
       const client: KVClient = makeKVClient("kvraft://a:1");
       export const found: number | undefined = await new KvraftClusterLevel<string, number>(client).get("a");
       // @ts-expect-error: the types are not any.
-      await client.put("a", 1);`;
+      await client.put("a", 1);
+      import type { KVError, KVErrorCode } from "kvraft";
+      export const codes: KVError["code"][] = ["Locked" satisfies Extract<KVErrorCode, "Locked">, "a later one"];
+      export const text: string | undefined = (await client.namespace("a/").getRecord("b"))?.valueText;`;
       const files = [project.write("types.ts", source)];
       const strictness = { strict: true, exactOptionalPropertyTypes: true, skipLibCheck: false };
       const compilerOptions = {

@@ -91,8 +91,8 @@ export class FakeDatabase {
       if (before === after) continue;
       left--;
       yield after === undefined
-        ? new KeyVersion(at, true, emptyBytes, 0, 0)
-        : new KeyVersion(at, false, after.value, after.created, after.count);
+        ? new KeyVersion(new Uint8Array(0), at, true, emptyBytes, 0, 0)
+        : new KeyVersion(new Uint8Array(0), at, false, after.value, after.created, after.count);
     }
   }
 }

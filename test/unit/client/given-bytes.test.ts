@@ -46,7 +46,7 @@ test("a key or value that is neither text nor bytes is refused, and the error na
   for (const [given, name] of wrong)
     expect(() => keepBytes("value", given as GivenBytes), name).toThrow(
       new TypeError(
-        `Cannot use ${name} as a value: wanted a string, a Uint8Array or another view of an ArrayBuffer, or an ArrayBuffer`,
+        `Cannot use ${name} as a value: wanted a string, a Uint8Array or another view of an ArrayBuffer, or an ArrayBuffer${/(Array|Object)$/.test(name) ? "; putJson stores an object" : ""}`,
       ),
     );
 });

@@ -17,7 +17,7 @@ const ends = () => clientEndsOf([{ host: "127.0.0.1", port: 9 }]);
 test.each([
   ["nothing", undefined],
   ["an empty list", []],
-  ["addresses", [{ host: "127.0.0.1", port: 9 }]],
+  ["a mix of ends and addresses", [...ends(), { host: "127.0.0.1", port: 9 }]],
 ])("%s is no list of ends", (_, given) => {
   expect(() => makeKVClient(given as never)).toThrow(TypeError);
   expect(() => makeKVClient(given as never)).toThrow(

@@ -1,0 +1,215 @@
+/**
+ * What a call does with an option that it does not know. If the call would give a wrong result without it, the option is a
+ * trap, and a TypeError names the right one. Any other gets one warning: programs pass one object to several calls.
+ */
+import { suggest } from "../../config/suggest.ts";
+import { warn } from "../../env/warn.ts";
+import { shown } from "./given-options.ts";
+
+interface Trap {
+  /** Names that other clients use, in lower case and without `_` and `-`. */
+  readonly foreign: RegExp;
+  /** Options whose misspellings are traps, too. */
+  readonly own: readonly string[];
+  readonly advice: string;
+  /** If true, the name is a trap only with the value `true`. */
+  readonly isSwitch?: boolean;
+}
+
+export interface KnownOptions {
+  readonly names: ReadonlySet<string>;
+  readonly traps: readonly Trap[];
+  /** Unknown names that were found to be no trap, so that a call in a loop searches once. */
+  readonly harmless: Set<string>;
+  /** True for the changes of a batch. They are data, and their other fields get no warning. */
+  readonly isData?: boolean;
+}
+
+const trap = (foreign: RegExp, own: readonly string[], advice: string): Trap => ({ foreign, own, advice });
+
+const ttlNames =
+  /^(ttl|expir|lifetime|timetolive|maxage)|ttl(ms|s|sec|seconds)?$|^([ep]x(at)?|exp|exptime|seconds)$/;
+const ttl = trap(ttlNames, ["ttlMs"], "use ttlMs, in milliseconds");
+const lifetime = [
+  trap(/^keepttl$/, [], 'use ttlMs: "keep"'),
+  trap(/^([ep]xat|expires?at|expirationtime)$/, [], "use expires, in milliseconds since 1970"),
+  trap(ttlNames, ["ttlMs", "expires"], "use ttlMs, in milliseconds, or expires, in milliseconds since 1970"),
+  trap(/^(leaseid|ignorelease)$/, ["lease"], "use lease"),
+];
+const conditionAdvice = "use putIfAbsent, compareAndSet, putIfRevision, or a transaction with if";
+const conditions = [
+  trap(
+    /^(lock|fence|ifheld|whileheld)$/,
+    ["whileHeld"],
+    "give whileHeld to a write, or to client.transaction()",
+  ),
+  trap(/^(nx|xx|gt|lt|cas|condition|versionstamp|modrevision|prev(exist|value|index))$/, [], conditionAdvice),
+  trap(/^(if|onlyif|unless|expected)/, [], conditionAdvice),
+];
+/** No trap in a change of a batch, which a program may have made from a watch event. */
+const ifRevision = trap(/^revision$/, [], conditionAdvice);
+const rangeNames = new RegExp(
+  "^(gte?|lte?|from|to|min|max|begin|stop|after|before|match|pattern|glob|range|cursor|offset|skip|keys?|startswith" +
+    "|(key)?prefix|(start|end|range)(key|at|after|before|start|end)?)$",
+);
+const range = trap(
+  rangeNames,
+  ["prefix", "start", "end"],
+  "the range has prefix, start (included) and end (excluded)",
+);
+const oneKey = {
+  ...trap(/^(prefix|recurse|recursive)$/, [], "use scan({prefix}) or deleteRange({prefix})"),
+  isSwitch: true,
+};
+const revision = trap(/^(rev|atrevision|asof|snapshot)$/, ["revision"], "use revision");
+const limitNames = /^(limit|take|top|first|max(results|keys|count))$/;
+const limit = trap(limitNames, ["limit"], "use limit");
+const orderNames = /^(reverse|desc|descending|order|sort|direction)(by|order|target)?$/;
+const previous = trap(/^(prevkv|previous)$/, ["returnsPrevious"], "use returnsPrevious");
+const watchTraps = [
+  trap(/^(recurse|recursive)$/, [], "use prefix"),
+  trap(/^(prevkv|withprevious)$/, ["previous"], "use previous"),
+  trap(/^(filters?|events|only)$/, ["types"], "use types"),
+  { ...range, own: [...range.own, "key"], advice: "use key, or prefix, start and end" },
+];
+const startNames = /^(from|(start|from|after|since|wait)?(rev|revision|index)|since)$/;
+
+const knows = (names: readonly string[], ...traps: readonly Trap[]): KnownOptions => ({
+  names: new Set(names),
+  traps,
+  harmless: new Set(),
+});
+const call = ["timeoutMs", "signal"];
+const read = [...call, "revision"];
+const write = [...call, "whileHeld"];
+const lives = ["ttlMs", "expires", "lease"];
+const bounds = ["prefix", "start", "end"];
+const scan = [...read, ...bounds, "reverse", "limit", "keysOnly"];
+const watch = [...call, ...bounds, "key", "previous", "progress", "onDelay", "types"];
+const login = ["user", "password", "token", "usesCertificate"];
+const noLimit = trap(limitNames, ["limit"], "it deletes the whole range, so give start and end");
+
+/** The options of each kind of call. */
+export const optionsOf = {
+  client: knows([...login, "timeoutMs", "clusterId", "pinned", "failFast", "tls", "env"]),
+  call: knows(call),
+  get: knows(read, revision, oneKey),
+  getStale: knows(
+    [...call, "maxAgeMs"],
+    trap(/^max(age|stale)/, ["maxAgeMs"], "use maxAgeMs"),
+    trap(/^rev(ision)?$/, [], "use get"),
+    oneKey,
+  ),
+  count: knows([...read, ...bounds], revision, range),
+  scan: knows(scan, revision, range, limit, trap(orderNames, ["reverse"], "use reverse")),
+  versions: knows([...read, "limit"], revision, limit),
+  put: knows([...write, ...lives], ...lifetime, ...conditions, ifRevision),
+  rename: knows(
+    [...write, ...lives, "overwrite"],
+    trap(/^(force|replace)$/, ["overwrite"], "use overwrite"),
+    ...lifetime,
+    ...conditions,
+  ),
+  write: knows(write, ...conditions),
+  delete: knows(write, ...conditions, ifRevision, oneKey),
+  deleteRange: knows(write, ...conditions, noLimit, {
+    ...range,
+    advice: "give prefix, start and end in the first argument",
+  }),
+  compact: knows(call, trap(/^whileheld$/, [], "a compaction cannot depend on a lock")),
+  snapshot: knows(["fresh", "from"]),
+  watch: knows([...watch, "from"], trap(startNames, ["from"], "use from"), ...watchTraps),
+  // The options of `scan` apply to the keys that exist at the start.
+  follow: knows([...watch, ...scan], trap(startNames, ["from"], "use watch with from"), ...watchTraps),
+  lease: knows([...write, "ttlMs"], ttl),
+  grant: knows([...write, "ttlMs", "id"], ttl),
+  lock: knows(
+    [...call, "ttlMs", "waitMs"],
+    ttl,
+    trap(/^(wait|timeout|acquiretimeout)/, ["waitMs"], "use waitMs, in milliseconds"),
+  ),
+  range: knows(bounds, range),
+  rangeToDelete: knows(bounds, range, noLimit, ...conditions),
+  rangeOperation: knows(
+    [...bounds, "limit", "keysOnly"],
+    range,
+    limit,
+    trap(orderNames, [], "use scan with reverse"),
+    trap(/^rev(ision)?$/, [], "use scan with revision"),
+  ),
+  putOperation: knows([...lives, "returnsPrevious"], ...lifetime, ...conditions, previous),
+  touchOperation: knows(lives, ...lifetime, ...conditions),
+  deleteOperation: knows(["returnsPrevious"], ...conditions, previous, oneKey),
+  addOperation: knows(
+    [],
+    trap(ttlNames, ["ttlMs", "lease"], "give ttlMs to client.transaction(), or add operations.expire"),
+    ...conditions,
+  ),
+  batchPut: { ...knows(["type", "key", "value", ...lives], ...lifetime, ...conditions), isData: true },
+  batchDelete: { ...knows(["type", "key"], ...conditions, oneKey), isData: true },
+} as const satisfies Record<string, KnownOptions>;
+
+const allNames = new Set(Object.values(optionsOf).flatMap(({ names }) => [...names]));
+/** The names that have had their warning. */
+const warned = new Set<string>();
+/** Limits the sets of names, for programs that pass their data as options. */
+const namesMax = 100;
+
+/** Throws TypeError if `options` has a trap, and warns about other unknown options. `action` follows "Cannot". */
+export function checkOptions(action: string, options: unknown, known: KnownOptions): void {
+  if (typeof options === "object") {
+    for (const name in options)
+      if (!known.names.has(name))
+        checkUnknown(action, name, (options as Record<string, unknown>)[name], known);
+  } else if (options !== undefined) {
+    const problem = `found ${typeof options === "function" ? "a function" : shown(options)} in the place of the options`;
+    // `put(key, value, 30)` and `put(key, value, "EX", 30)` mean a lifetime in other clients.
+    if (known.names.has("ttlMs") && typeof options !== "function")
+      throw new TypeError(`Cannot ${action}: ${problem}; wanted an object, for example {ttlMs: 30000}`);
+    warnOnce("", `kvraft ${problem} when it was asked to ${action}, and ignores it`);
+  }
+}
+
+/** Returns a rejected promise where `checkOptions` throws. For calls that avoid the cost of `async`. */
+export function refusalOf(action: string, options: unknown, known: KnownOptions): Promise<never> | undefined {
+  try {
+    checkOptions(action, options, known);
+    return undefined;
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+function checkUnknown(action: string, name: string, value: unknown, known: KnownOptions): void {
+  const { names, harmless } = known;
+  if (value === undefined) return;
+  if (value !== null && value !== false && !harmless.has(name)) {
+    const found = trapOf(name, known.traps);
+    if (found === undefined && harmless.size < namesMax) harmless.add(name);
+    if (found !== undefined && (!found.isSwitch || value === true))
+      throw new TypeError(`Cannot ${action}: there is no option ${shown(name)}; ${found.advice}`);
+  }
+  if (known.isData || warned.has(name)) return;
+  const near = suggest(name, names);
+  const hint =
+    near === undefined ? `the options are ${[...names].join(", ") || "none"}` : `did you mean ${near}?`;
+  warnOnce(name, `kvraft ignores the option ${shown(name)} when it is asked to ${action}; ${hint}`);
+}
+
+function trapOf(name: string, traps: readonly Trap[]): Trap | undefined {
+  const folded = name.toLowerCase().replaceAll(/[-_]/g, "");
+  const foreign = traps.find((each) => each.foreign.test(folded));
+  // An option of another call is no misspelling.
+  if (foreign !== undefined || allNames.has(name)) return foreign;
+  const near = suggest(
+    name,
+    traps.flatMap(({ own }) => own),
+  );
+  return traps.find(({ own }) => near !== undefined && own.includes(near));
+}
+
+function warnOnce(name: string, text: string): void {
+  if (warned.has(name) || warned.size === namesMax) return;
+  warned.add(name);
+  warn("KVRAFT_UNKNOWN_OPTION", text);
+}

@@ -1,0 +1,35 @@
+import { type Bytes, fromUtf8Strict } from "../lib/bytes.ts";
+import { messageOf } from "../lib/error.ts";
+import { KVError } from "./kv-error.ts";
+
+/** Returns the JSON text of a value. Throws TypeError where `JSON.stringify` gives nothing, or empties a Map or a Set. */
+export function jsonOf(given: unknown): string {
+  const text = JSON.stringify(given, (_, value: unknown) => {
+    if (!(value instanceof Map || value instanceof Set)) return value;
+    throw new TypeError("Cannot put a Map or a Set as JSON: convert it to an object or an array");
+  });
+  if (text !== undefined) return text;
+  const found = given === undefined ? "undefined" : `this ${typeof given}`;
+  throw new TypeError(
+    `Cannot put ${found} as JSON: wanted an object, an array, a string, a number, a boolean or null`,
+  );
+}
+
+export function parseJson(value: Bytes): unknown {
+  const text = fromUtf8Strict(value);
+  if (text === undefined) throw notJson("it is not UTF-8 text");
+  try {
+    // RFC 8259 lets a parser ignore a byte order mark, which a file of an editor may have.
+    return JSON.parse(text.replace(/^\ufeff/, ""));
+  } catch (error) {
+    throw notJson(messageOf(error));
+  }
+}
+
+function notJson(why: string): KVError {
+  return new KVError(
+    "refused",
+    "NotJson",
+    `Cannot get the value as JSON (${why}); use get or getBytes for it`,
+  );
+}

@@ -1,0 +1,280 @@
+import { type Bytes, concatBytes } from "../lib/bytes.ts";
+import type { GivenBytes } from "./arguments/given-bytes.ts";
+import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./arguments/given-range.ts";
+import type { CallOptions, PutOptions, WriteOptions } from "./call-options.ts";
+import type { KeyClient } from "./key-client.ts";
+import type { Lease } from "./lease/lease.ts";
+import type { LeaseOptions } from "./lease/leases.ts";
+import type { LockOptions } from "./lock/acquisition.ts";
+import type { Leadership, Lock } from "./lock/lock.ts";
+import type { RangeOptions, ReadOptions, ScanOptions, VersionsOptions } from "./reads/range-reads.ts";
+import { Scan } from "./reads/scan.ts";
+import {
+  type FoundRecord,
+  KeyVersion,
+  RecordOfKey,
+  type ScannedRecord,
+  withoutPrefix,
+} from "./reads/scanned-record.ts";
+import type { Stale, StaleOptions } from "./reads/stale-read.ts";
+import type { FollowUpdate } from "./watch/follow.ts";
+import type { Watch } from "./watch/open-watch.ts";
+import { WatchEvent, type WatchUpdate } from "./watch/watch-event.ts";
+import { type FollowOptions, selectionOf, type WatchOptions } from "./watch/watch-options.ts";
+import type { BatchChange } from "./writes/compound-writes.ts";
+import type { NextValue } from "./writes/read-then-write.ts";
+import { NewTransaction } from "./writes/transaction-builder.ts";
+
+type WholeClient = KeyClient &
+  Pick<Namespace, "watch" | "follow" | "lease" | "lock" | "elect" | "leaderOf" | "observe">;
+
+/**
+ * The keys with one prefix. Each method is that of `KVClient`, but adds the prefix to the keys, ranges and lock names that
+ * it takes, and removes it from the keys that it returns. Only `lock.key` is the whole key, so `whileHeld` works everywhere.
+ */
+export class Namespace implements Omit<KeyClient, "compact"> {
+  readonly #client: WholeClient;
+  readonly #prefix: Bytes;
+
+  constructor(client: WholeClient, prefix: GivenBytes) {
+    this.#client = client;
+    this.#prefix = keyOf(prefix);
+  }
+
+  /** Returns a namespace within this one. */
+  namespace(prefix: GivenBytes): Namespace {
+    return new Namespace(this.#client, this.#key(prefix));
+  }
+
+  async get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
+    return this.#client.get(this.#key(key), options);
+  }
+
+  async getBytes(key: GivenBytes, options: ReadOptions = {}): Promise<Bytes | undefined> {
+    return this.#client.getBytes(this.#key(key), options);
+  }
+
+  async getJson<Value = unknown>(key: GivenBytes, options: ReadOptions = {}): Promise<Value | undefined> {
+    return this.#client.getJson<Value>(this.#key(key), options);
+  }
+
+  async count(options: RangeOptions = {}): Promise<number> {
+    return this.#client.count(this.#range(options));
+  }
+
+  async put(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<number> {
+    return this.#client.put(this.#key(key), value, options);
+  }
+
+  async putJson(key: GivenBytes, value: unknown, options: PutOptions = {}): Promise<number> {
+    return this.#client.putJson(this.#key(key), value, options);
+  }
+
+  async delete(key: GivenBytes, options: WriteOptions = {}): Promise<boolean> {
+    return this.#client.delete(this.#key(key), options);
+  }
+
+  async expire(key: GivenBytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
+    return this.#client.expire(this.#key(key), ttlMs, options);
+  }
+
+  async persist(key: GivenBytes, options: WriteOptions = {}): Promise<boolean> {
+    return this.#client.persist(this.#key(key), options);
+  }
+
+  async putIfAbsent(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<boolean> {
+    return this.#client.putIfAbsent(this.#key(key), value, options);
+  }
+
+  async compareAndSet(
+    key: GivenBytes,
+    expected: GivenBytes | undefined,
+    value: GivenBytes,
+    options: PutOptions = {},
+  ): Promise<boolean> {
+    return this.#client.compareAndSet(this.#key(key), expected, value, options);
+  }
+
+  async putIfRevision(
+    key: GivenBytes,
+    value: GivenBytes,
+    revision: number,
+    options: PutOptions = {},
+  ): Promise<boolean> {
+    return this.#client.putIfRevision(this.#key(key), value, revision, options);
+  }
+
+  async increment(key: GivenBytes, by: bigint | number = 1, options: PutOptions = {}): Promise<bigint> {
+    return this.#client.increment(this.#key(key), by, options);
+  }
+
+  async rename(
+    from: GivenBytes,
+    to: GivenBytes,
+    options: PutOptions & { readonly overwrite?: boolean } = {},
+  ): Promise<boolean> {
+    return this.#client.rename(this.#key(from), this.#key(to), options);
+  }
+
+  async update(key: GivenBytes, next: NextValue, options: PutOptions = {}): Promise<number> {
+    return this.#client.update(this.#key(key), next, options);
+  }
+
+  async updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: PutOptions = {}): Promise<number> {
+    return this.#client.updateBytes(this.#key(key), next, options);
+  }
+
+  lease(options: LeaseOptions): Promise<Lease> {
+    return this.#client.lease(options);
+  }
+
+  async lock(name: GivenBytes, options: LockOptions = {}): Promise<Lock> {
+    return this.#client.lock(this.#name(name), options);
+  }
+
+  async elect(name: GivenBytes, value: GivenBytes, options: LockOptions = {}): Promise<Leadership> {
+    return this.#client.elect(this.#name(name), value, options);
+  }
+
+  async getRecord(key: GivenBytes, options: ReadOptions = {}): Promise<FoundRecord | undefined> {
+    return this.#found(await this.#client.getRecord(this.#key(key), options));
+  }
+
+  async getStale(key: GivenBytes, options: StaleOptions = {}): Promise<Stale<FoundRecord>> {
+    const { value, ageMs } = await this.#client.getStale(this.#key(key), options);
+    return { value: this.#found(value), ageMs };
+  }
+
+  async getMany(
+    keys: Iterable<GivenBytes>,
+    options: ReadOptions = {},
+  ): Promise<(ScannedRecord | undefined)[]> {
+    // The client refuses a single key.
+    const isOne = typeof keys === "string" || ArrayBuffer.isView(keys);
+    const records = await this.#client.getMany(
+      isOne ? keys : Array.from(keys, (key) => this.#key(key)),
+      options,
+    );
+    return records.map((record) => this.#record(record));
+  }
+
+  scan(options: ScanOptions = {}): Scan<ScannedRecord> {
+    return Scan.map(this.#client.scan(this.#range(options)), (record) => this.#record(record)!);
+  }
+
+  versions(key: GivenBytes, options: VersionsOptions = {}): Scan<KeyVersion> {
+    return Scan.map(this.#client.versions(this.#key(key), options), (version) => {
+      const { revision, isDeleted, value, created, count } = version;
+      return new KeyVersion(
+        version.key.slice(this.#prefix.length),
+        revision,
+        isDeleted,
+        value,
+        created,
+        count,
+        version,
+      );
+    });
+  }
+
+  async batch(changes: Iterable<BatchChange>, options: PutOptions = {}): Promise<number> {
+    return this.#client.batch(
+      Array.from(changes, (change) => ({ ...change, key: this.#key(change?.key) })),
+      options,
+    );
+  }
+
+  async deleteRange(range: GivenRange, options: WriteOptions = {}): Promise<number> {
+    // `{}` must not become the whole namespace.
+    rangeToDelete(range);
+    return this.#client.deleteRange(this.#range(range), options);
+  }
+
+  transaction(options: PutOptions = {}): NewTransaction {
+    return NewTransaction.within(this.#client.transaction(options), this.#prefix);
+  }
+
+  watch(options: WatchOptions = {}): Watch {
+    const watch = this.#client.watch(this.#watched(options));
+    return {
+      ...mapped(watch, (update) => this.#update(update)),
+      started: watch.started,
+      requestProgress: () => watch.requestProgress(),
+      close: () => watch.close(),
+      [Symbol.dispose]: () => watch.close(),
+    };
+  }
+
+  follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
+    return mapped(this.#client.follow(this.#watched(options)), (update) => this.#update(update));
+  }
+
+  async leaderOf(name: GivenBytes, options: CallOptions = {}): Promise<ScannedRecord | undefined> {
+    return this.#record(await this.#client.leaderOf(this.#name(name), options));
+  }
+
+  observe(name: GivenBytes, options: CallOptions = {}): AsyncIterable<ScannedRecord | undefined> {
+    return mapped(this.#client.observe(this.#name(name), options), (record) => this.#record(record));
+  }
+
+  #key(key: GivenBytes): Bytes {
+    return concatBytes([this.#prefix, keyOf(key)]);
+  }
+
+  /** An empty name stays empty, so that the client refuses it. */
+  #name(name: GivenBytes): GivenBytes {
+    return keyOf(name).length === 0 ? name : this.#key(name);
+  }
+
+  #range<Options extends GivenRange>(options: Options): Options {
+    const { start, end } = rangeOf(options);
+    return { ...options, prefix: this.#prefix, start: this.#key(start), ...(end && { end: this.#key(end) }) };
+  }
+
+  #watched<Options extends FollowOptions>(options: Options): Options {
+    // Refuses what the prefix would hide, such as `{key: undefined}`.
+    selectionOf(options);
+    return options.key === undefined ? this.#range(options) : { ...options, key: this.#key(options.key) };
+  }
+
+  #found(record: FoundRecord | undefined): FoundRecord | undefined {
+    if (record === undefined) return undefined;
+    // The record of an old revision has its key as a field.
+    const { key, ...fields } = record;
+    return new RecordOfKey(key.slice(this.#prefix.length), fields);
+  }
+
+  #record(record: ScannedRecord | undefined): ScannedRecord | undefined {
+    return record && withoutPrefix(record, this.#prefix.length);
+  }
+
+  #update<Update extends WatchUpdate>(update: Update): Update {
+    const events = update.events.map(
+      ({ type, revision, key, record, previous }) =>
+        new WatchEvent(
+          type,
+          revision,
+          key.slice(this.#prefix.length),
+          this.#record(record),
+          this.#record(previous),
+        ),
+    );
+    return { ...update, events };
+  }
+}
+
+/** Unlike a generator, this passes `return` on at once, also while `next` waits. */
+function mapped<From, To>(source: AsyncIterable<From>, change: (item: From) => To): AsyncIterable<To> {
+  return {
+    [Symbol.asyncIterator]: () => {
+      const items = source[Symbol.asyncIterator]();
+      return {
+        next: async () => {
+          const next = await items.next();
+          return next.done ? next : { done: false, value: change(next.value) };
+        },
+        return: async () => (await items.return?.()) ?? { done: true, value: undefined },
+      } as AsyncIterator<To>;
+    },
+  };
+}

@@ -1,0 +1,41 @@
+/** Moves a transaction into a namespace, and its results out of it. */
+
+import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
+import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { TransactionResult } from "../../kv/transaction/transaction-result.ts";
+import { assert } from "../../lib/assert.ts";
+import { type Bytes, concatBytes } from "../../lib/bytes.ts";
+
+export function prefixedTransaction(transaction: Transaction, prefix: Bytes): Transaction {
+  if (prefix.length === 0) return transaction;
+  const keyOf = (key: Bytes) => concatBytes([prefix, key]);
+  const rangeOf = ({ start, end }: KeyRange) => ({
+    start: keyOf(start),
+    end: end === undefined ? rangeOfPrefix(prefix).end : keyOf(end),
+  });
+  const operationOf = (operation: Operation): Operation => {
+    if ("key" in operation) return { ...operation, key: keyOf(operation.key) };
+    if ("range" in operation) return { ...operation, range: rangeOf(operation.range) };
+    assert(operation.type === "transaction", "`operations` makes no other type");
+    return { ...operation, transaction: prefixedTransaction(operation.transaction, prefix) };
+  };
+  return {
+    ...transaction,
+    comparisons: transaction.comparisons.map((each) => ({
+      ...each,
+      keys: each.keys instanceof Uint8Array ? keyOf(each.keys) : rangeOf(each.keys),
+    })),
+    ifTrue: transaction.ifTrue.map(operationOf),
+    ifFalse: transaction.ifFalse.map(operationOf),
+  };
+}
+
+export function unprefixedResult(result: TransactionResult, prefix: Bytes): TransactionResult {
+  if (prefix.length === 0) return result;
+  const results = result.results.map(({ rows, transaction, ...rest }) => ({
+    ...rest,
+    ...(rows && { rows: rows.map(({ key, record }) => ({ key: key.subarray(prefix.length), record })) }),
+    ...(transaction && { transaction: unprefixedResult(transaction, prefix) }),
+  }));
+  return { isTrue: result.isTrue, results };
+}

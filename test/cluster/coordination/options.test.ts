@@ -1,0 +1,194 @@
+import { expect, spyOn, test } from "bun:test";
+import { compare, makeKVClient, operations } from "../../../src/client/kv-client.ts";
+import { errorOf, onStage } from "./stage.ts";
+
+// Goal: no option of the library is ignored in silence.
+
+const minute = 60_000;
+/** The remaining minutes of each key, rounded. */
+const minutesOf = async (client) =>
+  Object.fromEntries(
+    (await client.scan().toArray()).map(({ keyText, remainingMs }) => [
+      keyText,
+      remainingMs && Math.round(remainingMs / minute),
+    ]),
+  );
+
+test(
+  "an option whose loss gives a wrong result is a TypeError that names the right one, and nothing is written",
+  onStage(async ({ client }) => {
+    await client.put("kept", "1");
+    const traps = [
+      ...["ttl", "TTL", "EX", "PX", "ttlms", "tllMs", "ttl_ms", "expirationTtl", "expireIn", "maxAge"].map(
+        (name) => ["ttlMs", () => client.put("a", "1", { [name]: 30 })],
+      ),
+      ["ttlMs", () => client.put("a", "1", 30)],
+      ["ttlMs", () => client.put("a", "1", "EX", 30)],
+      ["ttlMs", () => client.putJson("a", 1, { ttl: 30 })],
+      ["ttlMs", () => client.putIfAbsent("a", "1", { ttl: 30 })],
+      ["ttlMs", () => client.compareAndSet("kept", "1", "2", { ttl: 30 })],
+      ["ttlMs", () => client.increment("a", 1, { ttl: 30 })],
+      ["ttlMs", () => client.update("a", () => "1", { ttl: 30 })],
+      ["ttlMs", () => client.rename("kept", "a", { ttl: 30 })],
+      ["ttlMs", () => client.batch([{ type: "put", key: "a", value: "1", ttl: 30 }])],
+      ["ttlMs", () => client.transaction({ ttl: 30 })],
+      ["ttlMs", () => client.transaction().then(operations.put("a", "1")).run({ ttl: 30 })],
+      ["ttlMs", () => operations.put("a", "1", { ttl: 30 })],
+      ["ttlMs", () => operations.add("a", 1, { ttlMs: 30 })],
+      ["ttlMs", () => client.lock("a", { ttl: 30 })],
+      ["ttlMs", () => client.lease({ ttl: 30 })],
+      ["ttlMs", () => client.namespace("n/").put("a", "1", { ttl: 30 })],
+      ["expires", () => client.put("a", "1", { expiresAt: 1 })],
+      ["lease", () => client.put("a", "1", { leaseId: "00000000000000aa" })],
+      ["putIfAbsent", () => client.put("kept", "2", { NX: true })],
+      ["putIfRevision", () => client.put("kept", "2", { revision: 7 })],
+      ["compareAndSet", () => client.delete("kept", { prevValue: "2" })],
+      ["whileHeld", () => client.put("a", "1", { whileHold: {} })],
+      ["whileHeld", () => client.deleteRange({ prefix: "", whileHeld: {} })],
+      ["overwrite", () => client.rename("kept", "a", { force: true })],
+      ["waitMs", () => client.lock("a", { wait: 5 })],
+      ["prefix", () => client.count({ prefx: "a" })],
+      ["prefix", () => client.namespace("n/").count({ prefx: "a" })],
+      ["start", () => client.scan({ gte: "a" })],
+      ["prefix", () => client.scan({ MATCH: "a*" })],
+      ["prefix", () => client.watch({ prefx: "a" })],
+      ["prefix", () => compare.missing({ prefx: "a" })],
+      ["prefix", () => operations.count({ prefx: "a" })],
+      ["prefix", () => operations.range({ prefx: "a" })],
+      ["end", () => client.deleteRange({ start: "a", lt: "b" })],
+      ["end", () => client.deleteRange({ prefix: "", limit: 1 })],
+      ["end", () => operations.deleteRange({ start: "a", rangeEnd: "b" })],
+      ["deleteRange", () => client.delete("k", { prefix: true })],
+      ["limit", () => client.scan({ limt: 1 })],
+      ["reverse", () => client.scan({ order: "desc" })],
+      ["revision", () => client.get("kept", { rev: 1 })],
+      ["maxAgeMs", () => client.getStale("kept", { maxAge: 1 })],
+      ["from", () => client.watch({ startRevision: 1 })],
+      ["watch with from", () => client.follow({ from: 1 })],
+    ];
+    for (const [advice, call] of traps) {
+      const error = await errorOf((async () => call())());
+      expect(error, `${call}`).toBeInstanceOf(TypeError);
+      expect(error.message.split("; ").at(-1), `${call}`).toContain(advice);
+    }
+    expect(await client.scan().toArray()).toMatchObject([{ keyText: "kept", valueText: "1", count: 1 }]);
+  }),
+);
+
+test(
+  "any other unknown option gives one warning, and the client's own calls give none",
+  onStage(async ({ client }) => {
+    const warnings = spyOn(process, "emitWarning").mockImplementation(() => {});
+    try {
+      const lock = await client.lock("l", { ttlMs: minute, waitMs: 10 });
+      await client.put("a", "1", { ttl: undefined });
+      await client.update("a", () => "2", { whileHeld: lock, ttlMs: minute });
+      await client.rename("a", "b", { overwrite: true });
+      await client.lease({ ttlMs: minute });
+      for await (const _ of client.follow({ key: "b", previous: true, progress: true })) break;
+      await client.duplicate().close();
+      expect(warnings.mock.calls).toEqual([]);
+      for (let round = 0; round < 2; round++) {
+        await client.put("a", "1", { timeuotMs: 5, requestTag: "x" });
+        await makeKVClient("a:1", { pasword: "secret" }).close();
+      }
+      expect(warnings.mock.calls.map(([text]) => text)).toEqual([
+        'kvraft ignores the option "timeuotMs" when it is asked to put; did you mean timeoutMs?',
+        expect.stringContaining('"requestTag"'),
+        'kvraft ignores the option "pasword" when it is asked to make a client; did you mean password?',
+      ]);
+      // Programs share options among calls, and pass on what they have read.
+      const page = { prefix: "a", limit: 5, ttlMs: minute };
+      expect([await client.count(page), await client.get("a", page)]).toEqual([1, "1"]);
+      await client.put("c", "3", (await client.getMany(["b"]))[0]);
+      await client.batch([{ type: "delete", key: "a", revision: 5 }]);
+      expect(await minutesOf(client.namespace("c"))).toEqual({ "": 1 });
+    } finally {
+      warnings.mockRestore();
+    }
+  }),
+);
+
+test(
+  "increment, update and rename give ttlMs to a key without a lifetime, and leave the lifetime of another",
+  onStage(async ({ client, sleep }) => {
+    const options = { ttlMs: minute };
+    const calls = {
+      increment: (key) => client.increment(key, 2, options),
+      update: (key) => client.update(key, (value = "0") => `${Number(value) + 2}`, options),
+    };
+    const lease = await client.lease({ ttlMs: 10 * minute });
+    for (const [name, call] of Object.entries(calls)) {
+      const keys = client.namespace(name);
+      await keys.put("endless", "1");
+      await keys.put("own", "1", { ttlMs: 5 * minute });
+      await keys.put("leased", "1", { lease });
+      for (const key of ["new", "endless", "own", "leased"]) await call(name + key);
+      expect(await minutesOf(keys)).toEqual({ new: 1, endless: 1, own: 5, leased: undefined });
+      expect((await keys.scan().toArray()).map(({ valueText }) => valueText)).toEqual(["3", "3", "2", "3"]);
+    }
+    await client.put("from", "1");
+    await client.rename("from", "to/endless", options);
+    await client.rename("updateown", "to/own", options);
+    expect(await minutesOf(client.namespace("to/"))).toEqual({ endless: 1, own: 5 });
+    // A rate limit: further increments do not move the end of its window.
+    const sums = [];
+    for (let round = 0; round < 4; round++) {
+      sums.push(await client.increment("window", 1, { ttlMs: 1000 }));
+      await sleep(400);
+    }
+    expect(sums).toEqual([1n, 2n, 3n, 1n]);
+  }),
+);
+
+test(
+  "batch and transaction give ttlMs to each written key without a lifetime of its own",
+  onStage(async ({ client }) => {
+    const [batch, keys, own] = [client.namespace("batch/"), client.namespace("txn/"), { ttlMs: 5 * minute }];
+    await batch.batch(
+      [
+        { type: "put", key: "plain", value: "1" },
+        { type: "put", key: "own", value: "1", ...own },
+      ],
+      { ttlMs: minute },
+    );
+    expect(await minutesOf(batch)).toEqual({ plain: 1, own: 5 });
+
+    for (const key of ["read", "old", "persisted"]) await keys.put(key, "1");
+    const inner = keys
+      .transaction()
+      .if(compare.missing("read"))
+      .then()
+      .else(operations.put("inner", "1"), operations.add("old", 4));
+    const { results } = await keys
+      .transaction({ ttlMs: minute, whileHeld: await client.lock("l") })
+      .then(
+        operations.add("new", 3),
+        operations.get("read"),
+        operations.put("plain", "1"),
+        operations.put("own", "1", own),
+        operations.add("own"),
+        operations.persist("persisted"),
+        operations.transaction(inner),
+      );
+    expect(results).toMatchObject([
+      3n,
+      { valueText: "1" },
+      undefined,
+      undefined,
+      2n,
+      undefined,
+      { isTrue: false, results: [undefined, 5n] },
+    ]);
+    expect(await minutesOf(keys)).toEqual({
+      new: 1,
+      read: undefined,
+      plain: 1,
+      own: 5,
+      persisted: undefined,
+      inner: 1,
+      old: 1,
+    });
+    expect(() => operations.transaction(client.transaction(own).then())).toThrow("outermost");
+  }),
+);
