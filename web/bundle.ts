@@ -1,30 +1,48 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const read = (name: string) => readFileSync(join(import.meta.dir, name), "utf8");
 
-/** A macro cannot call Bun.build, so a second process bundles the script. */
-function bundleScript(): string {
-  const build = Bun.spawnSync([process.execPath, "build", "--production", "main.tsx"], {
+function licenceOf(name: string): string {
+  const folder = `../node_modules/${name}`;
+  return read(
+    `${folder}/${readdirSync(join(import.meta.dir, folder)).find((file) => file.startsWith("LICENSE"))}`,
+  );
+}
+
+/** A macro cannot call Bun.build, so a second process bundles a script. `packages` are those whose licences it must carry. */
+function bundleScript(entry: string, packages: readonly string[]): string {
+  const build = Bun.spawnSync([process.execPath, "build", "--production", entry], {
     cwd: import.meta.dir,
     env: { NODE_ENV: "production" },
   });
   if (!build.success) throw new Error(`Cannot bundle the console: ${build.stderr}`);
-  return `${build.stdout}/* Contains Preact.\n${read("../node_modules/preact/LICENSE")}*/\n`;
+  const byLicence = Map.groupBy(packages, (name) => licenceOf(name));
+  const notices = [...byLicence].map(
+    ([licence, names]) => `/* Contains ${names.join(", ")}.\n${licence}*/\n`,
+  );
+  return `${build.stdout}${notices.join("")}`;
 }
 
+const editorPackages = [
+  ...["commands", "lang-json", "lang-yaml", "language", "state", "view"].map((name) => `@codemirror/${name}`),
+  ...["common", "highlight", "json", "lr", "yaml"].map((name) => `@lezer/${name}`),
+  ...["@marijn/find-cluster-break", "crelt", "jsonc-parser", "style-mod", "w3c-keyname", "yaml"],
+];
+
 /**
- * Returns the two files of the console. The page contains the style and the icon. `version` is a hash of the script, and is
- * part of the script's address. `styleHash` allows the style in a Content-Security-Policy.
+ * Returns the three files of the console. The page contains the style and the icon. `version` is a hash of both scripts, and
+ * is part of their addresses. `styleHash` allows the style in a Content-Security-Policy.
  * This function is a macro: Bun runs it during the build, and puts the result into the binary.
  */
-export function bundleConsole(): Record<"page" | "script" | "version" | "styleHash", string> {
-  const script = bundleScript();
+export function bundleConsole(): Record<"page" | "script" | "editor" | "version" | "styleHash", string> {
+  const script = bundleScript("main.tsx", ["preact", "diff"]);
+  const editor = bundleScript("editor/main.ts", editorPackages);
   const style = read("style.css");
-  const version = Bun.hash(script).toString(16);
+  const version = Bun.hash(script + editor).toString(16);
   const page = read("index.html")
     .replace("VERSION", version)
     .replace("ICON", `data:image/svg+xml;base64,${btoa(read("icon.svg"))}`)
     .replace("/* STYLE */", () => style);
-  return { page, script, version, styleHash: `sha256-${Bun.SHA256.hash(style, "base64")}` };
+  return { page, script, editor, version, styleHash: `sha256-${Bun.SHA256.hash(style, "base64")}` };
 }

@@ -76,6 +76,16 @@ export function previewOf(record: object): string {
   return (plainTextOf(start)?.replace(/\s+/g, " ") ?? escaped(start)) + (bytes.length > end ? "…" : "");
 }
 
+/** Names the program behind the key of a lock. The library and the command line write their host and process as its value. */
+export function holderOf(record: object): string {
+  try {
+    const { host, pid, ...others } = JSON.parse((record as { value: string }).value);
+    if (typeof host === "string" && Number.isInteger(pid) && Object.keys(others).length === 0)
+      return `${previewOf({ value: host })}, process ${pid}`;
+  } catch {}
+  return previewOf(record);
+}
+
 export function hexDump(bytes: Bytes): string {
   return Array.from({ length: Math.ceil(bytes.length / 16) }, (_, line) => {
     const row = bytes.subarray(line * 16, line * 16 + 16);
@@ -102,10 +112,11 @@ export function indentedJson(text: string): string | undefined {
     depth += step;
     return `\n${"  ".repeat(Math.min(depth, depthMax))}`;
   };
-  return text.replace(/"(?:[^"\\]|\\.)*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
+  return text.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, (token) => {
     if (token === "{" || token === "[") return token + newLine(1);
     if (token === "}" || token === "]") return newLine(-1) + token;
     if (token === ",") return token + newLine(0);
-    return token === ":" ? ": " : token.trim();
+    if (token === ":") return ": ";
+    return token[0] === '"' ? token : token.replace(/\s/g, "");
   });
 }

@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
 import { read, request } from "./api.ts";
-import { keyIn, previewOf } from "./byte-text.ts";
+import { holderOf, keyIn } from "./byte-text.ts";
 import { Button, ChangeButton, Dialog } from "./parts/controls.tsx";
 import { Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { useLoad } from "./parts/use-load.ts";
-import { count, duration } from "./quantities.ts";
+import { count, duration, keysText } from "./quantities.ts";
 
 /** The key of a program that holds a lock or waits for it. */
 interface Contender {
@@ -51,7 +51,7 @@ export function LocksPage() {
             Lock: (lock) => <b class="code">{keyIn(lock, "name")}</b>,
             Holder: ({ holder }) => (
               <>
-                {previewOf(holder)}
+                {holderOf(holder)}
                 <small>lease {holder.lease}</small>
               </>
             ),
@@ -62,7 +62,7 @@ export function LocksPage() {
                 <small>
                   {waiters
                     .slice(0, waitersMax)
-                    .map((waiter) => previewOf(waiter) || waiter.lease)
+                    .map((waiter) => holderOf(waiter) || waiter.lease)
                     .join(", ")}
                 </small>
               </>
@@ -103,7 +103,7 @@ function LeaseActions({ id, keyCount }: Lease) {
   return (
     <>
       <Button class="quiet" onClick={() => setOpen(true)}>
-        Show {count(keyCount)} {keyCount === 1 ? "key" : "keys"}
+        Show {keysText(keyCount)}
       </Button>
       {isOpen && (
         <Dialog title={`Keys of lease ${id}`} close={() => setOpen(false)}>

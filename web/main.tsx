@@ -111,7 +111,6 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
       document.title = "kvraft";
     };
   }, [shown, health.text]);
-  const prefix = query.get("prefix") ?? "";
   return (
     <MayWrite.Provider value={writesAllowed}>
       <Header>
@@ -146,8 +145,8 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
           </p>
         )}
         {shown === "Cluster" && <ClusterPage {...cluster} />}
-        {shown === "Keys" && <KeysPage prefix={prefix} selected={query.get("key") ?? undefined} />}
-        {shown === "Watch" && <WatchPage prefix={prefix} />}
+        {shown === "Keys" && <KeysPage query={query} />}
+        {shown === "Watch" && <WatchPage prefix={query.get("prefix") ?? ""} />}
         {shown === "Locks" && <LocksPage />}
         {shown === "Users" && <UsersPage usersOn={usersOn} />}
       </main>

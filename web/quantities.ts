@@ -2,6 +2,8 @@
 export const count = (value: number | undefined) =>
   value === undefined ? "–" : `${value}`.replace(/(?<!\..*)\B(?=(\d{3})+$)/g, ",");
 
+export const keysText = (keys: number) => `${count(keys)} ${keys === 1 ? "key" : "keys"}`;
+
 /** Rounds to two digits below 10, and to a whole number from 10 on. */
 export const rounded = (value: number) =>
   count(value < 10 ? Number(value.toPrecision(2)) : Math.round(value));

@@ -27,7 +27,7 @@ export function runShortcut(event: KeyboardEvent): void {
 
 const meanings = [
   ["1 … 5", "Go to a page"],
-  ["/", "Search by prefix"],
+  ["/", "Search for keys"],
   ["↑ ↓ ← →", "Move in the tree of keys"],
   ["n", "New key or user"],
   ["e", "Edit the key"],

@@ -1,29 +1,13 @@
 import { useState } from "preact/hooks";
-import { hexKey, read } from "../api.ts";
-import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
 import { msUntil } from "../cluster/clock.ts";
-import { Button, Dialog, useAction } from "../parts/controls.tsx";
-import { Badge, Card, emptyKey, Facts, Problem, Table } from "../parts/layout.tsx";
+import { Button, useAction } from "../parts/controls.tsx";
+import { emptyKey, Facts, Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { count, duration } from "../quantities.ts";
-import { deleteKey, getKey, keptTtl, putKey, undoDeletion, type Version } from "./key-calls.ts";
+import { deleteKey, getKey, undoDeletion, type Version } from "./key-calls.ts";
 import { KeyEditor } from "./key-editor.tsx";
+import { History, historyOf } from "./key-history.tsx";
 import { ValueView } from "./value-view.tsx";
-
-interface Change {
-  readonly type: string;
-  readonly revision: number;
-}
-
-const versionsPerPage = 10;
-
-function historyOf(key: string, limit: number, revision?: number) {
-  return read<{ versions: Change[]; more: boolean }>(`history/${hexKey(key)}`, {
-    encoding: "hex",
-    limit,
-    revision,
-  });
-}
 
 async function stateOf(key: string) {
   const version = await getKey(key);
@@ -98,57 +82,4 @@ function factsOf({ created, modified, count: writes, lease, expires }: Version) 
     Expires: lifetime ?? (lease ? "with its lease" : "never"),
     Lease: lease,
   };
-}
-
-function History({ name, current }: { name: string; current: Version | null }) {
-  const [newest, setNewest] = useState<number>();
-  const [shown, show] = useState<{ revision: number; value: Bytes }>();
-  const { data, error } = useLoad(() => historyOf(name, versionsPerPage, newest), [newest]);
-  const action = useAction();
-  const restore = (value: Bytes) => {
-    show(undefined);
-    action.run(() => putKey(name, current, value, keptTtl(current)));
-  };
-  const pages = (
-    <>
-      {newest && <Button onClick={() => setNewest(undefined)}>Newest</Button>}
-      {data?.more && <Button onClick={() => setNewest(data.versions.at(-1)!.revision - 1)}>Older</Button>}
-    </>
-  );
-  return (
-    <Card title="History" actions={pages}>
-      <Problem error={error ?? action.error} />
-      <Table
-        rows={data?.versions}
-        idOf={({ revision }) => revision}
-        empty="The history has no version of this key."
-        columns={{
-          Revision: ({ revision }) => revision,
-          Value: (change) =>
-            change.type === "put" ? <code>{previewOf(change)}</code> : <Badge tone="bad">deleted</Badge>,
-          Actions: (change) =>
-            change.type === "put" && (
-              <Button
-                class="quiet"
-                aria-label={`Show revision ${change.revision}`}
-                onClick={() => show({ revision: change.revision, value: bytesIn(change, "value")! })}
-              >
-                Show
-              </Button>
-            ),
-        }}
-      />
-      {shown && (
-        <Dialog title={`Revision ${shown.revision}`} close={() => show(undefined)}>
-          <ValueView value={shown.value} />
-          <div class="buttons">
-            <Button onClick={() => show(undefined)}>Close</Button>
-            <Button writes class="primary" onClick={() => restore(shown.value)}>
-              Restore this value
-            </Button>
-          </div>
-        </Dialog>
-      )}
-    </Card>
-  );
 }

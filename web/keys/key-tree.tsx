@@ -1,21 +1,18 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { hasStatus, hexKey, read } from "../api.ts";
+import { hasStatus, hexKey } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { emptyKey, Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
-
-interface Listing {
-  readonly records: readonly object[];
-  readonly folders?: readonly object[];
-  /** The address of the next page. */
-  readonly next?: string;
-}
+import { type Listing, pagesOf, queryOf } from "./listing.ts";
 
 interface TreeProps {
   readonly prefix: string;
   readonly selected: string | undefined;
+  /** The folder that the page shows. */
+  readonly folder: string | undefined;
   readonly linkOf: (key: string) => string;
+  readonly showFolder: (folder: string) => void;
 }
 
 const entriesPerPage = 100;
@@ -33,16 +30,14 @@ function folderToward(key: string | undefined, prefix: string): string[] {
 }
 
 async function list(prefix: string, pageCount: number): Promise<Listing[]> {
-  const query = {
-    encoding: "hex",
-    prefix: hexKey(prefix),
+  const pages: Listing[] = [];
+  for await (const page of pagesOf({
+    ...queryOf(prefix),
     separator: hexKey("/"),
     keys: 1,
     limit: entriesPerPage,
-  };
-  const pages = [await read<Listing>("kv", query)];
-  for (let next = pages[0]!.next; next !== undefined && pages.length < pageCount; next = pages.at(-1)!.next)
-    pages.push(await read<Listing>(`kv${next.slice(next.indexOf("?"))}`));
+  }))
+    if (pages.push(page) === pageCount) break;
   return pages;
 }
 
@@ -58,7 +53,7 @@ export function KeyTree(props: TreeProps) {
   // Until the list arrives, show the folder of the selected key. That folder then loads its own list at the same time.
   const entries =
     pages === undefined
-      ? folderToward(selected, prefix).map(folderOf)
+      ? folderToward(selected ?? props.folder, prefix).map(folderOf)
       : pages.flatMap(({ folders = [], records }) => [
           ...folders.map((folder) => folderOf(keyIn(folder))),
           ...records
@@ -76,7 +71,7 @@ export function KeyTree(props: TreeProps) {
   return (
     <ul>
       {entries}
-      {pages?.at(-1)?.next && (
+      {pages?.at(-1)?.nextQuery && (
         <li>
           <Button class="quiet" onClick={() => setPageCount(pageCount + 1)}>
             Show more
@@ -88,14 +83,20 @@ export function KeyTree(props: TreeProps) {
 }
 
 function Folder(props: TreeProps) {
-  const { prefix, selected } = props;
-  const [isOpen, setOpen] = useState(selected?.startsWith(prefix) === true);
+  const { prefix, selected, folder, showFolder } = props;
+  const shown = selected ?? folder;
+  const [isOpen, setOpen] = useState(shown?.startsWith(prefix) === true);
   useLayoutEffect(() => {
-    if (selected?.startsWith(prefix)) setOpen(true);
-  }, [selected, prefix]);
+    if (shown?.startsWith(prefix)) setOpen(true);
+  }, [shown, prefix]);
+  // The first click shows a folder, and the second one closes it. `moveInTree` only opens and closes.
+  const clicked = ({ isTrusted }: MouseEvent) => {
+    if (isTrusted && folder !== prefix) showFolder(prefix);
+    else setOpen(!isOpen);
+  };
   return (
     <li>
-      <Button aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+      <Button aria-expanded={isOpen} aria-current={folder === prefix} onClick={clicked}>
         {lastPartOf(prefix)}
       </Button>
       {isOpen && <KeyTree {...props} />}

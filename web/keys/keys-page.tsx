@@ -3,14 +3,21 @@ import { Button, PrefixSearch } from "../parts/controls.tsx";
 import { PageHead } from "../parts/layout.tsx";
 import { linkTo } from "../parts/route.ts";
 import { reloadAll } from "../parts/use-load.ts";
+import { FolderDetails } from "./folder-details.tsx";
 import { KeyDetails } from "./key-details.tsx";
 import { KeyEditor } from "./key-editor.tsx";
+import { KeyMatches } from "./key-matches.tsx";
 import { KeyTree, moveInTree } from "./key-tree.tsx";
 
-export function KeysPage({ prefix, selected }: { prefix: string; selected: string | undefined }) {
+export function KeysPage({ query }: { query: URLSearchParams }) {
+  const prefix = query.get("prefix") ?? "";
+  const selected = query.get("key") ?? undefined;
+  const folder = selected === undefined ? (query.get("folder") ?? undefined) : undefined;
   const [isAdding, setAdding] = useState(false);
   const linkOf = (key: string | undefined, start = prefix) =>
     linkTo("keys", { prefix: start || undefined, key });
+  const showFolder = (folder: string) =>
+    location.assign(linkTo("keys", { prefix: prefix || undefined, folder }));
   const added = (key?: string) => {
     setAdding(false);
     if (key !== undefined) location.assign(linkOf(key));
@@ -27,22 +34,24 @@ export function KeysPage({ prefix, selected }: { prefix: string; selected: strin
       </PageHead>
       <div class="browser">
         <section class="card tree" aria-label="Tree of keys" onKeyDown={moveInTree}>
-          <PrefixSearch prefix={prefix} change={(text) => location.replace(linkOf(selected, text))} />
-          <KeyTree key={prefix} prefix={prefix} selected={selected} linkOf={linkOf} />
+          <PrefixSearch
+            label="Search"
+            placeholder="Start or part of a key…"
+            prefix={prefix}
+            change={(text) => location.replace(linkOf(selected, text))}
+          />
+          <div key={prefix} class="entries">
+            <KeyTree {...{ prefix, selected, folder, linkOf, showFolder }} />
+            {prefix && <KeyMatches part={prefix} selected={selected} linkOf={linkOf} />}
+          </div>
         </section>
         {selected === undefined ? (
-          <div class="card">
-            <p class="empty">
-              Choose a key to see its value and its history.
-              <br />
-              Press <kbd>/</kbd> to search, and <kbd>?</kbd> for all shortcuts.
-            </p>
-          </div>
+          <FolderDetails key={`folder ${folder ?? prefix}`} prefix={folder ?? prefix} linkOf={linkOf} />
         ) : (
-          <KeyDetails key={selected} name={selected} />
+          <KeyDetails key={`key ${selected}`} name={selected} />
         )}
       </div>
-      {isAdding && <KeyEditor name={prefix} version={null} close={added} />}
+      {isAdding && <KeyEditor name={folder ?? prefix} version={null} close={added} />}
     </>
   );
 }

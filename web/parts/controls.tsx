@@ -159,7 +159,19 @@ export function ChangeButton({
   );
 }
 
-export function PrefixSearch({ prefix, change }: { prefix: string; change: (prefix: string) => void }) {
+interface SearchProps {
+  readonly prefix: string;
+  readonly change: (prefix: string) => void;
+  readonly label?: string;
+  readonly placeholder?: string;
+}
+
+export function PrefixSearch({
+  prefix,
+  change,
+  label = "Prefix",
+  placeholder = "Keys that start with…",
+}: SearchProps) {
   const field = useRef<HTMLInputElement>(null);
   // The prefix arrives late, through the address. It must not replace what the user has typed since then.
   useLayoutEffect(() => {
@@ -170,9 +182,9 @@ export function PrefixSearch({ prefix, change }: { prefix: string; change: (pref
       ref={field}
       type="search"
       class="code"
-      aria-label="Prefix"
+      aria-label={label}
       aria-keyshortcuts="/"
-      placeholder="Keys that start with…"
+      placeholder={placeholder}
       autocapitalize="off"
       spellcheck={false}
       onInput={(event) => change(event.currentTarget.value)}

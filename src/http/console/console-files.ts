@@ -2,7 +2,7 @@ import { bundleConsole } from "../../../web/bundle.ts" with { type: "macro" };
 import type { RequestHead } from "../../port/request-head.ts";
 import { wrongMethod } from "../api-errors.ts";
 
-const { page, script, version, styleHash } = bundleConsole();
+const { page, script, editor, version, styleHash } = bundleConsole();
 
 /**
  * The web console's Content-Security-Policy. The page may contact only this server. Inline scripts, assigning strings as
@@ -24,6 +24,7 @@ const policy = [
 const files = new Map([
   ["/", { body: page, type: "text/html" }],
   ["/console/script.js", { body: script, type: "text/javascript" }],
+  ["/console/editor.js", { body: editor, type: "text/javascript" }],
 ]);
 
 /**

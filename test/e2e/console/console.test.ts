@@ -22,6 +22,8 @@ let url: string;
 /** Uncaught errors, and requests to other hosts. */
 const surprises: string[] = [];
 
+const startedMs = Date.now();
+
 const press = (key: string) => page.keyboard.press(key);
 const click = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
 const see = (text: string | RegExp, within = "body") =>
@@ -42,7 +44,7 @@ async function openKey(key: string): Promise<void> {
 async function send(fields: Record<string, string> = {}): Promise<void> {
   await page.waitForSelector("form");
   for (const [name, text] of Object.entries(fields))
-    await page.fill(name === "value" ? "textarea" : `[name=${name}]`, text);
+    await page.fill(name === "value" ? "[aria-label=Value]" : `[name=${name}]`, text);
   await press("Control+Enter");
 }
 
@@ -152,6 +154,105 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await click("Show more");
     await see("229", ".tree");
     expect(await page.locator(".tree a").count()).toBe(130);
+  });
+
+  test("a folder shows its keys with values and their number, and is exported and deleted", async () => {
+    const binary = Uint8Array.of(...Buffer.from("many/deep/"), 255);
+    await client.put(binary, Uint8Array.of(0, 255));
+    await client.put("many/100", "Müller");
+    await client.put("many0", "stays");
+    await page.goto(`${url}#keys`);
+    await see(/All keys.*greetingon/, "[aria-label=Folder]");
+    expect(await page.getByRole("button", { name: "Delete" }).count()).toBe(0);
+    await click("many/");
+    await see(/many\/131 keys.*100Müller/, "[aria-label=Folder]");
+    await expectAccessible();
+    await click("Next");
+    await see(/^150/, ".folder tbody");
+    await click("Previous");
+    await see(/^100/, ".folder tbody");
+    const [download] = await Promise.all([page.waitForEvent("download"), click("Export")]);
+    const exported = await kvraft(["-e", cluster.endpoints, "export", "--prefix", "many/"]);
+    expect(download.suggestedFilename()).toBe("many.jsonl");
+    expect(await Bun.file(await download.path()).text()).toBe(exported.stdout);
+    await client.put("many/late", "");
+    await click("Delete all keys that start with many/");
+    await see("132 keys", "dialog");
+    await save();
+    await see("0 keys", "[aria-label=Folder]");
+    expect(await client.count({ prefix: "many" })).toBe(1);
+  });
+
+  test("the search finds a part of a key in any letter case, and goes on when asked", async () => {
+    await page.getByRole("searchbox").fill("DARK");
+    await page.locator(".matches").getByRole("link", { name: "config/flags/dark-mode" }).click();
+    await see("on", "[aria-label=Key] pre");
+    await expectAccessible();
+    await client.batch(
+      Array.from({ length: 101 }, (_, at) => ({ type: "put", key: `z/${at}/part`, value: "" })),
+    );
+    await page.getByRole("searchbox").fill("/part");
+    await see("among the first", ".matches");
+    expect(await page.locator(".matches a").count()).toBe(100);
+    await click("Search on");
+    await see("z/99/part", ".matches");
+    await client.deleteRange({ prefix: "z/" });
+  });
+
+  test("the editor is loaded when it opens, formats JSON, and warns before a broken value replaces a valid one", async () => {
+    await using tab = await browser.newPage();
+    const seen: string[] = [];
+    tab.on("request", (request) => request.url().includes("editor.js") && seen.push("editor"));
+    tab.on("console", (message) => message.type() === "error" && seen.push(message.text()));
+    await client.put("typed", "");
+    await tab.goto(`${url}#keys?key=typed`);
+    await tab.waitForSelector("[aria-label=Key] pre");
+    expect(seen).toEqual([]);
+    await tab.keyboard.press("e");
+    await tab.waitForSelector(".cm-focused");
+    await tab.keyboard.type('{"id":12345678901234567890,"to":[ ]}');
+    await tab.getByRole("button", { name: "Format JSON" }).click();
+    await tab.keyboard.press("Control+Enter");
+    await tab.waitForSelector("form", { state: "detached" });
+    const formatted = '{\n  "id": 12345678901234567890,\n  "to": []\n}';
+    expect([await client.get("typed"), seen]).toEqual([formatted, ["editor"]]);
+    await client.put("typed.yml", "a: 1\nb: [2]\n");
+    for (const [key, format, broken] of [
+      ["typed", "JSON", '{"id":1,}'],
+      ["typed.yml", "YAML", "a: 1\nb: [2\n"],
+    ] as const) {
+      const valid = await client.get(key);
+      await openKey(key);
+      await press("e");
+      // Each new text gets its own warning.
+      for (const value of [`${broken} `, broken]) {
+        await send({ value });
+        await see(`is valid ${format}, and yours is not`, "dialog [role=alert]");
+        expect(await client.get(key)).toBe(valid!);
+      }
+      await expectAccessible();
+      await click("Save anyway");
+      await page.waitForSelector("form", { state: "detached" });
+      expect(await client.get(key)).toBe(broken);
+    }
+  });
+
+  test("the history has the time of each version, and what it has changed", async () => {
+    const { modified } = (await client.getRecord("config/checkout"))!;
+    await openKey("config/checkout");
+    const time = await page.locator("td time").first().getAttribute("datetime");
+    expect(Date.parse(time!)).toBeWithin(startedMs - 1_000, Date.now());
+    await click(`Show revision ${modified}`);
+    await see(`Changes since revision ${modified - 1}`, "dialog");
+    expect(await page.locator(".diff :is(del, ins)").allTextContents()).toEqual([
+      '-  "retries": 2,\n',
+      '+  "retries": 5,\n',
+    ]);
+    await expectAccessible();
+    await click("Close");
+    await click(`Show revision ${modified - 2}`);
+    await see("has created the key", "dialog");
+    await click("Close");
   });
 
   test("an edit does not overwrite an unseen change, and keeps the time to live", async () => {
@@ -432,6 +533,8 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await save();
     await see("worker-7", "td[data-column=Holder]");
     await (await waiting).release();
+    await using _ = await client.elect("report", '{"host":"db7","pid":4711}');
+    await see("db7, process 4711", "td[data-column=Holder]");
   });
 
   test("manages users and roles, and a user can do only what the roles allow", async () => {

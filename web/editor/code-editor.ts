@@ -1,0 +1,77 @@
+import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
+import { json } from "@codemirror/lang-json";
+import { yaml } from "@codemirror/lang-yaml";
+import { bracketMatching, HighlightStyle, indentOnInput, syntaxHighlighting } from "@codemirror/language";
+import { Compartment } from "@codemirror/state";
+import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
+import { tags } from "@lezer/highlight";
+import type { Format } from "./formats.ts";
+
+const languages = { JSON: json(), YAML: yaml() };
+
+/** The variables are those of style.css. They follow the light and the dark theme. */
+const colours = HighlightStyle.define([
+  { tag: tags.propertyName, color: "var(--accent)" },
+  { tag: tags.string, color: "var(--good)" },
+  { tag: [tags.number, tags.bool, tags.null, tags.labelName, tags.typeName], color: "var(--second)" },
+  { tag: tags.comment, color: "var(--muted)" },
+]);
+
+const theme = EditorView.theme({
+  "&.cm-focused": { outline: "none" },
+  ".cm-scroller": { maxHeight: "45vh", fontFamily: "var(--mono)", lineHeight: "1.5" },
+  ".cm-content, .cm-gutter": { minHeight: "11rem" },
+  ".cm-content": { caretColor: "var(--text)" },
+  ".cm-gutters": { background: "var(--inset)", color: "var(--muted)", borderColor: "var(--rule)" },
+  ".cm-specialChar": { color: "var(--bad)" },
+});
+
+/** The form saves on Ctrl+Enter. Tab is not bound either, so that it moves the focus. */
+const keys = [...defaultKeymap.filter(({ key }) => key !== "Mod-Enter"), ...historyKeymap];
+
+/** CodeMirror for one value. */
+export class CodeEditor {
+  readonly #view: EditorView;
+  readonly #language = new Compartment();
+
+  constructor(host: HTMLElement, text: string, changed: (text: string) => void) {
+    // In a shadow root, CodeMirror builds its style sheet by script. The Content-Security-Policy refuses a style element.
+    const root = host.attachShadow({ mode: "open" });
+    this.#view = new EditorView({
+      root,
+      parent: root,
+      doc: text,
+      extensions: [
+        this.#language.of([]),
+        theme,
+        syntaxHighlighting(colours),
+        lineNumbers(),
+        highlightSpecialChars(),
+        history(),
+        bracketMatching(),
+        indentOnInput(),
+        keymap.of(keys),
+        EditorView.lineWrapping,
+        EditorView.contentAttributes.of({ "aria-label": "Value", tabindex: "0" }),
+        EditorView.updateListener.of(({ docChanged, state }) => docChanged && changed(state.doc.toString())),
+      ],
+    });
+  }
+
+  /** Replaces the text in a step that the user can undo. */
+  replace(text: string): void {
+    this.#view.dispatch({ changes: { from: 0, to: this.#view.state.doc.length, insert: text } });
+  }
+
+  highlight(format: Format | undefined): void {
+    this.#view.dispatch({ effects: this.#language.reconfigure(format ? languages[format] : []) });
+  }
+
+  focus(): void {
+    this.#view.focus();
+  }
+
+  close(): void {
+    this.#view.destroy();
+  }
+}

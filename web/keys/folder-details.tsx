@@ -1,0 +1,109 @@
+import { useState } from "preact/hooks";
+import { hasStatus, hexKey, read, request } from "../api.ts";
+import { keyIn, previewOf } from "../byte-text.ts";
+import { Button, ChangeButton, useAction } from "../parts/controls.tsx";
+import { download } from "../parts/download.ts";
+import { emptyKey, Problem, Table } from "../parts/layout.tsx";
+import { useLoad } from "../parts/use-load.ts";
+import { keysText } from "../quantities.ts";
+import { type Listing, pagesOf, queryOf, rowsMax } from "./listing.ts";
+
+const keysPerPage = 50;
+
+/** Saves the lines that `kvraft export` would write. The file appears only when all of it has arrived. */
+async function exportKeys(prefix: string): Promise<void> {
+  const parts: Blob[] = [];
+  for await (const { records } of pagesOf({ ...queryOf(prefix), limit: rowsMax }))
+    parts.push(new Blob(records.map((record) => `${JSON.stringify(record)}\n`)));
+  const words = prefix.match(/[\p{L}\p{N}]+/gu) ?? ["keys"];
+  download(`${words.join("-").slice(0, 100)}.jsonl`, new Blob(parts));
+}
+
+const countOf = async (prefix: string) =>
+  (await read<{ count: number }>("kv", { ...queryOf(prefix), count: 1 })).count;
+
+/** Shows all keys that start with `prefix`, also those of deeper folders. */
+export function FolderDetails({ prefix, linkOf }: { prefix: string; linkOf: (key: string) => string }) {
+  /** The last key of each earlier page. */
+  const [passed, setPassed] = useState<readonly string[]>([]);
+  const after = passed.length === 0 ? undefined : hexKey(passed.at(-1)!);
+  const page = useLoad(() => read<Listing>("kv", { ...queryOf(prefix), after, limit: keysPerPage }), [after]);
+  // A count reads the whole range, which is too much for each letter of a search.
+  const isFolder = prefix.endsWith("/");
+  const total = useLoad(async () => (isFolder ? countOf(prefix) : undefined), []);
+  const exporting = useAction();
+  const records = page.data?.records;
+  const hasKeys = records !== undefined && records.length > 0;
+  if (hasStatus(page.error, 403))
+    return (
+      <div class="card">
+        <p class="empty">Choose a key or a folder that your roles allow.</p>
+      </div>
+    );
+  return (
+    <section class="card folder" aria-label="Folder">
+      <div class="head">
+        <h2>
+          {!isFolder && (prefix ? "Keys that start with " : "All keys")}
+          <code>{prefix}</code>
+        </h2>
+        {total.data !== undefined && <small>{keysText(total.data)}</small>}
+        {hasKeys && (
+          <Button aria-busy={exporting.isBusy} onClick={() => exporting.run(() => exportKeys(prefix))}>
+            {exporting.isBusy ? "Exporting…" : "Export"}
+          </Button>
+        )}
+        {hasKeys && prefix !== "" && (
+          <ChangeButton
+            class="danger"
+            label="Delete"
+            title={`Delete all keys that start with ${prefix}`}
+            submit={() =>
+              request("DELETE", "kv", { query: queryOf(prefix), signal: null }).then(() => setPassed([]))
+            }
+          >
+            <DeletionWarning prefix={prefix} />
+          </ChangeButton>
+        )}
+      </div>
+      <Problem error={page.error ?? total.error ?? exporting.error} />
+      <Table
+        rows={records}
+        idOf={keyIn}
+        empty={prefix ? "There are no such keys." : "Add a key with New key, or many with kvraft import."}
+        columns={{
+          Key: (record) => (
+            <a class="code" href={linkOf(keyIn(record))}>
+              {keyIn(record).slice(prefix.lastIndexOf("/") + 1) || keyIn(record) || emptyKey}
+            </a>
+          ),
+          Value: (record) => <code>{previewOf(record)}</code>,
+        }}
+      />
+      {(after !== undefined || page.data?.nextQuery) && (
+        <div class="buttons">
+          <Button disabled={after === undefined} onClick={() => setPassed(passed.slice(0, -1))}>
+            Previous
+          </Button>
+          <Button
+            disabled={!page.data?.nextQuery}
+            onClick={() => setPassed([...new Set([...passed, keyIn(records!.at(-1)!)])])}
+          >
+            Next
+          </Button>
+        </div>
+      )}
+    </section>
+  );
+}
+
+/** Counts again, because the folder may have been on the screen for hours. */
+function DeletionWarning({ prefix }: { prefix: string }) {
+  const { data: total } = useLoad(() => countOf(prefix), []);
+  return (
+    <p>
+      This deletes <b>{total === undefined ? "the keys" : keysText(total)}</b>, including those in deeper
+      folders. You can undo it for one key at a time, as long as the history has the deletion.
+    </p>
+  );
+}

@@ -1,0 +1,129 @@
+import { useState } from "preact/hooks";
+import { hasStatus, hexKey, read } from "../api.ts";
+import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
+import { Button, Dialog, useAction } from "../parts/controls.tsx";
+import { Badge, Card, Problem, Table } from "../parts/layout.tsx";
+import { useLoad } from "../parts/use-load.ts";
+import { changedLines } from "./changed-lines.ts";
+import { getKey, keptTtl, putKey, type Version } from "./key-calls.ts";
+import { ValueView } from "./value-view.tsx";
+
+interface Change {
+  readonly type: string;
+  readonly revision: number;
+  /** Up to a minute early. Absent for a version from before the last compaction. */
+  readonly time?: string;
+}
+
+const versionsPerPage = 10;
+
+export function historyOf(key: string, limit: number, revision?: number) {
+  return read<{ versions: Change[]; more: boolean }>(`history/${hexKey(key)}`, {
+    encoding: "hex",
+    limit,
+    revision,
+  });
+}
+
+function timeOf({ time }: Change) {
+  if (time === undefined) return "unknown";
+  const style = { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" } as const;
+  return (
+    <time dateTime={time} title="Up to a minute early">
+      {new Date(time).toLocaleString(undefined, style)}
+    </time>
+  );
+}
+
+export function History({ name, current }: { name: string; current: Version | null }) {
+  const [newest, setNewest] = useState<number>();
+  const [shown, show] = useState<{ revision: number; value: Bytes }>();
+  const { data, error } = useLoad(() => historyOf(name, versionsPerPage, newest), [newest]);
+  const action = useAction();
+  const restore = (value: Bytes) => {
+    show(undefined);
+    action.run(() => putKey(name, current, value, keptTtl(current)));
+  };
+  const pages = (
+    <>
+      {newest && <Button onClick={() => setNewest(undefined)}>Newest</Button>}
+      {data?.more && <Button onClick={() => setNewest(data.versions.at(-1)!.revision - 1)}>Older</Button>}
+    </>
+  );
+  return (
+    <Card title="History" actions={pages}>
+      <Problem error={error ?? action.error} />
+      <Table
+        rows={data?.versions}
+        idOf={({ revision }) => revision}
+        empty="The history has no version of this key."
+        columns={{
+          Revision: ({ revision }) => revision,
+          Time: timeOf,
+          Value: (change) =>
+            change.type === "put" ? <code>{previewOf(change)}</code> : <Badge tone="bad">deleted</Badge>,
+          Actions: (change) =>
+            change.type === "put" && (
+              <Button
+                class="quiet"
+                aria-label={`Show revision ${change.revision}`}
+                onClick={() => show({ revision: change.revision, value: bytesIn(change, "value")! })}
+              >
+                Show
+              </Button>
+            ),
+        }}
+      />
+      {shown && (
+        <Dialog title={`Revision ${shown.revision}`} close={() => show(undefined)}>
+          <Changes name={name} {...shown} />
+          <ValueView value={shown.value} />
+          <div class="buttons">
+            <Button onClick={() => show(undefined)}>Close</Button>
+            <Button writes class="primary" onClick={() => restore(shown.value)}>
+              Restore this value
+            </Button>
+          </div>
+        </Dialog>
+      )}
+    </Card>
+  );
+}
+
+async function changesOf(
+  name: string,
+  revision: number,
+  value: Bytes,
+): Promise<{ title: string; lines?: string[] }> {
+  try {
+    const before = await getKey(name, revision - 1);
+    if (before === null) return { title: "This revision has created the key" };
+    const lines = changedLines(before.value, value);
+    if (lines === undefined) return { title: `Too large to compare with revision ${before.modified}` };
+    if (lines.length === 0) return { title: `The same value as at revision ${before.modified}` };
+    return { title: `Changes since revision ${before.modified}`, lines };
+  } catch (error) {
+    if (hasStatus(error, 410)) return { title: "The history has no earlier value to compare with" };
+    throw error;
+  }
+}
+
+function Changes({ name, revision, value }: { name: string; revision: number; value: Bytes }) {
+  const { data, error } = useLoad(() => changesOf(name, revision, value), []);
+  if (data === undefined) return <Problem error={error} />;
+  const lineOf = (line: string) => {
+    const Line = line[0] === "+" ? "ins" : line[0] === "-" ? "del" : "span";
+    return <Line>{`${line}\n`}</Line>;
+  };
+  return (
+    <div>
+      <h3>{data.title}</h3>
+      {data.lines && (
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the lines.
+        <pre tabIndex={0} class="diff">
+          {data.lines.map(lineOf)}
+        </pre>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,101 @@
+import { useLayoutEffect, useState } from "preact/hooks";
+import { hasStatus } from "../api.ts";
+import { keyIn } from "../byte-text.ts";
+import { Button } from "../parts/controls.tsx";
+import { Problem } from "../parts/layout.tsx";
+import { useWindowEvent } from "../parts/route.ts";
+import { keysText } from "../quantities.ts";
+import { pagesOf, rowsMax } from "./listing.ts";
+
+/** The search begins when the user has stopped typing for this long. */
+const typingMs = 200;
+/** One round of the search ends at either limit. The user can then ask for another one. */
+const matchesPerRound = 100;
+const keysPerRound = 100_000;
+
+interface Found {
+  readonly matches: readonly string[];
+  readonly searched: number;
+  readonly state: "searching" | "paused" | "done";
+  readonly error?: Error;
+}
+
+/** Reads the names of all keys, and yields after each page and at the end of each round. The tree shows keys that start with `part`. */
+async function* search(part: string): AsyncGenerator<Found, undefined> {
+  const wanted = part.toLowerCase();
+  const matches: string[] = [];
+  let searched = 0;
+  const found = (state: Found["state"]) => ({ matches: [...matches], searched, state });
+  for await (const { records } of pagesOf({ keys: 1, limit: rowsMax })) {
+    for (const key of records.map((record) => keyIn(record))) {
+      const isMatch = key.toLowerCase().includes(wanted) && !key.startsWith(part);
+      const isFull = isMatch && matches.length > 0 && matches.length % matchesPerRound === 0;
+      if (isFull || (searched > 0 && searched % keysPerRound === 0)) yield found("paused");
+      searched++;
+      if (isMatch) matches.push(key);
+    }
+    yield found("searching");
+  }
+  yield found("done");
+}
+
+interface MatchesProps {
+  readonly part: string;
+  readonly selected: string | undefined;
+  readonly linkOf: (key: string) => string;
+}
+
+/** Lists the keys that contain a text in any letter case. */
+export function KeyMatches({ part, selected, linkOf }: MatchesProps) {
+  const [steps, setSteps] = useState(() => search(part));
+  const [round, setRound] = useState(0);
+  const [found, setFound] = useState<Found>({ matches: [], searched: 0, state: "searching" });
+  useWindowEvent("reload", () => setSteps(search(part)));
+  useLayoutEffect(() => {
+    let isWanted = true;
+    const run = async () => {
+      while (isWanted) {
+        const step = (await steps.next()).value!;
+        if (isWanted) setFound(step);
+        if (step.state !== "searching") return;
+      }
+    };
+    const failed = (error: Error) => isWanted && setFound((found) => ({ ...found, state: "done", error }));
+    const timer = setTimeout(() => run().catch(failed), typingMs);
+    return () => {
+      isWanted = false;
+      clearTimeout(timer);
+    };
+  }, [steps, round]);
+  const searchOn = () => {
+    setFound({ ...found, state: "searching" });
+    setRound(round + 1);
+  };
+  const { matches, searched, state, error } = found;
+  if (hasStatus(error, 403))
+    return <small>To find a part of a key, you must be allowed to read all keys.</small>;
+  if (state === "done" && matches.length === 0 && !error) return null;
+  return (
+    <section class="matches" aria-label="Keys that contain the text">
+      <small role="status">
+        {state === "searching" ? "Searching inside of keys…" : "Keys that contain it"}
+        {state === "paused" && `, among the first ${keysText(searched)}`}
+      </small>
+      <Problem error={error} />
+      <ul>
+        {matches.map((key) => (
+          <li key={key}>
+            <a href={linkOf(key)} aria-current={key === selected} title={key}>
+              {key}
+            </a>
+          </li>
+        ))}
+      </ul>
+      {state === "paused" && (
+        <Button class="quiet" onClick={searchOn}>
+          Search on
+        </Button>
+      )}
+    </section>
+  );
+}
