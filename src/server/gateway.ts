@@ -84,6 +84,12 @@ export class Gateway {
     return this.#node()?.replica.machine.revision ?? 0;
   }
 
+  /** How much this node holds. All numbers come from memory. Undefined while the server belongs to no cluster. */
+  get size(): { readonly dataBytes: number } | undefined {
+    const replica = this.#node()?.replica;
+    return replica && { dataBytes: replica.quota.usedBytes };
+  }
+
   /** By how many ms this node's copy of the state may be out of date. Undefined if that is unknown. */
   get ageMs(): number | undefined {
     const ageMs = this.#node()?.replica.freshness.ageMs;

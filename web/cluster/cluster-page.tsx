@@ -5,7 +5,7 @@ import { Badge, Card, Facts, PageHead, Problem, Table } from "../parts/layout.ts
 import { count, size } from "../quantities.ts";
 import { Chart } from "./chart.tsx";
 import { leaderOf, type Node, nodeHealthOf, progressOf, type Status } from "./health.ts";
-import type { Cluster } from "./use-cluster.ts";
+import type { Cluster, Size } from "./use-cluster.ts";
 
 export function ClusterPage({ data, error }: Cluster) {
   const backup = useAction();
@@ -20,7 +20,7 @@ export function ClusterPage({ data, error }: Cluster) {
       <Problem error={error ?? backup.error} />
       {data && !error && (
         <>
-          <Summary status={data.status} />
+          <Summary status={data.status} held={data.held} />
           <div class="charts">
             <Chart
               title="Throughput"
@@ -48,7 +48,7 @@ async function downloadBackup(): Promise<void> {
 
 const nameOf = ({ name, address }: Node) => name ?? address;
 
-function Summary({ status }: { status: Status }) {
+function Summary({ status, held }: { status: Status; held: Size }) {
   const leader = leaderOf(status);
   if (leader === undefined)
     return (
@@ -63,6 +63,7 @@ function Summary({ status }: { status: Status }) {
       <Facts
         of={{
           Leader: nameOf(leader),
+          "Size on disk": size(held.dataBytes),
           Revision: count(revision),
           Term: count(term),
           "Feature level": level,

@@ -9,7 +9,14 @@ import { type Figures, type Point, pointBetween, type Sample } from "./rates.ts"
 
 const everyMs = 1_000;
 
-export type Cluster = Loaded<{ readonly status: Status; readonly points: readonly Point[] } | undefined>;
+/** How much the server of the console holds. */
+export interface Size {
+  readonly dataBytes?: number;
+}
+
+export type Cluster = Loaded<
+  { readonly status: Status; readonly held: Size; readonly points: readonly Point[] } | undefined
+>;
 
 /**
  * Asks for the status each second, on all pages, and keeps the points of the last minute. Only the page Cluster asks
@@ -21,12 +28,16 @@ export function useCluster(isClusterPage: boolean): Cluster {
   const load = async () => {
     if (!isWanted) return undefined;
     const atMs = performance.now();
-    const [status, figures] = await Promise.all([readStatus(), read<Figures>("figures")]);
+    const [status, figures] = await Promise.all([readStatus(), read<Figures & Size>("figures")]);
     const kept = samples.current.filter((sample) => sample.atMs >= atMs - chartSpanMs - everyMs);
     // A reload comes out of turn. Its short interval would give a false peak.
     if (kept.every((sample) => sample.atMs < atMs - everyMs / 2)) kept.push({ atMs, figures });
     samples.current = kept;
-    return { status, points: kept.slice(1).map((sample, at) => pointBetween(kept[at]!, sample)) };
+    return {
+      status,
+      held: figures,
+      points: kept.slice(1).map((sample, at) => pointBetween(kept[at]!, sample)),
+    };
   };
   return useLoad(load, [isWanted], everyMs);
 }

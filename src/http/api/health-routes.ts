@@ -45,9 +45,10 @@ export const healthRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/figures",
     name: "figures",
-    summary: "Count the requests that all members have answered since their starts, and how long they took",
+    summary:
+      "Count and time the requests of all members since their starts, and tell the size of this member",
     responses: { 200: "Figures" },
-    answer: async ({ host }) => jsonResponse(await figuresOfCluster(host)),
+    answer: async ({ host }) => jsonResponse({ ...(await figuresOfCluster(host)), ...host.gateway.size }),
   },
 ];
 

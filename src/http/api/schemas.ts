@@ -81,13 +81,16 @@ export const schemas = {
       ),
     ),
   }),
-  Figures: open({
-    members: whole,
-    reads: whole,
-    writes: whole,
-    refusals: whole,
-    latency: open({ boundsMs: listOf(Type.Number()), counts: listOf(whole) }),
-  }),
+  Figures: open(
+    {
+      members: whole,
+      reads: whole,
+      writes: whole,
+      refusals: whole,
+      latency: open({ boundsMs: listOf(Type.Number()), counts: listOf(whole) }),
+    },
+    { dataBytes: whole },
+  ),
   Auth: open({ usersOn: truth, writesAllowed: truth }, { user: text }),
   Login: closed({ user: text, password: text }),
   Token: open({ token: text, lifeMs: whole }),

@@ -201,3 +201,31 @@ describe("with users", () => {
     expect(all).not.toContain("hunter2");
   });
 });
+
+test("roles also limit stale reads, counts, locks and the deletion of a prefix", async () => {
+  const world = await HttpWorld.start(3);
+  const { users, roles, auth, leases } = world.client();
+  const lease = await world.wait(leases.grant({ ttlMs: 600_000 }));
+  for (const step of [
+    () => users.add("root", "secret"),
+    () => users.grant("root", "admin"),
+    () => users.add("ann", "secret"),
+    () => roles.add("own"),
+    () => roles.grant("own", "readwrite", { prefix: "ann/" }),
+    () => users.grant("ann", "own"),
+    () => auth.enable(),
+  ])
+    await world.wait<unknown>(step());
+  await world.run(300);
+  for (const line of [
+    "GET /v1/kv?prefix=NAME/&stale=1",
+    "GET /v1/kv?prefix=NAME/&count=1",
+    `POST /v1/locks/NAME/job?lease=${lease}`,
+    `DELETE /v1/locks/NAME/job?lease=${lease}`,
+    "DELETE /v1/kv?prefix=NAME/",
+  ]) {
+    const statusOf = (name, asked = {}) => world.statusOf(line.replace("NAME", name), asked);
+    const all = [await statusOf("ann"), await statusOf("bob", as("ann")), await statusOf("ann", as("ann"))];
+    expect(all, line).toEqual([401, 403, 200]);
+  }
+});
