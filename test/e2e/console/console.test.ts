@@ -1,4 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
+import { hostname } from "node:os";
 import type { Browser, Download, Page } from "playwright-core";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
@@ -534,8 +535,8 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await save();
     await see("worker-7", "td[data-column=Holder]");
     await (await waiting).release();
-    await using _ = await client.elect("report", '{"host":"db7","pid":4711}');
-    await see("db7, process 4711", "td[data-column=Holder]");
+    await using _ = await client.lock("report");
+    await see(`${hostname()}, process ${process.pid}`, "td[data-column=Holder]");
   });
 
   test("manages users and roles, and a user can do only what the roles allow", async () => {

@@ -109,7 +109,7 @@ test.each(proxies)("with %s, the console reads, writes and watches under a host 
   await client.put(key, "old");
   await page.goto(`http://db.example.com:${port}/kvraft#keys?key=${key}`);
   await page.getByRole("button", { name: "Edit", exact: true }).click();
-  await page.fill("textarea", "new");
+  await page.fill("[aria-label=Value]", "new");
   await page.keyboard.press("Control+Enter");
   await until("the console has written", async () => (await client.get(key)) === "new");
   await page.goto(`http://db.example.com:${port}/kvraft/#watch`);
