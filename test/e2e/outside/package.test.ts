@@ -80,7 +80,7 @@ async function useCommand(machine, ...kvraft: string[]): Promise<string> {
   const { url, http } = JSON.parse(started);
   await machine.run(...kvraft, "put", "a", "1", "-e", url);
   expect(await machine.run(...kvraft, "get", "a", "-e", url)).toBe("1\n");
-  expect(await (await fetch(`${http[0]}/console/script.js`)).text()).toContain("Preact");
+  expect(await (await fetch(`${http[0]}/console/script.js`)).text()).toContain("MIT License");
   // A backup over HTTP needs a second thread of the program.
   expect(await (await fetch(`${http[0]}/v1/snapshot`)).text()).toStartWith("SQLite format 3");
   return url;
