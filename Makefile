@@ -106,7 +106,7 @@ references: build ## Write the pages of docs/reference from the code
 	UPDATE=1 $(TEST) --timeout 120000 test/e2e/references.test.ts
 
 .PHONY: test-outside
-test-outside: build ## kvraft with Kubernetes, etcd, Patroni and nginx, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx
+test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx and S3, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx
 	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
 
 unit-then-e2e:

@@ -81,6 +81,14 @@ servers:
 # - connections: 4096
 # etcd: {}
 
+# Backups that the cluster makes by itself (docs/backup.md). Give all servers the same. By default there are none. Its keys:
+# - to: s3://bucket/prefix   or a folder. Credentials come from AWS_ACCESS_KEY_ID and so on, or from ~/.aws/credentials
+# - every: 1h
+# - keep: 48                 older ones are removed after a new one was verified
+# - endpoint: URL            the S3 server, if it is not AWS
+# - region: NAME
+# backup: {}
+
 # TLS for clients, mutual TLS between the members (each needs a peerPort), and the key that members without TLS share. All
 # are off by default. A server reads the files again when they change. docs/tls.md has the steps.
 ## tls:

@@ -1,6 +1,9 @@
-// Every thread of the binary begins with this file. Each loads only its own code, which saves memory and start-up time.
-if (Bun.isMainThread) void import("./cli/program.ts").then(({ runProgram }) => runProgram());
-else void runThread();
+// Every thread and process of the binary begins with this file. Each loads only its own code, which saves memory and
+// start-up time.
+if (!Bun.isMainThread) void runThread();
+else if (process.argv[2] === "--backup-job" && process.send !== undefined)
+  void import("./backup/schedule/job-process.ts").then(({ serveBackupJob }) => serveBackupJob());
+else void import("./cli/program.ts").then(({ runProgram }) => runProgram());
 
 /**
  * The entry point of a background thread. It runs either the store's worker, which flushes and merges files, or the code

@@ -185,6 +185,14 @@ groups:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}."
           description: "Check the time service of the machine."
 
+      - alert: KvraftBackupOld
+        expr: max by (job) (kvraft_backup_age_seconds > 2 * kvraft_backup_interval_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has made no good backup for {{ $value | humanizeDuration }}."
+          description: "kvraft status says why the attempts fail."
+
       - alert: KvraftCertificateExpires
         expr: kvraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m

@@ -23,6 +23,7 @@ import { stderrFor, tellError, tellProblem } from "./output/messages.ts";
 import { replCommand } from "./prompt/repl.ts";
 import { serverCommand } from "./server/server.ts";
 import { snapshotInspectCommand } from "./snapshot/inspect.ts";
+import { snapshotListCommand } from "./snapshot/list.ts";
 import { snapshotRestoreCommand } from "./snapshot/restore.ts";
 import { snapshotSaveCommand } from "./snapshot/save.ts";
 import { printVersion, versionCommand } from "./version.ts";
@@ -49,6 +50,7 @@ export const groups: readonly CommandGroup[] = [
     title: "Backup and repair",
     commands: [
       snapshotSaveCommand,
+      snapshotListCommand,
       snapshotInspectCommand,
       snapshotRestoreCommand,
       doctorCommand,

@@ -49,6 +49,8 @@ export function runProgram(): void {
     process.exitCode = isOutputLost ? statusWithoutOutput(status) : status;
     // After a signal, exit explicitly: an interrupted `kvraft import` may still read stdin, which keeps the process alive.
     if (status === exitStatus.interrupted || status === exitStatus.terminated) endWhenWritten();
+    // So would a request to S3 that was given up, because Bun cannot cancel it.
+    if (status === exitStatus.usage) endWhenWritten();
     if (wasInterrupted) setTimeout(() => process.exit(), lastOutputMs).unref();
   });
 }

@@ -1,4 +1,5 @@
 import type { Address } from "../lib/address.ts";
+import type { BackupSettings } from "./backup-settings.ts";
 import type { EtcdSettings } from "./etcd-settings.ts";
 import type { HttpSettings } from "./http-settings.ts";
 
@@ -69,6 +70,8 @@ export interface ServerConfig extends SecurityConfig {
   readonly http?: HttpSettings;
   /** Undefined if the server does not speak etcd's API. */
   readonly etcd?: EtcdSettings;
+  /** Undefined if the server makes no backups by itself. */
+  readonly backup?: BackupSettings;
   /** The data folder: an absolute path, or a path relative to the current folder. */
   readonly dataDir: string;
   /** The path of the audit log, which records changes to users and members, and denied access. Absent if it is off. */

@@ -56,6 +56,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "etcd",
     "dataDir",
     "auditLog",
+    "backup",
     "timings",
     "levelMax",
   ] as const)

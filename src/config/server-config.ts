@@ -1,5 +1,6 @@
 import { type Address, placeOf } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
+import { readBackup } from "./backup-settings.ts";
 import {
   defaultDataDir,
   defaultHistory,
@@ -62,6 +63,7 @@ export function parseServerConfig(
   const etcd = readEtcd(file, http === undefined ? taken : [...taken, http.listen]);
   const dataDir = readPath(file, "dataDir", defaultDataDir(me ?? 0));
   const auditLog = readPath(file, "auditLog", "none");
+  const backup = readBackup(file);
   const timings = readTimings(file.mapping("timings"));
   const limits = readLimits(file.mapping("limits"));
   const history = readHistory(file.mapping("history"));
@@ -75,6 +77,7 @@ export function parseServerConfig(
   problems.throwIfAny();
   const config = complete<ServerConfig>({ me, servers, dataDir, timings, limits, history, logLevel });
   if (auditLog !== "none") Object.assign(config, { auditLog });
+  if (backup !== undefined) Object.assign(config, { backup });
   const own = config.servers[config.me]!;
   const listens = {
     ...(http && { http }),
@@ -102,6 +105,7 @@ export const serverKeys = [
   "clusterKey",
   "dataDir",
   "auditLog",
+  "backup",
   "timings",
   "limits",
   "history",

@@ -80,7 +80,7 @@ async function feedThread(path: string, head: object, source: Rows, signal: Abor
  * Returns a function that throws if more bytes would leave less than half of the space that `folder` has free now. The data
  * folder may be on the same disk, and a server stops when it cannot write its log.
  */
-function roomCheckOf(folder: string): (moreBytes: number) => void {
+export function roomCheckOf(folder: string, shown = folder): (moreBytes: number) => void {
   const freeBytes = () => freeDiskBytes(folder) ?? Number.POSITIVE_INFINITY;
   const bytesAtStart = freeBytes();
   let takenBytes = 0;
@@ -89,7 +89,7 @@ function roomCheckOf(folder: string): (moreBytes: number) => void {
     takenBytes += moreBytes;
     if (Math.min(bytesAtStart - takenBytes, freeBytes() - moreBytes) >= bytesAtStart / 2) return;
     throw new Error(
-      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(tmpdir())}`,
+      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(shown)}`,
     );
   };
 }
@@ -100,7 +100,7 @@ export async function serveSpool<Head>(
 ): Promise<void> {
   const { path, head } = workerData as { readonly path: string; readonly head: Head };
   const send = (message: FromThread) => parentPort!.postMessage(message);
-  const checkRoom = roomCheckOf(dirname(path));
+  const checkRoom = roomCheckOf(dirname(path), tmpdir());
   const source = {
     rowCount: undefined as number | undefined,
     async *[Symbol.asyncIterator]() {

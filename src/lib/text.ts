@@ -39,3 +39,11 @@ export function briefly(problem: string): string {
   if (problem.length <= 5000) return problem;
   return `${startOfText(problem, 1000)}…${problem.slice(startOfText(problem, problem.length - 300).length)}`;
 }
+
+/** Formats an age for people, in its largest fitting unit: 40s, 12m, 5h, 3d. */
+export function roundedAge(ms: number): string {
+  const seconds = Math.floor(ms / 1000);
+  if (seconds < 120) return `${seconds}s`;
+  if (seconds < 7_200) return `${Math.floor(seconds / 60)}m`;
+  return seconds < 172_800 ? `${Math.floor(seconds / 3_600)}h` : `${Math.floor(seconds / 86_400)}d`;
+}

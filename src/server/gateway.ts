@@ -1,6 +1,6 @@
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import { newEventIterator, rowOf } from "../kv/history/event-reader.ts";
-import type { Login } from "../kv/users/login.ts";
+import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Member } from "../replica/members/members.ts";
@@ -11,6 +11,7 @@ import type { CallResult } from "../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
 import type { Gate } from "../service/access/gate.ts";
 import type { Logins } from "../service/access/logins.ts";
+import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { RequestMeter } from "../service/request-meter.ts";
 import type { Node } from "./node.ts";
@@ -67,6 +68,17 @@ export class Gateway {
     const { replica, service, users } = this.#node()!;
     const { machine, members, raft, driver, quota } = replica;
     return { machine, members, raft, driver, quota, gate: service.gate, logins: users.logins };
+  }
+
+  /** Resolves with whether this node has, within the time, every write that was acknowledged before the call. */
+  async catchUp(timeoutMs: number): Promise<boolean> {
+    const done = this.#node()?.db.catchUp({
+      source: ownSource,
+      login: clusterLogin,
+      timeoutMs,
+      isGone: false,
+    });
+    return (await done?.catch(() => undefined)) !== undefined;
   }
 
   /** Whether the login has not expired, and its user still has the same password. */
@@ -150,8 +162,12 @@ export class Gateway {
   /** Counts a request of a side port in the metrics, and logs it if it was slow. */
   readonly requestEnded: RequestMeter["ended"] = (...request) => this.#node()?.requestMeter.ended(...request);
 
-  /** Asks the other members for their status. Concurrent calls share one round of requests, so they cannot flood a peer. */
-  askPeersForStatus(): Promise<PeerAnswer[]> {
+  /**
+   * Asks the other members for their status. Concurrent calls share one round of requests, so they cannot flood a peer.
+   * With `isFresh`, a round that began before the call does not count.
+   */
+  async askPeersForStatus(isFresh = false): Promise<PeerAnswer[]> {
+    if (isFresh) await this.#answers;
     this.#answers ??= this.#askPeers().finally(() => {
       this.#answers = undefined;
     });

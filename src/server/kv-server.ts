@@ -237,6 +237,7 @@ export class KVServer {
       ...(join && { join }),
       prng: new Prng(seed),
       audit: this.#audit,
+      backupStatus: () => this.monitor.backups?.status,
       resetMark: readResetMark(this.#env, this.#config.dataDir),
       eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,

@@ -1,6 +1,7 @@
 import { defaultSlowRequestMs } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Address } from "../lib/address.ts";
+import type { BackupStatus } from "../lib/backup-status.ts";
 import { Forwarder } from "../native/forwarder.ts";
 import { NativeRequests } from "../native/native-requests.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -27,6 +28,7 @@ import { countersOf, statusOf } from "./status-report.ts";
 const expireEveryMs = 50;
 
 export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUsersOptions {
+  readonly backupStatus?: () => BackupStatus | undefined;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
 }
@@ -235,6 +237,7 @@ export class Node implements Answerer {
       watches: this.service.watches.count,
       ...(problems.length > 0 && { problems }),
       ...(behind !== "" && { behind }),
+      backup: this.#options.backupStatus?.(),
       requests: summaryOf(this.requestMeter),
       counters: countersOf(replica, this.clientTraffic),
       ...(replica.raft.isLeader ? { followers: this.native.members.followers() } : {}),

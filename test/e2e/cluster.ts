@@ -20,6 +20,7 @@ export interface Overrides {
   readonly limits?: Readonly<Record<string, string | number>>;
   readonly history?: Readonly<Record<string, string | number | boolean>>;
   readonly logLevel?: string;
+  readonly backup?: Readonly<Record<string, string | number>>;
   /** Opens the port for etcd's API, with these settings besides `listen`. */
   readonly etcd?: Readonly<Record<string, string | number>>;
 }
@@ -107,7 +108,10 @@ export class Cluster {
     const config = { me, servers, dataDir: this.dataDir(index), timings, limits, history, logLevel };
     const etcd = overrides.etcd && { listen: this.etcdAddress(index), ...overrides.etcd };
     // The file is JSON, which is also valid YAML.
-    writeFileSync(this.servers[index]!.configPath, JSON.stringify({ ...config, ...security, etcd }, null, 2));
+    writeFileSync(
+      this.servers[index]!.configPath,
+      JSON.stringify({ ...config, ...security, etcd, backup: overrides.backup }, null, 2),
+    );
   }
 
   dataDir(index: number): string {

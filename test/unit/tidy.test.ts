@@ -202,6 +202,8 @@ test("every file is used", () => {
     "src/cli/program.ts",
     "src/cli/server/http-port.ts",
     "src/cli/server/etcd-port.ts",
+    "src/cli/server/backups.ts",
+    "src/backup/listing.ts",
     "src/etcd/snapshot/etcd-snapshot.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);

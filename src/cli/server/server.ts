@@ -77,6 +77,7 @@ export const serverCommand: Command = {
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
     const config = await readServerConfig(formatted, source);
     checkJoin(join, config);
+    await loadBackups(config);
     await checkCredentials(formatted, config);
     printDone(context, call.settings, "OK", { valid: true });
     return exitStatus.done;
@@ -175,6 +176,7 @@ async function runServer(
       log,
       ...(join === undefined ? {} : { join }),
     };
+    const startBackups = await loadBackups(config);
     const server = await startKVServer(config, options).catch(async (error: unknown) => {
       if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
       const { refuseOldFolders } = await import("../snapshot/migration.ts");
@@ -182,6 +184,7 @@ async function runServer(
       throw error;
     });
     await openSidePorts(server, config, log);
+    startBackups?.(server, log);
     reload.serve(server);
     stopRequest.serve(server);
     void notifySystemd((line) => log("warn", line));
@@ -197,6 +200,14 @@ async function runServer(
     stopRequest.unlisten();
     setTimeout(() => process.exit(), lingerMs).unref();
   }
+}
+
+/** Checks the setting `backup`, and returns the function that starts the backups. Without the setting, loads nothing. */
+async function loadBackups({ backup, dataDir }: ServerConfig) {
+  if (backup === undefined) return undefined;
+  const { checkBackupFolder, startBackups } = await import("./backups.ts");
+  checkBackupFolder(backup, dataDir);
+  return (server: KVServer, log: ServerLog["log"]) => startBackups(server, backup, log);
 }
 
 /** Opens the side ports that the server has, and loads only their code. If that fails, stops the server and throws. */

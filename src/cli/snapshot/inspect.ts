@@ -1,5 +1,6 @@
 import type { CheckedBackup } from "../../backup/backup-reader.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { S3Service } from "../../lib/s3-address.ts";
 import { usageError } from "../args.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -7,16 +8,18 @@ import { tellError } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
 import type { OpenBackup } from "./open-backup.ts";
+import { s3Flags, serviceOf, withBackupFile } from "./places.ts";
 
 export const snapshotInspectCommand: Command = {
   name: "snapshot inspect",
   summary: "Check a backup, and show what it contains",
-  usage: "<file>",
+  usage: "<file> | <folder> | s3://...",
   argumentsMin: 1,
   argumentsMax: 1,
-  flags: [],
+  flags: s3Flags,
   details: [
     "Reads the whole file, and compares the checksum of all keys and values. Changes nothing.",
+    "Of a folder or a prefix in S3 it takes the newest backup, as kvraft snapshot restore does.",
     "",
     "Exit status:",
     "  0  the backup is whole",
@@ -28,7 +31,7 @@ export const snapshotInspectCommand: Command = {
     const [path] = call.positionals as [string];
     if (path === "")
       throw usageError('snapshot inspect found "", wanted the name of a file', snapshotInspectCommand);
-    return withBackup(context, path, async (_, checked) => {
+    return withBackup(context, path, serviceOf(call, path, snapshotInspectCommand), async (_, checked) => {
       context.stdout.write(call.settings.format === "json" ? jsonLine(checked) : describe(checked));
       return exitStatus.done;
     });
@@ -36,12 +39,22 @@ export const snapshotInspectCommand: Command = {
 };
 
 /**
- * Verifies the whole backup at `path`. If it is intact, calls `run`. If it is damaged, prints the problem to stderr and
+ * Verifies the whole backup at `place`. If it is intact, calls `run`. If it is damaged, prints the problem to stderr and
  * returns exit status 1.
  */
-export async function withBackup(
+export function withBackup(
+  context: Context,
+  place: string,
+  service: S3Service,
+  run: (reader: OpenBackup, checked: CheckedBackup) => Promise<number>,
+): Promise<number> {
+  return withBackupFile(context, place, service, (path, shown) => withCheckedFile(context, path, shown, run));
+}
+
+async function withCheckedFile(
   context: Context,
   path: string,
+  shown: string,
   run: (reader: OpenBackup, checked: CheckedBackup) => Promise<number>,
 ): Promise<number> {
   const { openBackup } = await import("./open-backup.ts");
@@ -57,7 +70,13 @@ export async function withBackup(
     } catch (error) {
       if (!(error instanceof KvraftError) || error.code !== "CORRUPTION") throw error;
       line.clear();
-      tellError(context, error);
+      tellError(
+        context,
+        new KvraftError(
+          error.code,
+          error.message.replaceAll(path, () => shown),
+        ),
+      );
       return exitStatus.negative;
     }
     line.clear();

@@ -7,11 +7,12 @@ import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
 import { withBackup } from "./inspect.ts";
+import { s3Flags, serviceOf } from "./places.ts";
 
 export const snapshotRestoreCommand: Command = {
   name: "snapshot restore",
   summary: "Make a data folder for a server of a new cluster from a backup",
-  usage: "<file> [config.yml]",
+  usage: "(<file> | <folder> | s3://...) [config.yml]",
   argumentsMin: 1,
   argumentsMax: 2,
   flags: [
@@ -21,12 +22,16 @@ export const snapshotRestoreCommand: Command = {
       summary: "the data folder to make (default: dataDir in the configuration)",
     },
     { name: "token", value: "TEXT", summary: "not needed: each restore makes a cluster with a new id" },
+    ...s3Flags,
   ],
   details: [
     "1. Run this command once for each server of the new cluster, with the same backup and the server's configuration.",
     "2. Start all servers. They form a new cluster, with new ids, when all of them have started.",
     "",
     "All servers must have the same backup and the same list of servers. Otherwise they do not form a cluster.",
+    "",
+    "Of a folder or a prefix in S3 it takes the newest file *.kvraft, if all are of one cluster. backup.endpoint and",
+    "backup.region of the configuration apply. A backup from S3 needs room in $TMPDIR or /tmp.",
     "",
     "Do not use this command for one server of a running cluster. Empty the data folder of that server instead, start it",
     "with --join, and run kvraft member replace.",
@@ -43,6 +48,7 @@ export const snapshotRestoreCommand: Command = {
   examples: [
     "kvraft snapshot restore monday.kvraft config/server1.yml",
     "kvraft snapshot restore monday.kvraft config/server1.yml --data-dir data/new1",
+    "kvraft snapshot restore s3://bucket/kvraft config/server1.yml",
   ],
   run: async (context, call) => {
     const [path, configPath] = call.positionals as [string, string?];
@@ -57,7 +63,8 @@ export const snapshotRestoreCommand: Command = {
     const env = realEnv();
     // Check the target folder first, to fail early: verifying the backup may take minutes.
     checkRestorable(env, config.dataDir);
-    return withBackup(context, path, async (reader, checked) => {
+    const service = serviceOf(call, path, snapshotRestoreCommand, config.backup);
+    return withBackup(context, path, service, async (reader, checked) => {
       const line = new ProgressLine(context.stderr);
       try {
         const options: RestoreOptions = {

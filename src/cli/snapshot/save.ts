@@ -1,7 +1,10 @@
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
 import type { EntryRange, StoppedNode } from "../../backup/stopped-node.ts";
+import { checkFree } from "../../env/shelf/shelf.ts";
+import { inTemporaryFolder } from "../../env/shelf/temporary-folder.ts";
 import { type Address, parseAddress } from "../../lib/address.ts";
+import { hasScheme, parseS3Address, type S3Service } from "../../lib/s3-address.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -10,12 +13,13 @@ import { jsonLine, keysText, roundedSize } from "../output/output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
 import { programVersion } from "../version.ts";
 import { withClient } from "../with-client.ts";
+import { s3Flags, serviceOf, splitAddress, withShelf } from "./places.ts";
 import { sendThroughFile } from "./through-file.ts";
 
 export const snapshotSaveCommand: Command = {
   name: "snapshot save",
   summary: "Write a backup of all keys into a file",
-  usage: "<file> | -",
+  usage: "<file> | s3://BUCKET/NAME | -",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: [
@@ -29,6 +33,7 @@ export const snapshotSaveCommand: Command = {
       name: "uncommitted",
       summary: "with --data-dir: also save log entries that are not known to be committed",
     },
+    ...s3Flags,
   ],
   details: [
     "The backup holds the state of the database at one moment, with every write that was acknowledged before the command",
@@ -36,6 +41,8 @@ export const snapshotSaveCommand: Command = {
     "is being written, its name is FILE.part.",
     "",
     "With -, the backup goes to stdout when it is complete. Until then it needs room in $TMPDIR or /tmp.",
+    "So does a backup for S3. It is read back after the upload. The credentials come from AWS_ACCESS_KEY_ID and",
+    "AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.",
     "",
     "With --server, the last writes may be missing, because that server may not have them yet.",
     "",
@@ -44,7 +51,7 @@ export const snapshotSaveCommand: Command = {
     "",
     "Exit status:",
     "  0  the backup is complete",
-    "  2  the file already exists, or a server uses the data folder",
+    "  2  the file already exists, a server uses the data folder, or S3 cannot be used",
     "  3  the data could not be read to the end",
     "  5  with -, stdout took only a part of the backup",
   ].join("\n"),
@@ -68,7 +75,10 @@ export const snapshotSaveCommand: Command = {
       folder === undefined
         ? saveRunning(context, call, file, server)
         : saveFolder(context, file, folder, call.flags.has("uncommitted"));
-    const backup = await (path === "-" ? sendThroughFile(context, save) : save(path));
+    const service = serviceOf(call, path, snapshotSaveCommand);
+    let backup: Backup | undefined;
+    if (hasScheme(path)) backup = await upload(context, path, service, save);
+    else backup = await (path === "-" ? sendThroughFile(context, save) : save(path));
     if (backup === undefined) {
       tellProblem(context, "IO_ERROR", "kvraft: The backup is incomplete: stdout took only a part of it");
       return exitStatus.unknown;
@@ -77,6 +87,28 @@ export const snapshotSaveCommand: Command = {
     return exitStatus.done;
   },
 };
+
+async function upload(
+  context: Context,
+  address: string,
+  service: S3Service,
+  save: (path: string) => Promise<Backup>,
+): Promise<Backup> {
+  const { place, name } = splitAddress(address);
+  if (name === "" && parseS3Address(address) !== undefined)
+    throw usageError(
+      `${JSON.stringify(address)} names no file; add one, such as monday.kvraft`,
+      snapshotSaveCommand,
+    );
+  return withShelf(context, place, service, async (shelf) => {
+    await checkFree(shelf, name);
+    return inTemporaryFolder(async (folder) => {
+      const backup = await save(`${folder}/backup`);
+      await shelf.put(`${folder}/backup`, name);
+      return backup;
+    });
+  });
+}
 
 function sourceOf({ flags }: Call): { server: Address | undefined; folder: string | undefined } {
   const [serverText, folder] = [flags.get("server"), flags.get("data-dir")];

@@ -1,8 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { givenFileChunks, openGivenFile } from "../../env/disk/read-given-file.ts";
-import type { Bytes } from "../../lib/bytes.ts";
-import { KvraftError, messageOf } from "../../lib/error.ts";
+import { inTemporaryFolder } from "../../env/shelf/temporary-folder.ts";
 import type { Context } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
 
@@ -14,26 +11,12 @@ export async function sendThroughFile<T>(
   context: Context,
   write: (path: string) => Promise<T>,
 ): Promise<T | undefined> {
-  const folder = temporaryFolder();
-  const path = `${folder}/backup`;
-  let result: T;
-  let chunks: Iterable<Bytes>;
-  try {
-    result = await untilInterrupted(context, () => write(path));
-    chunks = givenFileChunks(path, openGivenFile(path)!);
-  } finally {
-    // Delete the file now, so that nothing is left if kvraft is killed. `chunks` still reads it through an open descriptor.
-    rmSync(folder, { recursive: true, force: true });
-  }
+  // The file goes before it is sent, so that nothing is left if kvraft is killed. `chunks` reads an open descriptor.
+  const { result, chunks } = await inTemporaryFolder(async (folder) => {
+    const path = `${folder}/backup`;
+    const result = await untilInterrupted(context, () => write(path));
+    return { result, chunks: givenFileChunks(path, openGivenFile(path)!) };
+  });
   for (const chunk of chunks) if (!(await context.stdout.send(chunk))) return undefined;
   return result;
-}
-
-function temporaryFolder(): string {
-  try {
-    return mkdtempSync(`${tmpdir()}/kvraft-backup-`);
-  } catch (error) {
-    const text = `Cannot make a temporary file: ${messageOf(error)}; set TMPDIR to a folder with room for the backup`;
-    throw new KvraftError("IO_ERROR", text);
-  }
 }

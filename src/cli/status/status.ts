@@ -6,6 +6,7 @@ import { untilStopped } from "../interruption.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";
 import { jsonLine, roundedSize } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
+import { backupLines } from "./backup-lines.ts";
 import { counterTable } from "./counter-table.ts";
 
 const watchEveryMs = 1000;
@@ -30,6 +31,8 @@ export const statusCommand: Command = {
     "  candidate    asks for votes; a pre-candidate first asks whether it could win",
     "  waiting      is in no cluster yet",
     "  unreachable  does not answer; the reason is below the table",
+    "",
+    "With the setting backup, a line tells the age of the last good backup.",
     "",
     "Scripts should use -o json. It also has revisions, the bounds of each log, and the leader's view of each follower.",
     "",
@@ -119,7 +122,7 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
     },
     { title: "NAME", isOptional: true, isLong: true, cell: (node) => node.name ?? atLeader(node)?.name },
   ];
-  return narrowTable(columns, nodes, nodes.flatMap(problemsOf));
+  return narrowTable(columns, nodes, [...nodes.flatMap(problemsOf), ...backupLines(nodes)]);
 }
 
 /** Returns a sentence for each problem of a server. Each sentence has the address of the server. */

@@ -1,3 +1,4 @@
+import type { BackupStatus } from "../../lib/backup-status.ts";
 import { printable } from "../../rpc/printable.ts";
 
 /** The replication state of one follower or learner, as the leader reports it. */
@@ -96,6 +97,8 @@ export interface NodeStatus {
   readonly problems?: readonly string[];
   /** Why the node has not caught up with the leader. Absent if it has. The check `caught-up` of /readyz says the same. */
   readonly behind?: string;
+  /** Absent if the server does not have the setting `backup`. */
+  readonly backup?: BackupStatus;
   /** The address of the leader (`host:port`), or empty when the node does not know a leader. */
   readonly leader?: string;
 }
@@ -145,6 +148,7 @@ export function nodeStatusOf(address: string, json: string): NodeStatus {
     ...(Array.isArray(problems)
       ? { problems: problems.filter((text) => typeof text === "string").map(printable) }
       : {}),
+    ...(fields.has("backup") && { backup: backupOf(fieldsOf(fields.get("backup"))) }),
     ...(fields.get("isOverQuota") === true && { isOverQuota: true }),
     address,
     reachable: true,
@@ -174,6 +178,18 @@ export function displacedOf(nodes: readonly NodeStatus[]): NodeStatus[] {
     const error = `node ${nodeId} is expected at this address, but node ${other.nodeId} answers there`;
     return [{ address, reachable: false, nodeId, error }];
   });
+}
+
+function backupOf(fields: Fields): BackupStatus {
+  return {
+    to: "",
+    everyMs: 0,
+    ageMs: 0,
+    failures: 0,
+    ...textsOf(fields, ["to", "last", "problem"]),
+    ...numbersOf(fields, ["everyMs", "ageMs", "failures"]),
+    isRunning: fields.get("isRunning") === true,
+  };
 }
 
 function followerOf(json: unknown): FollowerStatus {

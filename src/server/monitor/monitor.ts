@@ -1,6 +1,7 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import type { ProcessUsage } from "../../env/process-usage.ts";
+import type { BackupStatus } from "../../lib/backup-status.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { type SidePortName, sidePortTitles } from "../side-ports.ts";
@@ -23,6 +24,8 @@ export interface MonitorOptions {
 
 /** Provides a server's metrics and health checks. No method waits for the disk or for another member. */
 export class Monitor {
+  /** Set if the server has the setting `backup`. */
+  backups: { readonly status: BackupStatus } | undefined;
   readonly #options: MonitorOptions;
   readonly #responses: Record<SidePortName, Record<number, number>> = { http: { 200: 0 }, etcd: { 0: 0 } };
   readonly #openPorts = new Map<SidePortName, { readonly connectionCount: number }>();
@@ -57,6 +60,7 @@ export class Monitor {
     const usage = this.#options.env.usage?.();
     this.#writeServer(out, node);
     if (node !== undefined) writeNodeMetrics(out, node);
+    this.#writeBackups(out);
     this.#writeMemory(out, node, usage);
     this.#writeProcess(out, usage);
     return { contentType: out.contentType, body: out.body };
@@ -130,6 +134,21 @@ export class Monitor {
     for (const { use, notAfterMs } of certificates())
       ends[use] = Math.min(ends[use] ?? Number.POSITIVE_INFINITY, notAfterMs / 1000);
     out.gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", by("use", ends));
+  }
+
+  #writeBackups(out: Exposition): void {
+    const status = this.backups?.status;
+    out.gauge(
+      "backup_age_seconds",
+      "The age of the cluster's last good backup. While this server knows none, the time since its start.",
+      status && status.ageMs / 1000,
+    );
+    out.gauge("backup_interval_seconds", "The setting backup.every.", status && status.everyMs / 1000);
+    out.counter(
+      "backup_failures_total",
+      "Backups that this server began and could not finish.",
+      status?.failures,
+    );
   }
 
   #writeMemory(out: Exposition, node: Node | undefined, usage: ProcessUsage | undefined): void {

@@ -1,0 +1,85 @@
+import { resolve } from "node:path";
+import { BackupSchedule } from "../../backup/schedule/backup-schedule.ts";
+import { JobProcess } from "../../backup/schedule/job-process.ts";
+import { statusOfReply } from "../../client/cluster/cluster-status.ts";
+import { clientEndsOf, KVClient } from "../../client/kv-client.ts";
+import type { BackupSettings } from "../../config/backup-settings.ts";
+import type { LogLevel } from "../../config/config.ts";
+import { formatDuration } from "../../config/units.ts";
+import { BunClock } from "../../env/bun-clock.ts";
+import { clusterLogin } from "../../kv/users/login.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { hasScheme } from "../../lib/s3-address.ts";
+import { localDialer } from "../../port/local-dialer.ts";
+import type { KVServer } from "../../server/kv-server.ts";
+import { programVersion } from "../version.ts";
+
+/** The time limit for a flush of the store, and for each chunk of rows. */
+const snapshotMsMax = 60_000;
+const catchUpMsMax = 5_000;
+
+/** Throws a KvraftError (CONFIG) if the backups would be lost together with the data. */
+export function checkBackupFolder({ to }: BackupSettings, dataDir: string): void {
+  if (hasScheme(to) || !`${resolve(to)}/`.startsWith(`${resolve(dataDir)}/`)) return;
+  throw new KvraftError(
+    "CONFIG",
+    `backup.to: found ${JSON.stringify(to)}; wanted a folder outside of the data folder`,
+  );
+}
+
+/** Lets a running server take part in the automatic backups, until it stops. */
+export function startBackups(
+  server: KVServer,
+  settings: BackupSettings,
+  log: (level: LogLevel, line: string) => void,
+): void {
+  const { gateway, address } = server;
+  const clock = new BunClock();
+  const jobs = new JobProcess();
+  const schedule = new BackupSchedule({
+    clock,
+    random: Math.random,
+    settings,
+    log,
+    member: () => gateway.member && { clusterId: gateway.member.clusterId, isLeader: server.isLeader },
+    async askPeers() {
+      const answers = await gateway.askPeersForStatus(true);
+      return answers.flatMap(({ member, result }) => statusOfReply(member.address, result).backup ?? []);
+    },
+    catchUp: () => gateway.catchUp(catchUpMsMax),
+    async runJob() {
+      if (gateway.member === undefined) throw new Error("this server is no member now");
+      const { clusterId, nodeId } = gateway.member;
+      const env = {
+        clock,
+        net: localDialer(clock, "the automatic backup", (socket) => gateway.accept(socket, clusterLogin)),
+      };
+      const client = new KVClient(clientEndsOf([address], env), {
+        env,
+        timeoutMs: snapshotMsMax,
+        pinned: true,
+      });
+      try {
+        const job = {
+          settings,
+          clusterId,
+          nodeId,
+          version: programVersion(),
+          nowMs: Math.floor(clock.wallMs()),
+        };
+        return await jobs.run(job, () => client.snapshot({ fresh: true, from: address }));
+      } finally {
+        await client.close();
+      }
+    },
+  });
+  server.monitor.backups = schedule;
+  server.closeAtStop(async () => {
+    schedule.stop();
+    jobs.stop();
+  });
+  log(
+    "info",
+    `backs up to ${settings.to} every ${formatDuration(settings.everyMs)}, and keeps ${settings.keep}`,
+  );
+}

@@ -1,0 +1,79 @@
+import {
+  hasScheme,
+  isEndpoint,
+  isRegion,
+  parseS3Address,
+  type S3Service,
+  shownAddress,
+  wantedEndpoint,
+  wantedRegion,
+  wantedS3Address,
+} from "../lib/s3-address.ts";
+import { pathIn, readDuration, readWhole } from "./scalars.ts";
+import type { Mapping } from "./yaml-mapping.ts";
+
+/** The backups that a cluster makes by itself. Credentials are no settings, so that nothing can show them. */
+export interface BackupSettings extends S3Service {
+  /** A folder, or `s3://BUCKET/PREFIX`. */
+  readonly to: string;
+  readonly everyMs: number;
+  /** The number of backups that stay. */
+  readonly keep: number;
+}
+
+const keys = ["to", "every", "keep", "endpoint", "region"];
+const hourMs = 3_600_000;
+
+/** Reads the section `backup`. Returns undefined if there is none. */
+export function readBackup(file: Mapping): BackupSettings | undefined {
+  const from = file.mapping("backup");
+  from.allowOnly(keys, {
+    path: "to",
+    dir: "to",
+    folder: "to",
+    bucket: "to",
+    interval: "every",
+    retain: "keep",
+  });
+  const to = readTarget(from);
+  const everyMs = readDuration(from, "every", { min: 1_000, max: 31 * 24 * hourMs }, hourMs);
+  const keep = readWhole(from, "keep", { min: 1, max: 100_000 }, 48);
+  const endpoint = readOfS3(from, "endpoint", to, isEndpoint, wantedEndpoint);
+  const region = readOfS3(from, "region", to, isRegion, wantedRegion);
+  if (to === undefined || everyMs === undefined || keep === undefined) return undefined;
+  return { to, everyMs, keep, ...(endpoint && { endpoint }), ...(region && { region }) };
+}
+
+function readTarget(from: Mapping): string | undefined {
+  const wanted = `a folder, or ${wantedS3Address}`;
+  const located = from.get("to");
+  if (located === undefined) {
+    if (keys.some((key) => from.has(key)))
+      from.problems.add(from.lineOf("to"), "backup.to", "nothing", wanted);
+    return undefined;
+  }
+  const text = String(located.scalar);
+  const isAddress = hasScheme(text) || /^s3:/i.test(text);
+  const to = isAddress ? parseS3Address(text) && text : pathIn(from, located);
+  if (to === undefined)
+    from.problems.add(located.line, located.key, isAddress ? shownAddress(text) : located.shown, wanted);
+  return to;
+}
+
+function readOfS3(
+  from: Mapping,
+  name: string,
+  to: string | undefined,
+  isValid: (text: string) => boolean,
+  wanted: string,
+): string | undefined {
+  const located = from.get(name);
+  if (located === undefined) return undefined;
+  const { scalar, line, key, shown } = located;
+  if (typeof scalar !== "string" || !isValid(scalar))
+    from.problems.add(line, key, typeof scalar === "string" ? shownAddress(scalar) : shown, wanted);
+  else if (to !== undefined && !hasScheme(to))
+    from.problems.add(line, key, "it with a folder as backup.to", "it only with an s3:// address");
+  else return scalar;
+  return undefined;
+}

@@ -1,0 +1,37 @@
+import { KvraftError } from "../../lib/error.ts";
+
+/** A place that keeps whole files by name: a folder, or a prefix of an S3 bucket. Its methods reject with KvraftErrors. */
+export interface Shelf {
+  /** The folder, if the files can be opened where they are. */
+  readonly folder: string | undefined;
+  /** Returns the path or the `s3://` address of a file. */
+  addressOf(name: string): string;
+  /** Lists the files. Those of subfolders are left out. */
+  list(): Promise<ShelvedFile[]>;
+  has(name: string): Promise<boolean>;
+  /**
+   * Stores the local file `path` durably. The name appears only when the file is whole. If the shelf is a folder, `path`
+   * must be in it.
+   */
+  put(path: string, name: string): Promise<void>;
+  /** Calls `use` with the path of the file, or of a temporary copy. */
+  withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T>;
+  remove(name: string): Promise<void>;
+}
+
+export interface ShelvedFile {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+/** Hears that a transfer has moved on. */
+export type Moved = (progress: { readonly done: number; readonly total: number }) => void;
+
+/** Rejects with EXISTS if the name is taken. */
+export async function checkFree(shelf: Shelf, name: string): Promise<void> {
+  if (!(await shelf.has(name))) return;
+  throw new KvraftError(
+    "EXISTS",
+    `Cannot write the backup "${shelf.addressOf(name)}": it exists, and no backup is ever overwritten; choose another name`,
+  );
+}

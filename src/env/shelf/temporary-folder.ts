@@ -1,0 +1,38 @@
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+
+/** Calls `use` with a new private folder, and removes it afterwards, or when the process exits. */
+export async function inTemporaryFolder<T>(
+  use: (folder: string) => Promise<T>,
+  prefix = "kvraft-backup-",
+): Promise<T> {
+  const folder = makeFolder(prefix);
+  const remove = () => rmSync(folder, { recursive: true, force: true });
+  process.once("exit", remove);
+  try {
+    return await use(folder);
+  } finally {
+    process.off("exit", remove);
+    remove();
+  }
+}
+
+/** Removes the folders with this prefix that killed processes have left. */
+export function removeTemporaryFolders(prefix: string): void {
+  try {
+    for (const name of readdirSync(tmpdir()))
+      if (name.startsWith(prefix)) rmSync(`${tmpdir()}/${name}`, { recursive: true, force: true });
+  } catch {
+    // If the place cannot be used at all, `inTemporaryFolder` says so.
+  }
+}
+
+function makeFolder(prefix: string): string {
+  try {
+    return mkdtempSync(`${tmpdir()}/${prefix}`);
+  } catch (error) {
+    const text = `Cannot make a temporary file: ${messageOf(error)}; set TMPDIR to a folder with room for the backup`;
+    throw new KvraftError("IO_ERROR", text);
+  }
+}

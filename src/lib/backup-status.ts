@@ -1,0 +1,21 @@
+/** What a server with the setting `backup` reports about the automatic backups. */
+export interface BackupStatus {
+  /** The folder or the `s3://` address to which this server writes. */
+  readonly to: string;
+  readonly everyMs: number;
+  /** The name of the cluster's last good backup, whichever member made it. Absent while the server knows none. */
+  readonly last?: string;
+  /** The age of `last`. Without `last`, the time since the start of the server. */
+  readonly ageMs: number;
+  /** Whether this server is making a backup. */
+  readonly isRunning: boolean;
+  /** The number of attempts that have failed since the start of the server. */
+  readonly failures: number;
+  /** Why this server's last attempt failed. Absent if there is a newer good backup. */
+  readonly problem?: string;
+}
+
+/** Whether more than one backup is missing, which is also the rule of the alert. */
+export function isOverdue({ ageMs, everyMs }: Pick<BackupStatus, "ageMs" | "everyMs">): boolean {
+  return ageMs > 2 * everyMs;
+}

@@ -1,0 +1,102 @@
+import { expect, test } from "bun:test";
+import { formatBackupName } from "../../../src/backup/backup-name.ts";
+import { BackupSchedule } from "../../../src/backup/schedule/backup-schedule.ts";
+import { Prng } from "../../../src/env/prng.ts";
+import { ManualClock } from "../rpc/memory-net.ts";
+
+const clusterId = "00000000000000aa";
+const everyMs = 20_000;
+
+/** Three members in virtual time. Their messages take up to 300 ms each way, and a job takes 6 s. */
+function world(seed = 1) {
+  const [clock, prng] = [new ManualClock(), new Prng(seed)];
+  const sleep = (ms) => new Promise((resolve) => clock.after(ms, () => resolve(undefined)));
+  const random = () => prng.int(0, 999) / 1000;
+  const state = { leader: 0, failing: new Set(), cutOff: new Set(), running: 0, runningMax: 0 };
+  const [made, attempts] = [[] as { by: number; atMs: number }[], [0, 0, 0]];
+  const members = [0, 1, 2].map(
+    (me) =>
+      new BackupSchedule({
+        clock,
+        random,
+        settings: { to: "backups", everyMs, keep: 3 },
+        log: () => {},
+        member: () => ({ clusterId, isLeader: state.leader === me }),
+        async askPeers() {
+          await sleep(300 * random());
+          const reached = members.filter(
+            (_, at) => at !== me && !state.cutOff.has(at) && !state.cutOff.has(me),
+          );
+          const answers = reached.map(({ status }) => status);
+          await sleep(300 * random());
+          return answers;
+        },
+        catchUp: async () => !state.cutOff.has(me),
+        async runJob() {
+          attempts[me]!++;
+          if (state.failing.has(me)) throw new Error("the disk is full");
+          const timeMs = clock.wallMs();
+          made.push({ by: me, atMs: timeMs });
+          state.runningMax = Math.max(state.runningMax, ++state.running);
+          await sleep(6_000);
+          state.running--;
+          return { name: formatBackupName({ clusterId, timeMs, revision: 1 }), bytes: 1 };
+        },
+      }),
+  );
+  const run = async (ms) => {
+    for (let passed = 0; passed < ms; passed += 50) {
+      clock.run(50);
+      for (let turn = 0; turn < 8; turn++) await undefined;
+    }
+  };
+  return { state, made, attempts, members, run, prng, clock };
+}
+
+test.each(process.env["SEED"] ? [Number(process.env["SEED"])] : [1, 2, 3, 4, 5])(
+  "one member makes each backup, while the leader changes all the time (seed %d)",
+  async (seed) => {
+    const { state, made, run, prng } = world(seed);
+    for (let second = 0; second < 600; second++) {
+      state.leader = prng.pick([0, 1, 2]);
+      await run(1_000);
+    }
+    expect(state.runningMax).toBe(1);
+    expect(made.length).toBeGreaterThan(22);
+    for (const [at, { atMs }] of made.slice(1).entries())
+      expect(atMs - made[at]!.atMs).toBeGreaterThan(everyMs - 1_000);
+  },
+);
+
+test("followers make the backups, but not one that is cut off, and all members know the age", async () => {
+  const { state, made, members, run } = world();
+  state.cutOff.add(1);
+  await run(200_000);
+  expect(new Set(made.map(({ by }) => by))).toEqual(new Set([2]));
+  expect(members.map(({ status }) => status.ageMs < 2 * everyMs)).toEqual([true, false, true]);
+});
+
+test("the leader steps in for followers that fail", async () => {
+  const { state, made, run } = world();
+  state.failing = new Set([1, 2]);
+  await run(100_000);
+  expect(made.length).toBeGreaterThan(2);
+});
+
+test("failed attempts pause, and are reported until a backup is good", async () => {
+  const { state, attempts, members, run, clock } = world();
+  state.failing = new Set([0, 1, 2]);
+  await run(100_000);
+  for (const count of attempts) expect(count).toBeWithin(4, 10);
+  expect(members[1]!.status).toMatchObject({
+    ageMs: 100_000,
+    failures: attempts[1],
+    problem: "the disk is full",
+  });
+  state.failing.clear();
+  await run(30_000);
+  expect(members.map(({ status }) => status.problem)).toEqual([undefined, undefined, undefined]);
+  for (const member of members) member.stop();
+  await run(10_000);
+  expect(clock.pendingCount).toBe(0);
+});
