@@ -41,6 +41,16 @@ servers:
 # A file for one line of JSON for each change of users or members, and for each refusal (docs/permissions.md).
 # auditLog: none
 
+# With rejoin, a server whose data folder is empty, damaged or set back replaces its own member (docs/rejoin.md). A new
+# cluster then needs "kvraft form", once. Beyond loopback, this needs clusterKey or peerTls.
+# rejoin: false
+# A server that would rejoin more often than this within 24 hours stops instead: its disk is bad.
+# rejoinsPerDay: 5
+
+# The server reads and checks all its files in the background, to find damage early.
+# scrub:
+#   every: 24h          # 0s: only when "kvraft scrub" asks
+
 # tick <= heartbeat < electionMin < electionMax. The same on every server.
 # timings:
 #   tick: 10ms          # the unit in which the others are counted

@@ -200,3 +200,35 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.use }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           description: "Replace the file, and send SIGHUP to the server."
+
+      - alert: KvraftRejoinWaits
+        expr: kvraft_rejoining == 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no usable data folder, and has not replaced its member."
+          description: "Run kvraft status to see what it waits for."
+
+      - alert: KvraftRejoined
+        expr: kvraft_rejoins_last_day > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has replaced a lost or damaged data folder."
+          description: "Its log says why. Check the disk, and delete the folder set-aside."
+
+      - alert: KvraftDamaged
+        expr: kvraft_damaged == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a damaged file."
+          description: "Replace the member, or turn on the setting rejoin."
+
+      - alert: KvraftNotScrubbed
+        expr: kvraft_scrub_age_seconds > 8 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not checked its files for {{ $value | humanizeDuration }}."
+          description: "Run kvraft scrub, and check the setting scrub.every."

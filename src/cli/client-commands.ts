@@ -19,12 +19,14 @@ import { leaseRenewCommand } from "./lease/renew.ts";
 import { leaseRevokeCommand } from "./lease/revoke.ts";
 import { leaseShowCommand } from "./lease/show.ts";
 import { memberAddCommand } from "./member/add.ts";
+import { formCommand } from "./member/form.ts";
 import { memberListCommand } from "./member/list.ts";
 import { memberPromoteCommand } from "./member/promote.ts";
 import { memberRemoveCommand } from "./member/remove.ts";
 import { memberReplaceCommand } from "./member/replace.ts";
 import { roleCommands } from "./role/role-commands.ts";
 import { healthCommand } from "./status/health.ts";
+import { scrubCommand } from "./status/scrub.ts";
 import { statusCommand } from "./status/status.ts";
 import { txnCommand } from "./transaction/txn.ts";
 import { userCommands } from "./user/user-commands.ts";
@@ -62,6 +64,8 @@ export const lifetimeCommands: readonly Command[] = [
 export const clusterCommands: readonly Command[] = [
   statusCommand,
   healthCommand,
+  scrubCommand,
+  formCommand,
   memberListCommand,
   memberAddCommand,
   memberPromoteCommand,

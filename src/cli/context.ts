@@ -106,6 +106,8 @@ export type Client = Pick<
   | "observe"
   | "compact"
   | "status"
+  | "allowFormation"
+  | "scrub"
   | "members"
   | "changeMembers"
   | "transferLeadership"

@@ -16,7 +16,7 @@ import type { ListedLease } from "../kv/lease/lease-read.ts";
 import { type Address, parseAddress } from "../lib/address.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
-import { method } from "../rpc/method.ts";
+import { type Method, method } from "../rpc/method.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
@@ -355,7 +355,19 @@ export class KVClient extends KeyClient {
    * `error` says why. A member is also reported as unreachable when a different node answers at its address. Rejects only
    * when the client is closed, or when most servers that answer refuse its login.
    */
-  async status(): Promise<NodeStatus[]> {
+  status(): Promise<NodeStatus[]> {
+    return this.#askAll(method.status);
+  }
+
+  /**
+   * Makes every server begin a check of all its files, and returns their status. `status` shows the progress as
+   * `scrubbedBytes`, and the result as `isDamaged`. Needs the role `admin`.
+   */
+  scrub(): Promise<NodeStatus[]> {
+    return this.#askAll(method.scrub);
+  }
+
+  async #askAll(number: Method): Promise<NodeStatus[]> {
     this.#core.checkOpen("ask for the status");
     const { search, credentials, env, timeoutMs } = this.#core;
     const needsHash =
@@ -364,9 +376,18 @@ export class KVClient extends KeyClient {
     const nodes = await statusOfAll(
       search,
       Math.min(needsHash ? passwordAttemptMs : statusTimeoutMs, timeoutMs),
+      number,
     );
     this.#core.checkOpen("ask for the status");
     return nodes;
+  }
+
+  /**
+   * Lets empty servers with the setting `rejoin` form a new cluster during the next two seconds, if all of their list are
+   * empty. A server that has a cluster does nothing. Repeat the call until `status` shows a leader.
+   */
+  async allowFormation(): Promise<void> {
+    await this.#askAll(method.formCluster);
   }
 
   /**

@@ -89,6 +89,10 @@ export interface ServerConfig extends SecurityConfig {
    * level decides which commands the Raft log may contain (kv/DESIGN.md).
    */
   readonly levelMax?: number;
+  /** Present if the server replaces its own member when its data folder is lost or damaged, at most `perDay` times. */
+  readonly rejoin?: { readonly perDay: number };
+  /** The time between two checks of all files. 0 means never. */
+  readonly scrubEveryMs?: number;
 }
 
 /**
@@ -228,6 +232,8 @@ export const defaultHistory: History = {
   leastMs: 60_000,
 };
 
+export const defaultRejoinsPerDay = 5;
+export const defaultScrubEveryMs = 24 * 3_600_000;
 export const defaultLogLevel: LogLevel = "info";
 export const defaultSlowRequestMs = 500;
 

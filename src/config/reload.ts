@@ -59,9 +59,11 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "backup",
     "timings",
     "levelMax",
+    "rejoin",
   ] as const)
     if (JSON.stringify(running[key]) !== JSON.stringify(file[key])) restart.push(key);
   if (running.logFormat !== file.logFormat) restart.push("logFormat");
+  if (running.scrubEveryMs !== file.scrubEveryMs) restart.push("scrub");
   if (running.slowRequestMs !== file.slowRequestMs) restart.push("slowRequest");
   const security: SecurityConfig = {};
   for (const key of ["tls", "peerTls", "clusterKey"] as const) {

@@ -22,6 +22,7 @@ import { GivenSettings } from "./given-settings.ts";
 import { readHttp } from "./http-settings.ts";
 import { readOwnPlace } from "./own-place.ts";
 import { putOverheadBytes } from "./reload.ts";
+import { readRejoin, readScrub } from "./repair-settings.ts";
 import {
   type Range,
   readBoolean,
@@ -73,6 +74,7 @@ export function parseServerConfig(
   const logging = readLogging(file);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
   const security = readSecurity(file, servers);
+  const repair = { ...readRejoin(file, servers, security), ...readScrub(file) };
   const ignored = unknownVariables(given, problems);
   problems.throwIfAny();
   const config = complete<ServerConfig>({ me, servers, dataDir, timings, limits, history, logLevel });
@@ -87,7 +89,7 @@ export function parseServerConfig(
   };
   const held = levelMax !== undefined && levelMax < highestLevel && { levelMax };
   return {
-    config: { ...config, ...listens, ...security, ...logging, ...held },
+    config: { ...config, ...listens, ...security, ...logging, ...held, ...repair },
     warnings: [...ignored, ...problems.warnings, ...warningsOf(config, file)],
   };
 }
@@ -113,6 +115,9 @@ export const serverKeys = [
   "logFormat",
   "slowRequest",
   "levelMax",
+  "rejoin",
+  "rejoinsPerDay",
+  "scrub",
 ] as const;
 
 /** Reads the settings `logFormat` and `slowRequest`. A setting that has its default value is omitted from the result. */

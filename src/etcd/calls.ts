@@ -17,6 +17,8 @@ const levelMsMax = 5_000;
 export class Calls implements CallOwner {
   readonly host: EtcdHost;
   ids = { clusterId: 0n, memberId: 0n };
+  /** The node of `ids`. A rejoin gives the server another one. */
+  #nodeId = "";
   readonly #logins: CallLogins;
   readonly #bugs: RateLimitedLog;
   readonly #needLeader = new Set<RunningCall>();
@@ -34,8 +36,10 @@ export class Calls implements CallOwner {
     const { member } = this.host.gateway;
     if (member === undefined || (carrier.needsLeader && !member.db.knowsLeader))
       return this.#refuse(carrier, errors.noLeader);
-    if (this.ids.memberId === 0n)
+    if (this.#nodeId !== member.nodeId) {
+      this.#nodeId = member.nodeId;
       this.ids = { clusterId: BigInt(`0x${member.clusterId}`), memberId: BigInt(`0x${member.nodeId}`) };
+    }
     const call = new RunningCall(this, member.db, method, carrier);
     if (!carrier.needsLeader || ("answer" in method && method.kind !== undefined)) return call;
     this.#needLeader.add(call);

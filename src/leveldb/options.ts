@@ -84,6 +84,8 @@ export interface StoreOptions {
   readonly checkLog?: (sequence: number) => void;
   /** Called each time the flush of a memtable is durable. The store's `applied` is already updated at that time. */
   readonly flushed?: () => void;
+  /** Called when a read inside `atOnce` meets damage, before the error is thrown. */
+  readonly damaged?: (error: KvraftError) => void;
   /** Called with each message for the operator. A message is one line. */
   readonly report?: (line: string) => void;
   /**

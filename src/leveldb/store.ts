@@ -18,7 +18,9 @@ import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
+import type { FileScrub } from "../lib/file-scrub.ts";
 import { filesPerMemtable, pauseEveryBytes, pauseMsMax, pressureOf, sealedMax } from "./backpressure.ts";
+import { scrubTable } from "./check/scrub-table.ts";
 import { DurableScan, type ScanOptions } from "./install/durable-scan.ts";
 import type { Install, InstallHooks } from "./install/install.ts";
 import type { Applied } from "./manifest.ts";
@@ -36,6 +38,7 @@ import type { KeyHead, KeyRecord, Lifetime, WholeHead } from "./record.ts";
 import { checkReadable, isVersioned, type Retention } from "./retention.ts";
 import { BlockCache } from "./run/block-cache.ts";
 import { RunFolder, type StoreEnv } from "./run/run-folder.ts";
+import type { Table } from "./run/table.ts";
 import { type Settings, settingsOf } from "./settings.ts";
 import { destroyFolder, openFolder } from "./store-folder.ts";
 import { UpkeepThread } from "./upkeep/upkeep-thread.ts";
@@ -57,6 +60,7 @@ export class Store {
   /** Open iterators and scans; `close` closes them. */
   readonly #readers = new Set<{ close(): void }>();
   readonly #cold: ColdReads;
+  readonly #damaged: StoreOptions["damaged"];
   readonly #gaps = new Gaps(() => this.#iterator(survey, undefined));
   readonly #census = new Census({
     sequence: () => this.#sequence,
@@ -107,6 +111,7 @@ export class Store {
     const { memtableBytesMax, memtableBytesMin, cacheBytesMax, ...forWorker } = settings;
     this.#lock = lock;
     this.#cold = env.tables.cold;
+    this.#damaged = options.damaged;
     this.#memtableBytesMax = memtableBytesMax;
     this.#memtableBytesMin = memtableBytesMin;
     const { versioned, dropped } = options;
@@ -261,6 +266,7 @@ export class Store {
       return read(given);
     } catch (error) {
       if (error instanceof ColdRead) return error;
+      if (error instanceof KvraftError && error.code === "CORRUPTION") this.#damaged?.(error);
       throw error;
     } finally {
       this.#cold.mayWait = mayWait;
@@ -270,6 +276,21 @@ export class Store {
   /** From now on, new files with large values get heads. kvraft 0.5.0 cannot open a store with such a file. */
   keepHeads(): void {
     this.#upkeep.keepHeads();
+  }
+
+  /** Returns the checks of the present table files. */
+  scrubs(env: StoreEnv): FileScrub[] {
+    const tables = () => this.#upkeep.runs.runs.flatMap(({ parts }) => parts.map(({ table }) => table));
+    let [known, live] = [this.#upkeep.runs.runs, new Set(tables())];
+    const isLive = (table: Table): boolean => {
+      if (known !== this.#upkeep.runs.runs) [known, live] = [this.#upkeep.runs.runs, new Set(tables())];
+      return live.has(table);
+    };
+    return tables().map((table) => ({
+      bytes: table.file.bytes,
+      isLive: () => isLive(table),
+      steps: scrubTable(env, table),
+    }));
   }
 
   /**

@@ -51,6 +51,13 @@ export class KvraftError extends Error {
   }
 }
 
+/** A data folder whose files are sound, but which cannot be its member any more: it is set back, or its node was removed. */
+export class LostFolder extends KvraftError {
+  constructor(message: string) {
+    super("IDENTITY", message);
+  }
+}
+
 /**
  * The advice for an operator whose node has a damaged or unusable data folder. Never advise restoring the folder from a
  * copy: an older copy lacks votes and log entries that the node has already confirmed to other members.

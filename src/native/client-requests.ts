@@ -45,6 +45,7 @@ export interface ClientRequestsOptions {
   readonly others: (replyTo: ReplyTo, reader: ByteReader, head: RequestHead) => boolean;
   /** Returns the status of this node as JSON. */
   readonly statusJson: () => string;
+  readonly beginScrub: () => void;
 }
 
 /**
@@ -129,7 +130,9 @@ export class ClientRequests {
           body.text(leaderAddress());
         });
         return;
+      case method.scrub:
       case method.status:
+        if (replyTo.method === method.scrub) this.#options.beginScrub();
         this.#replies.answer(replyTo, "OK", (body) => body.text(statusJson()));
         return;
       default:

@@ -1,4 +1,4 @@
-import type { ByteReader } from "../lib/codec.ts";
+import { type ByteReader, DecodeError } from "../lib/codec.ts";
 import type { NodeId } from "../raft/types.ts";
 import { decodeChangeMembers, decodeJoin } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
@@ -11,12 +11,14 @@ import { Joins, type JoinsOptions, problemOfProfile } from "./members/joins.ts";
 import { transferLeadership } from "./members/leadership-transfer.ts";
 import { progressOfMembers } from "./members/member-progress.ts";
 import { PendingRequests } from "./members/pending-requests.ts";
+import { Successions, type SuccessionsOptions } from "./members/successions.ts";
 import { VoterChanges, type VoterChangesOptions } from "./members/voter-changes.ts";
 import type { ReplyTo } from "./replies.ts";
 
 export interface MemberRequestsOptions
   extends ConfigurationChangesOptions,
     VoterChangesOptions,
+    SuccessionsOptions,
     JoinsOptions {
   /** `host:port` of the leader. Empty when this node knows no leader. */
   readonly leaderAddress: () => string;
@@ -33,7 +35,7 @@ interface ConfirmingRequest {
  * Handles the requests to list the members, change the members, join the cluster, and transfer the leadership. Any node can
  * list the members. The remaining requests need the leader.
  *
- *     a request --> dispatch --> #asLeader --> VoterChanges, Joins, transferLeadership
+ *     a request --> dispatch --> #asLeader --> VoterChanges, Joins, Successions, transferLeadership
  *                                              --> ConfigurationChanges (proposes), PendingRequests (waits for the result)
  */
 export class MemberRequests {
@@ -42,6 +44,7 @@ export class MemberRequests {
   readonly #configurations: ConfigurationChanges;
   readonly #voterChanges: VoterChanges;
   readonly #joins: Joins;
+  readonly #successions: Successions;
   /** Requests that wait until a quorum confirms this node's leadership, keyed by the id passed to `driver.readIndex`. */
   readonly #confirming = new Map<number, ConfirmingRequest>();
   /**
@@ -55,7 +58,8 @@ export class MemberRequests {
     this.#pending = new PendingRequests(options);
     this.#configurations = new ConfigurationChanges(options);
     this.#voterChanges = new VoterChanges(options, this.#configurations, this.#pending);
-    this.#joins = new Joins(options, this.#configurations, this.#pending);
+    this.#successions = new Successions(options, this.#configurations, this.#pending);
+    this.#joins = new Joins(options, this.#configurations, this.#pending, this.#successions);
   }
 
   /**
@@ -87,10 +91,21 @@ export class MemberRequests {
         return true;
       }
       case method.join: {
-        const { nodeId, ...profile } = decodeJoin(reader);
+        const { nodeId, rejoin, ...profile } = decodeJoin(reader);
         const text = problemOfProfile(profile);
         if (text !== undefined) replies.refuse(replyTo, "ErrMembers", text);
-        else this.#asLeader(replyTo, () => this.#joins.join(replyTo, nodeId as NodeId, profile, deadlineMs));
+        else
+          this.#asLeader(replyTo, () =>
+            this.#joins.join(replyTo, nodeId as NodeId, profile, rejoin, deadlineMs),
+          );
+        return true;
+      }
+      case method.permit: {
+        const { nodeId, rejoin, ...profile } = decodeJoin(reader);
+        if (rejoin === undefined) throw new DecodeError("it names no data folder");
+        this.#asLeader(replyTo, () =>
+          this.#successions.permit(replyTo, nodeId as NodeId, profile, rejoin, deadlineMs),
+        );
         return true;
       }
       default:
@@ -110,6 +125,7 @@ export class MemberRequests {
 
   expire(): void {
     this.#pending.expire();
+    this.#successions.check();
   }
 
   /**

@@ -31,6 +31,8 @@ export interface NativeRequestsOptions {
   /** Says why this node cannot serve a backup now, or returns undefined. */
   readonly problemOfBackup: () => string | undefined;
   readonly statusJson: () => string;
+  readonly electionMaxMs: number;
+  readonly log: (level: "warn" | "info", line: string) => void;
 }
 
 /**
@@ -92,6 +94,7 @@ export class NativeRequests {
         this.members.dispatch(replyTo, reader, head) ||
         this.snapshots.dispatch(replyTo, reader, head.remainingMs),
       statusJson: options.statusJson,
+      beginScrub: () => options.replica.scrub.begin("asked"),
     });
   }
 
@@ -131,7 +134,7 @@ export class NativeRequests {
   }
 
   #makeMemberRequests(replies: Replies): MemberRequests {
-    const { clock, replica, service, profile } = this.#options;
+    const { clock, replica, service, profile, electionMaxMs, log } = this.#options;
     const { identity, raft, driver } = replica;
     return new MemberRequests({
       clusterId: identity.clusterId,
@@ -148,6 +151,10 @@ export class NativeRequests {
       logBytesAfter: (index) => replica.log.bytesAfter(index),
       stateSentTo: (nodeId) => this.snapshots.sentTo(nodeId),
       announcedAddress: replica.announcedAddress,
+      featureLevel: () => replica.machine.featureLevel,
+      silenceMs: () => 2 * electionMaxMs + 2 * replica.writeMs,
+      isReached: (nodeId) => replica.peers.isMet(nodeId),
+      log,
     });
   }
 }

@@ -1,6 +1,7 @@
 import type { Disk } from "../env/disk/disk.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { FileScrub } from "../lib/file-scrub.ts";
 import type { Entry, EntryId, HardState, Index, LogView, Term } from "../raft/types.ts";
 import { batchHeaderBytes, batchSeed } from "./batch.ts";
 import { type Keep, mayDropFirst } from "./compaction.ts";
@@ -18,6 +19,7 @@ import {
   writeHardState,
 } from "./records.ts";
 import { describeCut, type RecoveredLog, recoverLog } from "./recovery.ts";
+import { scrubSegment } from "./scrub-segment.ts";
 import { isStartOfLog } from "./segment.ts";
 import { SegmentFiles } from "./segment-files.ts";
 import type { StoredSegment } from "./stored-segment.ts";
@@ -188,6 +190,15 @@ export class Persister implements LogView {
   /** Removes the entries up to `index` from memory. `slice` can still read them from the files. */
   evict(index: Index): void {
     this.#tail.evict(index);
+  }
+
+  /** Returns the checks of the present segment files. */
+  scrubs(disk: Disk, owner: LogOwner): FileScrub[] {
+    return this.#map.segments.map((segment) => ({
+      bytes: segment.contentBytes,
+      isLive: () => this.#map.segments.includes(segment),
+      steps: scrubSegment(disk, owner, segment),
+    }));
   }
 
   /** Returns the hard state and the index range of the log as of the last completed `saveRaftState`. */

@@ -49,6 +49,8 @@ export interface DriverOwner {
   messagesSent(): void;
   /** The driver has finished its work in this turn of the event loop. The replies to clients may be sent now. */
   turnEnds(): void;
+  /** Applying an entry has met damage in the store. Returns whether the node goes on: see `Driver.retire`. */
+  damaged(error: KvraftError): boolean;
   /** The driver has stopped because of this error. */
   failed(error: KvraftError): void;
 }
@@ -73,6 +75,8 @@ export interface DriverOptions {
   readonly store: Store;
   readonly compaction: LogCompaction;
   readonly tickMs: number;
+  /** A retired node campaigns only after it has known no leader for this many ms. */
+  readonly leaderlessMsMax: number;
   /**
    * The driver flushes the memtable after it has applied this many bytes of entries, even if the memtable is not full. The
    * Raft log can be compacted only after a flush. Some commands, such as deletes of missing keys, make the log grow but
@@ -128,6 +132,9 @@ export class Driver {
   #answerer!: Answerer;
   #isScheduled = false;
   #isStopped = false;
+  #isRetired = false;
+  /** For how long a retired node has known no leader. */
+  #leaderlessMs = 0;
   #timer: Timer | undefined;
   #tickedAtMs: number;
   /**
@@ -208,7 +215,7 @@ export class Driver {
 
   /** Whether this node leads and has applied every entry that earlier leaders may have committed. */
   get isReady(): boolean {
-    return this.#raft.isLeader && this.#readyTerm === this.#raft.term;
+    return this.#raft.isLeader && this.#readyTerm === this.#raft.term && !this.#isRetired;
   }
 
   get isInstalling(): boolean {
@@ -324,6 +331,18 @@ export class Driver {
     this.#options.clock.soon(this.#drain);
   }
 
+  /**
+   * Leaves the store alone from now on, because it is damaged. The node still keeps its log and votes, so that the others
+   * keep their majority. It leads only if nobody else does, because its log may be the longest, and then hands over.
+   */
+  retire(): void {
+    this.#isRetired = true;
+  }
+
+  get isRetired(): boolean {
+    return this.#isRetired;
+  }
+
   /** Stops the driver at once. The disk may still finish a write that is under way. */
   stop(): void {
     this.#isStopped = true;
@@ -343,7 +362,7 @@ export class Driver {
   /** Flushes the applied state to disk at a clean shutdown, so that the next start need not replay those entries. */
   flushStore(): void {
     // If a snapshot is being installed, skip the flush. This is safe: the snapshot replaces the whole state atomically.
-    if (this.#isInstalling) return;
+    if (this.#isInstalling || this.#isRetired) return;
     this.#options.store.flushSealed();
     if (this.#appliedIndex === this.#sealedIndex || this.#options.machine.isWriting) return;
     this.#sealStore();
@@ -396,13 +415,21 @@ export class Driver {
     this.#timer = clock.after(tickMs, () => this.#onTimer());
     this.#pressedBytes = 0;
     this.#guard(() => {
-      this.#checkStore();
+      if (this.#isRetired) this.#avoidLeading();
+      else this.#checkStore();
       this.#raft.tick();
       this.#reportWriteRate();
       this.#evictEntries();
       if (!this.#isInstalling) this.#options.compaction.tick();
     });
     this.schedule();
+  }
+
+  #avoidLeading(): void {
+    const { raft, tickMs, leaderlessMsMax } = this.#options;
+    this.#leaderlessMs = raft.leader === undefined ? this.#leaderlessMs + tickMs : 0;
+    raft.reportStore(this.#leaderlessMs < leaderlessMsMax);
+    if (raft.isLeader && !raft.isTransferring) raft.transferLeadership();
   }
 
   /**
@@ -464,7 +491,7 @@ export class Driver {
 
   get #isSealDue(): boolean {
     const { store, machine, unsealedBytesMax } = this.#options;
-    if (machine.isWriting) return false;
+    if (machine.isWriting || this.#isRetired || this.#isStopped) return false;
     return (store.isFull || this.#unsealedBytes >= unsealedBytesMax || this.#isSealAsked) && store.canSeal;
   }
 
@@ -518,6 +545,17 @@ export class Driver {
    * work remains for the next turn of the event loop.
    */
   #applyCommitted(): boolean {
+    if (this.#isRetired) return true;
+    try {
+      return this.#applyForTurn();
+    } catch (error) {
+      if (error instanceof KvraftError && error.code === "CORRUPTION" && this.#owner.damaged(error))
+        return true;
+      throw error;
+    }
+  }
+
+  #applyForTurn(): boolean {
     const { clock } = this.#options;
     if (this.#options.machine.isLoading && !this.#isInstalling) {
       this.#options.machine.continueLoading();
@@ -550,7 +588,7 @@ export class Driver {
    * and is 0 while a snapshot is being installed or a command waits for the disk.
    */
   #applyBytesMax(): number {
-    if (this.#isInstalling || this.#options.machine.waits.isWaiting) return 0;
+    if (this.#isInstalling || this.#isRetired || this.#options.machine.waits.isWaiting) return 0;
     const { pressure } = this.#options.store;
     // Only a flush lowers the pressure, and no flush can begin before a large command has written all its changes.
     if (pressure === 0 || this.#options.machine.isWriting) return Number.POSITIVE_INFINITY;
@@ -563,7 +601,8 @@ export class Driver {
    * A long command can pause before it is complete. This method then returns, and the next call continues that command.
    */
   #applySome(bytesMax: number): number {
-    if (this.#taken.length === 0) this.#taken = this.#raft.takeCommitted(bytesMax);
+    // Damage that this meets is in the log, and must not count as damage of the store.
+    if (this.#taken.length === 0) this.#guard(() => (this.#taken = this.#raft.takeCommitted(bytesMax)));
     const first = this.#next;
     while (this.#next < this.#taken.length && this.#apply(this.#taken[this.#next]!)) this.#next++;
     const count = this.#next - first;

@@ -1,14 +1,14 @@
-import type { ServerConfig } from "../config/config.ts";
+import { defaultScrubEveryMs, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
+import { type FeatureLevel, permitLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { parseFindableAddress } from "../lib/address.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
-import { KvraftError, messageOf } from "../lib/error.ts";
-import { isVoter } from "../raft/quorum.ts";
+import { KvraftError, LostFolder, messageOf } from "../lib/error.ts";
+import { isVoter, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Index, Message, NodeId } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
@@ -44,6 +44,7 @@ import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { Quota } from "./quota.ts";
 import { firstMemtableBytes } from "./replica-limits.ts";
+import { Scrub } from "./scrub.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
@@ -96,6 +97,8 @@ export interface ReplicaOptions {
   readonly log: (level: "error" | "warn" | "info" | "debug", line: string) => void;
   /** Called when the replica cannot go on because of this error. */
   readonly failed: (error: KvraftError) => void;
+  /** Called once, soon after the node has retired because its store is damaged. See `Replica.metDamage`. */
+  readonly retired: (error: KvraftError) => void;
   readonly accepted: AcceptedConnections;
   /** Called after a configuration entry was applied or a snapshot was installed. `removed` lists the newly removed nodes. */
   readonly membersChanged: (removed: readonly NodeId[]) => void;
@@ -134,6 +137,7 @@ export class Replica {
   readonly addresses: MemberAddresses;
   readonly #options: ReplicaOptions;
   readonly keyCount: KeyCount;
+  readonly scrub: Scrub;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
   #isRemoved = false;
@@ -155,7 +159,10 @@ export class Replica {
       memtableBytesMax: config.limits.memtableBytes,
       memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
       report: (line) => options.log("info", line),
-      failed: options.failed,
+      damaged: (error) => this.metDamage(error),
+      failed: (error) => {
+        if (error.code !== "CORRUPTION" || !this.metDamage(error)) options.failed(error);
+      },
     });
     try {
       this.log = folder.openLog(identity, this.store.applied);
@@ -195,6 +202,16 @@ export class Replica {
         log: (line) => options.log("error", line),
       });
       this.keyCount = new KeyCount(env.clock, this.machine);
+      this.scrub = new Scrub({
+        clock: env.clock,
+        everyMs: config.scrubEveryMs ?? defaultScrubEveryMs,
+        phase: Number.parseInt(identity.nodeId.slice(-2), 16) / 256,
+        files: () => [folder.scrub(), ...this.log.scrubs(env.disk, identity), ...this.store.scrubs(env)],
+        damaged: (error) => {
+          if (!this.metDamage(error)) options.log("error", error.message);
+        },
+        log: options.log,
+      });
       this.freshness = this.#makeFreshness();
       this.#snapshotFetch = this.#makeSnapshotFetch();
       this.#corruptionCheck = this.#makeCorruptionCheck();
@@ -289,10 +306,26 @@ export class Replica {
       await new Promise<void>((resolve) => clock.after(1, resolve));
   }
 
+  /**
+   * Call this when a file is found damaged. If the node can be repaired by a rejoin, it retires, and this
+   * returns true. Otherwise it goes on, and only what needs the damaged block fails.
+   */
+  metDamage(error: KvraftError): boolean {
+    const { config, env, retired } = this.#options;
+    // The constructor may still be reading the state.
+    if (config.rejoin === undefined || this.peers === undefined) return false;
+    if (this.driver.isRetired) return true;
+    if (voters(this.raft.configuration).length < 3 || this.machine.featureLevel < permitLevel) return false;
+    this.driver.retire();
+    env.clock.soon(() => retired(error));
+    return true;
+  }
+
   /** Stops Raft, the state transfer and the search for members' new addresses. The store's worker continues to merge. */
   stop(): void {
     this.driver.stop();
     this.keyCount.stop();
+    this.scrub.stop();
     this.#snapshotFetch.stop();
     this.addresses.stop();
   }
@@ -303,7 +336,7 @@ export class Replica {
    */
   flushAndCloseStore(): void {
     try {
-      if (this.store.failure !== undefined) throw this.store.failure;
+      if (this.store.failure !== undefined && !this.driver.isRetired) throw this.store.failure;
       this.driver.flushStore();
     } finally {
       this.store.close();
@@ -357,6 +390,7 @@ export class Replica {
         store: this.store,
         compaction: this.#makeCompaction(),
         tickMs: this.#options.config.timings.tickMs,
+        leaderlessMsMax: 4 * this.#options.config.timings.electionMaxMs,
         unsealedBytesMax: unsealedMemtables * this.#options.config.limits.memtableBytes,
       },
       this.#driverOwner(),
@@ -421,6 +455,7 @@ export class Replica {
       turnBegins: () => this.expiry.turnBegins(),
       messagesSent: () => this.peers.flush(),
       turnEnds: () => this.boots.turn(),
+      damaged: (error) => this.metDamage(error),
       failed: (error) => this.#options.failed(error),
     };
   }
@@ -569,6 +604,7 @@ export class Replica {
    * leader. In that case, this method first connects to the address that the leader announced in its handshake.
    */
   #snapshotOffered(from: NodeId): void {
+    if (this.store.failure !== undefined) return;
     if (!this.members.isMember(from)) {
       const address = this.#options.accepted.addressOf(from, this.boots.admittedBoot(from) ?? "");
       if (address === undefined || parseFindableAddress(address) === undefined) return;
@@ -601,6 +637,6 @@ export class Replica {
     const text =
       `Node ${this.identity.nodeId} was removed from the cluster ${this.identity.clusterId} (${why}): it stops. To use ` +
       `this server again, empty "${config.dataDir}" and start it with --join`;
-    env.clock.after(removedLingerMs, () => failed(new KvraftError("IDENTITY", text)));
+    env.clock.after(removedLingerMs, () => failed(new LostFolder(text)));
   }
 }

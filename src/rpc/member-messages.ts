@@ -1,12 +1,14 @@
 /**
- * The four requests that list or change the members. Any node answers the request Members. Only the leader answers the other
- * three. They have this format (`head` is the request header of request.ts):
+ * The requests that list or change the members. Any node answers the request Members. Only the leader answers the
+ * others. They have this format (`head` is the request header of request.ts):
  *
  *     Members           = head                                       answer: JSON as bytes (see below)
  *     ChangeMembers     = head, promote, remove, replace             answer: nothing, after the change is complete
  *     TransferLeader    = head, node id (zeros: any voter)           answer: nothing, after that node leads
- *     Join              = head, node id, address bytes, peer address bytes, level u16, name bytes, [etcd URL bytes]
- *                                                                    answer: cluster id
+ *     Join              = head, node id, address bytes, peer address bytes, level u16, name bytes,
+ *                         [etcd URL bytes, [rejoin]]                 answer: cluster id, [has predecessor u8]
+ *     Permit            = as Join, with rejoin                       answer: cluster id, was voter u8, all hold u8
+ *     rejoin            = old node id (zeros: unknown), rejoins per day varint, may be new u8
  *     promote, remove   = count varint, member*
  *     replace           = count varint, (old member, new member)*
  *     member            = node id, address bytes
@@ -31,6 +33,9 @@
  * A node without data sends Join to become a learner. A member sends Join to change its record in the list of members: its
  * address for clients, its address for other members (the peer address), the highest feature level that it supports, and its
  * name. The peer address and the name may be empty. A later build may add fields after these.
+ *
+ * With `rejoin`, the learner will replace the server's earlier member. Permit asks whether the server may set its damaged
+ * data folder aside. `all hold` says that every other voter has the whole log up to the permit.
  *
  * The answer to Members is this JSON:
  *
@@ -89,6 +94,15 @@ export interface Join {
   readonly level?: number;
   readonly name?: string;
   readonly etcdUrl?: string;
+  readonly rejoin?: Rejoin;
+}
+
+export interface Rejoin {
+  /** The node id of the lost folder; zeros if it is unknown. */
+  readonly oldId: string;
+  readonly perDay: number;
+  /** Whether the server becomes an ordinary learner if it has no predecessor. */
+  readonly mayBeNew: boolean;
 }
 
 export function encodeChangeMembers(body: ByteWriter, change: ChangeMembers): void {
@@ -119,7 +133,12 @@ export function encodeJoin(body: ByteWriter, join: Join): void {
   body.text(join.peerAddress ?? "");
   body.u16(join.level ?? 1);
   body.text(join.name ?? "");
-  if (join.etcdUrl !== undefined) body.text(join.etcdUrl);
+  const { etcdUrl, rejoin } = join;
+  if ((etcdUrl ?? rejoin) !== undefined) body.text(etcdUrl ?? "");
+  if (rejoin === undefined) return;
+  body.id(rejoin.oldId);
+  body.varint(rejoin.perDay);
+  body.u8(Number(rejoin.mayBeNew));
 }
 
 export function decodeJoin(reader: ByteReader): Join {
@@ -133,6 +152,9 @@ export function decodeJoin(reader: ByteReader): Join {
     ...(level > 1 && { level }),
     ...(name !== "" && { name }),
     ...(etcdUrl !== "" && { etcdUrl }),
+    ...(reader.remaining > 0 && {
+      rejoin: { oldId: reader.id(), perDay: reader.varint(), mayBeNew: reader.u8() !== 0 },
+    }),
   };
 }
 

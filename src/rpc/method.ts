@@ -39,6 +39,9 @@ export const method = {
   login: 50,
   hashPassword: 51,
   users: 52,
+  permit: 53,
+  formCluster: 54,
+  scrub: 55,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */
@@ -80,6 +83,9 @@ const names: { readonly [number: number]: string | undefined } = {
   [method.login]: "KVServer.Login",
   [method.hashPassword]: "KVServer.HashPassword",
   [method.users]: "KVServer.Users",
+  [method.permit]: "KVServer.Permit",
+  [method.formCluster]: "KVServer.FormCluster",
+  [method.scrub]: "KVServer.Scrub",
 };
 
 /**

@@ -2,7 +2,8 @@
  * The request and the reply with which servers form a cluster (method Raft.Form).
  *
  *     request = place varint, node id, servers bytes, backup bytes, prepare u8, [cluster id, members]
- *     reply   = place varint, node id, backup bytes, state u8, cluster id, accepted u8, text bytes, level u16
+ *     reply   = place varint, node id, backup bytes, state u8, cluster id, accepted u8, text bytes, level u16,
+ *               [isAsked u8]
  *
  * - `place` is the position of the sender in the list of servers, from 0.
  * - `servers` is the list of servers in the sender's configuration, as text. All servers must have the same list.
@@ -51,6 +52,8 @@ export interface FormReply {
    * may use (kv/DESIGN.md).
    */
   readonly level: FeatureLevel;
+  /** Present if a person has just run `kvraft form` against the answering server. */
+  readonly isAsked?: true;
 }
 
 const states: readonly FormationState[] = ["alone", "forming", "formed"];
@@ -89,6 +92,7 @@ export function encodeFormReply(body: ByteWriter, reply: FormReply): void {
   body.u8(Number(reply.accepted));
   body.text(reply.text);
   body.u16(reply.level);
+  if (reply.isAsked === true) body.u8(1);
 }
 
 export function decodeFormReply(reader: ByteReader): FormReply {
@@ -99,5 +103,12 @@ export function decodeFormReply(reader: ByteReader): FormReply {
   if (state === undefined) throw new DecodeError("a server is in an unknown state of formation");
   const reply = { place, nodeId, backup, state, clusterId: reader.id() };
   const accepted = reader.u8() !== 0;
-  return { ...reply, accepted, text: reader.text(textBytesMax), level: reader.u16() };
+  const [text, level] = [reader.text(textBytesMax), reader.u16()];
+  return {
+    ...reply,
+    accepted,
+    text,
+    level,
+    ...(reader.remaining > 0 && reader.u8() === 1 && { isAsked: true }),
+  };
 }

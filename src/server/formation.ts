@@ -36,8 +36,15 @@ export interface FormationOptions {
    * that does the server mark its data folder as "formed". So a formed folder has these entries, even after a crash.
    */
   readonly bootstrap: (identity: Identity, done: (error?: Error) => void) => void;
+  /**
+   * Present with the setting `rejoin`. An empty folder then forms a cluster only when a person asks, and this is called
+   * instead if the other servers have one.
+   */
+  readonly found?: ((clusterId: string) => void) | undefined;
 }
 
+/** `kvraft form` counts for this many ms, and repeats its request until the cluster is formed. */
+const askedMs = 2000;
 /** Until the cluster is formed, the other servers are polled with a pause of this many milliseconds between rounds. */
 const askEveryMs = 200;
 /** The timeout of one formation request to another server, in ms. */
@@ -72,6 +79,9 @@ export class Formation {
   #isAsking = false;
   #isOver = false;
   #waitingFor = "";
+  /** Until when a person's request to form the cluster counts: one to this server, and one to any server. */
+  #askedUntilMs = 0;
+  #allowedUntilMs = 0;
   /** The error text of each server that refused the last connection attempt, by its index in the list of servers. */
   readonly #refusedDials = new Map<number, string>();
   /**
@@ -99,6 +109,16 @@ export class Formation {
     return this.#done.promise;
   }
 
+  /** Called for each request of `kvraft form`. */
+  allow(): void {
+    this.#askedUntilMs = this.#allowedUntilMs = this.#options.env.clock.monotonicMs() + askedMs;
+  }
+
+  /** What a server with `rejoin` waits for. */
+  get obstacle(): string {
+    return this.#waitingFor;
+  }
+
   /** Stops sending requests and closes the connections. Does not settle the promise that `run` returned. */
   stop(): void {
     this.#isOver = true;
@@ -116,7 +136,18 @@ export class Formation {
     const backup = backupOf(this.#identity);
     const accepted = refusal === undefined;
     const text = refusal ?? "";
-    return { place, nodeId, backup, state, clusterId, accepted, text, level: this.#options.level };
+    const isAsked = this.#options.env.clock.monotonicMs() < this.#askedUntilMs;
+    return {
+      place,
+      nodeId,
+      backup,
+      state,
+      clusterId,
+      accepted,
+      text,
+      level: this.#options.level,
+      ...(isAsked && { isAsked }),
+    };
   }
 
   /**
@@ -125,7 +156,10 @@ export class Formation {
    */
   #accept(request: FormRequest): string | undefined {
     const disagreement = disagreementWith(this.#options.servers, this.#identity, request);
-    if (disagreement !== undefined || request.prepare === undefined) return disagreement;
+    if (disagreement !== undefined) return disagreement;
+    // A proposal names this node only if the node has accepted before.
+    if (request.prepare === undefined)
+      return this.#mayForm ? undefined : 'With rejoin, a new cluster needs "kvraft form"';
     const { clusterId, members } = request.prepare;
     if (this.#identity.state !== "alone") {
       const isSame = this.#identity.clusterId === clusterId;
@@ -192,13 +226,14 @@ export class Formation {
     const nowMs = this.#options.env.clock.monotonicMs();
     const dueMs = this.#explainAtMs.get(place);
     if (dueMs === undefined) this.#explainAtMs.set(place, nowMs + explainAfterMs);
-    else if (nowMs >= dueMs && !this.#isOver) {
+    else if (nowMs >= dueMs && !this.#isOver && this.#mayForm) {
       this.#explainAtMs.set(place, nowMs + explainEveryMs);
       this.#options.log(`A new cluster needs all of its servers. ${reason}`);
     }
   }
 
   #conclude(places: readonly number[], replies: readonly (FormReply | undefined)[], prepared: boolean): void {
+    if (this.#searches && this.#endsSearch(replies)) return;
     // Run `#checkFormed` on all replies before `#checkForming`, because the first error ends the loop. `#checkFormed`
     // detects a cluster that already exists. The error of `#checkForming` advises the operator to empty all data folders,
     // which would destroy such a cluster.
@@ -211,6 +246,44 @@ export class Formation {
     if (place !== 0 || !replies.every(isReady)) return;
     if (state === "alone") this.#begin(replies as FormReply[]);
     else if (prepared && replies.every((reply) => reply?.clusterId === clusterId)) this.#finish();
+  }
+
+  /** Whether this is an empty folder that may have lost its member. */
+  get #searches(): boolean {
+    const { state, origin } = this.#identity;
+    return this.#options.found !== undefined && state === "alone" && origin === undefined;
+  }
+
+  get #mayForm(): boolean {
+    return !this.#searches || this.#options.env.clock.monotonicMs() < this.#allowedUntilMs;
+  }
+
+  /** Looks for a cluster among the replies. Returns false if there is none, and a person wants a new one. */
+  #endsSearch(replies: readonly (FormReply | undefined)[]): boolean {
+    const { env, found } = this.#options;
+    const clusters = [
+      ...new Set(replies.flatMap((reply) => (reply?.state === "formed" ? reply.clusterId : []))),
+    ];
+    if (replies.some((reply) => reply?.isAsked)) this.#allowedUntilMs = env.clock.monotonicMs() + askedMs;
+    if (clusters.length === 1) {
+      this.stop();
+      found!(clusters[0]!);
+    } else if (clusters.length > 1)
+      this.#tell(
+        `one cluster: the listed servers belong to ${clusters.join(" and ")}; correct the list of servers`,
+      );
+    else if (this.#mayForm) return false;
+    else
+      this.#tell(
+        `a cluster: ${replies.filter(Boolean).length} of ${replies.length} other servers answer, and none has one. Start ` +
+          'its servers, restore a backup, or run "kvraft form" to make a new one',
+      );
+    return true;
+  }
+
+  #tell(waitingFor: string): void {
+    if (waitingFor !== this.#waitingFor) this.#options.log(`waiting for ${waitingFor}`);
+    this.#waitingFor = waitingFor;
   }
 
   /**
@@ -307,10 +380,8 @@ export class Formation {
     const difference = this.#differenceOfFolders(places, replies);
     const reasons = new Set(difference === undefined ? refusals.map((reply) => reply!.text) : [difference]);
     for (const text of this.#refusedDials.values()) reasons.add(text);
-    const waitingFor = [names.join(", "), ...reasons].join("; ");
-    if (waitingFor === this.#waitingFor) return;
-    this.#waitingFor = waitingFor;
-    if (names.length > 0) this.#options.log(`waiting for ${waitingFor}`);
+    if (names.length > 0) this.#tell([names.join(", "), ...reasons].join("; "));
+    else this.#waitingFor = "";
   }
 
   /**

@@ -2,14 +2,15 @@ import type { Clock, Timer } from "../env/clock.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
-import { KvraftError } from "../lib/error.ts";
+import { KvraftError, LostFolder } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type OwnServer, profileOf } from "../replica/members/profile.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { type SecuredDialer, withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
-import { encodeJoin } from "../rpc/member-messages.ts";
+import { encodeJoin, type Rejoin } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
 import { decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
@@ -29,6 +30,16 @@ export interface JoiningOptions {
   /** The highest feature level that this node supports (see kv/DESIGN.md). */
   readonly level: FeatureLevel;
   readonly log: (line: string) => void;
+  /** Present if the server claims the place of its earlier member. */
+  readonly rejoin?: Rejoin | undefined;
+  /** If true, the server asks for the permit to set its folder aside, and does not join. */
+  readonly asksPermit?: boolean;
+}
+
+export interface Joined {
+  readonly clusterId: string;
+  /** The bytes of the answer after the id. rpc/member-messages.ts names them. */
+  readonly flags: Bytes;
 }
 
 /** The delay before an unsuccessful join request is retried, in ms. */
@@ -42,7 +53,7 @@ const askTimeoutMs = 5_000;
  */
 export class Joining {
   readonly #options: JoiningOptions;
-  readonly #done = Promise.withResolvers<string>();
+  readonly #done = Promise.withResolvers<Joined>();
   /** The client-facing address of the server to which this node currently sends its join request. */
   #asked: Address;
   #end: ClientEnd;
@@ -60,7 +71,8 @@ export class Joining {
   #at = 0;
   #timer: Timer | undefined;
   #isOver = false;
-  #lastLine = "";
+  /** Why the last request has not succeeded. */
+  obstacle = "";
 
   constructor(options: JoiningOptions) {
     this.#options = options;
@@ -68,8 +80,8 @@ export class Joining {
     this.#end = this.#endAt(this.#asked);
   }
 
-  /** Resolves with the id of the cluster. Rejects with a KvraftError when the cluster refuses this node for good. */
-  run(): Promise<string> {
+  /** Rejects with a KvraftError when the cluster refuses this node for good. */
+  run(): Promise<Joined> {
     void this.#ask();
     return this.#done.promise;
   }
@@ -82,11 +94,11 @@ export class Joining {
   }
 
   async #ask(): Promise<void> {
-    const { nodeId, address, level } = this.#options;
-    const request = { nodeId, ...profileOf(address, level) };
+    const { nodeId, address, level, rejoin, asksPermit } = this.#options;
+    const request = { nodeId, ...profileOf(address, level), ...(rejoin && { rejoin }) };
     const end = this.#end;
     const result = await end.call(
-      method.join,
+      asksPermit === true ? method.permit : method.join,
       (body) => {
         encodeRequestHead(body, askTimeoutMs);
         encodeJoin(body, request);
@@ -123,12 +135,16 @@ export class Joining {
       decodeAnswerHead(reader);
       const clusterId = reader.id();
       this.stop();
-      this.#done.resolve(clusterId);
+      this.#done.resolve({ clusterId, flags: reader.rest() });
       return;
     }
     const { leader, retryable, text } = decodeRefusal(reader);
-    if (!retryable)
-      throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", `Cannot join the cluster: ${text}`);
+    // A server of 0.5.0 does not know the request for a permit.
+    if (!retryable && !(this.#options.asksPermit === true && status === "NoKeyValue")) {
+      const message = `Cannot join the cluster: ${text}`;
+      if (/^Node \w+ was removed/.test(text)) throw new LostFolder(message);
+      throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", message);
+    }
     this.#tell(text);
     // After ErrWrongLeader, switch to another server. Any other refusal comes from the leader, so the retry goes to the same
     // server.
@@ -146,7 +162,10 @@ export class Joining {
     // Ignore a redirect to the address that was just asked. This can happen if a follower now runs at the leader's old
     // address: the follower then names its own address as the leader's.
     const asked = formatAddress(this.#asked);
-    const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
+    const isUseless = (address: Address) =>
+      formatAddress(address) === asked ||
+      (this.#options.asksPermit === true && formatAddress(address) === formatAddress(this.#options.address));
+    const leader = named !== undefined && !isUseless(named) ? named : undefined;
     const next = leader ?? this.#nextServer();
     if (formatAddress(next) === asked && this.#options.env.net.credentials === undefined) return;
     this.#asked = next;
@@ -203,8 +222,10 @@ export class Joining {
   }
 
   #tell(line: string): void {
-    if (line === this.#lastLine) return;
-    this.#lastLine = line;
-    this.#options.log(`waiting to join through ${formatAddress(this.#asked)}: ${line}`);
+    if (line === this.obstacle) return;
+    this.obstacle = line;
+    const aim =
+      this.#options.asksPermit === true ? "for the permit to set the data folder aside," : "to join";
+    this.#options.log(`waiting ${aim} through ${formatAddress(this.#asked)}: ${line}`);
   }
 }

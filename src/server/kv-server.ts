@@ -3,24 +3,18 @@ import type { LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts
 import { liveLimits } from "../config/reload.ts";
 import type { Timer } from "../env/clock.ts";
 import { appendTo } from "../env/disk/appended-file.ts";
-import type { DiskLock } from "../env/disk/disk.ts";
 import type { Env } from "../env/env.ts";
 import { Prng } from "../env/prng.ts";
 import { realEnv } from "../env/real-env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
 import type { Address } from "../lib/address.ts";
-import { KvraftError, messageOf } from "../lib/error.ts";
-import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
-import type { Identity } from "../replica/folder/identity.ts";
-import { newId } from "../replica/folder/ids.ts";
+import type { KvraftError } from "../lib/error.ts";
 import { type OwnServer, ownServer } from "../replica/members/profile.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
-import { answerFormed, Formation } from "./formation.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import type { Gateway } from "./gateway.ts";
-import { Joining } from "./joining.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
@@ -29,6 +23,7 @@ import { readResetMark } from "./reset-mark.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
 import { ServerSecurity } from "./security/server-security.ts";
 import { describePorts, type ServerPorts } from "./server-ports.ts";
+import { asKvraftError, Tenure, type TenureOptions } from "./tenure.ts";
 
 export interface KVServerOptions {
   readonly log?: (level: LogLevel, line: string) => void;
@@ -57,12 +52,9 @@ export async function startKVServer(config: ServerConfig, options: KVServerOptio
 }
 
 /**
- * One server process. `Reception` handles its connections, and this class its life:
- *
- * - Start: if the data folder belongs to a member, the server runs a `Node` at once. Otherwise it first forms a new cluster
- *   (`Formation`), or joins one if `join` is set (`Joining`).
- * - End: `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call `#disconnect` and `#end`,
- *   and then `stopped` resolves.
+ * One server process. `Reception` handles its connections, `Tenure` its data folder and its node, and this class its start
+ * and end. `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call `#disconnect` and `#end`, and
+ * then `stopped` resolves.
  */
 export class KVServer {
   /** Resolves when the server has stopped: with the error that stopped it, or with undefined after a clean `stop`. */
@@ -75,16 +67,13 @@ export class KVServer {
   readonly #level: FeatureLevel;
   readonly #env: Env;
   readonly #log: (level: LogLevel, line: string) => void;
-  readonly #folder: DataFolder;
+  readonly #tenure: Tenure;
   readonly #ended = Promise.withResolvers<KvraftError | undefined>();
   readonly #reception: Reception;
   readonly #ports: ServerPorts;
   readonly #portsClosed = Promise.withResolvers<void>();
   readonly #otherPortsClosed: Promise<void>[] = [];
   readonly #audit: AuditLog | undefined;
-  #formation: Formation | undefined;
-  #joining: Joining | undefined;
-  #node: Node | undefined;
   #isStopping = false;
   #folderWatch: Timer | undefined;
 
@@ -93,20 +82,7 @@ export class KVServer {
     const log = options.log ?? (() => {});
     checkDescriptors(descriptorsOf(env.descriptorsMax, config));
     const security = new ServerSecurity(env, config, log, options.readFile);
-    const lock = lockFolder(env, config.dataDir);
-    try {
-      const folder = openDataFolder(
-        env,
-        config,
-        options.join !== undefined,
-        (line) => log("warn", line),
-        options.level,
-      );
-      return new KVServer(config, { ...options, env: security.env, log }, folder, lock, security);
-    } catch (error) {
-      lock.release();
-      throw error;
-    }
+    return new KVServer(config, { ...options, env: security.env, log }, security);
   }
 
   private constructor(
@@ -117,8 +93,6 @@ export class KVServer {
       join,
       level = supportedLevel,
     }: Required<Pick<KVServerOptions, "env" | "log">> & KVServerOptions,
-    folder: DataFolder,
-    lock: DiskLock,
     security: ServerSecurity,
   ) {
     this.security = security;
@@ -127,8 +101,20 @@ export class KVServer {
     this.#level = level;
     this.#env = env;
     this.#log = log;
-    this.#folder = folder;
-    this.stopped = this.#ended.promise.finally(() => lock.release());
+    this.#tenure = new Tenure({
+      env,
+      config: this.#config,
+      level,
+      join,
+      log,
+      makeNode: (own) => this.#makeNode(own, join),
+      changed: (why, who) => {
+        this.#ports.closeWhere("client", () => true, why);
+        if (who === "all") this.#ports.closeWhere("peer", () => true, why);
+      },
+      failed: (error) => this.#fail(error),
+    });
+    this.stopped = this.#ended.promise;
     try {
       if (config.auditLog !== undefined)
         this.#audit = new AuditLog(env.clock, appendTo(config.auditLog, "auditLog"), (line) =>
@@ -140,20 +126,17 @@ export class KVServer {
         level,
         log,
         security,
-        folder,
+        tenure: this.#tenure,
         formReply: (request) => this.#formReply(request),
       });
       this.#ports = this.#reception.ports;
       this.gateway = this.#reception.gateway;
     } catch (error) {
-      folder.close(false);
+      this.#tenure.close(false);
       throw error;
     }
     try {
-      const { identity } = folder;
-      if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity, join);
-      else if (join === undefined) this.#form();
-      else this.#join(join);
+      this.#tenure.begin();
       this.#watchFolder();
       const { version } = packageJson;
       this.monitor = new Monitor({
@@ -162,6 +145,7 @@ export class KVServer {
         version,
         ports: this.#ports,
         node: () => this.#node,
+        rejoinProblem: () => this.#tenure.problem,
         isStopping: () => this.#isStopping,
         certificates: () => security.expiries(),
       });
@@ -170,7 +154,7 @@ export class KVServer {
         each: (role, visit) => this.#ports.each(role, visit),
       });
       const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
-      const node = `node ${folder.identity.nodeId}${name} ${describePorts(this.#config)}`;
+      const node = `node ${this.#tenure.identity.nodeId}${name} ${describePorts(this.#config)}`;
       log("info", `kvraft ${version}, level ${level}: ${node}; ${describeLimits(env, config)}`);
     } catch (error) {
       this.#abandon();
@@ -196,8 +180,7 @@ export class KVServer {
   async stop(): Promise<void> {
     if (!this.#isStopping) {
       this.#isStopping = true;
-      this.#formation?.stop();
-      this.#joining?.stop();
+      this.#tenure.stop();
       await this.#node?.replica.handOver();
       // Close the server, unless a fatal error during `handOver` (the leadership transfer) has already closed it.
       if (!this.#reception.ignoresFrames) {
@@ -226,77 +209,37 @@ export class KVServer {
     for (const key of liveLimits) Object.assign(this.#config.limits, { [key]: limits[key] });
   }
 
-  #startNode(identity: Identity, join?: Address): void {
-    const seed = this.#env.random32();
-    this.#node = new Node({
+  /** Lets an empty server with the setting `rejoin` form a new cluster, for a moment. This is what `kvraft form` does. */
+  allowFormation(): void {
+    this.#tenure.allowFormation();
+  }
+
+  /** Begins a check of all files, as `kvraft scrub` does. */
+  scrub(): void {
+    this.#node?.replica.scrub.begin("asked");
+  }
+
+  get #node(): Node | undefined {
+    return this.#tenure.node;
+  }
+
+  #makeNode(own: Parameters<TenureOptions["makeNode"]>[0], join: Address | undefined): Node {
+    return new Node({
+      ...own,
       env: this.#env,
       config: this.#config,
       level: this.#level,
-      identity,
-      folder: this.#folder,
       ...(join && { join }),
-      prng: new Prng(seed),
+      prng: new Prng(this.#env.random32()),
       audit: this.#audit,
       backupStatus: () => this.monitor.backups?.status,
       resetMark: readResetMark(this.#env, this.#config.dataDir),
       eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,
-      failed: (error) => this.#fail(error),
       membersChanged: (removed) => this.#reception.membersChanged(removed),
       accepted: this.#reception.acceptedPeers,
+      rejoinProblem: () => this.#tenure.problem,
     });
-    this.#reception.node = this.#node;
-    // Disconnect the clients that connected before this server was in a cluster. When they reconnect, the handshake gives
-    // them the cluster id and the members.
-    this.#ports.closeWhere("client", () => true, "the server is a member of a cluster now");
-  }
-
-  #form(): void {
-    this.#formation = new Formation({
-      env: this.#env,
-      folder: this.#config.dataDir,
-      servers: this.#config.servers,
-      identity: this.#folder.identity,
-      // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
-      level: Math.min(this.#level, this.#config.levelMax ?? this.#level),
-      newId: () => newId(this.#env),
-      log: (line) => this.#log("info", line),
-      bootstrap: (identity, done) => this.#folder.bootstrap(identity, done),
-    });
-    this.#formation
-      .run()
-      .then((identity) => {
-        this.#formation = undefined;
-        if (this.#isStopping) return;
-        this.#log("info", `the cluster ${identity.clusterId} is formed`);
-        this.#startNode(identity);
-      })
-      .catch((error: unknown) => this.#fail(asKvraftError(error)));
-  }
-
-  #join(via: Address): void {
-    const { identity } = this.#folder;
-    this.#joining = new Joining({
-      env: this.#env,
-      via: () => [via],
-      nodeId: identity.nodeId,
-      address: this.address,
-      level: this.#level,
-      log: (line) => this.#log("info", line),
-    });
-    this.#joining
-      .run()
-      .then((clusterId) => {
-        this.#joining = undefined;
-        if (this.#isStopping) return;
-        const joined = this.#folder.joined(clusterId);
-        this.#log(
-          "info",
-          `this server is a learner of cluster ${clusterId} now; make it a voter with "member add" or "member replace"`,
-        );
-        this.#startNode(joined);
-      })
-      .catch((error: unknown) => this.#fail(asKvraftError(error)));
   }
 
   /**
@@ -305,24 +248,20 @@ export class KVServer {
    */
   #formReply(request: FormRequest): FormReply | undefined {
     try {
-      const { servers } = this.#config;
-      return (
-        this.#formation?.answer(request) ??
-        answerFormed(servers, this.#node?.replica.identity ?? this.#folder.identity, this.#level, request)
-      );
+      return this.#tenure.formReply(request);
     } catch (error) {
       this.#fail(asKvraftError(error));
       return undefined;
     }
   }
 
-  /** Periodically measures the free disk space, and stops the server if its data folder was removed or replaced. */
+  /** Periodically measures the free disk space, and looks whether the data folder was removed or replaced. */
   #watchFolder(): void {
     this.#folderWatch = this.#env.clock.after(watchFolderEveryMs, () => {
       this.monitor.measureDisk();
-      const gone = this.#folder.whyGone;
-      if (gone === undefined) this.#watchFolder();
-      else this.#fail(gone);
+      const gone = this.#tenure.whyGone;
+      this.#watchFolder();
+      if (gone !== undefined) this.#tenure.fail(gone);
     });
   }
 
@@ -332,11 +271,10 @@ export class KVServer {
     this.#reception.ignoresFrames = true;
     this.#folderWatch?.cancel();
     this.security.stop();
-    this.#formation?.stop();
-    this.#joining?.stop();
+    this.#tenure.stop();
     this.#node?.abandon();
     void this.#ports.close();
-    this.#folder.close(false);
+    this.#tenure.close(false);
   }
 
   /** Stops the server after a fatal error. Nothing more is written to the data folder. */
@@ -345,8 +283,7 @@ export class KVServer {
     this.#isStopping = true;
     this.#reception.ignoresFrames = true;
     this.#log("error", error.message);
-    this.#formation?.stop();
-    this.#joining?.stop();
+    this.#tenure.stop();
     this.#node?.stop();
     this.#node?.replica.store.close();
     void this.#disconnect().then(() => this.#end(error));
@@ -355,7 +292,7 @@ export class KVServer {
   /** Flushes the applied state to disk and closes the store. Returns an error if the flush fails or the folder is gone. */
   #closeStore(): KvraftError | undefined {
     try {
-      const gone = this.#folder.whyGone;
+      const gone = this.#tenure.whyGone;
       if (gone === undefined) this.#node?.replica.flushAndCloseStore();
       else {
         this.#node?.replica.store.close();
@@ -388,22 +325,7 @@ export class KVServer {
 
   async #end(error: KvraftError | undefined): Promise<void> {
     await this.#closeConnections();
-    this.#folder.close(error === undefined);
+    this.#tenure.close(error === undefined);
     this.#ended.resolve(error);
   }
-}
-
-function lockFolder(env: Env, folder: string): DiskLock {
-  env.disk.createFolder(folder, "private");
-  const lock = env.disk.lock(`${folder}/LOCK`);
-  if (lock !== undefined) return lock;
-  throw new KvraftError(
-    "LOCKED",
-    `Cannot open "${folder}": the folder is locked by another process; stop it, or choose another dataDir`,
-  );
-}
-
-function asKvraftError(error: unknown): KvraftError {
-  if (error instanceof KvraftError) return error;
-  throw new Error(messageOf(error), { cause: error });
 }

@@ -7,6 +7,7 @@ import { NativeRequests } from "../native/native-requests.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Answerer } from "../replica/driver.ts";
 import { ownProfile, ownServer } from "../replica/members/profile.ts";
+import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
 import { Traffic } from "../rpc/traffic.ts";
 import { KeyValues } from "../service/key-values.ts";
@@ -31,6 +32,8 @@ export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUser
   readonly backupStatus?: () => BackupStatus | undefined;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
+  /** Says how far a rejoin has got, if one is under way. */
+  readonly rejoinProblem: () => string | undefined;
 }
 
 /**
@@ -95,6 +98,8 @@ export class Node implements Answerer {
       level,
       problemOfBackup: () => problemOfBackup(env),
       statusJson: () => JSON.stringify(this.#status()),
+      electionMaxMs: config.timings.electionMaxMs,
+      log: options.log,
     });
     driver.serve(this.service, this);
     this.#ownAddress = this.#makeOwnAddress();
@@ -105,6 +110,13 @@ export class Node implements Answerer {
       this.abandon();
       throw error;
     }
+  }
+
+  /** When this server has rejoined during the last day, in seconds since 1970. */
+  get rejoins(): readonly number[] {
+    const { members, identity } = this.replica;
+    const own = members.inForce.list.find(({ nodeId }) => nodeId === identity.nodeId);
+    return own === undefined ? [] : rejoinsOf(members.inForce, own, this.#options.env.clock.wallMs());
   }
 
   readable(context: number): void {
@@ -139,7 +151,14 @@ export class Node implements Answerer {
     this.replica.stop();
   }
 
-  /** Stops the node of a server whose start has failed, and closes its store and its connections. */
+  /** Sends the waiting clients to other members. Call it after the driver has retired. */
+  retire(): void {
+    this.service.watches.stop();
+    this.lostLeadership();
+    this.replica.driver.schedule();
+  }
+
+  /** Stops the node without a flush, and closes its store and its connections. */
   abandon(): void {
     this.stop();
     this.replica.store.close();
@@ -217,6 +236,7 @@ export class Node implements Answerer {
     this.replica.levelRaiser.check();
     this.replica.history.check();
     this.replica.sweep.check();
+    this.replica.scrub.check();
     this.service.expire();
     this.users.tick(this.native.strangers);
     this.service.watches.sweep();
@@ -229,11 +249,21 @@ export class Node implements Answerer {
     const { replica } = this;
     const { config, level } = this.#options;
     this.stalls.check();
+    const { passes, progress, damage } = replica.scrub;
     const stalls = stallParts.map((part) => this.stalls.problemOf(part));
-    const problems = [...stalls, replica.quota.problem].filter((text) => text !== "");
+    const problems = [
+      ...stalls,
+      replica.quota.problem,
+      damage?.message ?? "",
+      this.#options.rejoinProblem() ?? "",
+    ].filter((text) => text !== "");
     const behind = ageProblemOf(replica, config.timings);
     return {
       ...statusOf(ownProfile(config, level), replica),
+      ...(this.rejoins.length > 0 && { rejoinedAtMs: 1000 * this.rejoins.at(-1)! }),
+      scrubs: passes,
+      ...(progress && { scrubbedBytes: progress.done, scrubBytes: progress.total }),
+      ...(damage && { isDamaged: true }),
       watches: this.service.watches.count,
       ...(problems.length > 0 && { problems }),
       ...(behind !== "" && { behind }),

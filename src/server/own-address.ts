@@ -70,10 +70,7 @@ export class OwnAddress {
 
   #compareLists(members: readonly Member[]): void {
     const listed = this.#options.listed.map(formatAddress).toSorted().join(" ");
-    const found = members
-      .map(({ address }) => address)
-      .toSorted()
-      .join(" ");
+    const found = [...new Set(members.map(({ address }) => address))].toSorted().join(" ");
     if (found === "" || listed === found || found === this.#loggedMembers) return;
     this.#loggedMembers = found;
     this.#options.log(

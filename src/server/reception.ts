@@ -5,7 +5,6 @@ import { DecodeError } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import { answerUnformed } from "../native/unformed-requests.ts";
 import type { NodeId } from "../raft/types.ts";
-import type { DataFolder } from "../replica/folder/data-folder.ts";
 import { ownProfile, profileOf } from "../replica/members/profile.ts";
 import type { Closing } from "../rpc/byte-link.ts";
 import type { Connection } from "../rpc/connection.ts";
@@ -28,6 +27,7 @@ import { PeerSlots } from "./peer-slots.ts";
 import { refusesJoin } from "./security/join-check.ts";
 import type { ServerSecurity } from "./security/server-security.ts";
 import { ServerPorts } from "./server-ports.ts";
+import type { Tenure } from "./tenure.ts";
 
 export interface ReceptionOptions {
   readonly env: Env;
@@ -36,7 +36,7 @@ export interface ReceptionOptions {
   readonly level: FeatureLevel;
   readonly log: (level: LogLevel, line: string) => void;
   readonly security: ServerSecurity;
-  readonly folder: DataFolder;
+  readonly tenure: Tenure;
   /** Answers a server that wants to form a cluster. Without a reply, that server gets no answer. */
   readonly formReply: (request: FormRequest) => FormReply | undefined;
 }
@@ -47,8 +47,6 @@ export interface ReceptionOptions {
 export class Reception {
   readonly ports: ServerPorts;
   readonly gateway: Gateway;
-  /** Undefined until the server belongs to a cluster. */
-  node: Node | undefined;
   /** Whether frames that arrive are ignored, because the server is stopping. */
   ignoresFrames = false;
   readonly acceptedPeers = new AcceptedPeers({
@@ -61,7 +59,11 @@ export class Reception {
   constructor(options: ReceptionOptions) {
     this.#options = options;
     this.ports = this.#openPorts();
-    this.gateway = new Gateway(this.ports, () => this.node);
+    this.gateway = new Gateway(this.ports, () => options.tenure.servingNode);
+  }
+
+  get node(): Node | undefined {
+    return this.#options.tenure.node;
   }
 
   membersChanged(removed: readonly NodeId[]): void {
@@ -115,7 +117,7 @@ export class Reception {
   #greet(hello: Hello, connection: Connection<ConnectionInfo>): Greeting {
     const distrust = this.#options.security.problemOf(connection, hello);
     if (distrust !== undefined) return refuse("credentials", distrust);
-    const { nodeId, clusterId } = this.node?.replica.identity ?? this.#options.folder.identity;
+    const { nodeId, clusterId } = this.#options.tenure.identity;
     const { keyBytes, valueBytes } = this.#options.config.limits;
     const leader = this.node?.replica.leaderAddress ?? "";
     const timeMs = this.node?.replica.time.leaseMs ?? 0;
@@ -126,7 +128,7 @@ export class Reception {
       keyBytesMax: keyBytes,
       valueBytesMax: valueBytes,
       leader,
-      bootId: this.#options.folder.boots.boot.id,
+      bootId: this.#options.tenure.bootId,
       servers: this.node?.replica.serverAddresses.join(" ") ?? "",
       ...(this.node && { start: this.node.replica.boots.start }),
     };
@@ -188,7 +190,7 @@ export class Reception {
     else if (frame.kind === frameKind.request && info.purpose === "client") this.#request(connection, frame);
     else if (frame.kind === frameKind.request && info.peer !== undefined && isForPeers(frame.method))
       this.#request(connection, frame);
-    else if (frame.kind === frameKind.request && info.purpose === "join" && frame.method === method.join)
+    else if (frame.kind === frameKind.request && info.purpose === "join" && isOfJoin(frame.method))
       this.#request(connection, frame);
     else if (frame.kind === frameKind.request && frame.method === method.form)
       this.#formRequest(connection, frame);
@@ -196,15 +198,12 @@ export class Reception {
   }
 
   #request(connection: Connection<ConnectionInfo>, frame: Frame): void {
-    if (frame.method === method.join && refusesJoin(this.#options.security, connection, frame)) return;
-    if (this.node !== undefined) this.node.native.handle(connection, frame);
-    else
-      answerUnformed(
-        connection,
-        frame,
-        this.#options.folder.identity,
-        ownProfile(this.#options.config, this.#options.level),
-      );
+    const { security, tenure, config, level } = this.#options;
+    if (isOfJoin(frame.method) && refusesJoin(security, connection, frame)) return;
+    const node = tenure.servingNode;
+    if (frame.method === method.formCluster) tenure.allowFormation();
+    else if (node !== undefined) return node.native.handle(connection, frame);
+    answerUnformed(connection, frame, tenure.identity, ownProfile(config, level), tenure);
   }
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
@@ -238,4 +237,8 @@ export class Reception {
  */
 function isForPeers(number: number): boolean {
   return number <= clientMethodMax;
+}
+
+function isOfJoin(number: number): boolean {
+  return number === method.join || number === method.permit;
 }

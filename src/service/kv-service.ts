@@ -35,7 +35,7 @@ import { Watches } from "./watch/watches.ts";
 export interface KvServiceOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
-  readonly driver: Pick<Driver, "isReady" | "applied" | "readIndex" | "start" | "schedule">;
+  readonly driver: Pick<Driver, "isReady" | "applied" | "readIndex" | "start" | "schedule" | "isRetired">;
   readonly time: Pick<
     ClusterTime,
     "prepare" | "isAhead" | "nextStampMs" | "leaseMs" | "wallMs" | "correctedIndex"

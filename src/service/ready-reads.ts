@@ -18,7 +18,7 @@ export interface ReadyReadsOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
   readonly gate: Gate;
-  readonly driver: Pick<Driver, "applied" | "schedule">;
+  readonly driver: Pick<Driver, "applied" | "schedule" | "isRetired">;
   readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
   /**
@@ -145,10 +145,12 @@ export class ReadyReads {
 
   /**
    * A read that would wait for the disk is set aside, and comes back when its bytes are there. An error of the store fails
-   * the read with `ErrLevelDB`, and the node keeps running. Any other error is thrown again.
+   * the read with `ErrLevelDB`, or sends its client to another member if this one is being repaired. Any other error is
+   * thrown again.
    */
   #failed(read: Read, error: unknown): void {
-    if (error instanceof KvraftError) return read.refused("ErrLevelDB", error.message);
+    if (error instanceof KvraftError)
+      return read.refused(this.#options.driver.isRetired ? "ErrWrongLeader" : "ErrLevelDB", error.message);
     if (!(error instanceof ColdRead)) throw error;
     read.source.hold(read.waitingBytes);
     read.coldReads = (read.coldReads ?? 0) + 1;

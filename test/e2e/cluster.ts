@@ -21,6 +21,8 @@ export interface Overrides {
   readonly history?: Readonly<Record<string, string | number | boolean>>;
   readonly logLevel?: string;
   readonly backup?: Readonly<Record<string, string | number>>;
+  /** Further settings, as they stand in the file. */
+  readonly settings?: Readonly<Record<string, unknown>>;
   /** Opens the port for etcd's API, with these settings besides `listen`. */
   readonly etcd?: Readonly<Record<string, string | number>>;
 }
@@ -110,7 +112,11 @@ export class Cluster {
     // The file is JSON, which is also valid YAML.
     writeFileSync(
       this.servers[index]!.configPath,
-      JSON.stringify({ ...config, ...security, etcd, backup: overrides.backup }, null, 2),
+      JSON.stringify(
+        { ...config, ...security, etcd, backup: overrides.backup, ...overrides.settings },
+        null,
+        2,
+      ),
     );
   }
 

@@ -8,11 +8,14 @@ export interface Answers {
   readonly dataDir: string;
   readonly http: Address | "off";
   readonly etcd?: Address | undefined;
+  readonly rejoin?: boolean;
+  /** The path of the key file. */
+  readonly clusterKey?: string | undefined;
 }
 
 /** Returns the configuration file of a server, with a comment on each setting. */
 export function configurationOf(answers: Answers): string {
-  const { servers, me, dataDir, http, etcd } = answers;
+  const { servers, me, dataDir, http, etcd, rejoin, clusterKey } = answers;
   const part = (comment: string, setting: object) => `# ${comment}\n${stringify(setting, { lineWidth: 0 })}`;
   const listen = listenOf(answers);
   return [
@@ -34,6 +37,10 @@ export function configurationOf(answers: Answers): string {
       part("etcd's API, for Kubernetes, etcdctl and other clients of etcd.", {
         etcd: { listen: formatAddress(etcd) },
       }),
+    clusterKey &&
+      part("The secret by which the servers know each other. The same on each of them.", { clusterKey }),
+    rejoin &&
+      part("This server replaces its own member when its data folder is lost or damaged.", { rejoin }),
   ]
     .filter(Boolean)
     .join("\n");

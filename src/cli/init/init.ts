@@ -1,5 +1,6 @@
+import { existsSync, statSync } from "node:fs";
 import { hostname } from "node:os";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { defaultDataDir } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
@@ -7,6 +8,7 @@ import { type Address, formatAddress, parseAddress } from "../../lib/address.ts"
 import { toUtf8 } from "../../lib/bytes.ts";
 import { shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
+import { newClusterKey } from "../cert/key.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
@@ -49,6 +51,12 @@ export const initCommand: Command = {
       value: "HOST:PORT",
       summary: "the address of etcd's API, such as 0.0.0.0:2379 (default: none)",
     },
+    { name: "rejoin", summary: "let the server repair a lost or damaged data folder by itself" },
+    {
+      name: "cluster-key",
+      value: "FILE",
+      summary: "the key that the servers share (default with --rejoin: a new cluster.key)",
+    },
     { name: "yes", short: "y", summary: "take the defaults without a question" },
   ],
   details: [
@@ -73,6 +81,13 @@ export const initCommand: Command = {
     );
     const stderr = stderrFor(call.settings.format, context.stderr);
     for (const warning of warnings) stderr.write(`kvraft: warning: ${warning}\n`);
+    if (answers.clusterKey !== undefined && !call.flags.has("cluster-key")) {
+      await writeNewFile(answers.clusterKey, newClusterKey(), 0o600);
+      stderr.write(
+        `kvraft: Wrote the new key ${answers.clusterKey}. Copy it to the other machines, and give it to init ` +
+          "there with --cluster-key.\n",
+      );
+    }
     if (path !== "-") await writeNewFile(path, text);
     if (call.settings.format === "json") context.stdout.write(jsonLine({ file: path, text }));
     else context.stdout.write(path === "-" ? text : nextSteps(path, answers));
@@ -82,6 +97,7 @@ export const initCommand: Command = {
 
 async function answersOf(context: Context, call: Call, path: string): Promise<Answers> {
   const etcd = etcdAddressOf(call);
+  const clusterKey = keyPathOf(call, path);
   const servers = await answerTo(serversQuestion, context, call);
   const me = await answerTo(meQuestion(servers, hostname()), context, call);
   const place = typeof me === "number" ? me : 0;
@@ -90,7 +106,23 @@ async function answersOf(context: Context, call: Call, path: string): Promise<An
   const dataDir = await answerTo(dataDirQuestion(folder), context, call);
   const earlier = servers.slice(0, place).filter(({ host }) => host === servers[place]!.host);
   const http = await answerTo(httpQuestion(servers, earlier.length), context, call);
-  return { servers, me, dataDir, http, etcd };
+  return { servers, me, dataDir, http, etcd, rejoin: call.flags.has("rejoin"), clusterKey };
+}
+
+/** Returns the whole path of the key file, which exists if the flag names it, and does not yet otherwise. */
+function keyPathOf({ flags }: Call, path: string): string | undefined {
+  const given = flags.get("cluster-key")?.toString();
+  if (given !== undefined) {
+    if (statSync(given, { throwIfNoEntry: false })?.isFile() === true) return resolve(given);
+    throw usageError(
+      `--cluster-key is ${JSON.stringify(given)}, which is no file; copy it from the first server`,
+      initCommand,
+    );
+  }
+  if (!flags.has("rejoin")) return undefined;
+  const fresh = resolve(dirname(path), "cluster.key");
+  if (!existsSync(fresh)) return fresh;
+  throw usageError(`${fresh} exists; to use it, add --cluster-key ${shellWord(fresh)}`, initCommand);
 }
 
 function etcdAddressOf({ flags }: Call): Address | undefined {
@@ -122,8 +154,8 @@ async function answerTo<Answer>(
   }
 }
 
-async function writeNewFile(path: string, text: string): Promise<void> {
-  const file = new NewFile(path);
+async function writeNewFile(path: string, text: string, mode?: number): Promise<void> {
+  const file = new NewFile(path, mode);
   try {
     await file.send(toUtf8(text));
     file.finish();
@@ -132,11 +164,13 @@ async function writeNewFile(path: string, text: string): Promise<void> {
   }
 }
 
-function nextSteps(path: string, { servers }: Answers): string {
+function nextSteps(path: string, { servers, rejoin }: Answers): string {
+  const endpoints = `-e ${shellWord(servers.map(formatAddress).join(","))}`;
   return [
-    `Wrote ${path}. The cluster forms when all of its servers have started.`,
+    `Wrote ${path}. The cluster forms when all of its servers have started${rejoin ? ", and you have asked for it" : ""}.`,
     `  Start this server:  kvraft server ${shellWord(path.replace(/^-/, "./-"))}`,
-    `  See the cluster:    kvraft status -e ${shellWord(servers.map(formatAddress).join(","))}`,
+    ...(rejoin ? [`  Form it, once:      kvraft form ${endpoints}`] : []),
+    `  See the cluster:    kvraft status ${endpoints}`,
     "Anybody who reaches the port can read and write, until you set up TLS and users.",
     "",
   ].join("\n");

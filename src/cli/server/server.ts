@@ -1,6 +1,6 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
-import { type Address, formatAddress, parseFindableAddress, placeOf } from "../../lib/address.ts";
+import { type Address, parseFindableAddress } from "../../lib/address.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer, KVServerOptions } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
@@ -76,7 +76,6 @@ export const serverCommand: Command = {
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
     const config = await readServerConfig(formatted, source);
-    checkJoin(join, config);
     await loadBackups(config);
     await checkCredentials(formatted, config);
     printDone(context, call.settings, "OK", { valid: true });
@@ -107,11 +106,6 @@ function joinOf(call: Call): Address | undefined {
   throw usageError(`--join is ${JSON.stringify(text)}, must be the host:port of a member`, serverCommand);
 }
 
-function checkJoin(join: Address | undefined, { servers, me }: ServerConfig): void {
-  if (join !== undefined && placeOf(servers[me]!) === placeOf(join))
-    throw usageError(`--join is ${formatAddress(join)}, which is this server's own address`, serverCommand);
-}
-
 /** Checks that the server could load its certificates and keys. Throws a KvraftError (CONFIG) if one cannot be used. */
 async function checkCredentials(context: Context, config: ServerConfig): Promise<void> {
   if ((config.tls ?? config.peerTls ?? config.clusterKey) === undefined) return;
@@ -138,7 +132,6 @@ async function runWithLog(context: Context, source: ServerSource, options: RunOp
     serverLog.logLevel = config.logLevel;
     serverLog.logFormat = config.logFormat ?? "text";
     for (const text of warnings) serverLog.log("warn", text);
-    checkJoin(options.join, config);
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;

@@ -122,7 +122,16 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
     },
     { title: "NAME", isOptional: true, isLong: true, cell: (node) => node.name ?? atLeader(node)?.name },
   ];
-  return narrowTable(columns, nodes, [...nodes.flatMap(problemsOf), ...backupLines(nodes)]);
+  return narrowTable(columns, nodes, [
+    ...nodes.flatMap(problemsOf),
+    ...nodes.flatMap(rejoinOf),
+    ...backupLines(nodes),
+  ]);
+}
+
+function rejoinOf({ address, rejoinedAtMs }: NodeStatus): string[] {
+  if (rejoinedAtMs === undefined) return [];
+  return [`${address}: had lost its data folder, and rejoined at ${new Date(rejoinedAtMs).toISOString()}`];
 }
 
 /** Returns a sentence for each problem of a server. Each sentence has the address of the server. */
@@ -130,6 +139,8 @@ export function problemsOf(node: NodeStatus): string[] {
   const { address, error = "no answer" } = node;
   if (!node.reachable) return [error.includes(address) ? error : `${address}: ${error}`];
   const problems =
-    node.role === "waiting" ? ["is in no cluster yet; a new cluster needs all of its servers"] : [];
+    node.role === "waiting" && node.problems === undefined
+      ? ["is in no cluster yet; a new cluster needs all of its servers"]
+      : [];
   return [...problems, ...(node.problems ?? [])].map((problem) => `${address}: ${problem}`);
 }

@@ -3,7 +3,7 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
-import { method } from "../../rpc/method.ts";
+import { type Method, method } from "../../rpc/method.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import { printable } from "../../rpc/printable.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
@@ -12,14 +12,21 @@ import { isDenial, replyOf } from "../leader/call-reply.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 import { displacedOf, type NodeStatus, nodeStatusOf, withoutKnown } from "./node-status.ts";
 
-/** Asks every known server for its status. `timeoutMs` is the time limit of each request. */
-export async function statusOfAll(search: LeaderSearch, timeoutMs: number): Promise<NodeStatus[]> {
+/**
+ * Asks every known server for its status. `timeoutMs` is the time limit of each request. Other methods than `status` do
+ * something first, and then give the same answer.
+ */
+export async function statusOfAll(
+  search: LeaderSearch,
+  timeoutMs: number,
+  number: Method = method.status,
+): Promise<NodeStatus[]> {
   const { ends } = search;
   const denials: KVError[] = [];
-  const nodes = await Promise.all(ends.map((end) => statusOf(end, timeoutMs, denials)));
+  const nodes = await Promise.all(ends.map((end) => statusOf(end, number, timeoutMs, denials)));
   for (const end of ends) search.heard(end);
   const others = search.ends.filter((end) => !ends.includes(end));
-  const more = await Promise.all(others.map((end) => statusOf(end, timeoutMs, denials)));
+  const more = await Promise.all(others.map((end) => statusOf(end, number, timeoutMs, denials)));
   const all = [...nodes, ...withoutKnown(more, nodes)];
   // A server that is behind may not know a new user yet, and may wrongly deny access. So throw only if more servers denied
   // access than returned a status.
@@ -27,10 +34,15 @@ export async function statusOfAll(search: LeaderSearch, timeoutMs: number): Prom
   return [...all, ...displacedOf(all)];
 }
 
-async function statusOf(end: ClientEnd, timeoutMs: number, denials: KVError[]): Promise<NodeStatus> {
+async function statusOf(
+  end: ClientEnd,
+  number: Method,
+  timeoutMs: number,
+  denials: KVError[],
+): Promise<NodeStatus> {
   const address = formatAddress(end.address);
   const encode = (body: ByteWriter) => encodeRequestHead(body, timeoutMs);
-  return statusOfReply(address, await end.call(method.status, encode, timeoutMs), denials);
+  return statusOfReply(address, await end.call(number, encode, timeoutMs), denials);
 }
 
 /**

@@ -92,6 +92,15 @@ export interface NodeStatus {
   readonly logBytes?: number;
   /** The number of open watches on this node. */
   readonly watches?: number;
+  /** When the server last replaced a lost data folder, in ms since 1970. Absent if that is more than a day ago. */
+  readonly rejoinedAtMs?: number;
+  /** The number of complete checks of all files since the start of the node. */
+  readonly scrubs?: number;
+  /** While such a check runs: how many bytes it has checked, and of how many. */
+  readonly scrubbedBytes?: number;
+  readonly scrubBytes?: number;
+  /** Present if the last check has found damage. `problems` names it. */
+  readonly isDamaged?: true;
   readonly counters?: NodeCounters;
   /** Human-readable warnings: some work on this node has stalled, or the storage quota is exceeded. Absent if none apply. */
   readonly problems?: readonly string[];
@@ -119,6 +128,10 @@ const numberKeys = [
   "wallTimeMs",
   "logBytes",
   "watches",
+  "rejoinedAtMs",
+  "scrubs",
+  "scrubbedBytes",
+  "scrubBytes",
 ] as const;
 const counterKeys = [
   "turns",
@@ -150,6 +163,7 @@ export function nodeStatusOf(address: string, json: string): NodeStatus {
       : {}),
     ...(fields.has("backup") && { backup: backupOf(fieldsOf(fields.get("backup"))) }),
     ...(fields.get("isOverQuota") === true && { isOverQuota: true }),
+    ...(fields.get("isDamaged") === true && { isDamaged: true }),
     address,
     reachable: true,
   };

@@ -6,6 +6,7 @@ import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
 import { lockFile } from "./file-lock.ts";
+import { forgetCached } from "./page-cache.ts";
 import { rightsAdviceFor } from "./rights-advice.ts";
 
 const openFlags = {
@@ -57,6 +58,10 @@ export class BunDisk implements Disk {
   fileId(path: string): string | undefined {
     const found = attempt("look at", path, () => fs.statSync(path, { bigint: true, throwIfNoEntry: false }));
     return found && `${found.dev}:${found.ino}`;
+  }
+
+  forgetCached(path: string): void {
+    attempt("open", path, () => forgetCached(path));
   }
 
   read(path: string): Bytes | undefined {

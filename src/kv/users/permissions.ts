@@ -20,6 +20,7 @@ export type PlainRequestType =
   | "hash-password"
   | "change-members"
   | "transfer-leader"
+  | "scrub"
   | "snapshot";
 
 /** A decoded request, as input to `isPermitted`. Every `Command` and every `Read` is assignable to this type. */
@@ -89,6 +90,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "hash-password":
     case "change-members":
     case "transfer-leader":
+    case "scrub":
     case "snapshot":
       return rights.is("admin");
     case "clock":

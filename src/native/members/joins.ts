@@ -1,5 +1,4 @@
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import type { Status } from "../../kv/result-status.ts";
 import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { isServerName } from "../../lib/server-name.ts";
@@ -8,10 +7,12 @@ import { wasRemoved } from "../../replica/members/members.ts";
 import { withLearner, withProfile } from "../../replica/members/membership.ts";
 import { isSameProfile, type Profile, peerAddressIn } from "../../replica/members/profile.ts";
 import { membersMax } from "../../replica/replica-limits.ts";
+import type { Rejoin } from "../../rpc/member-messages.ts";
 import type { Replies, ReplyTo } from "../replies.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberProgress, type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
+import type { Refusal, Successions } from "./successions.ts";
 
 export interface JoinsOptions extends MemberProgressOptions {
   readonly clusterId: string;
@@ -28,18 +29,20 @@ export interface JoinsOptions extends MemberProgressOptions {
   readonly announcedAddress: (nodeId: NodeId) => string | undefined;
 }
 
-interface Refusal {
-  readonly status: Status;
-  readonly text: string;
-}
-
 /** Handles join requests. A new server sends one to become a learner; a member sends one to update its address or name. */
 export class Joins {
   readonly #options: JoinsOptions;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
+  readonly #successions: Successions;
 
-  constructor(options: JoinsOptions, configurations: ConfigurationChanges, pending: PendingRequests) {
+  constructor(
+    options: JoinsOptions,
+    configurations: ConfigurationChanges,
+    pending: PendingRequests,
+    successions: Successions,
+  ) {
+    this.#successions = successions;
     this.#options = options;
     this.#configurations = configurations;
     this.#pending = pending;
@@ -49,7 +52,13 @@ export class Joins {
    * Handles a join request. A new node becomes a learner. If the node is already a member, the leader updates its addresses,
    * name and supported feature level. Replies with the cluster id once the list of members is committed.
    */
-  join(replyTo: ReplyTo, nodeId: NodeId, profile: Profile, deadlineMs: number): void {
+  join(
+    replyTo: ReplyTo,
+    nodeId: NodeId,
+    profile: Profile,
+    rejoin: Rejoin | undefined,
+    deadlineMs: number,
+  ): void {
     const { members, replies, clusterId, raft } = this.#options;
     const found = () => members().list.find((member) => member.nodeId === nodeId);
     const isKnown = () => {
@@ -59,13 +68,19 @@ export class Joins {
     const refusal = this.#whyNotLetIn(nodeId, profile);
     if (refusal !== undefined) return replies.refuse(replyTo, refusal.status, refusal.text);
     const wanted =
-      found() === undefined
-        ? withLearner(members(), nodeId, profile)
-        : withProfile(members(), nodeId, profile);
+      found() !== undefined
+        ? withProfile(members(), nodeId, profile)
+        : rejoin === undefined
+          ? withLearner(members(), nodeId, profile)
+          : this.#successions.withNewcomer(nodeId, profile, rejoin);
+    if ("status" in wanted) return replies.refuse(replyTo, wanted.status, wanted.text);
     if (!isKnown() && !this.#configurations.propose(replyTo, wanted)) return;
     const settle = () => {
       if (!raft.isSettled || !isKnown()) return false;
-      replies.answer(replyTo, "OK", (body) => body.id(clusterId));
+      replies.answer(replyTo, "OK", (body) => {
+        body.id(clusterId);
+        if (rejoin !== undefined) body.u8(Number(found()!.rejoins !== undefined));
+      });
       return true;
     };
     const lost = () =>

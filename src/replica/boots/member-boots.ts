@@ -5,7 +5,7 @@ import { nobody } from "../../kv/command-head.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { type KvraftError, LostFolder } from "../../lib/error.ts";
 import { isQuorum, isRefused, isVoter } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Configuration, Index, Message, NodeId } from "../../raft/types.ts";
@@ -401,7 +401,7 @@ export class MemberBoots {
     const { folder, nodeId, dataDir, failed } = this.#options;
     const text = `Cannot go on as node ${nodeId} with "${dataDir}". ${why}. ${folderAdvice(this.#options)}`;
     folder.condemn("boots", text);
-    failed(new KvraftError("IDENTITY", text));
+    failed(new LostFolder(text));
   }
 }
 

@@ -12,7 +12,8 @@ import type { Store } from "../../leveldb/store.ts";
 import { formatAddresses } from "../../lib/address.ts";
 import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { KvraftError, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
+import type { FileScrub } from "../../lib/file-scrub.ts";
 import type { Entry, Index, NodeId } from "../../raft/types.ts";
 import { removeLogLeftovers } from "../../raftlog/leftovers.ts";
 import type { LogOwner } from "../../raftlog/log-options.ts";
@@ -41,6 +42,8 @@ import { newId } from "./ids.ts";
  * - `store`: the store
  * - `condemned`: exists only if this node's replicated state was found to differ from that of a majority
  * - `condemned-boots`: exists only if the folder is a copy, or was rolled back to an earlier state
+ *
+ * set-aside.ts adds a file and two folders.
  *
  * When one of the last two files exists, no server may use the folder.
  *
@@ -73,6 +76,22 @@ export class DataFolder {
       this.memory.close();
       throw error;
     }
+  }
+
+  /** Returns the check of the small files. */
+  scrub(): FileScrub {
+    return { bytes: 0, isLive: () => true, steps: this.#checkSmallFiles() };
+  }
+
+  *#checkSmallFiles(): Generator<number, void> {
+    const [{ disk }, { dataDir }] = [this.#env, this.#config];
+    for (const name of ["identity", "boots", "admitted", "store/MANIFEST"])
+      disk.forgetCached?.(`${dataDir}/${name}`);
+    yield 0;
+    readIdentity(disk, dataDir);
+    BootList.check(disk, dataDir);
+    BootMemory.check(disk, dataDir);
+    readManifest(disk, this.storeFolder);
   }
 
   get storeFolder(): string {
@@ -214,7 +233,9 @@ export function openDataFolder(
     if (found.origin !== undefined && found.state !== "formed") checkPrepared(env.disk, config, found);
     const condemned = condemnationOf(env.disk, dataDir);
     if (condemned !== undefined)
-      throw new KvraftError(condemned.what === "state" ? "CORRUPTION" : "IDENTITY", condemned.why);
+      throw condemned.what === "state"
+        ? new KvraftError("CORRUPTION", condemned.why)
+        : new LostFolder(condemned.why);
     const identity = isStarted(found) ? found : startPrepared(env, config, found);
     removeLeftovers(env, dataDir, identity, report);
     if (identity.state !== "formed" && identity.state !== "joined") createBoots(env.disk, dataDir);
@@ -225,8 +246,7 @@ export function openDataFolder(
   }
   for (const part of [logFolder(dataDir), `${dataDir}/store`])
     if (env.disk.list(part).length > 0)
-      throw new KvraftError(
-        "IDENTITY",
+      throw new LostFolder(
         `Cannot use "${dataDir}": "${part}" holds data, but the file identity is missing, so this server cannot tell ` +
           `which node the data belongs to; ${replaceNodeAdvice}`,
       );

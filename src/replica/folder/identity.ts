@@ -126,7 +126,7 @@ export function readIdentity(disk: Disk, folder: string): FolderIdentity | undef
         `Cannot use "${folder}": kvraft 0.1 wrote it; save it with "kvraft snapshot save FILE --data-dir FOLDER ` +
           '--uncommitted", move it away, and make a new folder with "kvraft snapshot restore FILE CONFIG"',
       );
-    if (bytes[4] !== version)
+    if (bytes[4] !== version && hasChecksum(bytes))
       throw new KvraftError(
         "FORMAT",
         `Cannot use "${folder}": its identity has format ${bytes[4]}, this build knows ${version}; use the build that ` +

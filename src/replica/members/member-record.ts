@@ -4,6 +4,7 @@
  *     record = length varint, field*
  *     field  = tag u8, value bytes
  *     tag    = 1 node id, 8 bytes | 2 address | 3 peer address | 4 role u8 | 5 level u16 | 6 name | 7 etcd URL
+ *            | 8 replaces, 8 bytes | 9 rejoins, varint* | 10 may leave, empty | 11 was replaced, empty
  *     role   = voter 0 | incoming 1 | outgoing 2 | learner 3
  *
  * Fields are sorted by tag. Node id and address are required. The peer address defaults to `address`, and the level to 1.
@@ -13,7 +14,15 @@
  */
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { isServerUrl, parseAddress } from "../../lib/address.ts";
-import { type Bytes, concatBytes, fromHex, fromUtf8Strict, toHex, toUtf8 } from "../../lib/bytes.ts";
+import {
+  type Bytes,
+  concatBytes,
+  emptyBytes,
+  fromHex,
+  fromUtf8Strict,
+  toHex,
+  toUtf8,
+} from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -32,6 +41,14 @@ export type MemberRole = "voter" | "incoming" | "outgoing" | "learner";
 export interface MemberRecord extends Profile {
   readonly nodeId: NodeId;
   readonly role?: MemberRole;
+  /** The member whose place this learner takes when it has caught up. */
+  readonly replaces?: NodeId;
+  /** When this member and its predecessors have rejoined, in seconds since 1970. Only the last day's times are kept. */
+  readonly rejoins?: readonly number[];
+  /** The member has the permit to set its data folder aside. At most one member has it. */
+  readonly mayLeave?: true;
+  /** The removed member has left through a rejoin, and not by a person's command. */
+  readonly wasReplaced?: true;
   /**
    * The encoded fields that a newer kvraft version has added. This version cannot decode them, and writes them back
    * unchanged.
@@ -39,8 +56,20 @@ export interface MemberRecord extends Profile {
   readonly laterFields?: Bytes;
 }
 
-const tags = { nodeId: 1, address: 2, peerAddress: 3, role: 4, level: 5, name: 6, etcdUrl: 7 } as const;
-const lastTag = tags.etcdUrl;
+const tags = {
+  nodeId: 1,
+  address: 2,
+  peerAddress: 3,
+  role: 4,
+  level: 5,
+  name: 6,
+  etcdUrl: 7,
+  replaces: 8,
+  rejoins: 9,
+  mayLeave: 10,
+  wasReplaced: 11,
+} as const;
+const lastTag = tags.wasReplaced;
 const roles: readonly MemberRole[] = ["voter", "incoming", "outgoing", "learner"];
 /**
  * The maximum size of one encoded member. This is much more than the fields of this build need, so that newer builds can
@@ -63,6 +92,10 @@ export function writeRecord(writer: ByteWriter, record: MemberRecord): void {
   write(tags.level, level === undefined ? undefined : Uint8Array.of(level & 0xff, level >>> 8));
   write(tags.name, name === undefined ? undefined : toUtf8(name));
   write(tags.etcdUrl, etcdUrl === undefined ? undefined : toUtf8(etcdUrl));
+  write(tags.replaces, record.replaces === undefined ? undefined : fromHex(record.replaces));
+  write(tags.rejoins, record.rejoins && bytesOfTimes(record.rejoins));
+  write(tags.mayLeave, record.mayLeave && emptyBytes);
+  write(tags.wasReplaced, record.wasReplaced && emptyBytes);
   if (laterFields !== undefined) fields.raw(laterFields);
   writer.bytes(fields.view());
 }
@@ -90,6 +123,7 @@ export function readRecord(reader: ByteReader): MemberRecord {
   const level = levelOf(values.get(tags.level));
   const name = nameOf(values.get(tags.name));
   const etcdUrl = urlOf(values.get(tags.etcdUrl));
+  const [replaces, rejoins] = [idOf(values.get(tags.replaces)), values.get(tags.rejoins)];
   return {
     nodeId,
     address,
@@ -98,6 +132,10 @@ export function readRecord(reader: ByteReader): MemberRecord {
     ...(level !== undefined && { level }),
     ...(name !== undefined && { name }),
     ...(etcdUrl !== undefined && { etcdUrl }),
+    ...(replaces !== undefined && { replaces }),
+    ...(rejoins !== undefined && { rejoins: timesOf(rejoins) }),
+    ...(values.has(tags.mayLeave) && { mayLeave: true }),
+    ...(values.has(tags.wasReplaced) && { wasReplaced: true }),
     ...(later.length > 0 && { laterFields: concatBytes(later) }),
   };
 }
@@ -105,6 +143,18 @@ export function readRecord(reader: ByteReader): MemberRecord {
 function idOf(value: Bytes | undefined): NodeId | undefined {
   if (value !== undefined && value.length !== 8) throw new DecodeError("the node id of a member is no id");
   return value && (toHex(value) as NodeId);
+}
+
+function bytesOfTimes(times: readonly number[]): Bytes {
+  const writer = new ByteWriter();
+  for (const time of times) writer.varint(time);
+  return writer.take();
+}
+
+function timesOf(value: Bytes): number[] {
+  const times: number[] = [];
+  for (const reader = new ByteReader(value); reader.remaining > 0; ) times.push(reader.varint());
+  return times;
 }
 
 function addressOf(value: Bytes | undefined): string | undefined {

@@ -21,7 +21,7 @@ export interface Member extends MemberRecord {
 }
 
 /** A node that was removed from the cluster. Its last name and address are kept so that operators can still refer to it. */
-export type RemovedMember = Pick<MemberRecord, "nodeId" | "address" | "name" | "laterFields">;
+export type RemovedMember = Pick<MemberRecord, "nodeId" | "address" | "name" | "wasReplaced" | "laterFields">;
 
 /** Raft's `Configuration` (the ids of voters and learners), plus each member's record and the recently removed nodes. */
 export interface Members extends Configuration {

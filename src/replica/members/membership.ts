@@ -24,8 +24,8 @@ export function withLearner(members: Members, nodeId: NodeId, profile: Profile):
 export function withProfile(members: Members, nodeId: NodeId, profile: Profile): Members {
   const list = members.list.map((member): Member => {
     if (member.nodeId !== nodeId) return member;
-    const { role, laterFields } = member;
-    return { nodeId, ...profile, role, ...(laterFields && { laterFields }) };
+    const { address, peerAddress, level, name, etcdUrl, ...rest } = member;
+    return { ...rest, ...profile };
   });
   return membersOf(list, members.removed);
 }
@@ -42,7 +42,7 @@ export function withVoters(members: Members, { promote, remove }: VoterChange): 
     return member.role === "learner" ? [] : [{ ...member, role: "outgoing" }];
   });
   const gone = members.list.filter(({ nodeId }) => !list.some((member) => member.nodeId === nodeId));
-  return membersOf(list, [...members.removed, ...gone.map(asRemoved)]);
+  return membersOf(list, [...members.removed, ...gone.map((member) => asRemoved(member, members))]);
 }
 
 /**
@@ -51,11 +51,27 @@ export function withVoters(members: Members, { promote, remove }: VoterChange): 
 export function afterJoint(members: Members): Members {
   const list = members.list
     .filter(({ role }) => role !== "outgoing")
-    .map((member): Member => (member.role === "incoming" ? { ...member, role: "voter" } : member));
-  const gone = members.list.filter(({ role }) => role === "outgoing").map(asRemoved);
+    .map(
+      (member): Member => (member.role === "incoming" ? { ...inOwnRight(member), role: "voter" } : member),
+    );
+  const gone = members.list
+    .filter(({ role }) => role === "outgoing")
+    .map((member) => asRemoved(member, members));
   return membersOf(list, [...members.removed, ...gone]);
 }
 
-function asRemoved({ nodeId, address, name, laterFields }: Member): RemovedMember {
-  return { nodeId, address, ...(name !== undefined && { name }), ...(laterFields && { laterFields }) };
+/** Returns the member as one that replaces nobody any more. */
+export function inOwnRight({ replaces, ...member }: Member): Member {
+  return member;
+}
+
+function asRemoved({ nodeId, address, name, laterFields }: Member, { list }: Members): RemovedMember {
+  const wasReplaced = list.some(({ replaces }) => replaces === nodeId);
+  return {
+    nodeId,
+    address,
+    ...(name !== undefined && { name }),
+    ...(wasReplaced && { wasReplaced }),
+    ...(laterFields && { laterFields }),
+  };
 }

@@ -43,11 +43,12 @@ export function readyChecks(
   node: CheckedNode | undefined,
   isStopping: boolean,
   timings: Timings,
+  rejoinProblem?: string,
 ): HealthCheck[] {
   const unformed = "This server is no member of a cluster yet";
   return [
     check("running", isStopping ? "This server is stopping" : ""),
-    check("member", node === undefined ? unformed : ""),
+    check("member", rejoinProblem ?? (node === undefined ? unformed : "")),
     check("leader", node === undefined ? unformed : leaderProblemOf(node.replica)),
     check("caught-up", node === undefined ? unformed : ageProblemOf(node.replica, timings)),
     ...stallParts.map((part) => check(part, node?.stalls.problemOf(part) ?? "")),

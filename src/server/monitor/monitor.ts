@@ -18,6 +18,8 @@ export interface MonitorOptions {
   /** Returns the running `Node`, or undefined while the server belongs to no cluster. */
   readonly node: () => Node | undefined;
   readonly isStopping: () => boolean;
+  /** Says how far a rejoin has got, if one is under way. */
+  readonly rejoinProblem: () => string | undefined;
   /** Returns the certificates in use, each with its expiry time in ms since 1970. */
   readonly certificates: () => readonly { readonly use: string; readonly notAfterMs: number }[];
 }
@@ -68,9 +70,11 @@ export class Monitor {
 
   /** Runs the checks of /livez or /readyz. Each endpoint always lists the same checks, whatever state the server is in. */
   checks(kind: "live" | "ready"): readonly HealthCheck[] {
-    const { isStopping, config } = this.#options;
+    const { isStopping, config, rejoinProblem } = this.#options;
     const node = this.#checkedNode();
-    return kind === "live" ? liveChecks(node) : readyChecks(node, isStopping(), config.timings);
+    return kind === "live"
+      ? liveChecks(node)
+      : readyChecks(node, isStopping(), config.timings, rejoinProblem());
   }
 
   summary(): RequestSummary {
@@ -103,6 +107,28 @@ export class Monitor {
     out.gauge("is_leader", "1 if this node is the leader.", Number(replica?.raft.isLeader === true));
     const isReady = this.checks("ready").every(({ isOk }) => isOk);
     out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
+    const isRejoining = this.#options.rejoinProblem() !== undefined;
+    out.gauge(
+      "rejoining",
+      "1 while this server replaces a lost data folder, or waits for a cluster.",
+      Number(isRejoining),
+    );
+    out.gauge(
+      "rejoins_last_day",
+      "How often this server has rejoined in the last 24 hours.",
+      node?.rejoins.length,
+    );
+    const scrub = replica?.scrub;
+    out.gauge(
+      "scrub_age_seconds",
+      "The time since the last complete check of all files, or since the start.",
+      scrub && scrub.ageMs / 1000,
+    );
+    out.gauge(
+      "damaged",
+      "1 if the last check of the files has found damage.",
+      scrub && Number(scrub.damage !== undefined),
+    );
     // Report the clock offset only if the cluster's wall clock has been set (`wallOffsetMs` is not 0) and is running. That
     // clock stops while there is no leader. If `isReady` is true, there is a leader.
     const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;

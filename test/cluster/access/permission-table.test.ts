@@ -87,6 +87,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   "large-request": "make a node collect over 64 KiB of one request",
   "change-members": "add, promote, replace or remove a member",
   "transfer-leader": "transfer the leadership",
+  scrub: "start a check of all files",
   snapshot: "save a backup",
   compact: "compact the history",
   "list-users": "list all users and roles",

@@ -28,6 +28,7 @@ import { folderFaults } from "./folder-faults.ts";
 import { hangFaults } from "./hang-faults.ts";
 import { KeySpace } from "./key-space.ts";
 import { Links } from "./links.ts";
+import { Losses } from "./losses.ts";
 import { partitions, slowNetworkFaults } from "./network-faults.ts";
 import { limitedWrapper, Nodes, prepareHangs } from "./nodes.ts";
 import { operatorFaults } from "./operator-faults.ts";
@@ -58,6 +59,8 @@ export interface ChaosOptions {
   readonly nodes: number;
   /** Whether all connections use mutual TLS, and users are on. */
   readonly isSecure?: boolean;
+  /** Whether the servers have `rejoin`. Folders are lost then, and no person changes the members. */
+  readonly rejoins?: boolean;
   readonly print: (line: string) => void;
 }
 
@@ -95,10 +98,12 @@ export interface ChaosEvents extends WatchCounts {
 /** The faults of the three tracks. Faults of different tracks happen at the same time. */
 const beatMenu = [...quickProcessFaults, ...partitions];
 const slowMenu = [...slowProcessFaults, ...slowNetworkFaults, cutTransferShort];
-const fieldMenu = [
+const fieldMenuOf = ({ rejoins }: ChaosOptions) => [
   ...[...silenceFaults, ...hangFaults, ...strangerFaults],
-  ...[...operatorFaults, ...folderFaults, ...backupFaults],
+  ...(rejoins === true ? [] : [...operatorFaults, ...folderFaults]),
+  ...backupFaults,
 ];
+const rejoinSettings = { rejoin: true, rejoinsPerDay: 1000, scrub: { every: "1s" } };
 
 /** Data that is written at the start, so that the transfer of a snapshot takes some time. */
 const ballast = { name: "ballast", count: 800, keys: 800, valueBytes: 2_400 };
@@ -143,7 +148,7 @@ class ChaosRun {
   readonly #cluster: Cluster;
   readonly #proxies: Proxies;
   readonly #nodes: Nodes;
-  readonly #replacements: Replacements;
+  readonly #replacements: Replacements | Losses;
   readonly #links = new Links();
   readonly #leases: ChaosLeases;
   readonly #keySpace: KeySpace;
@@ -158,7 +163,7 @@ class ChaosRun {
   readonly #reading: Promise<void>[] = [];
   readonly #recorder = new Recorder();
   readonly #ledger = new VersionLedger();
-  readonly #faults = new FaultStatistics([...beatMenu, ...slowMenu, ...fieldMenu]);
+  readonly #faults: FaultStatistics;
   readonly #problems: string[] = [];
   readonly #startMs = performance.now();
   #signal = AbortSignal.abort();
@@ -170,10 +175,14 @@ class ChaosRun {
     options.print(`${options.nodes} nodes with ${describeWorld(world)}`);
     const tls = options.isSecure === true ? await makeClusterCertificate() : undefined;
     const cluster = new Cluster({ nodes: options.nodes, tls, wrapper: limitedWrapper });
-    for (const index of cluster.ports.keys()) cluster.configure(index, undefined, overridesOf(world, index));
+    const settings = options.rejoins === true ? rejoinSettings : {};
+    for (const index of cluster.ports.keys())
+      cluster.configure(index, undefined, { ...overridesOf(world, index), settings });
+    const formed = options.rejoins === true ? cluster.cli(["form", "--timeout", "60s"]) : undefined;
     const proxies = await startProxied(cluster, prng.fork(), undefined, (index) =>
       prepareHangs(cluster, index),
     );
+    await formed;
     const client = cluster.client({ timeoutMs: 20_000 });
     await putMany([client], ballast);
     if (tls !== undefined) {
@@ -191,12 +200,12 @@ class ChaosRun {
     this.#cluster = cluster;
     this.#proxies = proxies;
     this.#nodes = new Nodes(cluster);
-    this.#replacements = new Replacements({
-      nodes: this.#nodes,
-      prng: prng.fork(),
-      grow: () => this.#grow(),
-      tell: (line) => this.#print(line),
-    });
+    this.#faults = new FaultStatistics([...beatMenu, ...slowMenu, ...fieldMenuOf(options)]);
+    const tell = (line: string) => this.#print(line);
+    this.#replacements =
+      options.rejoins === true
+        ? new Losses(this.#nodes, prng.fork(), tell)
+        : new Replacements({ nodes: this.#nodes, prng: prng.fork(), grow: () => this.#grow(), tell });
     this.#keySpace = new KeySpace(world.clients.length);
     this.#clients = world.clients.map((plan, index) => this.#makeClient(plan, index));
     for (const place of cluster.ports.keys()) this.#connect(place);
@@ -342,7 +351,7 @@ class ChaosRun {
     await Promise.all([
       track(beatMenu, true).run(signal),
       track(slowMenu, false).run(signal),
-      track(fieldMenu, false).run(signal),
+      track(fieldMenuOf(this.#options), false).run(signal),
     ]);
   }
 
@@ -369,7 +378,9 @@ class ChaosRun {
     this.#print("the faults are over: all nodes are killed and started once more");
     this.#watchers.hurry();
     try {
-      this.#problems.push(...(await settle(this.#nodes, this.#recorder, this.#ledger)));
+      this.#problems.push(
+        ...(await settle(this.#nodes, this.#recorder, this.#ledger, this.#options.rejoins === true)),
+      );
       const client = this.#cluster.client({ timeoutMs: 20_000 });
       const problem = (await this.#programs.problem(client)) ?? (await this.#leases.problem(client));
       this.#problems.push(...(await this.#watchers.problems(client, this.#recorder.history)));
@@ -437,10 +448,8 @@ class ChaosRun {
     const { stoppedByDisk, setBack, copiesBeside, restoredKeys, restoredMembers } = this.#nodes;
     const counts = {
       stoppedByDisk,
-      setBack,
-      copiesBeside,
       restoredKeys,
-      restoredMembers,
+      ...(this.#options.rejoins !== true && { setBack, copiesBeside, restoredMembers }),
       ...this.#events(),
       ...this.#leases.counts,
     };

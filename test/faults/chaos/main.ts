@@ -3,14 +3,14 @@
  * work meanwhile. At the end, their history is checked for linearizability. See DESIGN.md.
  *
  * Options in the environment: MINUTES [10], SEED [random], NODES [3], HISTORY (a file for the history, in JSON lines),
- * KVRAFT_BINARY (the binary under test) [dist/kvraft], SECURE=1 (mutual TLS and users).
+ * KVRAFT_BINARY (the binary under test) [dist/kvraft], SECURE=1 (mutual TLS and users), REJOIN=1 (lost folders).
  */
 import { writeFileSync } from "node:fs";
 import { cleanUp } from "../../e2e/processes.ts";
 import { toJsonLine } from "../history/operation.ts";
 import { type ChaosReport, runChaos } from "./chaos-run.ts";
 
-const { MINUTES = "10", SEED, NODES = "3", HISTORY, SECURE } = process.env;
+const { MINUTES = "10", SEED, NODES = "3", HISTORY, SECURE, REJOIN } = process.env;
 const isSecure = SECURE === "1";
 const minutes = readNumber("MINUTES", MINUTES);
 const seed = readNumber("SEED", SEED ?? String(Math.floor(Math.random() * 1_000_000_000)));
@@ -40,6 +40,7 @@ const report = await runChaos({
   durationMs: minutes * 60_000,
   nodes,
   isSecure,
+  rejoins: REJOIN === "1",
   print: (line) => console.log(line),
 }).catch((error: unknown) => {
   console.log(`FAILED to run: ${error instanceof Error ? error.stack : String(error)}`);
@@ -60,7 +61,7 @@ function tell({ problems, folder, summary }: ChaosReport): void {
   if (problems.length > 0) {
     console.log(`\nData folders, logs and history.jsonl are kept in ${folder}`);
     console.log(
-      `To repeat: make chaos SEED=${seed} MINUTES=${minutes} NODES=${nodes}${isSecure ? " SECURE=1" : ""}`,
+      `To repeat: make chaos SEED=${seed} MINUTES=${minutes} NODES=${nodes}${isSecure ? " SECURE=1" : ""}${REJOIN === "1" ? " REJOIN=1" : ""}`,
     );
   }
   console.log(`SEED=${seed}: ${summary}`);

@@ -18,7 +18,12 @@ const readLanes = 32;
  * must reach the same state. Then it reads every key again, and adds these reads to the history. Returns the keys with a
  * wrong number of versions. Throws when another check fails.
  */
-export async function settle(nodes: Nodes, recorder: Recorder, ledger: VersionLedger): Promise<string[]> {
+export async function settle(
+  nodes: Nodes,
+  recorder: Recorder,
+  ledger: VersionLedger,
+  rejoins: boolean,
+): Promise<string[]> {
   const { cluster } = nodes;
   nodes.look();
   const all = nodes.present;
@@ -27,9 +32,11 @@ export async function settle(nodes: Nodes, recorder: Recorder, ledger: VersionLe
   const client = cluster.client({ timeoutMs: settleMsMax });
   await cluster.awaitLeader(settleMsMax);
   await cluster.awaitEqual(settleMsMax, await membersOf(nodes, client));
-  nodes.setBack = await setFoldersBack(nodes, client);
-  nodes.copiesBeside = await runCopiesBeside(nodes);
-  nodes.restoredMembers = await restoreOneMember(nodes, client);
+  if (!rejoins) {
+    nodes.setBack = await setFoldersBack(nodes, client);
+    nodes.copiesBeside = await runCopiesBeside(nodes);
+    nodes.restoredMembers = await restoreOneMember(nodes, client);
+  }
   await readAll(client, recorder);
   nodes.restoredKeys = await readRestored(nodes, recorder);
   const problems = await countVersions(client, ledger);

@@ -6,13 +6,13 @@ import { dataDir } from "./sim-machine.ts";
  * log is spared: when the last batch there has wrong bytes, no checksum can tell damage from a torn write, and the node
  * cuts the batch off. Returns the place of the bit, or undefined when the node has no such file.
  */
-export function rot(disk: SimDisk, chance: number): string | undefined {
+export function rot(disk: SimDisk, chance: number, only?: RegExp): string | undefined {
   const files = [...disk.files()].filter(([path, content]) => content.length > 0 && isBelieved(path));
   const segments = files.map(([path]) => path).filter((path) => path.endsWith(".log"));
   const newest = segments.sort((a, b) => batchOf(a) - batchOf(b)).at(-1);
   const part = parts[chance % parts.length]!;
   const candidates = files
-    .filter(([path]) => path !== newest && path.startsWith(`${dataDir}/${part}`))
+    .filter(([path]) => path !== newest && (only?.test(path) ?? path.startsWith(`${dataDir}/${part}`)))
     .sort(([a], [b]) => (a < b ? -1 : 1));
   if (candidates.length === 0) return undefined;
   const [path, content] = candidates[chance % candidates.length]!;
@@ -31,7 +31,7 @@ function batchOf(path: string): number {
 }
 
 function isBelieved(path: string): boolean {
-  return path.startsWith(`${dataDir}/`) && !path.endsWith("LOCK") && !path.endsWith(".tmp");
+  return path.startsWith(`${dataDir}/`) && !/LOCK$|\.tmp$|\/set-aside/.test(path);
 }
 
 /** Returns the end of the file's content. The zeros that were written ahead do not count. */

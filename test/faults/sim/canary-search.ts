@@ -32,6 +32,7 @@ export async function search(
     hasLocks,
     hasUsers,
     hasSlowDisks,
+    losses,
   } = canary;
   const first = from ?? canary.firstSeed ?? 1;
   const remembered = from === undefined ? (rememberedSeeds as Record<string, number>)[name] : undefined;
@@ -48,6 +49,7 @@ export async function search(
         hasLocks,
         hasUsers,
         hasSlowDisks,
+        losses,
       }),
     );
     if (reason !== undefined) return { name, seeds: at + 1, seed, found: reason.split("\n")[0]! };

@@ -42,7 +42,7 @@ async function work(): Promise<void> {
     const found = results.find(({ seeds }) => seeds > 0)?.found ?? "";
     rows.set(
       name,
-      `| \`${name}\` | ${canary.fault} | ${needed.join(", ")} | ${canary.kinds?.join(", ") ?? "any"} | ${canary.runsMax} | ${readable(found)} |`,
+      `| \`${name}\` | ${canary.fault} | ${needed.join(", ")} | ${(canary.kinds ?? canary.losses)?.join(", ") ?? "any"} | ${canary.runsMax} | ${readable(found)} |`,
     );
     console.log(`${name}: ${needed.join(", ")}`);
   }

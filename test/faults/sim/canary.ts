@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { plugin } from "bun";
+import type { LossKind } from "./losses.ts";
 import type { IncidentKind } from "./plan.ts";
 
 /** A change of one place in the production code. The text `from` occurs in the file exactly once. */
@@ -34,6 +35,8 @@ export interface Canary {
   readonly hasUsers?: boolean;
   /** Search only worlds in which all disks are slow. */
   readonly hasSlowDisks?: boolean;
+  /** Search only worlds with `rejoin` and these kinds of loss. */
+  readonly losses?: readonly LossKind[];
   /**
    * The first seed of the test, so that a rare fault does not take minutes. CANARIES.md says how rare the fault is. [1]
    */

@@ -32,6 +32,7 @@ export class ChangeChecker {
     this.#settled = members;
     if (before === undefined) return;
     this.#count(before, members);
+    this.#noteSuccessions(before);
     const come = members.incoming.filter((id) => !before.incoming.includes(id));
     const gone = before.list.map(({ nodeId }) => nodeId).filter((id) => !isIn(members, id));
     for (const id of come) {
@@ -41,6 +42,15 @@ export class ChangeChecker {
     for (const id of gone) {
       const isAsked = this.#removed.has(id) || come.some((next) => this.#replaced.has(`${id} ${next}`));
       assert(isAsked, `${id} was removed without a request: ${members.incoming.length} voters are left`);
+    }
+  }
+
+  /** A server with `rejoin` asks to replace its predecessor, and the learners of its earlier attempts. */
+  #noteSuccessions(before: Members): void {
+    for (const { nodeId, role, replaces } of before.list) {
+      if (role !== "learner" || replaces === undefined) continue;
+      this.#replaced.add(`${replaces} ${nodeId}`);
+      this.#removed.add(nodeId);
     }
   }
 

@@ -4,9 +4,11 @@ import { withFieldFaults } from "./draw-field-faults.ts";
 import { drawIncident, drawOrder } from "./draw-incident.ts";
 import { withUpgrades } from "./draw-levels.ts";
 import { withLockHolders } from "./draw-lock-holders.ts";
+import { withLosses } from "./draw-losses.ts";
 import { drawExtras, withExtras } from "./draw-members.ts";
 import { withPrograms } from "./draw-programs.ts";
 import { drawSlowDisks } from "./draw-slow-disks.ts";
+import type { LossKind } from "./losses.ts";
 import type { ClientPlan, Incident, IncidentKind, MachinePlan, Plan, Weather } from "./plan.ts";
 
 export interface DrawOptions {
@@ -35,6 +37,8 @@ export interface DrawOptions {
   readonly hasSlowDisks?: boolean | undefined;
   /** Whether reads of tables may have to wait for the disk. Default: in some worlds, if no other option is given. */
   readonly hasColdReads?: boolean | undefined;
+  /** A world with `rejoin`, and these kinds of loss or "any". Default: some worlds, if no other option is given. */
+  readonly losses?: readonly LossKind[] | "any" | undefined;
 }
 
 const incidentKinds: readonly IncidentKind[] = [
@@ -66,6 +70,19 @@ const incidentKinds: readonly IncidentKind[] = [
  * far enough to fail in an interesting way.
  */
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
+  const lossPrng = new Prng(seed ^ lossStream);
+  // The first seeds keep their worlds, because many tests count what happens in them.
+  const isDrawn = Object.keys(options).length === 0 && seed > 1000 && lossPrng.chance(1, 6);
+  const { losses = isDrawn ? "any" : undefined } = options;
+  if (losses !== undefined) {
+    const hasWatchers = lossPrng.chance(1, 3);
+    const standard = drawColdReads(seed, {
+      isStandard: true,
+      hasWatchers,
+      hasColdReads: lossPrng.chance(1, 4),
+    });
+    return withLosses(standard, lossPrng, losses === "any" ? undefined : losses);
+  }
   const plan = drawColdReads(seed, options);
   const prng = new Prng(seed ^ slowStream);
   const hasSlowDisks = options.hasSlowDisks ?? (Object.keys(options).length === 0 && prng.chance(1, 12));
@@ -410,3 +427,4 @@ const watcherStream = 0x3a_7c_4e;
 const slowStream = 0x51_0d;
 const guestStream = 0x6e_57;
 const programStream = 0x90_6a;
+const lossStream = 0x10_55_e5;

@@ -3,6 +3,7 @@ import { unreachable } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { rot } from "./bit-rot.ts";
 import { type Effect, IncidentEffects, lateKinds } from "./incident-effects.ts";
+import { filesOf } from "./losses.ts";
 import type { SimOperator } from "./operator.ts";
 import { describeIncident, type Incident, type IncidentKind, type Plan, type Target } from "./plan.ts";
 import type { SimClient } from "./sim-client.ts";
@@ -38,10 +39,6 @@ export interface IncidentWorld {
   /** Starts a cluster of one server at this host. Returns a function that ends this cluster. */
   startForeign(host: string): () => void;
   foreigners(): number;
-}
-
-function filesOf(machine: SimMachine): ReadonlyMap<string, Bytes> {
-  return new Map([...machine.disk.files()].map(([path, bytes]) => [path, bytes.slice()]));
 }
 
 /** All addresses that belong to this machine alone. */

@@ -31,7 +31,7 @@ export class LogChecker {
     const look = this.#looks.get(raft);
     if (look === undefined) return false;
     const { log, upTo } = look;
-    const starts = [...paths].flatMap((path) => Number(/\/log\/(\d+)-\d+\.log$/.exec(path)?.[1] ?? []));
+    const starts = [...paths].flatMap((path) => Number(/^data\/log\/(\d+)-\d+\.log$/.exec(path)?.[1] ?? []));
     const next = Math.min(...starts.filter((start) => start > log.firstIndex));
     return next > upTo + 1 || log.lastIndex + 1 - next < logTailEntries;
   }

@@ -1,5 +1,6 @@
 import type { History, Limits, Timings } from "../../../src/config/config.ts";
 import type { LastSilence } from "./last-silence.ts";
+import type { Loss } from "./losses.ts";
 import type { RestoredFounders } from "./restored-founders.ts";
 
 /** What a power cut does to data that was not synced. */
@@ -358,6 +359,8 @@ export interface Plan {
    */
   readonly isCareless: boolean;
   readonly incidents: readonly Incident[];
+  /** Present if the servers have the setting `rejoin`. */
+  readonly losses?: readonly Loss[];
   /** A silence of the network at the very end, when there are no other faults. */
   readonly lastSilence: LastSilence | undefined;
   /** The duration of the first phase, in ms, from the moment when the cluster is formed. */
@@ -402,10 +405,11 @@ export function describePlan(plan: Plan): string[] {
       `${plan.isCareless ? "; a majority may be damaged" : ""}` +
       `${lastSilence === undefined ? "" : `; in the end ${lastSilence.forMs} ms of silence between ${lastSilence.between}`}`,
     ...plan.incidents.map((incident) => `  ${describeIncident(incident)}`),
+    ...(plan.losses ?? []).map((loss) => `  with rejoin, ${describeIncident(loss)}`),
   ];
 }
 
-export function describeIncident(incident: Incident): string {
+export function describeIncident(incident: Incident | Loss): string {
   const { atMs, kind, ...rest } = incident;
   const details = Object.entries(rest).map(([name, value]) => {
     if (name === "target" && typeof value === "number") return `n${value + 1}`;

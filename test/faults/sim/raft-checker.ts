@@ -175,6 +175,11 @@ export class RaftChecker {
     this.#setBack.add(id);
   }
 
+  /** The lost disk of the node is back, with all its promises. */
+  returned(id: NodeId): void {
+    this.#wiped.delete(id);
+  }
+
   get wipedIds(): ReadonlySet<NodeId> {
     return this.#wiped;
   }
@@ -609,6 +614,12 @@ export class RaftChecker {
       assert(last > 0, `${id} becomes a voter, but has no state`);
     }
     if (after.outgoing.length === 0) return;
+    for (const { nodeId, replaces } of (before as Members).list ?? [])
+      if (replaces !== undefined && before.learners.includes(nodeId) && after.incoming.includes(nodeId))
+        assert(
+          !this.#heardWithin(life, this.#electionTicksMin / 2).has(replaces),
+          `${nodeId} replaces ${replaces}, which answers`,
+        );
     const heard = this.#heardWithin(life, 2 * this.#electionTicksMin);
     assert(
       dumbQuorum({ ...after, outgoing: [] }, heard),

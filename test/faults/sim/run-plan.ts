@@ -1,6 +1,7 @@
 import { messageOf } from "../../../src/lib/error.ts";
 import type { Coverage } from "./coverage.ts";
 import type { Effect } from "./incident-effects.ts";
+import type { LossKind } from "./losses.ts";
 import type { IncidentKind, Plan } from "./plan.ts";
 import type { StoreWork } from "./sim-workers.ts";
 import { Simulation } from "./simulation.ts";
@@ -23,6 +24,7 @@ export interface Report {
   readonly coverage: Coverage;
   /** For each kind of incident, how many began and how many had an effect. */
   readonly effects: ReadonlyMap<IncidentKind, Effect>;
+  readonly lossesDone: readonly LossKind[];
   /** A hash of everything that clients saw and that happened. Equal seeds give equal hashes. */
   readonly fingerprint: string;
 }
@@ -70,6 +72,7 @@ function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Rep
     storeWork: simulation.storeWork,
     coverage: simulation.coverage,
     effects: simulation.effects,
+    lossesDone: simulation.lossesDone,
     fingerprint: Bun.hash(
       JSON.stringify([history, simulation.databaseHistory, trace.count, events, timeline.nowMs]),
     ).toString(16),

@@ -177,10 +177,13 @@ export class SimDisk {
 
   rename(from: string, to: string): void {
     const file = this.#file("rename", from);
-    this.#change(to, (names) => {
+    const move: NameChange = (names) => {
       names.delete(from);
       names.set(to, file);
-    });
+    };
+    this.#change(to, move);
+    // The move is atomic, and the sync of either folder makes it durable.
+    if (folderOf(from) !== folderOf(to)) this.#change(from, move);
   }
 
   remove(path: string): void {

@@ -85,6 +85,8 @@ export class SimMachine {
   lostId: string | undefined;
   /** Called when all data on the disk is lost. */
   onWiped: (machine: SimMachine) => void = () => {};
+  /** Called when the server sets its folder aside. */
+  onSetAside: (machine: SimMachine) => void = () => {};
   /** A copy has replaced the folder. */
   wasSetBack = false;
   /** Called when the disk has been set back to an earlier state. */
@@ -159,6 +161,10 @@ export class SimMachine {
     return this.server !== undefined;
   }
 
+  get holdsNode(): boolean {
+    return this.server?.gateway.member !== undefined;
+  }
+
   get isLeader(): boolean {
     return this.server?.isLeader === true;
   }
@@ -212,6 +218,9 @@ export class SimMachine {
       const log = (level: string, line: string) => {
         trace.add(`${this.name} ${level}: ${line}`);
         if (line.startsWith("Two processes say that they are node")) this.twinsSeen++;
+        if (line.startsWith("Setting the files")) this.onSetAside(this);
+        if (line.startsWith("The scrub has found") && !this.isDamaged)
+          throw new Error(`${this.name} is sound: ${line}`);
       };
       const join = this.joinVia;
       const { level } = this;
@@ -360,10 +369,11 @@ export class SimMachine {
     const others = this.#world.machines.filter((machine) => machine !== this && !machine.isSpare);
     const isFounder = this.joinVia === undefined;
     const listed = isFounder ? this.#founders : [this.address, ...others.map(({ address }) => address)];
-    const { peerPort } = this.#world.plan;
-    const servers = (this.isForeign ? [this.address] : listed).map((address) => ({
+    const { peerPort, losses } = this.#world.plan;
+    const servers = (this.isForeign ? [this.address] : listed).map((address, at) => ({
       ...address,
       ...(peerPort !== undefined && { peerPort }),
+      ...(losses && { name: `member${at + 1}` }),
     }));
     return {
       me: isFounder && !this.isForeign ? this.place : 0,
@@ -373,6 +383,7 @@ export class SimMachine {
       limits: { ...defaultLimits, ...limits, valueBytes: 16 * 1024, keyBytes: 256 },
       history,
       logLevel: "info",
+      ...(losses && { rejoin: { perDay: 100 }, scrubEveryMs: 1500 }),
     };
   }
 }

@@ -41,6 +41,7 @@ import { LeaseHolder, lastTtlMs, timedPrefix } from "./lease-holder.ts";
 import { LevelChecker } from "./level-checker.ts";
 import { LevelProber } from "./level-prober.ts";
 import { LogChecker } from "./log-checker.ts";
+import { type Loss, Losses, type LossKind } from "./losses.ts";
 import { type Observer, observe } from "./observe.ts";
 import { SimOperator } from "./operator.ts";
 import { guestPrefix } from "./permission-checker.ts";
@@ -124,6 +125,9 @@ export class Simulation implements Observer {
   /** The machines that survive in the second phase. Undefined in the first phase. */
   #survivors: SimMachine[] | undefined;
   #incidents: Incidents | undefined;
+  #losses: Losses | undefined;
+  /** The voters that have set their folders aside. */
+  readonly #gaveUp = new Set<NodeId>();
   #toldRemoved = 0;
   #wiped = 0;
   #forgotten = 0;
@@ -150,6 +154,7 @@ export class Simulation implements Observer {
     for (const machine of this.machines) {
       machine.onWiped = () => this.#wipedOut(machine);
       machine.onSetBack = () => this.#wasSetBack(machine);
+      machine.onSetAside = () => this.#setAside(machine);
     }
     const addresses = addressesOf(this.machines, plan);
     const { timeline, net, trace, history } = this;
@@ -169,7 +174,7 @@ export class Simulation implements Observer {
       ticks(plan.timings.diskStallMs),
     );
     const { machines } = this;
-    const haveVotes = plan.founders === machines.length && !changesMembers(plan);
+    const haveVotes = plan.founders === machines.length && !changesMembers(plan) && plan.losses === undefined;
     this.#time = new TimeChecker(machines, haveVotes, base?.leaseMs ?? 0);
     const isWise = (voters: readonly SimMachine[]) => this.#isWise(voters);
     const idOf = (machine: SimMachine) => this.#idOf(machine);
@@ -203,6 +208,7 @@ export class Simulation implements Observer {
     observe(this);
     try {
       this.#startAll();
+      if (this.plan.losses !== undefined) this.#askToForm();
       if (!this.plan.isFormationDisturbed)
         this.#loop.until("a cluster is formed and has a leader", formationMsMax, () => this.#isFormed());
       this.#users?.setUp();
@@ -220,6 +226,10 @@ export class Simulation implements Observer {
     } finally {
       observe(undefined);
     }
+  }
+
+  get lossesDone(): readonly LossKind[] {
+    return [...(this.#losses?.done ?? [])];
   }
 
   /** The work of all stores so far. */
@@ -302,6 +312,83 @@ export class Simulation implements Observer {
     });
   }
 
+  /** Does what `kvraft form` does, and ends early enough that the request no longer counts during the faults. */
+  #askToForm(): void {
+    const ask = () => {
+      if (this.#isFormed()) return;
+      for (const { server } of this.machines) server?.allowFormation();
+      this.timeline.after(500, undefined, ask);
+    };
+    this.timeline.after(1, undefined, ask);
+    this.#loop.until("all servers are members", formationMsMax, () => this.#repaired() !== undefined);
+  }
+
+  /** Returns the machines of the voters, if no folder is lost and no rejoin is under way. */
+  #repaired(): SimMachine[] | undefined {
+    const { members } = this.#raft;
+    if (members === undefined || members.outgoing.length > 0) return undefined;
+    // A twin stays a learner for as long as both it and its original run.
+    const twins = this.machines.length - this.plan.founders;
+    if (members.list.some(({ mayLeave }) => mayLeave) || members.learners.length > twins) return undefined;
+    const voters = this.machines.filter((machine) =>
+      members.incoming.includes(machine.server?.gateway.member?.nodeId as NodeId),
+    );
+    return voters.length === this.plan.founders ? voters : undefined;
+  }
+
+  #beginLosses(losses: readonly Loss[]): Losses {
+    const { timeline, net, trace } = this;
+    const mayLose = (machines: readonly SimMachine[]) =>
+      !this.#losses!.isHopeless && this.#mayLose(...machines);
+    const idOf = (machine: SimMachine) => this.#idOf(machine);
+    const returned = (id: string) => this.#raft.returned(id as NodeId);
+    const startTwin = (of: SimMachine) => {
+      const ended: Ended = (machine, failure) => this.#ended(machine, failure);
+      const twin = new SimMachine(this, of.place, this.#prng.fork(), ended, `${of.name}b`);
+      twin.onSetAside = () => this.#setAside(twin);
+      this.machines.push(twin);
+      twin.start();
+    };
+    const machines = [...this.machines];
+    return new Losses({ timeline, net, trace, machines, mayLose, idOf, returned, startTwin }, losses);
+  }
+
+  /** With `rejoin`, all machines run again, and nobody helps them. */
+  #awaitRepairs(losses: Losses): void {
+    this.timeline.after(0, undefined, () => {
+      for (const machine of this.machines) machine.start();
+    });
+    if (losses.isHopeless) {
+      this.#hopeless++;
+      return;
+    }
+    // A damaged machine gets the time for a whole scrub.
+    let scrubbedMs = 0;
+    this.#loop.until("all folders are repaired", 3 * this.#calmMsMax, () => {
+      if (this.#repaired() === undefined) scrubbedMs = 0;
+      else
+        scrubbedMs ||= this.timeline.nowMs + (this.machines.some(({ isDamaged }) => isDamaged) ? 6000 : 500);
+      return scrubbedMs > 0 && this.timeline.nowMs >= scrubbedMs;
+    });
+    this.#survivors = this.#repaired()!;
+    for (const machine of this.machines) if (!this.#survivors.includes(machine)) machine.kill();
+  }
+
+  /** A folder may be set aside only if the other voters hold all that is decided, and can go on without it. */
+  #setAside(machine: SimMachine): void {
+    const id = this.#idOf(machine);
+    const { incoming } = this.#raft.members!;
+    if (id !== undefined && incoming.includes(id)) {
+      assert(
+        isBearable([this.#raft.members!], new Set([...this.#gaveUp, id])),
+        `${machine.name} sets its folder aside, and so did a member that is not replaced yet`,
+      );
+      this.#gaveUp.add(id);
+    }
+    machine.isDamaged = false;
+    this.#wipedOut(machine);
+  }
+
   /** All programs that send requests during the faults. */
   get #actors(): readonly { readonly active: number; start(): void; stop(): void }[] {
     const users = this.#users === undefined ? [] : [this.#users];
@@ -335,6 +422,7 @@ export class Simulation implements Observer {
     };
     const world = { ...all, ...copying, mayLose, mayDamage, mayMove, idOf };
     const incidents = new Incidents(world, this.plan.incidents);
+    if (this.plan.losses !== undefined) this.#losses = this.#beginLosses(this.plan.losses);
     for (const client of this.#actors) client.start();
     this.#watchers.start();
     return incidents;
@@ -344,6 +432,7 @@ export class Simulation implements Observer {
   #calm(incidents: Incidents): void {
     this.trace.add("── faults are over");
     incidents.end();
+    this.#losses?.end();
     this.#operator.stop();
     Object.assign(this.#weather, { lossPerMille: 0, duplicatePerMille: 0, delayPerMille: 0 });
     for (const client of this.#actors) client.stop();
@@ -353,6 +442,7 @@ export class Simulation implements Observer {
     this.#loop.until("all processes that were asked to stop have ended", this.#calmMsMax, () =>
       this.machines.every(({ isStopping }) => !isStopping),
     );
+    if (this.#losses !== undefined) return this.#awaitRepairs(this.#losses);
     this.#survivors = this.#core();
     if (this.#survivors === undefined) this.#hopeless++;
     // When too much data is lost for good, all machines that can start do so. They need not answer, but they must not
@@ -415,10 +505,12 @@ export class Simulation implements Observer {
     return this.machines.filter(({ isDamaged, isBroken, isWiped }) => isDamaged || isBroken || isWiped);
   }
 
-  /** Whether a majority would remain that has all data, if this machine lost its data. */
-  #mayLose(machine: SimMachine): boolean {
+  /** Whether a majority would remain that has all data, if these machines lost their data. */
+  #mayLose(...machines: SimMachine[]): boolean {
     if (this.plan.isFormationDisturbed || this.#raft.members === undefined) return false;
-    const lost = [...this.#lost, machine].map((each) => this.#idOf(each)).filter((id) => id !== undefined);
+    const lost = [...this.#lost, ...machines]
+      .map((each) => this.#idOf(each))
+      .filter((id) => id !== undefined);
     return isBearable(this.#raft.openConfigurations, new Set([...lost, ...this.#raft.wipedIds]));
   }
 
@@ -636,7 +728,11 @@ export class Simulation implements Observer {
     this.timeline.after(restartAfterMs, undefined, () => machine.start());
     if (failure === undefined) return;
     const { code } = failure;
-    if (machine.isDamaged && (code === "CORRUPTION" || code === "FORMAT" || code === "IDENTITY")) {
+    if (
+      this.#losses === undefined &&
+      machine.isDamaged &&
+      (code === "CORRUPTION" || code === "FORMAT" || code === "IDENTITY")
+    ) {
       machine.isBroken = true;
       if (failure.message.includes("set back")) this.#condemned++;
       return;
@@ -908,7 +1004,12 @@ export class Simulation implements Observer {
   }
 
   #isAlive(raft: Raft): boolean {
-    return this.#processes.get(raft)?.isAlive === true;
+    if (this.#processes.get(raft)?.isAlive !== true) return false;
+    // With `rejoin`, a process outlives its node.
+    return (
+      this.plan.losses === undefined ||
+      this.machines.some((machine) => machine.holdsNode && this.#cores.get(machine) === raft)
+    );
   }
 
   #running(): SimMachine | undefined {

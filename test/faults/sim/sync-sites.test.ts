@@ -9,10 +9,17 @@ import type { Canary } from "./canary.ts";
 
 const embeddedOnly = { because: "no server uses the embedded database; test/unit/embedded/crash.test.ts" };
 
+const settingAside = {
+  because: "the other voters hold all that such a folder has; test/unit/replica/set-aside.test.ts",
+};
+
 /** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
 const sites: Record<string, { readonly canary: string } | { readonly because: string }> = {
   "src/cli/output/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
     because: "no server writes an export",
+  },
+  "src/env/shelf/folder-shelf.ts: disk.syncFolder(this.folder);": {
+    because: "no simulated server makes backups",
   },
   "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
   "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
@@ -42,6 +49,10 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
       "the process must die between the rename of a file and the sync of its folder, and a power cut must follow soon; " +
       "test/faults/sim/sim.test.ts, seed 133955846442085",
   },
+  "src/replica/folder/set-aside.ts: disk.syncFolder(target + part);": settingAside,
+  "src/replica/folder/set-aside.ts: if (disk.exists(dataDir + part)) disk.syncFolder(dataDir + part);":
+    settingAside,
+  "src/replica/folder/set-aside.ts: if (names.length > 0) disk.syncFolder(folder + part);": settingAside,
   "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
   "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },
   "src/raftlog/log-writer.ts: this.#disk.syncFolder(this.#folder);": { canary: "sync-log-folder-removed" },

@@ -350,7 +350,7 @@ describe("leader transfer", () => {
   });
 });
 
-test("server --join needs the address of another server", async () => {
+test("server --join needs an address, which may be its own", async () => {
   const world = new World();
   world.files.set("n.yml", new TextEncoder().encode("me: 0\nservers: [{ip: 127.0.0.1, port: 5004}]\n"));
   const run = (join: string) => world.run("server", "n.yml", "--check-config", "--join", join);
@@ -359,10 +359,7 @@ test("server --join needs the address of another server", async () => {
     status: 2,
     err: expect.stringContaining('kvraft: --join is "5001", must be the host:port of a member\n'),
   });
-  expect(await run("127.0.0.1:5004")).toMatchObject({
-    status: 2,
-    err: expect.stringContaining("kvraft: --join is 127.0.0.1:5004, which is this server's own address\n"),
-  });
+  expect((await run("127.0.0.1:5004")).status).toBe(0);
 });
 
 describe("a member with a name", () => {

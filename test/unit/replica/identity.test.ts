@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { toHex } from "../../../src/lib/bytes.ts";
+import { crc32 } from "../../../src/lib/checksum.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import {
@@ -85,7 +86,7 @@ test("an identity with a flipped bit or a missing part is refused with its path"
     flipped[bit >> 3]! ^= 1 << (bit & 7);
     disk.damage("data/identity", flipped);
     const error = failure(disk);
-    expect(error.code).toBe(bit >> 3 === 4 ? "FORMAT" : "CORRUPTION");
+    expect(error.code).toBe("CORRUPTION");
     expect(error.message).toContain('"data');
   }
   for (let length = 0; length < bytes.length; length++) {
@@ -98,6 +99,11 @@ test("an identity of a newer format is refused with that reason", () => {
   const disk = diskWith(formed);
   const bytes = disk.read("data/identity")!;
   bytes[4] = 9;
+  new DataView(bytes.buffer, bytes.byteOffset).setUint32(
+    bytes.length - 4,
+    crc32(bytes.subarray(0, -4), 0),
+    true,
+  );
   disk.damage("data/identity", bytes);
   expect(failure(disk)).toMatchObject({
     code: "FORMAT",

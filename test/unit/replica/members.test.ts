@@ -27,7 +27,7 @@ test("the last 64 removed members are remembered in order", () => {
 });
 
 test("a change of the members keeps the fields that a later build has written", () => {
-  const laterFields = Uint8Array.of(8, 2, 0xaa, 0xbb, 200, 0);
+  const laterFields = Uint8Array.of(100, 2, 0xaa, 0xbb, 200, 0);
   const [one, two, three] = [1, 2, 3].map(idOf) as [NodeId, NodeId, NodeId];
   const list: Member[] = [one, two].map((nodeId, at) => ({
     ...{ nodeId, address: `h:${at + 1}`, role: "voter", laterFields },

@@ -10,7 +10,7 @@ export const canary: Canary = {
     },
     {
       file: "src/replica/driver.ts",
-      from: "return this.#raft.isLeader && this.#readyTerm === this.#raft.term;",
+      from: "return this.#raft.isLeader && this.#readyTerm === this.#raft.term && !this.#isRetired;",
       to: "return this.#raft.isLeader;",
     },
   ],

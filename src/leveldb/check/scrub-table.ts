@@ -1,0 +1,42 @@
+import { pageBytes } from "../../env/tables/tables.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { ColdRead } from "../../lib/cold-read.ts";
+import { stepBytes } from "../../lib/file-scrub.ts";
+import { checkBlock } from "../run/block.ts";
+import { seedOfHeads } from "../run/heads.ts";
+import type { Table } from "../run/table.ts";
+import { dataBlocksOf } from "../run/table-footer.ts";
+import type { CheckEnv } from "./check-store.ts";
+
+/** Verifies the checksum of every block. It opens the file anew, because an open table has parts of it in memory. */
+export function* scrubTable({ disk, tables }: CheckEnv, table: Table): Generator<number | ColdRead, void> {
+  const { path, file } = table;
+  disk.forgetCached?.(path);
+  const opened = tables.open(path);
+  // The heads stand between the index of the rows and the footer.
+  const headsFrom = dataBlocksOf(file) + 2;
+  let number = 0;
+  const checkSome = (): number | ColdRead => {
+    tables.cold.mayWait = false;
+    let bytes = 0;
+    try {
+      while (number < file.blocks && bytes < stepBytes)
+        for (const block of opened.blocks(number, Math.min(stepBytes / pageBytes, file.blocks - number))) {
+          const isOfHeads = number >= headsFrom && number < file.blocks - 1;
+          checkBlock(block, isOfHeads ? seedOfHeads(file.number) : file.number, number++);
+          bytes += block.length;
+        }
+      return bytes;
+    } catch (error) {
+      if (error instanceof ColdRead) return bytes > 0 ? bytes : error;
+      throw error instanceof DecodeError ? table.damaged(error.message, error) : error;
+    } finally {
+      tables.cold.mayWait = true;
+    }
+  };
+  try {
+    while (number < file.blocks) yield checkSome();
+  } finally {
+    opened.close();
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Moves the files of a lost member into a folder inside its data folder, which itself may be a mount point. The file
+ * `rejoin` says how far this has got, so that a start after a crash goes on:
+ *
+ *     {"stage": "…", "why": "…", "oldId": "…", "clusterId": "…", "folder": "…", "isSpare": true}
+ *     crc32 CHECKSUM-OF-THE-FIRST-LINE
+ *
+ * - `retired`: the store is damaged. The node still votes.
+ * - `unusable`: the log is damaged. No node runs on the folder.
+ * - `clearing`: the permit is there, and an earlier content of `folder` is being deleted.
+ * - `moving`: the files are being moved into `folder`.
+ * - `empty`: the data folder is empty, and its new node has not joined yet.
+ */
+import type { Disk } from "../../env/disk/disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
+import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { crc32 } from "../../lib/checksum.ts";
+
+export interface RejoinMark {
+  readonly stage: "retired" | "unusable" | "clearing" | "moving" | "empty";
+  readonly why: string;
+  /** Zeros while they are unknown. */
+  readonly oldId: string;
+  readonly clusterId: string;
+  /** From `clearing` on. A learner's files have a folder of their own, so that they never replace those of a voter. */
+  readonly folder?: typeof voterFolder | typeof learnerFolder;
+  /** Whether all other voters hold what the files hold. */
+  readonly isSpare?: boolean;
+}
+
+export const voterFolder = "set-aside";
+export const learnerFolder = "set-aside-learner";
+const markName = "rejoin";
+const spareName = "spare";
+const parts = ["/store", "/log", ""];
+
+/** A damaged mark counts as none. The folder is then judged by its other files, and a half-moved one is damaged. */
+export function readMark(disk: Disk, dataDir: string): RejoinMark | undefined {
+  const bytes = disk.read(`${dataDir}/${markName}`);
+  const [text = "", checksum] = fromUtf8(bytes ?? emptyBytes).split("\n");
+  return checksum === checksumOf(text) ? (JSON.parse(text) as RejoinMark) : undefined;
+}
+
+export function writeMark(disk: Disk, dataDir: string, mark: RejoinMark): void {
+  const text = JSON.stringify(mark);
+  replaceFile(disk, dataDir, markName, toUtf8(`${text}\n${checksumOf(text)}\n`));
+}
+
+function checksumOf(text: string): string {
+  return `crc32 ${crc32(toUtf8(text), 0)}`;
+}
+
+export function removeMark(disk: Disk, dataDir: string): void {
+  disk.remove(`${dataDir}/${markName}`);
+}
+
+/** Does what a mark at `clearing` or `moving` has left to do. Returns the mark after that. */
+export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | undefined {
+  const mark = readMark(disk, dataDir);
+  if (mark?.stage !== "clearing" && mark?.stage !== "moving") return mark;
+  const target = `${dataDir}/${mark.folder}`;
+  if (mark.stage === "clearing") {
+    clear(disk, target);
+    writeMark(disk, dataDir, { ...mark, stage: "moving" });
+  }
+  for (const part of parts) {
+    const names = disk.list(dataDir + part).filter((name) => part !== "" || isOfNode(name));
+    disk.createFolder(target + part, "private");
+    for (const name of names) disk.rename(`${dataDir}${part}/${name}`, `${target}${part}/${name}`);
+    disk.syncFolder(target + part);
+    if (disk.exists(dataDir + part)) disk.syncFolder(dataDir + part);
+  }
+  if (mark.isSpare === true) replaceFile(disk, target, spareName, emptyBytes);
+  const done: RejoinMark = { ...mark, stage: "empty" };
+  writeMark(disk, dataDir, done);
+  return done;
+}
+
+/** Deletes the folders whose content all other voters held when they were set aside. Returns their paths. */
+export function deleteSpareFolders(disk: Disk, dataDir: string): string[] {
+  const paths = [learnerFolder, voterFolder]
+    .map((name) => `${dataDir}/${name}`)
+    .filter((path) => disk.exists(`${path}/${spareName}`));
+  for (const path of paths) clear(disk, path);
+  return paths;
+}
+
+/** Other files in the data folder, such as an audit log or a key, are not the node's. */
+function isOfNode(name: string): boolean {
+  return /^(identity|boots|admitted|condemned|condemned-boots)(\.new)?$/.test(name);
+}
+
+function clear(disk: Disk, folder: string): void {
+  for (const part of parts) {
+    const names = disk.list(folder + part);
+    for (const name of names) disk.remove(`${folder}${part}/${name}`);
+    if (names.length > 0) disk.syncFolder(folder + part);
+  }
+}

@@ -1,0 +1,135 @@
+import type { LogLevel } from "../config/config.ts";
+import type { Clock, Timer } from "../env/clock.ts";
+import { codeOf } from "../env/error-code.ts";
+import { ColdRead } from "../lib/cold-read.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { Progress } from "../lib/examination.ts";
+import type { FileScrub } from "../lib/file-scrub.ts";
+
+export interface ScrubOptions {
+  readonly clock: Clock;
+  /** The time from the end of one pass to the next. 0 means that only a person starts one. */
+  readonly everyMs: number;
+  /** From 0 to 1. It spreads the first passes of the members. */
+  readonly phase: number;
+  readonly files: () => FileScrub[];
+  readonly damaged: (error: KvraftError) => void;
+  readonly log: (level: LogLevel, line: string) => void;
+}
+
+interface Pass {
+  readonly files: FileScrub[];
+  readonly pauseMs: number;
+  readonly total: number;
+  /** The bytes of the files that are done, and those checked in the next one. */
+  doneBytes: number;
+  partBytes: number;
+  damage: KvraftError | undefined;
+}
+
+/** The pauses between steps. They give about 16 MB/s, and 100 MB/s when a person waits. */
+const pausesMs = { due: 8, asked: 1 };
+/** The first pass begins within this time, so that a server that is restarted every night is checked too. */
+const firstMsMax = 3_600_000;
+/** A pass that has failed for another reason than damage is tried again after this time. */
+const retryMs = 60_000;
+
+/** Reads all files of a running node in small steps, to find damage while the other members still have sound copies. */
+export class Scrub {
+  /** The number of complete passes. */
+  passes = 0;
+  /** The first damage that the present pass has found, or else the last complete one. */
+  damage: KvraftError | undefined;
+  readonly #options: ScrubOptions;
+  #pass: Pass | undefined;
+  #timer: Timer | undefined;
+  #endedMs: number;
+  #dueMs: number;
+
+  constructor(options: ScrubOptions) {
+    this.#options = options;
+    this.#endedMs = options.clock.monotonicMs();
+    this.#dueMs = this.#endedMs + (Math.min(options.everyMs, firstMsMax) * (1 + options.phase)) / 2;
+  }
+
+  /** The time since the end of the last complete pass, or else since the start of the node. */
+  get ageMs(): number {
+    return this.#options.clock.monotonicMs() - this.#endedMs;
+  }
+
+  /** Undefined between passes. */
+  get progress(): Progress | undefined {
+    const pass = this.#pass;
+    return pass && { done: Math.min(pass.total, pass.doneBytes + pass.partBytes), total: pass.total };
+  }
+
+  /** Called several times a second. */
+  check(): void {
+    const { clock, everyMs } = this.#options;
+    if (everyMs > 0 && this.#pass === undefined && clock.monotonicMs() >= this.#dueMs) this.begin("due");
+  }
+
+  /** Begins a pass. One that is under way is dropped, because its first files may have been damaged since. */
+  begin(why: keyof typeof pausesMs): void {
+    this.stop();
+    const files = this.#options.files().reverse();
+    const total = files.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.#pass = { files, total, pauseMs: pausesMs[why], doneBytes: 0, partBytes: 0, damage: undefined };
+    this.#later(this.#pass);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#pass?.files.at(-1)?.steps.return();
+    this.#pass = undefined;
+  }
+
+  #later(pass: Pass): void {
+    if (pass === this.#pass) this.#timer = this.#options.clock.after(pass.pauseMs, () => this.#step(pass));
+  }
+
+  #step(pass: Pass): void {
+    if (pass !== this.#pass) return;
+    const file = pass.files.at(-1);
+    if (file === undefined) return this.#end(pass);
+    let step: IteratorResult<number | ColdRead, void>;
+    try {
+      step = file.isLive() ? file.steps.next() : file.steps.return();
+    } catch (error) {
+      if (!(error instanceof KvraftError)) throw error;
+      this.#failed(pass, error);
+      return this.#later(pass);
+    }
+    if (step.value instanceof ColdRead) return step.value.whenFetched(() => this.#step(pass));
+    if (step.done === true) {
+      pass.files.pop();
+      pass.doneBytes += file.bytes;
+    }
+    pass.partBytes = step.done === true ? 0 : pass.partBytes + step.value;
+    this.#later(pass);
+  }
+
+  #failed(pass: Pass, error: KvraftError): void {
+    const { clock, log, damaged } = this.#options;
+    if (error.code === "IO_ERROR" && !["EIO", "ENOENT"].includes(codeOf(error.cause) ?? "")) {
+      log("warn", `The scrub cannot go on, and begins anew in a minute: ${error.message}`);
+      this.#dueMs = clock.monotonicMs() + retryMs;
+      return this.stop();
+    }
+    const damage = new KvraftError("CORRUPTION", `The scrub has found damage: ${error.message}`, {
+      cause: error,
+    });
+    this.damage = pass.damage ??= damage;
+    damaged(damage);
+  }
+
+  #end({ damage, total }: Pass): void {
+    const { clock, everyMs, log } = this.#options;
+    this.#pass = undefined;
+    this.damage = damage;
+    this.passes++;
+    this.#endedMs = clock.monotonicMs();
+    this.#dueMs = this.#endedMs + everyMs;
+    if (damage === undefined) log("info", `the scrub has checked ${total} bytes, and found no damage`);
+  }
+}

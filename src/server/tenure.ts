@@ -1,0 +1,514 @@
+import type { LogLevel, ServerConfig } from "../config/config.ts";
+import type { Timer } from "../env/clock.ts";
+import type { DiskLock } from "../env/disk/disk.ts";
+import type { Env } from "../env/env.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
+import { type Address, placeOf } from "../lib/address.ts";
+import { KvraftError, LostFolder, messageOf } from "../lib/error.ts";
+import type { NodeId } from "../raft/types.ts";
+import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
+import {
+  aloneIdentity,
+  type FolderIdentity,
+  type Identity,
+  readIdentity,
+} from "../replica/folder/identity.ts";
+import { newId } from "../replica/folder/ids.ts";
+import {
+  deleteSpareFolders,
+  finishSettingAside,
+  learnerFolder,
+  type RejoinMark,
+  removeMark,
+  voterFolder,
+  writeMark,
+} from "../replica/folder/set-aside.ts";
+import { ownServer } from "../replica/members/profile.ts";
+import { nameOf, predecessorOf } from "../replica/members/succession.ts";
+import { noId } from "../rpc/hello.ts";
+import { answerFormed, Formation } from "./formation.ts";
+import type { FormReply, FormRequest } from "./formation-messages.ts";
+import { type Joined, Joining, type JoiningOptions } from "./joining.ts";
+import type { Node, NodeOptions } from "./node.ts";
+
+export interface TenureOptions {
+  readonly env: Env;
+  readonly config: ServerConfig;
+  readonly level: FeatureLevel;
+  readonly join: Address | undefined;
+  readonly log: (level: LogLevel, line: string) => void;
+  readonly makeNode: (own: Pick<NodeOptions, "identity" | "folder" | "failed" | "retired">) => Node;
+  /** Called when clients, and perhaps peers, must connect anew, because another node or none answers them now. */
+  readonly changed: (why: string, who: "clients" | "all") => void;
+  /** Called when the server cannot go on. */
+  readonly failed: (error: KvraftError) => void;
+}
+
+/** A data folder that was removed is opened again after this many ms. Its removal may still be under way. */
+const reopenAfterMs = 1_000;
+/** An empty folder that cannot join the cluster that it has found searches anew after this many ms. That one may be gone. */
+const searchAgainMs = 10_000;
+
+/**
+ * The data folder of a server, and the way from it to a running node.
+ *
+ *     an empty folder --> Formation or Joining --> Node
+ *     with `rejoin`: a damaged folder --> Joining asks for the permit --> set aside --> Joining --> Node, as a learner first
+ *
+ * A node that finds damage while it runs keeps running while it asks for the permit.
+ */
+export class Tenure {
+  node: Node | undefined;
+  readonly #options: TenureOptions;
+  #lock: DiskLock;
+  /** Undefined while the folder is lost. */
+  #folder: DataFolder | undefined;
+  /** What the server says of itself while it has no folder. */
+  readonly #standIn: Identity;
+  #mark: RejoinMark | undefined;
+  /** Why `#open` has not opened the folder. */
+  #loss: KvraftError | undefined;
+  #formation: Formation | undefined;
+  #joining: Joining | undefined;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  /** Locks and opens the folder. Throws a KvraftError if it cannot be used. */
+  constructor(options: TenureOptions) {
+    const { env, config } = options;
+    this.#options = options;
+    this.#lock = lockFolder(env, config.dataDir);
+    this.#standIn = aloneIdentity(config.me, (config.rejoin === undefined ? noId : newId(env)) as NodeId);
+    try {
+      this.#withRoom(() => this.#open());
+    } catch (error) {
+      this.#lock.release();
+      throw error;
+    }
+  }
+
+  get identity(): Identity {
+    return this.node?.replica.identity ?? this.#folder?.identity ?? this.#standIn;
+  }
+
+  get bootId(): string {
+    return this.#folder?.boots.boot.id ?? this.#standIn.nodeId;
+  }
+
+  /** The node, unless it has retired. */
+  get servingNode(): Node | undefined {
+    return this.node?.replica.driver.isRetired === true ? undefined : this.node;
+  }
+
+  /** An error if the data folder was removed or replaced. */
+  get whyGone(): KvraftError | undefined {
+    return this.#folder?.whyGone;
+  }
+
+  /** `stage`, with the last refusal of another server. */
+  get problem(): string | undefined {
+    const { stage } = this;
+    return stage !== undefined && this.#joining?.obstacle ? `${stage}: ${this.#joining.obstacle}` : stage;
+  }
+
+  /** Says how far a rejoin has got; undefined if none is under way. The text names no file, because anybody may read it. */
+  get stage(): string | undefined {
+    if (this.#options.config.rejoin === undefined) return undefined;
+    const node = this.servingNode;
+    if (node !== undefined) {
+      const members = node.replica.members.inForce;
+      const predecessor = predecessorOf(
+        members,
+        members.list.find(({ nodeId }) => nodeId === this.identity.nodeId),
+      );
+      return (
+        predecessor &&
+        `This server has rejoined, and replaces ${nameOf(predecessor)} when it has caught up and that member is silent`
+      );
+    }
+    if (this.#formation !== undefined)
+      return `This server waits for ${this.#formation.obstacle || "the other servers"}`;
+    return this.#folder === undefined || this.node !== undefined
+      ? "The data folder is damaged or outdated, and this server waits for the permit to set it aside"
+      : "This server waits to rejoin its cluster, which needs a majority of the voters";
+  }
+
+  /** Starts what the folder needs. Throws a KvraftError if its node cannot start. */
+  begin(): void {
+    const { config, join, log } = this.#options;
+    if (config.rejoin !== undefined && config.servers.length < 3 && join === undefined)
+      log(
+        "warn",
+        "With rejoin, a lost folder is replaced only by a majority of the other voters, so list at least three servers",
+      );
+    this.#begin();
+  }
+
+  /** Called for each request of `kvraft form`. */
+  allowFormation(): void {
+    this.#formation?.allow();
+  }
+
+  /** Answers a server that wants to form a cluster. Throws a KvraftError if its proposal cannot be saved. */
+  formReply(request: FormRequest): FormReply {
+    const { config, level } = this.#options;
+    if (this.#formation !== undefined) return this.#formation.answer(request);
+    const reply = answerFormed(config.servers, this.identity, level, request);
+    const problem = this.node === undefined ? this.stage : undefined;
+    return problem === undefined ? reply : { ...reply, accepted: false, text: problem };
+  }
+
+  /** Handles an error that ends the present node. The server ends too, unless a rejoin can mend the cause. */
+  fail(error: KvraftError): void {
+    const { config, failed } = this.#options;
+    if (this.#isStopped || config.rejoin === undefined || this.#others.length === 0) return failed(error);
+    if (this.whyGone !== undefined) return this.#beginAnew();
+    if (this.#makesRoom(error)) {
+      this.#leave();
+      return this.#orFail(() => this.#reopen());
+    }
+    if (!isLoss(error) || this.node === undefined) return failed(error);
+    if (error.code === "CORRUPTION") this.#note("unusable", error);
+    this.#leave();
+    this.#askPermit(error);
+  }
+
+  /** Ends all asking and waiting. The caller stops the node. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#stopAsking();
+  }
+
+  /** Closes the folder, and releases its lock. */
+  close(isInOrder: boolean): void {
+    try {
+      this.#folder?.close(isInOrder);
+    } finally {
+      this.#lock.release();
+    }
+  }
+
+  /** The servers that may know the cluster. */
+  get #others(): Address[] {
+    const { config, join } = this.#options;
+    const all = [
+      ...(join === undefined ? [] : [join]),
+      ...config.servers,
+      ...(this.node?.replica.addresses.clientAddresses ?? []),
+    ];
+    return all.filter((address) => placeOf(address) !== placeOf(config.servers[config.me]!));
+  }
+
+  #open(): void {
+    const { env, config, join, level, log } = this.#options;
+    this.#mark = finishSettingAside(env.disk, config.dataDir);
+    try {
+      if (config.rejoin !== undefined && this.#mark?.stage === "unusable")
+        throw new KvraftError("CORRUPTION", this.#mark.why);
+      this.#folder = openDataFolder(env, config, join !== undefined, (line) => log("warn", line), level);
+    } catch (error) {
+      this.#loss = this.#asLoss(error);
+    }
+  }
+
+  /** Returns the error if a rejoin can mend its cause, and throws it otherwise. */
+  #asLoss(error: unknown): KvraftError {
+    if (this.#options.config.rejoin === undefined || this.#others.length === 0 || !isLoss(error)) throw error;
+    // A folder that was prepared from a backup has no member to replace.
+    const old = this.#oldIdentity;
+    if (old?.origin !== undefined && old.state !== "formed") throw error;
+    return error;
+  }
+
+  get #oldIdentity(): FolderIdentity | undefined {
+    try {
+      return readIdentity(this.#options.env.disk, this.#options.config.dataDir);
+    } catch (error) {
+      if (isLoss(error)) return undefined;
+      throw error;
+    }
+  }
+
+  #begin(): void {
+    const { config, join } = this.#options;
+    const identity = this.#folder?.identity;
+    if (identity === undefined) return this.#askPermit(this.#loss!);
+    if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity);
+    else if (config.rejoin !== undefined && this.#mark?.stage === "empty") this.#join(this.#mark.clusterId);
+    else if (join === undefined) this.#form();
+    else this.#join(undefined);
+  }
+
+  #reopen(): void {
+    this.#withRoom(() => this.#open());
+    this.#begin();
+  }
+
+  #beginAnew(): void {
+    const { config, env, log } = this.#options;
+    log(
+      "error",
+      `"${config.dataDir}" was removed, moved or replaced: this server begins anew with what is there now`,
+    );
+    this.#leave();
+    this.#timer = env.clock.after(reopenAfterMs, () =>
+      this.#orFail(() => {
+        this.#lock.release();
+        this.#lock = { release() {} };
+        this.#lock = lockFolder(env, config.dataDir);
+        this.#reopen();
+      }),
+    );
+  }
+
+  /** Runs `work`. If the disk is full, deletes the old folders that nobody needs, and runs it again. */
+  #withRoom(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      if (!this.#makesRoom(error)) throw error;
+      work();
+    }
+  }
+
+  /** Returns whether `error` says that the disk is full, and folders that were set aside could be deleted. */
+  #makesRoom(error: unknown): boolean {
+    const { env, config, log } = this.#options;
+    if (!(error instanceof KvraftError && error.code === "NO_SPACE")) return false;
+    const paths = deleteSpareFolders(env.disk, config.dataDir);
+    for (const path of paths)
+      log(
+        "warn",
+        `Deleted the files in "${path}", because the disk is full; all other voters have their content`,
+      );
+    return paths.length > 0;
+  }
+
+  #startNode(identity: Identity): void {
+    const { env, config, makeNode, changed } = this.#options;
+    const folder = this.#folder!;
+    // An earlier node may still report something.
+    const whileOwn = (run: (error: KvraftError) => void) => (error: KvraftError) => {
+      if (this.#folder === folder) run(error);
+    };
+    try {
+      this.node = makeNode({
+        identity,
+        folder,
+        failed: whileOwn((error) => this.fail(error)),
+        retired: whileOwn((error) => this.#retired(error)),
+      });
+    } catch (error) {
+      const loss = this.#asLoss(error);
+      this.#leave();
+      return this.#askPermit(loss);
+    }
+    if (this.#mark?.stage === "retired" && this.#mark.oldId === identity.nodeId)
+      this.node.replica.metDamage(new KvraftError("CORRUPTION", this.#mark.why));
+    else if (this.#mark !== undefined) removeMark(env.disk, config.dataDir);
+    // When clients connect again, the handshake gives them the cluster id and the members.
+    changed("the server is a member of a cluster now", "clients");
+  }
+
+  #form(): void {
+    const { env, config, level, log } = this.#options;
+    const folder = this.#folder!;
+    const formation = new Formation({
+      env,
+      folder: config.dataDir,
+      servers: config.servers,
+      identity: folder.identity,
+      // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
+      level: Math.min(level, config.levelMax ?? level),
+      newId: () => newId(env),
+      log: (line) => log("info", line),
+      bootstrap: (identity, done) => folder.bootstrap(identity, done),
+      found:
+        config.rejoin &&
+        ((clusterId) => {
+          this.#join(clusterId);
+          this.#timer = env.clock.after(searchAgainMs, () => this.#form());
+        }),
+    });
+    this.#stopAsking();
+    this.#formation = formation;
+    this.#when(
+      formation.run(),
+      () => this.#formation === formation,
+      (identity) => {
+        log("info", `the cluster ${identity.clusterId} is formed`);
+        this.#startNode(identity);
+      },
+    );
+  }
+
+  #join(clusterId: string | undefined): void {
+    const { config, join, log } = this.#options;
+    const oldId = this.#mark?.stage === "empty" ? this.#mark.oldId : noId;
+    const rejoin = config.rejoin && { ...config.rejoin, oldId, mayBeNew: clusterId === undefined };
+    const isOwn = join !== undefined && placeOf(join) === placeOf(config.servers[config.me]!);
+    const via = join !== undefined && rejoin === undefined && !isOwn ? [join] : this.#others;
+    if (via.length === 0)
+      throw new KvraftError(
+        "CONFIG",
+        "Cannot join: --join is this server's own address, and the list of servers has no other; name a member",
+      );
+    this.#ask(
+      { via: () => via, nodeId: this.identity.nodeId, rejoin, ...(clusterId && { clusterId }) },
+      ({ clusterId, flags }) => {
+        const identity = this.#folder!.joined(clusterId);
+        const next =
+          flags[0] === 1
+            ? "it replaces its earlier member when it has caught up"
+            : rejoin !== undefined && flags.length === 0
+              ? `the leader is too old to replace its earlier member, so run "kvraft member replace OLD=${identity.nodeId}"`
+              : 'make it a voter with "member add" or "member replace"';
+        log(
+          rejoin === undefined ? "info" : "warn",
+          `this server is a learner of cluster ${clusterId} now; ${next}`,
+        );
+        this.#startNode(identity);
+      },
+    );
+  }
+
+  #retired(error: KvraftError): void {
+    if (this.#isStopped) return;
+    if (this.whyGone !== undefined) return this.#beginAnew();
+    this.#note("retired", error);
+    this.node!.retire();
+    this.#options.changed("a file of this server is damaged", "clients");
+    this.#askPermit(error);
+  }
+
+  /** Marks the folder, so that the next start need not find the damage again. */
+  #note(stage: "retired" | "unusable", { message }: KvraftError): void {
+    const { env, config } = this.#options;
+    const { nodeId, clusterId } = this.identity;
+    try {
+      writeMark(env.disk, config.dataDir, { stage, why: message, oldId: nodeId, clusterId });
+    } catch (error) {
+      if (!(error instanceof KvraftError)) throw error;
+    }
+  }
+
+  #askPermit(loss: KvraftError): void {
+    const { config, log } = this.#options;
+    const why = loss.message.replace(/[;.] (replace this node|To use this server again).*/is, "");
+    log(
+      "error",
+      `${why}. This server asks the cluster for the permit to set its data folder aside, and to rejoin`,
+    );
+    this.#orFail(() => {
+      const { nodeId: oldId = noId, clusterId = noId } =
+        this.node?.replica.identity ?? this.#oldIdentity ?? {};
+      const rejoin = { ...config.rejoin!, oldId, mayBeNew: false };
+      const asked = {
+        via: () => this.#others,
+        nodeId: this.identity.nodeId,
+        rejoin,
+        asksPermit: true,
+        clusterId,
+      };
+      const ask = (): void =>
+        this.#ask(asked, ({ clusterId, flags: [wasVoter, allHold] }) => {
+          // The others may have counted on this node for the next permit, if its log has lost its own by now.
+          const own = this.node?.replica.members.inForce.list.find(({ nodeId }) => nodeId === oldId);
+          if (own !== undefined && wasVoter === 1 && own.mayLeave === undefined) return ask();
+          const folder = wasVoter === 1 ? voterFolder : learnerFolder;
+          this.#setAside({ stage: "clearing", why, oldId, clusterId, folder, isSpare: allHold === 1 });
+        });
+      ask();
+    });
+  }
+
+  #setAside(mark: RejoinMark): void {
+    const { env, config, log } = this.#options;
+    if (this.whyGone !== undefined) return this.#beginAnew();
+    this.#leave();
+    try {
+      this.#withRoom(() => writeMark(env.disk, config.dataDir, mark));
+    } catch (error) {
+      // A person has removed the folder while this server waited.
+      if (error instanceof KvraftError && error.code === "NOT_FOUND") return this.#beginAnew();
+      throw error;
+    }
+    log(
+      "warn",
+      `Setting the files of node ${mark.oldId} aside, in "${config.dataDir}/${mark.folder}"; delete them when ` +
+        "the cluster is healthy",
+    );
+    this.#reopen();
+  }
+
+  #ask(
+    asked: Omit<JoiningOptions, "env" | "address" | "level" | "log">,
+    answered: (joined: Joined) => void,
+  ): void {
+    const { env, config, level, log } = this.#options;
+    this.#stopAsking();
+    const joining = new Joining({
+      ...asked,
+      env,
+      address: ownServer(config),
+      level,
+      log: (line) => log("info", line),
+    });
+    this.#joining = joining;
+    this.#when(joining.run(), () => this.#joining === joining, answered);
+  }
+
+  #when<Outcome>(outcome: Promise<Outcome>, isWanted: () => boolean, next: (outcome: Outcome) => void): void {
+    outcome
+      .then((given) => {
+        if (!isWanted()) return;
+        this.#stopAsking();
+        next(given);
+      })
+      .catch((error: unknown) => this.#options.failed(asKvraftError(error)));
+  }
+
+  #orFail(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.#options.failed(asKvraftError(error));
+    }
+  }
+
+  #stopAsking(): void {
+    this.#timer?.cancel();
+    this.#formation?.stop();
+    this.#joining?.stop();
+    this.#formation = this.#joining = undefined;
+  }
+
+  /** Stops the node, and closes the folder without writing to it. */
+  #leave(): void {
+    const [node, folder] = [this.node, this.#folder];
+    this.#stopAsking();
+    this.node = this.#folder = undefined;
+    node?.abandon();
+    folder?.close(false);
+    this.#options.changed("this server has lost its data folder", "all");
+  }
+}
+
+function isLoss(error: unknown): error is KvraftError {
+  return error instanceof LostFolder || (error instanceof KvraftError && error.code === "CORRUPTION");
+}
+
+function lockFolder(env: Env, folder: string): DiskLock {
+  env.disk.createFolder(folder, "private");
+  const lock = env.disk.lock(`${folder}/LOCK`);
+  if (lock !== undefined) return lock;
+  throw new KvraftError(
+    "LOCKED",
+    `Cannot open "${folder}": the folder is locked by another process; stop it, or choose another dataDir`,
+  );
+}
+
+export function asKvraftError(error: unknown): KvraftError {
+  if (error instanceof KvraftError) return error;
+  throw new Error(messageOf(error), { cause: error });
+}

@@ -1,0 +1,77 @@
+import { cpSync, existsSync, renameSync } from "node:fs";
+import type { Prng } from "../../../src/env/prng.ts";
+import { awaitRepaired, damageLog, damageManifest, damageTables, wipe } from "../../e2e/folder-losses.ts";
+import { until } from "../../e2e/wait.ts";
+import { namesOf } from "./fault.ts";
+import type { Nodes } from "./nodes.ts";
+import { sleep } from "./sleep.ts";
+
+const repairMsMax = 150_000;
+const kinds = ["wipe", "wipe twice", "tables", "log", "MANIFEST", "old volume"] as const;
+
+/** In a cluster with `rejoin`, loses one folder after the other, beside the other faults. No command repairs it. */
+export class Losses {
+  begun = 0;
+  done = 0;
+  readonly #nodes: Nodes;
+  readonly #prng: Prng;
+  readonly #tell: (line: string) => void;
+
+  constructor(nodes: Nodes, prng: Prng, tell: (line: string) => void) {
+    this.#nodes = nodes;
+    this.#prng = prng;
+    this.#tell = tell;
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const nodes = this.#nodes;
+    while (!signal.aborted) {
+      const victim = this.#prng.pick(nodes.members);
+      const oldId = (await nodes.cluster.status())[victim].nodeId;
+      const kind = this.#prng.pick(kinds);
+      if (oldId === undefined || !(await this.#lose(victim, kind))) {
+        await sleep(100, signal);
+        continue;
+      }
+      this.begun++;
+      this.#tell(`lose a folder, ${kind}: ${namesOf([victim])}`);
+      await sleep(this.#prng.int(100, 1500), signal);
+      if (kind === "wipe twice") await this.#lose(victim, "wipe");
+      await this.#awaitReplaced(victim, oldId, kind === "tables");
+      this.done++;
+    }
+    await awaitRepaired(nodes.cluster, repairMsMax);
+  }
+
+  async #lose(victim: number, kind: (typeof kinds)[number]): Promise<boolean> {
+    const nodes = this.#nodes;
+    const folder = nodes.cluster.dataDir(victim);
+    const volume = `${folder}-old`;
+    if ((kind === "old volume" && !existsSync(volume)) || !nodes.take([victim])) return false;
+    await nodes.kill(victim);
+    if (kind === "wipe twice") {
+      wipe(volume);
+      cpSync(folder, volume, { recursive: true });
+    }
+    if (kind === "tables") damageTables(folder);
+    else if (kind === "log") damageLog(folder);
+    else if (kind === "MANIFEST") damageManifest(folder);
+    else wipe(folder);
+    if (kind === "old volume") renameSync(volume, folder);
+    nodes.start(victim);
+    nodes.giveBack([victim]);
+    return true;
+  }
+
+  /** Waits until a leader has applied the removal of the old member. A node without tables has suffered nothing. */
+  async #awaitReplaced(victim: number, oldId: string, mayBeSound: boolean): Promise<void> {
+    const { cluster } = this.#nodes;
+    const isReplaced = async () => {
+      const own = (await cluster.status())[victim];
+      if (own.memberCount !== cluster.ports.length || (own.problems ?? own.behind) !== undefined)
+        return false;
+      return own.nodeId !== oldId || (mayBeSound && (own.scrubs ?? 0) > 0);
+    };
+    await until(`${oldId} is replaced`, isReplaced, repairMsMax, () => cluster.logOf(victim).slice(-3000));
+  }
+}

@@ -1,0 +1,20 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A rejoining server becomes a voter before it has the state.",
+  edits: [
+    {
+      file: "src/native/members/successions.ts",
+      from: `    if (clock.monotonicMs() - silence.sinceMs < silenceMs()) return false;
+`,
+      to: ``,
+    },
+    {
+      file: "src/native/members/successions.ts",
+      from: `    return hasCaughtUp && hasMajority && isReached(nodeId);`,
+      to: `    return hasMajority;`,
+    },
+  ],
+  losses: ["wipe"],
+  runsMax: 30,
+};

@@ -1,0 +1,23 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A second damaged member may set its folder aside before the first one is replaced.",
+  edits: [
+    {
+      file: "src/native/members/successions.ts",
+      from: `    const text = this.#whyNoPermit(place);
+`,
+      to: `    const text = undefined;
+    if (members().list.some((other) => other.mayLeave && other !== place)) return grant(true, false);
+`,
+    },
+    {
+      file: "src/server/tenure.ts",
+      from: `          if (own !== undefined && wasVoter === 1 && own.mayLeave === undefined) return ask();
+`,
+      to: ``,
+    },
+  ],
+  losses: ["two-rots"],
+  runsMax: 30,
+};
