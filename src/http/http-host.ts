@@ -33,7 +33,7 @@ interface ServerGateway {
   /** A revision that the cluster has certainly reached. */
   readonly revision: number;
   /** How much this member holds. Undefined while the server belongs to no cluster. */
-  readonly size: { readonly dataBytes: number } | undefined;
+  readonly size: { readonly dataBytes: number; readonly keys?: number | undefined } | undefined;
   /** By how many ms the data of this member may be out of date. Undefined if that is unknown. */
   readonly ageMs: number | undefined;
   /** About when a revision was written, in ms since 1970. Undefined if this member's history does not have it. */

@@ -96,10 +96,10 @@ export class Gateway {
     return this.#node()?.replica.machine.revision ?? 0;
   }
 
-  /** How much this node holds. All numbers come from memory. Undefined while the server belongs to no cluster. */
-  get size(): { readonly dataBytes: number } | undefined {
+  /** How much this node holds. Undefined while the server belongs to no cluster. */
+  get size(): { readonly dataBytes: number; readonly keys?: number | undefined } | undefined {
     const replica = this.#node()?.replica;
-    return replica && { dataBytes: replica.quota.usedBytes };
+    return replica && { dataBytes: replica.quota.usedBytes, keys: replica.keyCount.ask() };
   }
 
   /** By how many ms this node's copy of the state may be out of date. Undefined if that is unknown. */

@@ -63,6 +63,7 @@ function Summary({ status, held }: { status: Status; held: Size }) {
       <Facts
         of={{
           Leader: nameOf(leader),
+          Keys: count(held.keys),
           "Size on disk": size(held.dataBytes),
           Revision: count(revision),
           Term: count(term),

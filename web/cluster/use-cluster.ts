@@ -12,6 +12,7 @@ const everyMs = 1_000;
 /** How much the server of the console holds. */
 export interface Size {
   readonly dataBytes?: number;
+  readonly keys?: number;
 }
 
 export type Cluster = Loaded<

@@ -89,7 +89,7 @@ export const schemas = {
       refusals: whole,
       latency: open({ boundsMs: listOf(Type.Number()), counts: listOf(whole) }),
     },
-    { dataBytes: whole },
+    { dataBytes: whole, keys: whole },
   ),
   Auth: open({ usersOn: truth, writesAllowed: truth }, { user: text }),
   Login: closed({ user: text, password: text }),

@@ -139,7 +139,12 @@ function writeStore(out: Exposition, { store }: Replica): void {
   );
 }
 
-function writeState(out: Exposition, { replica: { machine }, service: { watches } }: Node): void {
+function writeState(out: Exposition, { replica: { machine, keyCount }, service: { watches } }: Node): void {
+  out.gauge(
+    "keys",
+    "The number of keys. A large database is counted in the background, so it may be old.",
+    keyCount.ask(),
+  );
   out.gauge("level", "The feature level of the cluster.", machine.featureLevel);
   out.gauge("revision", "The revision of the database.", machine.revision);
   out.gauge("compact_revision", "History before this revision is gone.", machine.compactRevision);

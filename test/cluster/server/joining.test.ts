@@ -73,6 +73,7 @@ test("a joining server also asks servers that it learns of meanwhile", async () 
   void world
     .join({ host: "127.0.0.1", port: 2 }, () => [...known])
     .run()
+    .then(({ clusterId }) => clusterId)
     .then((found) => (clusterOf = found));
   await world.run(2000);
   expect(clusterOf).toBe("");
@@ -89,6 +90,7 @@ test("a leader whose listed address is old asks itself to change it", async () =
   void world
     .join(own.address, () => [other.address])
     .run()
+    .then(({ clusterId }) => clusterId)
     .then((found) => (clusterOf = found));
   await world.run(2000);
   expect([clusterOf, own.asked, other.asked]).toEqual([clusterId, 1, 1]);
@@ -102,6 +104,7 @@ test("a server at the former address of the leader that is sent to itself asks t
   void world
     .join(own.address, () => [other.address, leader.address])
     .run()
+    .then(({ clusterId }) => clusterId)
     .then((found) => (clusterOf = found));
   await world.run(5000);
   expect(clusterOf).toBe(clusterId);

@@ -86,6 +86,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
   test("shows members with role, lag and health, and charts of the requests", async () => {
     await page.goto(url + consolePages.cluster[0]);
     await see("3 of 3 healthy", "header");
+    await see(/Keys\d/, ".summary");
     await see(/Size on disk[1-9][\d.,]* (B|KiB|MiB)/, ".summary");
     await see(/leaderHealthy0/, "tr");
     await see(/followerHealthy0/, "tr");

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { toHex } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
+import { readU32 } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import {
@@ -101,7 +102,7 @@ test("an identity of a newer format is refused with that reason", () => {
   bytes[4] = 9;
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(
     bytes.length - 4,
-    crc32(bytes.subarray(0, -4), 0),
+    crc32(bytes.subarray(0, -4), readU32(bytes, 0)),
     true,
   );
   disk.damage("data/identity", bytes);
