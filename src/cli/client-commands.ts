@@ -11,6 +11,7 @@ import { historyCommand } from "./kv/history.ts";
 import { incrementCommand } from "./kv/increment.ts";
 import { listCommand } from "./kv/list.ts";
 import { putCommand } from "./kv/put.ts";
+import { rollbackCommand } from "./kv/rollback.ts";
 import { ttlCommand } from "./kv/ttl.ts";
 import { leaderTransferCommand } from "./leader/transfer.ts";
 import { leaseGrantCommand } from "./lease/grant.ts";
@@ -42,6 +43,7 @@ export const keyCommands: readonly Command[] = [
   casCommand,
   txnCommand,
   historyCommand,
+  rollbackCommand,
   watchCommand,
   compactCommand,
   exportCommand,

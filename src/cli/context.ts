@@ -105,6 +105,7 @@ export type Client = Pick<
   | "elect"
   | "observe"
   | "compact"
+  | "revisionBefore"
   | "status"
   | "allowFormation"
   | "scrub"

@@ -1,10 +1,11 @@
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
+import { method } from "../rpc/method.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
 import { bytesOf, type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
 import { givesLifetime } from "./arguments/given-lifetime.ts";
-import { checkI64, checkRevision } from "./arguments/given-numbers.ts";
+import { checkI64, checkRevision, checkWhole } from "./arguments/given-numbers.ts";
 import { type GivenRange, isRange, keyOf, rangeToDelete } from "./arguments/given-range.ts";
 import { checkOptions, optionsOf, refusalOf } from "./arguments/unknown-options.ts";
 import {
@@ -15,8 +16,10 @@ import {
   type WriteOptions,
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
+import { attemptTimeoutMs } from "./client-limits.ts";
 import { jsonOf, parseJson } from "./json-values.ts";
-import { KVError } from "./kv-error.ts";
+import { hasCode, KVError } from "./kv-error.ts";
+import type { LeaderRequest } from "./leader/leader-call.ts";
 import {
   type RangeOptions,
   RangeReads,
@@ -355,6 +358,38 @@ export class KeyClient {
     checkOptions("compact the history", options, optionsOf.compact);
     const change = { type: "compact", revision: checkRevision(revision) } as const;
     return this.#core.send("compact the history", change, (payload) => payload.varint(), options);
+  }
+
+  /**
+   * Returns the revision that was current `ageMs` ago by the cluster's clock, or one of the second after that. One server
+   * answers from its own history, so one that lags gives an older revision. Rejects as `get` does, and with the code
+   * `ErrCompacted` if the history is not that long.
+   *
+   * @example
+   * await client.get("a", { revision: await client.revisionBefore(600_000) });
+   */
+  async revisionBefore(ageMs: number, options: CallOptions = {}): Promise<number> {
+    const name = "find the revision of that time";
+    checkOptions(name, options, optionsOf.call);
+    checkWhole("ageMs", ageMs, 0);
+    const request: LeaderRequest<number> = {
+      name,
+      method: method.revisionBefore,
+      attemptMs: attemptTimeoutMs,
+      write: (body) => body.varint(ageMs),
+      read: (payload) => payload.varint(),
+    };
+    try {
+      return (await this.#core.calls.call(request, timeoutOf(options, this.#core.timeoutMs), options.signal))
+        .payload;
+    } catch (error) {
+      if (!hasCode(error, "NoKeyValue")) throw error;
+      throw new KVError(
+        "refused",
+        "ErrLevel",
+        `Cannot ${name}: a server is older than version 0.6.0; give a revision`,
+      );
+    }
   }
 
   #read<T>(

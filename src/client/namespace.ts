@@ -32,7 +32,7 @@ type WholeClient = KeyClient &
  * The keys with one prefix. Each method is that of `KVClient`, but adds the prefix to the keys, ranges and lock names that
  * it takes, and removes it from the keys that it returns. Only `lock.key` is the whole key, so `whileHeld` works everywhere.
  */
-export class Namespace implements Omit<KeyClient, "compact"> {
+export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> {
   readonly #client: WholeClient;
   readonly #prefix: Bytes;
 

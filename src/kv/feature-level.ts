@@ -30,6 +30,9 @@ export const permitLevel = 5;
 /** From this feature level on, a session keeps the branches of a transaction whose result it has dropped. */
 export const branchesLevel = 5;
 
+/** From this feature level on, the history knows the time of each change to a second, instead of a minute. */
+export const shortRowsLevel = 5;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

@@ -225,6 +225,19 @@ export class StateMachine {
   }
 
   /**
+   * Returns the revision that was current at `wallMs`, or one that followed within the same row of events. Returns undefined
+   * if the history does not reach that far back.
+   */
+  revisionAtWallTime(wallMs: number): number | undefined {
+    const { compactRevision, revision } = this;
+    // Revision 1 is the empty database, which no event has made.
+    return (
+      this.#state.events.lastBegunBy(compactRevision, revision, wallMs) ??
+      (compactRevision === 1 ? 1 : undefined)
+    );
+  }
+
+  /**
    * Returns roughly when `revision` was written, in ms on the cluster's lease clock. `revision` must be between
    * `compactRevision` and the current revision.
    */

@@ -58,13 +58,12 @@ export interface State {
 
 /** Returns the state of an empty database. It does not load anything from `store`. */
 export function emptyState(store: StateStore, supportedLevel: FeatureLevel): State {
-  const clocks = { clockMs: 0, wallOffsetMs: 0 };
+  const clocks = { clockMs: 0, wallOffsetMs: 0, featureLevel: 1 };
   const leases = new LeaseTable(store);
   return Object.assign(clocks, {
     store,
     waits: new DiskWaits(store),
     supportedLevel,
-    featureLevel: 1,
     revision: 1,
     compactRevision: 1,
     boots: new Map(),

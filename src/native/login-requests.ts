@@ -30,6 +30,7 @@ export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestH
 export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.isLeader, "is-leader"],
   [method.status, "status"],
+  [method.revisionBefore, "revision-before"],
   [method.members, "members"],
   [method.changeMembers, "change-members"],
   [method.transferLeader, "transfer-leader"],

@@ -11,6 +11,7 @@ import { ClientRequests } from "./client-requests.ts";
 import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "./connection-info.ts";
 import { DirtyConnections } from "./dirty-connections.ts";
 import type { Forwarder } from "./forwarder.ts";
+import { answerRevisionBefore } from "./history-requests.ts";
 import { LoginRequests } from "./login-requests.ts";
 import { MemberRequests } from "./member-requests.ts";
 import { Replies } from "./replies.ts";
@@ -91,6 +92,7 @@ export class NativeRequests {
       others: (replyTo, reader, head) =>
         logins.dispatch(replyTo, reader, head) ||
         this.#watches.dispatch(replyTo, reader) ||
+        answerRevisionBefore(replica, replies, replyTo, reader) ||
         this.members.dispatch(replyTo, reader, head) ||
         this.snapshots.dispatch(replyTo, reader, head.remainingMs),
       statusJson: options.statusJson,

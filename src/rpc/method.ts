@@ -42,6 +42,7 @@ export const method = {
   permit: 53,
   formCluster: 54,
   scrub: 55,
+  revisionBefore: 56,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */
@@ -86,6 +87,7 @@ const names: { readonly [number: number]: string | undefined } = {
   [method.permit]: "KVServer.Permit",
   [method.formCluster]: "KVServer.FormCluster",
   [method.scrub]: "KVServer.Scrub",
+  [method.revisionBefore]: "KVServer.RevisionBefore",
 };
 
 /**

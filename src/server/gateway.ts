@@ -109,8 +109,8 @@ export class Gateway {
   }
 
   /**
-   * Returns when the row of events with `revision` was begun, in ms since 1970. That is up to a minute before the revision.
-   * Returns undefined if this node's history does not have the revision.
+   * Returns when the row of events with `revision` was begun, in ms since 1970. That is up to a second before the revision,
+   * or a minute below level 5. Returns undefined if this node's history does not have the revision.
    */
   wallTimeOf(revision: number): number | undefined {
     if (revision > this.revision) return undefined;

@@ -4,7 +4,7 @@ import { download } from "../parts/download.ts";
 import { Badge, Card, Facts, PageHead, Problem, Table } from "../parts/layout.tsx";
 import { count, size } from "../quantities.ts";
 import { Chart } from "./chart.tsx";
-import { leaderOf, type Node, nodeHealthOf, progressOf, type Status } from "./health.ts";
+import { backupHealthOf, leaderOf, type Node, nodeHealthOf, progressOf, type Status } from "./health.ts";
 import type { Cluster, Size } from "./use-cluster.ts";
 
 export function ClusterPage({ data, error }: Cluster) {
@@ -58,6 +58,7 @@ function Summary({ status, held }: { status: Status; held: Size }) {
       </p>
     );
   const { revision, term, level, clusterId } = leader;
+  const backup = backupHealthOf(status);
   return (
     <div class="card summary">
       <Facts
@@ -65,6 +66,7 @@ function Summary({ status, held }: { status: Status; held: Size }) {
           Leader: nameOf(leader),
           Keys: count(held.keys),
           "Size on disk": size(held.dataBytes),
+          "Last backup": backup && <Badge tone={backup.tone}>{backup.text}</Badge>,
           Revision: count(revision),
           Term: count(term),
           "Feature level": level,
@@ -83,6 +85,7 @@ function Members({ status }: { status: Status }) {
       <>
         <Badge tone={tone}>{text}</Badge>
         <small>{node.error ?? node.problems?.join("; ")}</small>
+        {node.backup?.problem && <small>The backup failed: {node.backup.problem}</small>}
       </>
     );
   };

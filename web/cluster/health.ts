@@ -1,3 +1,5 @@
+import { duration } from "../quantities.ts";
+
 /** The fields of /v1/status that the console shows. */
 export interface Status {
   readonly self: string;
@@ -22,6 +24,7 @@ export interface Node {
   readonly watches?: number;
   readonly problems?: readonly string[];
   readonly behind?: string;
+  readonly backup?: { everyMs: number; ageMs: number; last?: string; problem?: string };
   readonly followers?: readonly { address?: string; role?: string; state?: string; lag?: number }[];
 }
 
@@ -51,6 +54,18 @@ export function nodeHealthOf(status: Status, node: Node): Health {
   return node.behind || state === "snapshot" || lag > lagEntriesMax
     ? { tone: "warn", text: "Catching up" }
     : { tone: "good", text: "Healthy" };
+}
+
+/** Returns the state of the automatic backups, by the member that knows the newest. Undefined if none has the setting. */
+export function backupHealthOf({ nodes }: Status): Health | undefined {
+  const all = nodes.flatMap(({ backup }) => backup ?? []);
+  if (all.length === 0) return undefined;
+  const [known] = all.filter(({ last }) => last !== undefined).sort((a, b) => a.ageMs - b.ageMs);
+  if (known === undefined) return { tone: "warn", text: "None yet" };
+  const age = `${duration(known.ageMs)} ago`;
+  return known.ageMs > 2 * known.everyMs
+    ? { tone: "warn", text: `${age}, overdue` }
+    : { tone: "good", text: age };
 }
 
 export function healthOf(status: Status | undefined, error: Error | undefined): Health {

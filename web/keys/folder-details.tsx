@@ -6,6 +6,7 @@ import { download } from "../parts/download.ts";
 import { emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { keysText } from "../quantities.ts";
+import { RollbackButton } from "./folder-rollback.tsx";
 import { type Listing, pagesOf, queryOf, rowsMax } from "./listing.ts";
 
 const keysPerPage = 50;
@@ -53,6 +54,7 @@ export function FolderDetails({ prefix, linkOf }: { prefix: string; linkOf: (key
             {exporting.isBusy ? "Exporting…" : "Export"}
           </Button>
         )}
+        {isFolder && <RollbackButton prefix={prefix} />}
         {hasKeys && prefix !== "" && (
           <ChangeButton
             class="danger"
@@ -103,7 +105,7 @@ function DeletionWarning({ prefix }: { prefix: string }) {
   return (
     <p>
       This deletes <b>{total === undefined ? "the keys" : keysText(total)}</b>, including those in deeper
-      folders. You can undo it for one key at a time, as long as the history has the deletion.
+      folders. Roll back undoes it, as long as the history has the deletion.
     </p>
   );
 }

@@ -109,6 +109,6 @@ function withoutContradiction(error: unknown): unknown {
   return new KVError(error.outcome, error.code, error.message.replace(", and nothing was changed", ""));
 }
 
-function isYes(answer: string): boolean {
+export function isYes(answer: string): boolean {
   return ["y", "yes"].includes(answer.trim().toLowerCase());
 }

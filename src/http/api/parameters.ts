@@ -1,5 +1,6 @@
 /** The API's path and query parameters. One table drives both their validation and their OpenAPI description. */
 import { isLeaseId } from "../../client/arguments/given-lifetime.ts";
+import { parseRollbackTarget } from "../../client/writes/rollback.ts";
 import { suggest } from "../../config/suggest.ts";
 import { parseDuration } from "../../config/units.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
@@ -81,12 +82,20 @@ export const parameters = {
   separator: bytes("Keys that have these bytes after the prefix are listed as folders."),
   revision: whole("Reads the database as it was at this revision."),
   from: whole("The first revision whose changes are wanted. Default: the next revision."),
+  to: {
+    description: "A revision, or how long ago, such as 10m.",
+    schema: { type: "string", pattern: `^([1-9][0-9]{0,14}|${duration})$`, examples: ["10m"] },
+    wanted: "a revision, or a duration with a unit, such as 10m",
+    parse: parseRollbackTarget,
+  },
+  previewed: whole("The revision of a dry run. Keys that have changed since then stay as they are."),
+  dryRun: flag("Only shows what would change."),
   limit: whole(`The maximum number of rows. Default: ${listRowsDefault}.`, listRowsMax),
   keys: flag("Lists only the keys."),
   count: flag("Counts the keys of the range instead of listing them."),
   reverse: flag("Lists the highest key first."),
   stale: flag("Reads the data of this member, even without a majority. The newest writes may be missing."),
-  all: flag("Allows an empty prefix, which deletes all keys."),
+  all: flag("Allows an empty prefix, which means all keys."),
   previous: flag("Adds the record that the key had before the change."),
   verbose: flag("Lists the checks that pass, too."),
   check: name("The name of one check.", "leader"),

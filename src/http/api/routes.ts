@@ -10,6 +10,7 @@ import { listRoutes } from "./list-routes.ts";
 import { lockRoutes } from "./lock-routes.ts";
 import { openApiDocument } from "./open-api.ts";
 import { pathPrefixOf } from "./path-prefix.ts";
+import { rollbackRoute } from "./rollback-route.ts";
 import type { Route } from "./route.ts";
 import { userRoutes } from "./user-routes.ts";
 import { watchRoute } from "./watch-route.ts";
@@ -17,6 +18,7 @@ import { watchRoute } from "./watch-route.ts";
 export const routes: readonly Route[] = [
   ...keyRoutes,
   ...listRoutes,
+  rollbackRoute,
   watchRoute,
   ...leaseRoutes,
   ...lockRoutes,

@@ -40,6 +40,13 @@ export const schemas = {
     { folders: keys, next: text, nextQuery: text, count: whole },
   ),
   Deleted: open({ deleted: whole }),
+  Rollback: open({
+    dryRun: truth,
+    to: whole,
+    revision: whole,
+    counts: open({ restore: whole, revert: whole, delete: whole, skip: whole, conflict: whole }),
+    keys: listOf(open({ action: oneOf("restore", "revert", "delete", "skip", "conflict") }, bytes("key"))),
+  }),
   History: open({
     versions: listOf(
       open({ type: oneOf("put", "delete"), revision: whole }, { ...record, time: record.expires }),

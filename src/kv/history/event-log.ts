@@ -1,5 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { shortRowsLevel } from "../feature-level.ts";
 import type { StateStore, StoreIterator } from "../state-store.ts";
 import { type Event, eventsFrom, lastRow, newEventIterator, rowOf } from "./event-reader.ts";
 import {
@@ -28,6 +29,8 @@ const rowRevisionsMax = 64;
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
+/** `rowMsMax` from `shortRowsLevel` on. A rollback to a time is as exact as this. */
+const shortRowMsMax = 1_000;
 /**
  * The approximate limit, in bytes, on the encoded size of one row of events. A row with a single event may be larger. This
  * limit is lower than `rowChangesBytesMax`, because that one counts keys and values, while a row holds only the keys.
@@ -69,7 +72,7 @@ export interface HistoryListener {
 export class EventLog {
   listener: HistoryListener | undefined = undefined;
   readonly #store: StateStore;
-  readonly #clocks: Clocks;
+  readonly #clocks: Clocks & { readonly featureLevel: number };
   /**
    * A buffer that collects the newest events in encoded form. They are written to the store together, under one key, as one
    * "row". After a row is complete, the buffer is empty until the next event.
@@ -90,7 +93,7 @@ export class EventLog {
   /** True if all events in `#row` are written to the store. */
   #isSaved = true;
 
-  constructor(store: StateStore, clocks: Clocks) {
+  constructor(store: StateStore, clocks: Clocks & { readonly featureLevel: number }) {
     this.#store = store;
     this.#clocks = clocks;
   }
@@ -193,6 +196,22 @@ export class EventLog {
     }
   }
 
+  /** Returns the highest revision from `first` to `last` whose row was begun at `wallMs` or earlier. */
+  lastBegunBy(first: number, last: number, wallMs: number): number | undefined {
+    const iterator = newEventIterator(this.#store);
+    let [low, high] = [first, last];
+    try {
+      while (low <= high) {
+        const middle = low + Math.floor((high - low) / 2);
+        if ((this.#rowOf(iterator, middle)?.wallMs ?? Number.POSITIVE_INFINITY) <= wallMs) low = middle + 1;
+        else high = middle - 1;
+      }
+      return high < first ? undefined : high;
+    } finally {
+      iterator.close();
+    }
+  }
+
   /**
    * Yields the events of the revisions from `first` to `last`. `last` must be the last complete one. Events added during the
    * iteration are not included. Throws a KvraftError (CORRUPTION) when the events of a revision are missing.
@@ -223,7 +242,9 @@ export class EventLog {
 
   get #isOld(): boolean {
     const { bytesBefore, timeMs } = this.#head;
-    return this.#bytes - bytesBefore >= rowChangesBytesMax || this.#clocks.clockMs - timeMs >= rowMsMax;
+    const { clockMs, featureLevel } = this.#clocks;
+    const msMax = featureLevel >= shortRowsLevel ? shortRowMsMax : rowMsMax;
+    return this.#bytes - bytesBefore >= rowChangesBytesMax || clockMs - timeMs >= msMax;
   }
 
   #begin(revision: number): void {

@@ -15,6 +15,7 @@ export type PlainRequestType =
   | "index"
   | "large-request"
   | "status"
+  | "revision-before"
   | "members"
   | "list-users"
   | "hash-password"
@@ -74,6 +75,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "index":
     case "large-request":
     case "status":
+    case "revision-before":
     case "members":
       return rights.is("user");
     // A joining server needs no login. It authenticates with the cluster key or with its certificate instead.

@@ -82,6 +82,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   "users-status": "ask whether users are on, and see the own roles",
   join: "join as a server, which the cluster key or peer TLS restricts",
   status: "status of a node",
+  "revision-before": "ask for the revision of some time ago",
   members: "list the members",
   index: "ask for a read index",
   "large-request": "make a node collect over 64 KiB of one request",

@@ -186,6 +186,36 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(await client.count({ prefix: "many" })).toBe(1);
   });
 
+  test("the cluster page tells the age of the last automatic backup", async () => {
+    await using tab = await browser.newPage();
+    await tab.goto(url);
+    await tab
+      .locator(".summary")
+      .filter({ hasText: /Last backup\d+ (s|min) ago/ })
+      .waitFor();
+  });
+
+  test("an emptied folder is rolled back, except for a key that changes after the preview", async () => {
+    await client.put("undo/a", "1");
+    const good = await client.put("undo/b", "2");
+    await client.deleteRange({ prefix: "undo/" });
+    await page.getByRole("searchbox").fill("undo/");
+    await click("Roll back the keys that start with undo/");
+    await page.getByLabel("How long ago, or a revision").fill("soon");
+    await click("Preview");
+    await see("must be a revision, or a duration", "dialog");
+    await page.getByLabel("How long ago, or a revision").fill(`${good}`);
+    await click("Preview");
+    await see("2 to bring back", "dialog");
+    await expectAccessible();
+    await client.put("undo/b", "late");
+    await click("Roll back 2 keys");
+    await see("Left 1 key that changed after the preview", "dialog");
+    await click("Close");
+    expect([await client.get("undo/a"), await client.get("undo/b")]).toEqual(["1", "late"]);
+    await client.deleteRange({ prefix: "undo/" });
+  });
+
   test("the search finds a part of a key in any letter case, and goes on when asked", async () => {
     await page.getByRole("searchbox").fill("DARK");
     await page.locator(".matches").getByRole("link", { name: "config/flags/dark-mode" }).click();

@@ -12,7 +12,12 @@ export async function startExampleCluster() {
     for (const [place, name] of ["alpha", "beta", "gamma"].entries()) config.servers[place].name = name;
     await Bun.write(
       server.configPath,
-      JSON.stringify({ ...config, http: { listen: addresses[at] }, clusterKey: [keyPath] }),
+      JSON.stringify({
+        ...config,
+        http: { listen: addresses[at] },
+        clusterKey: [keyPath],
+        backup: { to: `${cluster.folder}/backups` },
+      }),
     );
     server.start();
   }

@@ -1,0 +1,94 @@
+import { expect, test } from "bun:test";
+import { HttpWorld } from "./http-world.ts";
+
+// Goal: a rollback brings back what was there, and destroys nothing that its preview did not show.
+
+async function start(count = 1) {
+  const world = await HttpWorld.start(count);
+  const client = world.client();
+  const put = (key, value, options = {}) => world.wait(client.put(key, value, options));
+  const all = async () =>
+    Object.fromEntries(
+      (await world.wait(client.scan().toArray())).map((row) => [row.keyText, row.valueText]),
+    );
+  const rollBack = async (query) => (await world.ask(`POST /v1/rollback?${query}`)).json;
+  return { world, client, put, all, rollBack };
+}
+
+test("changed and deleted keys return, new keys go, and what changes after the preview stays", async () => {
+  const { world, client, put, all, rollBack } = await start(3);
+  for (const key of ["o", "p/changed", "p/deleted", "p/late 1", "p/late 2", "p/late 3"])
+    await put(key, "old");
+  const to = await put("p/same", "old");
+  for (const key of ["o", "p/changed", "p/late 1", "p/late 3", "p/new", "p0"]) await put(key, "new");
+  for (const key of ["p/deleted", "p/late 2"]) await world.wait(client.delete(key));
+  await put("p/same", "old");
+  const before = await all();
+  const preview = await rollBack(`prefix=p/&to=${to}&dryRun=1`);
+  expect(preview).toMatchObject({ to, counts: { restore: 2, revert: 3, delete: 1, skip: 0, conflict: 0 } });
+  expect(await all()).toEqual(before);
+
+  for (const key of ["p/late 1", "p/late 2", "p/late 4"]) await put(key, "late");
+  await world.wait(client.delete("p/late 3"));
+  const done = await rollBack(`prefix=p/&to=${to}&previewed=${preview.revision}`);
+  expect(done.counts).toEqual({ restore: 1, revert: 1, delete: 1, skip: 0, conflict: 3 });
+  expect(await all()).toEqual({
+    o: "new",
+    "p/changed": "old",
+    "p/deleted": "old",
+    "p/late 1": "late",
+    "p/late 2": "late",
+    "p/late 4": "late",
+    "p/same": "old",
+    p0: "new",
+  });
+});
+
+test("leases are left alone, and a key gets its old time of expiry back if that is still to come", async () => {
+  const { world, client, put, all, rollBack } = await start();
+  const lease = await world.wait(client.leases.grant({ ttlMs: 600_000 }));
+  await put("released", "lock", { lease });
+  await put("short", "old", { ttlMs: 2_000 });
+  const to = await put("long", "old", { ttlMs: 600_000 });
+  const { expires } = (await world.wait(client.getRecord("long")))!;
+  await world.wait(client.persist("long"));
+  await world.wait(client.delete("released"));
+  await put("held", "lock", { lease });
+  await world.skip(3);
+  expect((await rollBack(`all=1&to=${to}`)).counts).toMatchObject({ revert: 1, skip: 3 });
+  expect(await all()).toEqual({ held: "lock", long: "old" });
+  expect((await world.wait(client.getRecord("long")))!.expires).toBe(expires!);
+});
+
+test("a duration is exact to a second, and one beyond the history is refused", async () => {
+  const { world, client, put, all, rollBack } = await start();
+  await put("a", "first");
+  await world.skip(4);
+  const good = await put("a", "good");
+  await world.skip(4);
+  await put("a", "wrong");
+  await world.skip(1);
+  expect((await rollBack("prefix=a&to=1d&dryRun=1")).to).toBe(1);
+  await world.wait(client.compact(good));
+  expect((await rollBack("prefix=a&to=7s")).error).toMatchObject({
+    code: "ErrCompacted",
+    oldestRevision: good,
+  });
+  expect((await rollBack(`prefix=a&to=${good - 1}`)).error.code).toBe("ErrCompacted");
+  expect((await rollBack("prefix=a&to=99999")).error.code).toBe("ErrFutureRevision");
+  expect((await rollBack("prefix=a&to=3s")).to).toBe(good);
+  expect(await all()).toEqual({ a: "good" });
+  for (const query of ["prefix=a", "to=1", "prefix=a&to=0", "prefix=a&to=3s&previewed=5"])
+    expect(await world.statusOf(`POST /v1/rollback?${query}`)).toBe(400);
+});
+
+test("more keys than one transaction takes come back", async () => {
+  const { world, client, rollBack } = await start();
+  const keys = Array.from({ length: 9_000 }, (_, at) => `k/${at}`);
+  const to = await world.wait(client.batch(keys.map((key) => ({ type: "put", key, value: key }))));
+  await world.wait(client.deleteRange({ prefix: "k/" }));
+  const { counts, keys: shown } = await rollBack(`prefix=k/&to=${to}`);
+  expect([counts.restore, shown.length]).toEqual([9_000, 20]);
+  const records = await world.wait(client.scan().toArray());
+  expect(records.map(({ valueText }) => valueText)).toEqual(keys.toSorted());
+});

@@ -1,0 +1,109 @@
+import { useState } from "preact/hooks";
+import { type Query, request, unreadable } from "../api.ts";
+import { keyIn } from "../byte-text.ts";
+import { Button, Dialog, Field, Form } from "../parts/controls.tsx";
+import { emptyKey, Table } from "../parts/layout.tsx";
+import { keysText } from "../quantities.ts";
+import { queryOf } from "./listing.ts";
+
+const effects = {
+  restore: "comes back",
+  revert: "gets its old value",
+  delete: "is deleted",
+  skip: "stays: it has a lease, or its time to live is over",
+  conflict: "stays: it changed after the preview",
+};
+
+interface Rollback {
+  readonly dryRun: boolean;
+  readonly to: number;
+  readonly revision: number;
+  readonly counts: Record<keyof typeof effects, number>;
+  readonly keys: readonly (Parameters<typeof keyIn>[0] & { readonly action: keyof typeof effects })[];
+}
+
+async function rollBack(prefix: string, query: Query): Promise<Rollback> {
+  const response = await request("POST", "rollback", {
+    query: { ...queryOf(prefix), ...query },
+    signal: null,
+  });
+  return response.json().catch(unreadable);
+}
+
+const changesIn = ({ counts }: Rollback) => counts.restore + counts.revert + counts.delete;
+
+export function RollbackButton({ prefix }: { prefix: string }) {
+  const [isOpen, setOpen] = useState(false);
+  const title = `Roll back the keys that start with ${prefix}`;
+  return (
+    <>
+      <Button writes aria-label={title} onClick={() => setOpen(true)}>
+        Roll back
+      </Button>
+      {isOpen && (
+        <Dialog title={title} close={() => setOpen(false)}>
+          <Steps prefix={prefix} close={() => setOpen(false)} />
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+/** Asks for the time, shows the preview, and then what was done. */
+function Steps({ prefix, close }: { prefix: string; close: () => void }) {
+  const [shown, setShown] = useState<Rollback>();
+  if (shown === undefined)
+    return (
+      <Form
+        key="time"
+        verb="Preview"
+        cancel={close}
+        submit={(field) => rollBack(prefix, { to: field("to").trim(), dryRun: 1 }).then(setShown)}
+      >
+        <Field label="How long ago, or a revision" name="to" defaultValue="10m" required />
+      </Form>
+    );
+  const { dryRun, to, revision, counts, keys } = shown;
+  const count = changesIn(shown);
+  if (!dryRun)
+    return (
+      <Form key="done" verb="Close" submit={async () => close()}>
+        <p role="status">
+          Rolled back {keysText(count)}. To undo that, roll back to revision {revision}.
+          {counts.conflict > 0 && ` Left ${keysText(counts.conflict)} that changed after the preview.`}
+        </p>
+        {counts.conflict > 0 && <Keys keys={keys.filter(({ action }) => action === "conflict")} />}
+      </Form>
+    );
+  const confirm = async () =>
+    setShown(count === 0 ? undefined : await rollBack(prefix, { to, previewed: revision }));
+  return (
+    <Form
+      key="preview"
+      verb={count === 0 ? "Back" : `Roll back ${keysText(count)}`}
+      cancel={close}
+      submit={confirm}
+    >
+      <p role="status">
+        To revision {to}: {counts.restore} to bring back, {counts.revert} to change, {counts.delete} to
+        delete.
+        {keys.length < count + counts.skip && " The list has the first of each kind."}
+      </p>
+      <Keys keys={keys} />
+    </Form>
+  );
+}
+
+function Keys({ keys }: Pick<Rollback, "keys">) {
+  return (
+    <Table
+      rows={keys}
+      idOf={keyIn}
+      empty="The keys are as they were then."
+      columns={{
+        Key: (row) => <code>{keyIn(row) || emptyKey}</code>,
+        Effect: ({ action }) => effects[action],
+      }}
+    />
+  );
+}
