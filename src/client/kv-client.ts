@@ -77,6 +77,7 @@ import type {
 
 export type { Access } from "../kv/users/user-change.ts";
 export type { Address } from "../lib/address.ts";
+export type { BackupStatus } from "../lib/backup-status.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
 export type { GivenServers } from "./arguments/given-options.ts";
