@@ -159,7 +159,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 	$(BIOME) check --write
 
 # `make bench NAME=x` runs test/bench/x.ts. The lines below are the list that it prints.
-#bench peers: kvraft in turns with dragonboat, etcd, NATS, rqlite, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
+#bench peers: kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
 #bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,mixed,put,get, ROUNDS=5, SECONDS=3, WARM_UP=10, CLIENTS=64
 #bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
 #bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3

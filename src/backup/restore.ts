@@ -19,6 +19,7 @@ import { KvraftError } from "../lib/error.ts";
 import type { Progress } from "../lib/examination.ts";
 import { restoredEntry } from "../replica/folder/data-folder.ts";
 import { readIdentity, unstartedIdentity, writeIdentity } from "../replica/folder/identity.ts";
+import { learnerFolder, removeMark, voterFolder } from "../replica/folder/set-aside.ts";
 import type { CheckedBackup } from "./backup-reader.ts";
 import { restoredRevision, restoredState } from "./restored-state.ts";
 import type { SavedRow } from "./state-row.ts";
@@ -43,10 +44,25 @@ const waitingBytesMax = 16 * 1024 * 1024;
  * - `lost+found`: present if the data folder is the root of a file system
  */
 const namesBefore: readonly string[] = ["LOCK", "identity.new", "lost+found"];
+/** What a server has made that has only waited for a cluster. The folders that it has set aside stay. */
+const namesOfWaiting: readonly string[] = [
+  "identity",
+  "boots",
+  "admitted",
+  "rejoin",
+  voterFolder,
+  learnerFolder,
+];
 
 /** Throws EXISTS when the folder contains data. The files of an interrupted restore do not count as data. */
 export function checkRestorable({ disk }: RestoreEnv, folder: string): void {
-  if (namesIn(folder).every((name) => namesBefore.includes(name)) || isInterrupted({ disk }, folder)) return;
+  const names = namesIn(folder).filter((name) => !namesBefore.includes(name));
+  if (names.length === 0 || isInterrupted({ disk }, folder)) return;
+  // Setting aside leaves the folders `log` and `store` empty.
+  const isUnused = (name: string) =>
+    namesOfWaiting.includes(name) ||
+    (["log", "store"].includes(name) && namesIn(`${folder}/${name}`).length === 0);
+  if (names.every(isUnused) && hasOnlyWaited({ disk }, folder)) return;
   throw new KvraftError(
     "EXISTS",
     `Cannot restore into "${folder}": the folder is not empty; move what is there away, or name another one by ` +
@@ -71,6 +87,7 @@ export async function restore(
   const lock = takeLock(env, dataDir);
   try {
     checkUnused(env, dataDir);
+    removeMark(env.disk, dataDir);
     const origin = { checksum: checked.checksum, servers: formatAddresses(servers), level: checked.level };
     writeIdentity(env.disk, dataDir, unstartedIdentity("restoring", me, origin));
     Store.destroy(env, `${dataDir}/store`);
@@ -85,17 +102,25 @@ export async function restore(
 function takeLock({ disk }: RestoreEnv, folder: string): DiskLock {
   const lock = disk.lock(`${folder}/LOCK`);
   if (lock !== undefined) return lock;
-  throw new KvraftError("LOCKED", `Cannot restore into "${folder}": another process uses the folder`);
+  throw new KvraftError(
+    "LOCKED",
+    `Cannot restore into "${folder}": another process uses the folder; stop the server first`,
+  );
 }
 
 /** Throws EXISTS if another process has put data into the folder since `checkRestorable` accepted it. */
 function checkUnused(env: RestoreEnv, folder: string): void {
   const isNew = readIdentity(env.disk, folder) === undefined && env.disk.list(`${folder}/store`).length === 0;
-  if (isNew || isInterrupted(env, folder)) return;
+  if (isNew || isInterrupted(env, folder) || hasOnlyWaited(env, folder)) return;
   throw new KvraftError(
     "EXISTS",
     `Cannot restore into "${folder}": another process has just made a folder there`,
   );
+}
+
+function hasOnlyWaited({ disk }: Pick<Env, "disk">, folder: string): boolean {
+  const identity = readIdentity(disk, folder);
+  return identity?.state === "alone" && identity.origin === undefined;
 }
 
 function isInterrupted({ disk }: Pick<Env, "disk">, folder: string): boolean {

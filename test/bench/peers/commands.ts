@@ -54,19 +54,6 @@ export const peers = {
       return ["-c", "nats.conf"];
     },
   },
-  rqlite: {
-    title: "rqlite VERSION",
-    program: "rqlited",
-    nodes: 3,
-    argumentsOf: ({ me, clients, peers }) => [
-      `-node-id=${me + 1}`,
-      `-http-addr=${clients[me]}`,
-      `-raft-addr=${peers[me]}`,
-      "-bootstrap-expect=3",
-      `-join=${peers}`,
-      "data",
-    ],
-  },
   redis: {
     title: "Redis VERSION, 2 replicas, WAIT 1 (no consensus)",
     program: "redis-server",

@@ -18,7 +18,7 @@ const rounds = numberOption("ROUNDS", 5);
 const seconds = numberOption("SECONDS", 3);
 const warmUpSeconds = numberOption("WARM_UP", 6);
 const clientCounts = numbersOption("CLIENTS", [mainClients, 1, 8, 1000]);
-const connections = numberOption("CONNECTIONS", Math.max(mainClients, ...clientCounts));
+const connections = numberOption("CONNECTIONS", 1);
 const keyCount = numberOption("KEYS", 100_000);
 /** About the size of a put in the log. */
 const entryBytes = 360;
@@ -58,10 +58,7 @@ await runBenchmark(async () => {
       );
     for (const system of systems) await measure(system, round, report);
   }
-  const sharing =
-    "CONNECTIONS" in process.env
-      ? `kvraft, etcd and NATS on at most ${connections} connections`
-      : "one connection for each client";
+  const sharing = `kvraft, etcd and NATS with ${connections} shared clients`;
   console.log(
     `\nMedians of ${rounds} rounds in turns; ${rounded(keyCount)} keys, values of 256 bytes, sync on, ${sharing}.\n`,
   );

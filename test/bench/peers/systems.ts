@@ -46,26 +46,15 @@ export async function startKvraft(keyCount: number): Promise<System> {
   const idle = track(Bun.spawn([...probes.wrapper, process.execPath, "-e", "setInterval(() => {}, 1e9)"]));
   const cluster = await Cluster.start({ wrapper: probes.wrapper });
   const pids = pidsOf(cluster);
-  const target: Target = {
-    name: "kvraft",
-    pids,
-    addresses: cluster.endpoints.split(","),
-    keyCount,
-    log: () => cluster.logOf(0),
-  };
   const keys = { prefix: "key/", keyCount };
-  // Only the client library can share a connection.
-  const usesLibrary = generator === null || "LIBRARY" in process.env || "CONNECTIONS" in process.env;
-  await (generator === null ? fillKeys(cluster, keys) : fill(target));
+  await fillKeys(cluster, keys);
   const load = async (run: Run) => {
     await probes.take([idle.pid, ...pids]);
-    const result = await (usesLibrary
-      ? loadLeader(cluster, run.seconds, { ...run, ...keys, mix: { [run.kind]: 1 } })
-      : generate(target, run));
+    const result = await loadLeader(cluster, run.seconds, { ...run, ...keys, mix: { [run.kind]: 1 } });
     const [idleStopMs, ...stops] = await probes.take([idle.pid, ...pids]);
     return { ...result, stopMs: Math.max(...stops), idleStopMs: idleStopMs! };
   };
-  return { name: "kvraft", title: usesLibrary ? "kvraft, through its client library" : "kvraft", pids, load };
+  return { name: "kvraft", title: "kvraft", pids, load };
 }
 
 /** Prints a line and returns undefined when a program is missing. */

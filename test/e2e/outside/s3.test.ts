@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { formatBackupName, parseBackupName } from "../../../src/backup/backup-name.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
+import { awaitRepaired, wipe } from "../folder-losses.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { until } from "../wait.ts";
 import { startSeaweedFs } from "./seaweedfs.ts";
@@ -191,4 +192,44 @@ test("a cluster backs up by itself, through a store that refuses and hangs, and 
   next.servers[0]!.start();
   expect(await next.client({ timeoutMs: 20_000 }).get("a")).toBe("3");
   expect(logs() + (await kvraft(["config", "show", configPath], { env })).stdout).not.toContain(secret);
+});
+
+test("after a rejoin all folders are deleted, and the README's command brings back the last backup", async () => {
+  const backup = { to: "s3://backups/kvraft", every: "1s", keep: 3 };
+  const variables = { ...s3.environment, TMPDIR: temporaryFolder() };
+  await using cluster = new Cluster({ backup, settings: { rejoin: true } });
+  const restart = async (index, whileDown) => {
+    await cluster.kill9(index);
+    await whileDown(index);
+    cluster.restart(index);
+  };
+  const empty = (index) => wipe(cluster.dataDir(index));
+  for (const server of cluster.servers) {
+    server.environment = variables;
+    server.start();
+  }
+  expect((await cluster.cli(["form", "--timeout", "60s"])).code).toBe(0);
+  await awaitRepaired(cluster);
+  await restart(0, empty);
+  await awaitRepaired(cluster);
+  const revision = await cluster.client({ timeoutMs: 20_000 }).put("a", "last");
+  const hasIt = ({ backup }) => (parseBackupName(backup?.last ?? "")?.revision ?? 0) >= revision;
+  await cluster.awaitStatus("a backup with the last write", (nodes) => nodes.some(hasIt), 60_000);
+
+  for (const index of [0, 1, 2]) await cluster.kill9(index);
+  for (const index of [0, 1, 2]) await restart(index, empty);
+  const waits = ({ problems = [] }) => problems.some((text) => text.includes("restore a backup"));
+  await cluster.awaitStatus("empty servers form no cluster", (nodes) => nodes.every(waits), 60_000);
+
+  const command = /^kvraft (snapshot restore s3:.*) kvraft\.yml$/m.exec(
+    await Bun.file("README.md").text(),
+  )![1];
+  const words = command.replace("s3://bucket", "s3://backups").split(" ");
+  for (const index of [0, 1, 2])
+    await restart(index, async () => {
+      const restored = await kvraft([...words, cluster.servers[index].configPath], { env: variables });
+      expect(restored).toMatchObject({ code: 0 });
+    });
+  await awaitRepaired(cluster);
+  expect(await cluster.client({ timeoutMs: 20_000 }).get("a")).toBe("last");
 });

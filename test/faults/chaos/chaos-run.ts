@@ -340,7 +340,9 @@ class ChaosRun {
           if (!isBeat) return holdMs + prng.int(500, 4_000);
           return Math.min(Math.max(holdMs + prng.int(100, 1_200), beatMsMin), beatMsMax);
         },
-        isHeld: () => this.#recorder.silenceMs > holdAfterMs,
+        isHeld: () =>
+          this.#recorder.silenceMs > holdAfterMs ||
+          (this.#replacements instanceof Losses && this.#replacements.needsRest),
         began: (fault, { target, holdMs }) => {
           this.#faults.began(fault, isBeat);
           const forTime = holdMs === 0 ? "" : `, for ${(holdMs / 1000).toFixed(1)} s`;

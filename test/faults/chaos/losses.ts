@@ -7,12 +7,14 @@ import type { Nodes } from "./nodes.ts";
 import { sleep } from "./sleep.ts";
 
 const repairMsMax = 150_000;
+const restAfterMs = 8_000;
 const kinds = ["wipe", "wipe twice", "tables", "log", "MANIFEST", "old volume"] as const;
 
 /** In a cluster with `rejoin`, loses one folder after the other, beside the other faults. No command repairs it. */
 export class Losses {
   begun = 0;
   done = 0;
+  #lostAtMs = Number.POSITIVE_INFINITY;
   readonly #nodes: Nodes;
   readonly #prng: Prng;
   readonly #tell: (line: string) => void;
@@ -21,6 +23,11 @@ export class Losses {
     this.#nodes = nodes;
     this.#prng = prng;
     this.#tell = tell;
+  }
+
+  /** A repair needs some seconds with a leader and both other servers. When one takes long, new faults wait for it. */
+  get needsRest(): boolean {
+    return performance.now() - this.#lostAtMs > restAfterMs;
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -34,11 +41,13 @@ export class Losses {
         continue;
       }
       this.begun++;
+      this.#lostAtMs = performance.now();
       this.#tell(`lose a folder, ${kind}: ${namesOf([victim])}`);
       await sleep(this.#prng.int(100, 1500), signal);
       if (kind === "wipe twice") await this.#lose(victim, "wipe");
       await this.#awaitReplaced(victim, oldId, kind === "tables");
       this.done++;
+      this.#lostAtMs = Number.POSITIVE_INFINITY;
     }
     await awaitRepaired(nodes.cluster, repairMsMax);
   }

@@ -1,4 +1,4 @@
-// A closed loop of puts or gets on kvraft or on one of its peers.
+// A closed loop of puts or gets on one of kvraft's peers.
 // Prints "ready" when all clients are connected, and then the result as one line of JSON.
 package main
 

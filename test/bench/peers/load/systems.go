@@ -2,15 +2,11 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"io"
 	"net"
-	"net/http"
 	"strings"
 	"time"
 
@@ -34,10 +30,8 @@ type system struct {
 }
 
 var systems = map[string]system{
-	"kvraft":      {connectKvraft, false},
 	"etcd":        {connectEtcd, true},
 	"nats":        {connectNats, true},
-	"rqlite":      {connectRqlite, false},
 	"dragonboat":  {connectDragonboat, false},
 	"redis":       {func(address string) (connection, error) { return connectRedis(address, true) }, false},
 	"redis-alone": {func(address string) (connection, error) { return connectRedis(address, false) }, false},
@@ -164,48 +158,6 @@ func connectDragonboat(address string) (connection, error) {
 		put:     func(key string, value []byte) error { return errorOf(call('p', key, value)) },
 		get:     func(key string) (int, error) { return call('g', key, nil) },
 	}, err
-}
-
-func connectRqlite(address string) (connection, error) {
-	client := http.Client{
-		Transport:     &http.Transport{},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return errNotLeader },
-	}
-	// Runs one statement, and returns the length of the first value in its result.
-	call := func(path string, statement ...string) (int, error) {
-		request, _ := json.Marshal([][]string{statement})
-		response, err := client.Post("http://"+address+path, "application/json", bytes.NewReader(request))
-		if err != nil {
-			return 0, err
-		}
-		defer response.Body.Close()
-		body, _ := io.ReadAll(response.Body)
-		var reply struct {
-			Results []struct {
-				Error  string
-				Values [][]string
-			}
-		}
-		if json.Unmarshal(body, &reply) != nil || len(reply.Results) != 1 || reply.Results[0].Error != "" {
-			return 0, errors.New(response.Status + ": " + string(body))
-		}
-		if rows := reply.Results[0].Values; len(rows) > 0 {
-			return len(rows[0][0]), nil
-		}
-		return 0, nil
-	}
-	return connection{
-		prepare: func() error {
-			return errorOf(call("/db/execute?redirect", "CREATE TABLE IF NOT EXISTS kv (k TEXT PRIMARY KEY, v TEXT) WITHOUT ROWID"))
-		},
-		put: func(key string, value []byte) error {
-			text := base64.StdEncoding.EncodeToString(value)[:len(value)]
-			return errorOf(call("/db/execute", "INSERT OR REPLACE INTO kv VALUES (?, ?)", key, text))
-		},
-		get: func(key string) (int, error) {
-			return call("/db/query?level=linearizable", "SELECT v FROM kv WHERE k = ?", key)
-		},
-	}, errorOf(call("/db/query?level=none", "SELECT 'connected'"))
 }
 
 func errorOf(_ int, err error) error { return err }
