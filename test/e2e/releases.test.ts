@@ -65,6 +65,7 @@ for (const version of upgradableReleases)
     server.start();
     await expectContent(port, inFolder);
     await expectLease(port, version);
+    expect(await kvraft(["-e", `127.0.0.1:${port}`, "scrub"])).toMatchObject({ code: 0 });
     expect(await server.stop()).toBe(0);
 
     const restored = serverWith(folder, otherPort, join(folder, "restored"));
