@@ -12,9 +12,10 @@ import type { Driver } from "./driver.ts";
 const usualCount = 256;
 /**
  * The target number of expired leases and keys that the leader deletes per ms while it has a backlog of them. For example,
- * if the last `expire` command was proposed 10 ms ago, the next one may delete 800.
+ * if the last `expire` command was proposed 10 ms ago, the next one may delete 400. The rate must stay well below what the
+ * nodes can apply. Otherwise each command takes longer than the last, and the next one is larger still.
  */
-const backlogCountPerMs = 80;
+const backlogCountPerMs = 40;
 /**
  * Controls how the leader speeds up when keys expire faster than it deletes them. It watches the delay between a key's
  * expiry and its deletion. If that delay has grown by 2 steps of this many ms, the leader keeps one `expire` command of
