@@ -130,6 +130,7 @@ export class ClientRequests {
           body.text(leaderAddress());
         });
         return;
+      case method.formCluster:
       case method.scrub:
       case method.status:
         if (replyTo.method === method.scrub) this.#options.beginScrub();

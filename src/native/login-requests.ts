@@ -31,6 +31,7 @@ export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.isLeader, "is-leader"],
   [method.status, "status"],
   [method.revisionBefore, "revision-before"],
+  [method.formCluster, "status"],
   [method.members, "members"],
   [method.changeMembers, "change-members"],
   [method.transferLeader, "transfer-leader"],

@@ -201,8 +201,8 @@ export class Reception {
     const { security, tenure, config, level } = this.#options;
     if (isOfJoin(frame.method) && refusesJoin(security, connection, frame)) return;
     const node = tenure.servingNode;
+    if (node !== undefined) return node.native.handle(connection, frame);
     if (frame.method === method.formCluster) tenure.allowFormation();
-    else if (node !== undefined) return node.native.handle(connection, frame);
     answerUnformed(connection, frame, tenure.identity, ownProfile(config, level), tenure);
   }
 
