@@ -163,6 +163,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 #bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,mixed,put,get, ROUNDS=5, SECONDS=3, WARM_UP=10, CLIENTS=64
 #bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
 #bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
+#bench state: A large state is loaded, sent to a new node, opened again and deleted: GB=12 (needs four times as much disk), BYTES=4096, ROUNDS=5
 #bench profile: The top functions and the counters of leader and follower: ONLY=put,get,scan, SECONDS=5, TOP=20
 #bench store: The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
 #bench compression: What the compression of the embedded store saves and costs: KEYS=300000, BLOCK=4096
