@@ -1,7 +1,7 @@
-import { parseArgs } from "node:util";
 import { timeoutRangeMs } from "../config/config.ts";
 import { suggest } from "../config/suggest.ts";
 import { formatDuration, parseDuration } from "../config/units.ts";
+import { nodeUtil } from "../env/node-modules.ts";
 import { KvraftError } from "../lib/error.ts";
 import { briefly } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
@@ -216,6 +216,8 @@ function tokenize(
   args: readonly string[],
   all: readonly Flag[],
 ): { positionals: string[]; given: GivenFlag[]; beforeDashes: number; flagProgram?: string[] } {
+  if (!args.some((text) => text.startsWith("-")))
+    return { positionals: [...args], given: [], beforeDashes: Number.POSITIVE_INFINITY };
   const options = Object.fromEntries(
     all.map(({ name, short, value }) => [
       name,
@@ -225,7 +227,7 @@ function tokenize(
       } as const,
     ]),
   );
-  const { tokens } = parseArgs({
+  const { tokens } = nodeUtil().parseArgs({
     args: args.map(standInFor),
     options,
     strict: false,

@@ -7,7 +7,7 @@
  *
  * If the operating system does not provide the original bytes, each U+FFFD becomes U+D800, which means "bytes unknown".
  */
-import { readFileSync } from "node:fs";
+import { nodeFs } from "../env/node-modules.ts";
 import { type Bytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
 
 const replacement = "\ufffd";
@@ -86,7 +86,7 @@ export function bytesOfArgument(argument: string): Bytes | undefined {
  */
 function commandLine(): Bytes | undefined {
   try {
-    return readFileSync("/proc/self/cmdline");
+    return nodeFs().readFileSync("/proc/self/cmdline");
   } catch {
     return undefined;
   }

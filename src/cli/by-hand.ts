@@ -1,15 +1,15 @@
-import { readFileSync } from "node:fs";
-import { isatty } from "node:tty";
+import { nodeFs } from "../env/node-modules.ts";
+import { isTerminal } from "./terminal-modes.ts";
 
 /**
  * Whether a person has typed this command into a shell. A terminal is no proof, because a script inherits it. But only an
  * interactive shell makes a command the leader of a new process group in its own session. False where /proc is missing.
  */
 export function isTypedByHand(): boolean {
-  if (!isatty(0) || !isatty(2)) return false;
+  if (!isTerminal(0) || !isTerminal(2)) return false;
   try {
     // proc_pid_stat(5): the name in parentheses is followed by the state, the parent, the group and the session.
-    const stat = readFileSync("/proc/self/stat", "latin1");
+    const stat = nodeFs().readFileSync("/proc/self/stat", "latin1");
     const [, , group, session] = stat
       .slice(stat.lastIndexOf(")") + 2)
       .split(" ")

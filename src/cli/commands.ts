@@ -21,6 +21,7 @@ import { completionCommand } from "./manual/completion.ts";
 import { manCommand } from "./manual/man.ts";
 import { stderrFor, tellError, tellProblem } from "./output/messages.ts";
 import { replCommand } from "./prompt/repl.ts";
+import { runCall } from "./run-call.ts";
 import { serverCommand } from "./server/server.ts";
 import { snapshotInspectCommand } from "./snapshot/inspect.ts";
 import { snapshotListCommand } from "./snapshot/list.ts";
@@ -71,14 +72,9 @@ export async function runCommandLine(context: Context, args: readonly string[]):
   const formatted = { ...context, stderr: stderrFor(format, context.stderr) };
   try {
     const parsed = parseCommandLine(args, commands);
-    if (parsed.kind === "call") context.leaveDebugger?.(["server", "dev"].includes(parsed.command.name));
     switch (parsed.kind) {
       case "call":
-        return await parsed.command.run(
-          parsed.command.isShellOnly ? context : formatted,
-          parsed.call,
-          groups,
-        );
+        return await runCall(context, parsed.command, parsed.call, groups);
       case "version":
         return printVersion(context, parsed.settings.format);
       case "help":

@@ -1,4 +1,3 @@
-import { parseClientConfig } from "../config/client-config.ts";
 import {
   type ClientConfig,
   type ClientTlsConfig,
@@ -160,7 +159,9 @@ async function readOne(
   record: GivenSettings,
 ): Promise<ClientConfig | undefined> {
   const content = await context.readFile(path, configBytesMax);
-  return content === undefined ? undefined : parseClientConfig(configText(content, path), path, record);
+  if (content === undefined) return undefined;
+  const { parseClientConfig } = await import("../config/client-config.ts");
+  return parseClientConfig(configText(content, path), path, record);
 }
 
 /** Decodes the content of a configuration file. Throws a KvraftError (CONFIG) when it is neither UTF-8 nor UTF-16. */

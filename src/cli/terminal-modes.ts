@@ -1,5 +1,13 @@
-import { closeSync } from "node:fs";
-import { isatty } from "node:tty";
+import { nodeFs } from "../env/node-modules.ts";
+
+/** Like `isatty`, without the 20 ms that node:tty takes to load. */
+export function isTerminal(descriptor: number): boolean {
+  const runtime = process as { binding?(name: string): { isTTY?(descriptor: number): boolean } };
+  return (
+    runtime.binding?.("tty_wrap").isTTY?.(descriptor) ??
+    process.getBuiltinModule("node:tty").isatty(descriptor)
+  );
+}
 
 /**
  * Keeps the runtime from changing the terminal when the process ends.
@@ -10,10 +18,10 @@ import { isatty } from "node:tty";
  */
 export function keepTerminalModesAtExit(): void {
   // Without a terminal on stdout, Bun restores only modes that the program has changed.
-  if (!process.stdout.isTTY) return;
+  if (!isTerminal(1)) return;
   process.on("exit", () => {
     // A prompt is still open, so the modes must be restored.
     if (process.stdin.isRaw) return;
-    for (const descriptor of [0, 1, 2]) if (isatty(descriptor)) closeSync(descriptor);
+    for (const descriptor of [0, 1, 2]) if (isTerminal(descriptor)) nodeFs().closeSync(descriptor);
   });
 }

@@ -1,8 +1,4 @@
-import { parseClientConfig } from "../config/client-config.ts";
-import { configBytesMax } from "../config/config.ts";
-import { GivenSettings } from "../config/given-settings.ts";
 import { realClientEnv } from "../env/client-env.ts";
-import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
 import type { Address } from "../lib/address.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
@@ -16,7 +12,7 @@ import type { TlsOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
 
 /** For each connection that `getClientEnds` has created from a configuration file, the `timeout` of that file, in ms. */
-const configuredTimeouts = new WeakMap<ClientEnd, number>();
+export const configuredTimeouts = new WeakMap<ClientEnd, number>();
 
 /**
  * If `getClientEnds` created these connections from a configuration file, returns that file's `timeout`, in ms. Otherwise
@@ -26,21 +22,7 @@ export function configuredTimeoutOf(ends: readonly ClientEnd[]): number | undefi
   return ends.map((end) => configuredTimeouts.get(end)).find((timeoutMs) => timeoutMs !== undefined);
 }
 
-/**
- * Reads a client configuration file (`servers`, `timeout`, `clusterId`, `tls`), and returns one ClientEnd (a connection
- * to one server) for each server. A client that gets these connections uses the file's `timeout` and `clusterId` as its
- * defaults. Throws a KvraftError with the code `CONFIG` when the file is missing or wrong.
- */
-export function getClientEnds(path: string): ClientEnd[] {
-  const text = readConfigFile(path, configBytesMax);
-  const given = new GivenSettings({}, new Map(), "", homeFolder());
-  const { servers, clusterId, timeoutMs, tls } = parseClientConfig(text, path, given);
-  const ends = clientEndsOf(servers, envWith(tls), clusterId);
-  for (const end of ends) configuredTimeouts.set(end, timeoutMs);
-  return ends;
-}
-
-function envWith(tls: TlsOptions | undefined): ClientEndEnv {
+export function envWith(tls: TlsOptions | undefined): ClientEndEnv {
   const { clock, net } = realClientEnv();
   return { clock, net: tls === undefined ? net : withCredentials(net, credentialsOf(tls)) };
 }

@@ -1,20 +1,20 @@
-import { hostname } from "node:os";
 import { BunClock } from "./bun-clock.ts";
 import type { Clock } from "./clock.ts";
 import { BunNet } from "./net/bun-net.ts";
 import type { Dialer } from "./net/net.ts";
 import { NodeNet } from "./net/node-net.ts";
+import { nodeOs } from "./node-modules.ts";
 
 /** Returns the real clock and the real network of a client, on Bun or on Node.js. `BunClock` works on both. */
-export function realClientEnv(): {
+export function realClientEnv(options: { readonly exitsSoon?: boolean } = {}): {
   readonly clock: Clock;
   readonly net: Dialer;
   readonly holder?: () => string;
 } {
   const clock = new BunClock();
-  return { clock, net: "Bun" in globalThis ? new BunNet() : new NodeNet(clock), holder };
+  return { clock, net: "Bun" in globalThis ? new BunNet(options) : new NodeNet(clock), holder };
 }
 
 function holder(): string {
-  return JSON.stringify({ host: hostname(), pid: process.pid });
+  return JSON.stringify({ host: nodeOs().hostname(), pid: process.pid });
 }

@@ -60,6 +60,10 @@ export function isHost(text: string): boolean {
   return text.includes(":") ? isIpv6(text) : isHostName(text);
 }
 
+export function isIp(text: string): boolean {
+  return isIpv4(text) || isIpv6(text);
+}
+
 /** Returns the standard spelling of a host: a name in lower case, an IPv6 address as in RFC 5952. */
 export function canonicalHost(host: string): string {
   if (!host.includes(":")) return host.toLowerCase();

@@ -114,7 +114,9 @@ async function comparePuts(small: Cluster, large: Cluster): Promise<void> {
     const few = checked("puts", await loadLeader(small, seconds));
     const many = checked("puts", await loadLeader(large, seconds, { keyCount }));
     pairs.push({ few, many });
-    const figures = [few, many].map((each) => `${rounded(each.perSecond)}/s, ${rounded(each.serverCpuUs)} us`);
+    const figures = [few, many].map(
+      (each) => `${rounded(each.perSecond)}/s, ${rounded(each.serverCpuUs)} us`,
+    );
     console.error(`  puts on 100,000 keys and on the large state: ${figures.join("; ")}`);
   }
   const ratio = medianOf(pairs, ({ few, many }) => many.perSecond / few.perSecond);
@@ -149,5 +151,8 @@ function peakMegabytesOf(pid: number): number {
 
 function folderBytes(folder: string): number {
   const names = readdirSync(folder, { recursive: true, encoding: "utf8" });
-  return names.reduce((sum, name) => sum + (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0), 0);
+  return names.reduce(
+    (sum, name) => sum + (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0),
+    0,
+  );
 }

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { ParsedCertificate, pemBlocks } from "../../env/crypto/parsed-certificate.ts";
 import { pemBytesMax } from "../../env/crypto/tls-files.ts";
-import { nodeCrypto } from "../../env/crypto/tls-modules.ts";
+import { nodeCrypto } from "../../env/node-modules.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { usageError } from "../args.ts";

@@ -1,7 +1,7 @@
 import { pemBytesMax } from "../../env/crypto/tls-files.ts";
-import { nodeCrypto } from "../../env/crypto/tls-modules.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
+import { nodeCrypto } from "../../env/node-modules.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Command, Context } from "../context.ts";

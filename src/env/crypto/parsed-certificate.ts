@@ -1,6 +1,5 @@
 import type { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
-import { canonicalHost } from "../../lib/address.ts";
+import { canonicalHost, isIp } from "../../lib/address.ts";
 import type { Certificate, TlsContext } from "./tls.ts";
 
 /** The object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
@@ -46,7 +45,7 @@ export class ParsedCertificate implements Certificate {
 
   covers(host: string): boolean {
     try {
-      if (isIP(host) !== 0) return this.x509.checkIP(certifiedIp(host)) !== undefined;
+      if (isIp(host)) return this.x509.checkIP(certifiedIp(host)) !== undefined;
       return this.x509.checkHost(host, { subject: "never", partialWildcards: false }) !== undefined;
     } catch {
       return false; // The runtime throws for a malformed name, and a peer chooses the name.

@@ -1,9 +1,9 @@
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { readGivenFile } from "../disk/read-given-file.ts";
+import { nodeCrypto, nodeTls } from "../node-modules.ts";
 import { ParsedCertificate, pemBlocks } from "./parsed-certificate.ts";
 import type { Certificate, ClientAuth, ReloadableTls, TlsContext } from "./tls.ts";
-import { nodeCrypto, nodeTls } from "./tls-modules.ts";
 
 const nouns = { cert: "certificate", key: "private key", ca: "CA", crl: "revocation list" } as const;
 type Part = keyof typeof nouns;

@@ -1,6 +1,6 @@
-import { homedir } from "node:os";
 import { KvraftError } from "../../lib/error.ts";
 import { savedText } from "../../lib/saved-text.ts";
+import { nodeOs } from "../node-modules.ts";
 import { readGivenFile } from "./read-given-file.ts";
 
 /**
@@ -18,7 +18,7 @@ export function readConfigFile(path: string, bytesMax: number): string {
 /** The folder for which `~` stands in a configuration. Empty for a user who has none. */
 export function homeFolder(): string {
   try {
-    return homedir();
+    return nodeOs().homedir();
   } catch {
     return "";
   }

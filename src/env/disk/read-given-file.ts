@@ -1,8 +1,8 @@
-import * as fs from "node:fs";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { GrowingBytes } from "../../lib/growing-bytes.ts";
 import { codeOf } from "../error-code.ts";
+import { nodeFs } from "../node-modules.ts";
 import { kindOf } from "./file-kind.ts";
 import { rightsAdviceFor } from "./rights-advice.ts";
 
@@ -32,8 +32,11 @@ export async function readGivenValue(
   waitMs: number,
 ): Promise<Bytes | undefined> {
   // `readGivenFile` reports why a path cannot be looked at.
-  const found = await fs.promises.stat(path).catch(() => undefined);
-  if (found?.isCharacterDevice() && found.rdev === fs.statSync("/dev/null").rdev) return new Uint8Array(0);
+  const found = await nodeFs()
+    .promises.stat(path)
+    .catch(() => undefined);
+  if (found?.isCharacterDevice() && found.rdev === nodeFs().statSync("/dev/null").rdev)
+    return new Uint8Array(0);
   if (!found?.isFIFO() || isOpenDescriptor(path)) return readGivenFile(path, bytesMax);
   return readToEnd(path, { descriptor: await openPipe(path, waitMs), bytes: 0 }, bytesMax);
 }
@@ -44,14 +47,14 @@ function openPipe(path: string, waitMs: number): Promise<number> {
     const ignore = () => {};
     let opened: (descriptor: number) => void = resolve;
     const timer = setTimeout(() => {
-      opened = (descriptor) => fs.close(descriptor, ignore);
-      fs.open(path, fs.constants.O_WRONLY | fs.constants.O_NONBLOCK, (error, writer) => {
-        if (error === null) fs.close(writer, ignore);
+      opened = (descriptor) => nodeFs().close(descriptor, ignore);
+      nodeFs().open(path, nodeFs().constants.O_WRONLY | nodeFs().constants.O_NONBLOCK, (error, writer) => {
+        if (error === null) nodeFs().close(writer, ignore);
         const why = `it is a named pipe, and no process has opened it for writing within ${waitMs} ms`;
         reject(new KvraftError("IO_ERROR", `Cannot read ${JSON.stringify(path)}: ${why}; raise --timeout`));
       });
     }, waitMs);
-    fs.open(path, "r", (error, descriptor) => {
+    nodeFs().open(path, "r", (error, descriptor) => {
       clearTimeout(timer);
       if (error === null) opened(descriptor);
       else reject(failedRead(path, error));
@@ -80,13 +83,13 @@ function readToEnd(path: string, file: GivenFile, bytesMax: number): Bytes {
  */
 export function openGivenFile(path: string): GivenFile | undefined {
   try {
-    const found = fs.statSync(path);
+    const found = nodeFs().statSync(path);
     if (!found.isFile() && !(found.isFIFO() && isOpenDescriptor(path)))
       throw new KvraftError(
         "IO_ERROR",
         `Cannot read ${JSON.stringify(path)}: it is ${kindOf(found)}, not an ordinary file`,
       );
-    return { descriptor: fs.openSync(path, "r"), bytes: found.size };
+    return { descriptor: nodeFs().openSync(path, "r"), bytes: found.size };
   } catch (error) {
     const code = codeOf(error);
     if (code === "ENOENT" || code === "ENOTDIR") return undefined;
@@ -102,14 +105,14 @@ export function* givenFileChunks(path: string, { descriptor }: GivenFile, reused
   try {
     for (;;) {
       const chunk = reused ?? new Uint8Array(chunkBytes);
-      const count = fs.readSync(descriptor, chunk);
+      const count = nodeFs().readSync(descriptor, chunk);
       if (count === 0) return;
       yield chunk.subarray(0, count);
     }
   } catch (error) {
     throw failedRead(path, error);
   } finally {
-    fs.closeSync(descriptor);
+    nodeFs().closeSync(descriptor);
   }
 }
 

@@ -7,7 +7,7 @@ import { BunAcceptor } from "./bun-acceptor.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import { HostNames } from "./host-names.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "./net.ts";
-import { type DialRuntime, TcpDial } from "./tcp-dial.ts";
+import { type Attempt, type DialRuntime, nodeAttempts, TcpDial } from "./tcp-dial.ts";
 
 /**
  * TCP through Bun. Both sides allow half-open connections, so that one side can end its stream and still receive
@@ -20,13 +20,18 @@ import { type DialRuntime, TcpDial } from "./tcp-dial.ts";
  * ended its stream, too.
  */
 export class BunNet implements Net {
-  readonly #clock = new BunClock();
-  readonly #runtime: DialRuntime = {
-    clock: this.#clock,
-    names: new HostNames(this.#clock),
-    adopt,
-    noRouteTo,
-  };
+  readonly #runtime: DialRuntime;
+
+  /**
+   * Dials go through node:net, because `Bun.connect` cannot be cancelled: if the host does not answer, it holds a descriptor
+   * and keeps the process alive for two minutes. A process that `exitsSoon`, by `process.exit`, can bear that, and saves the
+   * time to load node:net.
+   */
+  constructor({ exitsSoon = false } = {}) {
+    const clock = new BunClock();
+    const attempt = exitsSoon ? bunAttempt : nodeAttempts(adopt);
+    this.#runtime = { clock, names: new HostNames(clock), attempt, noRouteTo };
+  }
 
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor {
     return new BunAcceptor(host, port, accept);
@@ -40,6 +45,27 @@ export class BunNet implements Net {
   ): { cancel(): void } {
     return new TcpDial(this.#runtime, host, port, opened, failed).start();
   }
+}
+
+function bunAttempt(
+  hostname: string,
+  port: number,
+  connected: () => void,
+  failed: (error: unknown) => void,
+): Attempt {
+  let connection: RawSocket<SocketEvents> | undefined;
+  const open = (raw: RawSocket<SocketEvents>) => {
+    connection = raw;
+    // Bun may call this inside of `Bun.connect`.
+    queueMicrotask(connected);
+  };
+  Bun.connect<SocketEvents>({ hostname, port, allowHalfOpen: true, socket: { ...events, open } }).catch(
+    failed,
+  );
+  return {
+    adopt: (opened) => new BunSocket(connection!).opened(opened),
+    destroy: () => connection?.terminate(),
+  };
 }
 
 /** Takes over the native Bun socket inside a connected node:net socket, and passes it to `opened` as a `BunSocket`. */

@@ -1,5 +1,5 @@
-import { Resolver } from "node:dns";
 import { codeOf } from "../error-code.ts";
+import { nodeDns } from "../node-modules.ts";
 import type { ResolverConfig } from "./resolver-config.ts";
 
 /** When a question has its IPv4 addresses, it waits at most this many ms for the IPv6 addresses, and vice versa. */
@@ -24,7 +24,7 @@ export function askServer(
   done: (answer: Answer) => void,
 ): () => void {
   // The runtime's resolver reads the option `use-vc` itself, and repeats a truncated answer over TCP.
-  const resolver = new Resolver({ timeout: timeoutMs, tries: 1 });
+  const resolver = new (nodeDns().Resolver)({ timeout: timeoutMs, tries: 1 });
   const unasked: ("resolve4" | "resolve6")[] = options.has("no-aaaa")
     ? ["resolve4"]
     : ["resolve4", "resolve6"];

@@ -1,10 +1,10 @@
-import { promises as dns } from "node:dns";
 import type { Clock } from "../clock.ts";
+import { nodeDns } from "../node-modules.ts";
 import { HostNames } from "./host-names.ts";
 import type { Dialer } from "./net.ts";
 import { NodeSocket } from "./node-socket.ts";
 import type { Lookup } from "./resolver.ts";
-import { type DialRuntime, TcpDial } from "./tcp-dial.ts";
+import { type DialRuntime, nodeAttempts, TcpDial } from "./tcp-dial.ts";
 
 /** TCP through node:net, for a client on Node.js. It cannot listen, because servers run only on Bun. */
 export class NodeNet implements Dialer {
@@ -14,7 +14,7 @@ export class NodeNet implements Dialer {
     this.#runtime = {
       clock,
       names: new HostNames(clock, askSystem),
-      adopt: (connection, opened) => new NodeSocket(connection).opened(opened),
+      attempt: nodeAttempts((connection, opened) => new NodeSocket(connection).opened(opened)),
     };
   }
 
@@ -33,8 +33,8 @@ const running = new Map<string, Lookup["addresses"]>();
 function askSystem(host: string): Lookup {
   const addresses =
     running.get(host) ??
-    dns
-      .lookup(host, { all: true })
+    nodeDns()
+      .promises.lookup(host, { all: true })
       .then((found) => found.map(({ address }) => address))
       .finally(() => running.delete(host));
   running.set(host, addresses);

@@ -1,11 +1,11 @@
-import { isIP, type Socket as RawSocket } from "node:net";
-import { formatAddress } from "../../lib/address.ts";
+import type { Socket as RawSocket } from "node:net";
+import { formatAddress, isIp } from "../../lib/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
 import type { HandshakeFailure, TlsContext } from "../crypto/tls.ts";
-import { nodeCrypto, nodeTls } from "../crypto/tls-modules.ts";
 import { handshakeFailureOf } from "../crypto/tls-problems.ts";
 import { whyClosed } from "../error-code.ts";
+import { nodeCrypto, nodeTls } from "../node-modules.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
 /**
@@ -57,7 +57,7 @@ export class NodeSocket implements Socket {
    */
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const { secureContext, insecureSkipVerify } = context;
-    const names = { host, ...(isIP(host) === 0 && { servername: host }) };
+    const names = { host, ...(!isIp(host) && { servername: host }) };
     const raw = nodeTls().connect({
       socket: this.#tcp,
       ...names,

@@ -1,4 +1,4 @@
-import { isIP } from "node:net";
+import { isIp } from "../../lib/address.ts";
 
 /** The settings of resolv.conf(5) that decide how a name is looked up. */
 export interface ResolverConfig {
@@ -32,7 +32,7 @@ export function parseResolverConfig(
     if (/^\s/.test(line)) continue;
     const [keyword, first, ...more] = wordsOf(line.replace(/[#;].*/, ""));
     if (first === undefined) continue;
-    if (keyword === "nameserver" && isIP(first) !== 0) servers.push(first);
+    if (keyword === "nameserver" && isIp(first)) servers.push(first);
     else if (keyword === "search") domains = [first, ...more];
     else if (keyword === "domain") domains = [first];
     else if (keyword === "options") options.push(first, ...more);

@@ -1,6 +1,5 @@
-import { readFileSync } from "node:fs";
-import { hostname } from "node:os";
 import { newPromise } from "../new-promise.ts";
+import { nodeFs, nodeOs } from "../node-modules.ts";
 import { type Answer, askServer, isNoSuchHost } from "./dns-question.ts";
 import { namesToAsk, parseResolverConfig, type ResolverConfig } from "./resolver-config.ts";
 
@@ -29,7 +28,10 @@ export interface Lookup {
 export function lookUpAddresses(host: string): Lookup {
   const listed = hostsOf(textOf("/etc/hosts"), host);
   if (listed.length > 0) return { addresses: Promise.resolve(listed), cancel: () => {} };
-  return new DnsLookup(host, parseResolverConfig(textOf("/etc/resolv.conf"), process.env, hostname()));
+  return new DnsLookup(
+    host,
+    parseResolverConfig(textOf("/etc/resolv.conf"), process.env, nodeOs().hostname()),
+  );
 }
 
 /** Returns the addresses that a hosts file contains for a name. */
@@ -132,7 +134,7 @@ export class DnsLookup implements Lookup {
 
 function textOf(path: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return nodeFs().readFileSync(path, "utf8");
   } catch {
     // Both /etc/hosts and /etc/resolv.conf are optional. A missing file counts as an empty one.
     return "";

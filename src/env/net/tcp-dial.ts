@@ -1,6 +1,8 @@
-import { isIP, Socket as NodeSocket } from "node:net";
+import type { Socket as NodeSocket } from "node:net";
+import { isIp } from "../../lib/address.ts";
 import type { Clock, Timer } from "../clock.ts";
 import { codeOf } from "../error-code.ts";
+import { nodeNet } from "../node-modules.ts";
 import type { HostNames } from "./host-names.ts";
 import type { ConnectFailure, Socket, SocketHandler } from "./net.ts";
 
@@ -20,12 +22,35 @@ interface Failed {
   readonly kind: ConnectFailure;
 }
 
+/** A connection to one IP address, from its beginning. */
+export interface Attempt {
+  /** Wraps the connection in a `Socket`, and passes that to `opened`. Call it only when it is connected. */
+  adopt(opened: (socket: Socket) => SocketHandler): void;
+  destroy(): void;
+}
+
+/** Makes attempts through node:net. Destroying one closes its descriptor at once. */
+export function nodeAttempts(
+  adopt: (connection: NodeSocket, opened: (socket: Socket) => SocketHandler) => void,
+): DialRuntime["attempt"] {
+  return (address, port, connected, failed) => {
+    const connection = new (nodeNet().Socket)({ allowHalfOpen: true });
+    connection.once("connect", connected).once("error", failed);
+    try {
+      connection.connect(port, address);
+    } catch (error) {
+      queueMicrotask(() => failed(error));
+    }
+    return { adopt: (opened) => adopt(connection, opened), destroy: () => void connection.destroy() };
+  };
+}
+
 /** The dependencies of `TcpDial` that differ between Bun and Node.js. */
 export interface DialRuntime {
   readonly clock: Clock;
   readonly names: HostNames;
-  /** Wraps a connected node:net socket in a `Socket`, and passes that to `opened`. */
-  adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void;
+  /** Begins to connect to an IP address. Calls one of the callbacks, in a later turn of the event loop. */
+  attempt(address: string, port: number, connected: () => void, failed: (error: unknown) => void): Attempt;
   /**
    * Checks whether this machine has a route to `address`. Returns the error code if it has none, otherwise undefined. Needed
    * because Bun may report a missing route as ECONNREFUSED.
@@ -36,9 +61,6 @@ export interface DialRuntime {
 /**
  * One attempt to connect to a host. It looks up the name, tries the addresses one after the other, and keeps the
  * first connection that opens.
- *
- * It uses node:net even on Bun, because `Bun.connect` cannot be cancelled and would hold a descriptor for two minutes if the
- * host does not answer.
  */
 export class TcpDial {
   readonly #runtime: DialRuntime;
@@ -46,7 +68,7 @@ export class TcpDial {
   readonly #port: number;
   readonly #opened: (socket: Socket) => SocketHandler;
   readonly #failed: (reason: string, kind: ConnectFailure) => void;
-  readonly #attempts = new Set<NodeSocket>();
+  readonly #attempts = new Set<Attempt>();
   #left: readonly string[] = [];
   #lookup: { cancel(): void } | undefined;
   #timer: Timer | undefined;
@@ -68,7 +90,7 @@ export class TcpDial {
   }
 
   start(): this {
-    if (isIP(this.#host) !== 0) this.#tryAll([this.#host]);
+    if (isIp(this.#host)) this.#tryAll([this.#host]);
     else
       this.#lookup = this.#runtime.names.lookUp(this.#host, (outcome) => {
         if (outcome.ok) this.#tryAll(outcome.addresses.slice(0, addressesMax));
@@ -97,25 +119,23 @@ export class TcpDial {
     if (this.#isOver || address === undefined) return;
     this.#left = left;
     if (left.length > 0) this.#timer = this.#runtime.clock.after(nextAddressMs, () => this.#tryNext());
-    const attempt = new NodeSocket({ allowHalfOpen: true });
+    const attempt: Attempt = this.#runtime.attempt(
+      address,
+      this.#port,
+      () => this.#connected(attempt),
+      (error) => void this.#attemptFailed(attempt, address, error),
+    );
     this.#attempts.add(attempt);
-    attempt.once("connect", () => this.#connected(attempt));
-    attempt.once("error", (error: Error) => void this.#attemptFailed(attempt, address, error));
-    try {
-      attempt.connect(this.#port, address);
-    } catch (error) {
-      void this.#attemptFailed(attempt, address, error);
-    }
   }
 
-  #connected(attempt: NodeSocket): void {
+  #connected(attempt: Attempt): void {
     if (this.#isOver) return void attempt.destroy();
     this.#attempts.delete(attempt);
     this.cancel();
-    this.#runtime.adopt(attempt, this.#opened);
+    attempt.adopt(this.#opened);
   }
 
-  async #attemptFailed(attempt: NodeSocket, address: string, error: unknown): Promise<void> {
+  async #attemptFailed(attempt: Attempt, address: string, error: unknown): Promise<void> {
     if (this.#isOver) return;
     const code = String(codeOf(error) ?? error);
     const failed = await failureOf(this.#runtime, code, address, this.#port);

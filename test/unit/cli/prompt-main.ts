@@ -1,5 +1,6 @@
 import { groups } from "../../../src/cli/commands.ts";
 import { processContext } from "../../../src/cli/process-context.ts";
+import { streamOutput } from "../../../src/cli/process-output.ts";
 import { runRepl } from "../../../src/cli/prompt/repl.ts";
 import type { BatchChange, Scan, ScanOptions } from "../../../src/client/kv-client.ts";
 import { KVError } from "../../../src/client/kv-error.ts";
@@ -55,7 +56,7 @@ async function* endless(): AsyncGenerator<ScannedRecord> {
 }
 
 const status = await runRepl(
-  processContext(),
+  { ...processContext(), stdout: streamOutput(1, () => {}), stderr: streamOutput(2, () => {}) },
   new SlowClient(),
   {
     configPath: undefined,

@@ -1,0 +1,51 @@
+import { globalFlags, parseCommandLine } from "./args.ts";
+import type { Command, Context } from "./context.ts";
+import { runCall } from "./run-call.ts";
+
+const loadDelete = async () => (await import("./kv/delete.ts")).deleteCommand;
+
+/**
+ * The commands that scripts call in loops, so their start counts. Each is loaded without the other commands. It must end
+ * by itself, use the process only through its `Context`, and not need the list of commands.
+ */
+export const shortCommands: ReadonlyMap<string, () => Promise<Command>> = new Map([
+  ["get", async () => (await import("./kv/get.ts")).getCommand],
+  ["put", async () => (await import("./kv/put.ts")).putCommand],
+  ["delete", loadDelete],
+  ["del", loadDelete],
+  ["list", async () => (await import("./kv/list.ts")).listCommand],
+  ["increment", async () => (await import("./kv/increment.ts")).incrementCommand],
+  ["cas", async () => (await import("./kv/cas.ts")).casCommand],
+  ["version", async () => (await import("./version.ts")).versionCommand],
+]);
+
+/**
+ * If `args` are a correct call of a short command, returns a function that runs it. Help and usage errors need all commands,
+ * so the result is undefined for them.
+ */
+export async function shortCallIn(
+  args: readonly string[],
+): Promise<((context: Context) => Promise<number>) | undefined> {
+  const command = await shortCommands.get(afterGlobalFlags(args) ?? "")?.();
+  if (command === undefined) return undefined;
+  try {
+    const parsed = parseCommandLine(args, [command]);
+    if (parsed.kind !== "call") return undefined;
+    return (context) => runCall(context, command, parsed.call, []);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the first argument that is neither a global flag nor its value. */
+function afterGlobalFlags(args: readonly string[]): string | undefined {
+  for (let at = 0; at < args.length; at++) {
+    const [word, inlineValue] = args[at]!.split("=", 2);
+    const flag = globalFlags.find(
+      ({ name, short }) => word === `--${name}` || (short && word === `-${short}`),
+    );
+    if (flag === undefined) return args[at];
+    if (flag.value !== undefined && inlineValue === undefined) at++;
+  }
+  return undefined;
+}

@@ -1,0 +1,20 @@
+import { parseClientConfig } from "../config/client-config.ts";
+import { configBytesMax } from "../config/config.ts";
+import { GivenSettings } from "../config/given-settings.ts";
+import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
+import type { ClientEnd } from "../rpc/client-end.ts";
+import { clientEndsOf, configuredTimeouts, envWith } from "./client-ends.ts";
+
+/**
+ * Reads a client configuration file (`servers`, `timeout`, `clusterId`, `tls`), and returns one ClientEnd (a connection
+ * to one server) for each server. A client that gets these connections uses the file's `timeout` and `clusterId` as its
+ * defaults. Throws a KvraftError with the code `CONFIG` when the file is missing or wrong.
+ */
+export function getClientEnds(path: string): ClientEnd[] {
+  const text = readConfigFile(path, configBytesMax);
+  const given = new GivenSettings({}, new Map(), "", homeFolder());
+  const { servers, clusterId, timeoutMs, tls } = parseClientConfig(text, path, given);
+  const ends = clientEndsOf(servers, envWith(tls), clusterId);
+  for (const end of ends) configuredTimeouts.set(end, timeoutMs);
+  return ends;
+}

@@ -1,0 +1,19 @@
+/**
+ * The modules of Node.js, loaded at their first use. Bun needs 3 to 20 ms for each, and `kvraft get` needs none of them.
+ * Files that a client loads take them from here.
+ */
+import { createRequire } from "node:module";
+
+function atFirstUse<Module>(name: string): () => Module {
+  let loaded: Module | undefined;
+  return () => (loaded ??= createRequire(process.execPath)(name) as Module);
+}
+
+export const nodeCrypto = atFirstUse<typeof import("node:crypto")>("node:crypto");
+export const nodeDns = atFirstUse<typeof import("node:dns")>("node:dns");
+export const nodeFs = atFirstUse<typeof import("node:fs")>("node:fs");
+export const nodeNet = atFirstUse<typeof import("node:net")>("node:net");
+export const nodeOs = atFirstUse<typeof import("node:os")>("node:os");
+export const nodePath = atFirstUse<typeof import("node:path")>("node:path");
+export const nodeTls = atFirstUse<typeof import("node:tls")>("node:tls");
+export const nodeUtil = atFirstUse<typeof import("node:util")>("node:util");
