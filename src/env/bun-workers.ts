@@ -15,6 +15,7 @@ import {
 } from "node:worker_threads";
 import { assert } from "../lib/assert.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
+import { Collector } from "./collector.ts";
 import { BunDisk } from "./disk/bun-disk.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 import type { MakeWorkerService, WorkerPace, WorkerService, Workers, WorkerThread } from "./workers.ts";
@@ -209,6 +210,7 @@ class Server {
   readonly #service: WorkerService;
   #isEnded = false;
   #uncollectedMs = 0;
+  readonly #collector = new Collector(edenGC);
 
   constructor(port: MessagePort, counters: Int32Array<SharedArrayBuffer>, make: MakeWorkerService) {
     this.#port = port;
@@ -255,14 +257,14 @@ class Server {
 
   /**
    * Runs a minor garbage collection after every `collectEveryMs` of work. I/O buffers lie outside the JavaScript heap, and
-   * without this call hundreds of MB of unused buffers would pile up. A full collection would be too slow: it takes several
-   * ms.
+   * without this call hundreds of MB of unused buffers would pile up. A full collection each time would be too slow: it
+   * takes several ms.
    */
   #collect(workedMs: number): void {
     this.#uncollectedMs += workedMs;
     if (this.#uncollectedMs < collectEveryMs) return;
     this.#uncollectedMs = 0;
-    edenGC();
+    this.#collector.collect();
   }
 
   #receive(message: unknown): void {

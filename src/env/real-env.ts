@@ -1,5 +1,6 @@
 import { BunClock } from "./bun-clock.ts";
 import { BunWorkers } from "./bun-workers.ts";
+import { Collector } from "./collector.ts";
 import { descriptorLimit } from "./descriptor-limit.ts";
 import { BunDisk } from "./disk/bun-disk.ts";
 import type { Env } from "./env.ts";
@@ -15,6 +16,7 @@ export const workerProgram: string = isBuilt
 
 /** Returns the clock, the disk, the network and the threads of this machine. Tests use simulated ones instead. */
 export function realEnv(): Env {
+  const collector = new Collector(() => Bun.gc(false));
   return {
     clock: new BunClock(),
     disk: new BunDisk(),
@@ -26,7 +28,7 @@ export function realEnv(): Env {
     usage: processUsage,
     freeDiskBytes,
     measureFreeDiskBytes,
-    collect: () => Bun.gc(false),
+    collect: () => collector.collect(),
     random32: () => crypto.getRandomValues(new Uint32Array(1))[0]!,
   };
 }
