@@ -3,12 +3,10 @@
  * against both, and kvraft's own client against kvraft. Each load has one shared client.
  */
 
-import { join } from "node:path";
 import { Cluster } from "../e2e/cluster.ts";
-import { background, goProgram, outputOf } from "../e2e/outside/programs.ts";
-import { freePorts } from "../e2e/ports.ts";
-import { cleanUp, temporaryFolder, track } from "../e2e/processes.ts";
-import { until } from "../e2e/wait.ts";
+import { goProgram, outputOf } from "../e2e/outside/programs.ts";
+import { cleanUp, track } from "../e2e/processes.ts";
+import { startEtcdCluster } from "./etcd-cluster.ts";
 import { printTable } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
 import { awaitIdle, totalCpuMs } from "./processes.ts";
@@ -16,27 +14,6 @@ import { workloads } from "./workloads.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];
 const load = await goProgram("load");
-
-async function startEtcdCluster() {
-  const program = await goProgram("etcd");
-  const all = freePorts(6).map((port) => `http://127.0.0.1:${port}`);
-  const [urls, peerUrls] = [all.slice(0, 3), all.slice(3)];
-  const members = urls.map((url, at) =>
-    background([
-      program,
-      `--name=${at}`,
-      `--data-dir=${join(temporaryFolder(), "etcd")}`,
-      `--listen-client-urls=${url}`,
-      `--advertise-client-urls=${url}`,
-      `--listen-peer-urls=${peerUrls[at]}`,
-      `--initial-advertise-peer-urls=${peerUrls[at]}`,
-      `--initial-cluster=${peerUrls.map((peer, index) => `${index}=${peer}`)}`,
-    ]),
-  );
-  const isHealthy = async () => (await fetch(`${urls[0]}/health`).catch(() => undefined))?.ok === true;
-  await until("etcd is healthy", isHealthy, 60_000, members[0].log);
-  return { urls, pids: members.map(({ child }) => child.pid) };
-}
 
 async function measureGo({ urls, pids }, name, callers, forSeconds) {
   const flags = [`-workload=${name}`, `-callers=${callers}`, `-duration=${forSeconds}s`];

@@ -25,15 +25,4 @@ function watchStops() {
   });
 }
 
-/** Answers with samples of the stack. Each sample is a list of functions that begins with the innermost one. */
-function sampleStacks() {
-  const { startSamplingProfiler, samplingProfilerStackTraces } = require("bun:jsc");
-  const nameOf = ({ name, sourceURL = "" }) =>
-    `${name || "(anonymous)"} ${sourceURL.replace(/^\/\$bunfs.*/, "")}`.trim();
-  startSamplingProfiler();
-  process.on("SIGUSR2", () =>
-    answer(samplingProfilerStackTraces().traces.map(({ frames }) => frames.map(nameOf))),
-  );
-}
-
-if (Bun.isMainThread) ({ stops: watchStops, stacks: sampleStacks })[process.env.PROBE]();
+if (Bun.isMainThread) watchStops();

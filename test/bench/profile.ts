@@ -6,8 +6,8 @@ import { checked, runBenchmark } from "./benchmark.ts";
 import { type ClusterLoad, fillKeys, loadClients, loadLeader } from "./cluster-load.ts";
 import { printTable, rounded } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
-import { Probes } from "./probes.ts";
 import { cpuMsOf } from "./processes.ts";
+import { Samples } from "./samples.ts";
 
 const kinds = namesOption("ONLY", ["put", "get", "scan"]);
 const seconds = numberOption("SECONDS", 5);
@@ -20,10 +20,10 @@ const options = {
   valueBytesMin: valueBytes,
   valueBytesMax: valueBytes,
 };
-const probes = new Probes("stacks");
+const samples = new Samples();
 
 await runBenchmark(async () => {
-  await using cluster = await Cluster.start({ wrapper: probes.wrapper });
+  await using cluster = await Cluster.start({ wrapper: samples.wrapper });
   await fillKeys(cluster, options);
   for (const kind of kinds) await profile(cluster, `${kind}s`, { ...options, mix: { [kind]: 1 } });
 });
@@ -31,13 +31,13 @@ await runBenchmark(async () => {
 async function profile(cluster: Cluster, what: string, load: ClusterLoad): Promise<void> {
   await loadLeader(cluster, warmUpSeconds, load);
   const pids = cluster.servers.map(({ pid }) => pid);
-  await probes.take(pids);
   const leader = await cluster.awaitLeader();
   const [before, cpuBefore] = [await cluster.status(), pids.map(cpuMsOf)];
+  const sampling = samples.take(pids, seconds);
   const { perSecond, p99Ms, operations } = checked(what, await loadLeader(cluster, seconds, load));
   const cpuUs = pids.map((pid, at) => ((cpuMsOf(pid) - cpuBefore[at]!) * 1000) / operations);
   const nodes = (await cluster.status()).map((node, at) => countedSince(before[at]!, node));
-  const stacks = await probes.take(pids);
+  const stacks = await sampling;
   console.log(
     `## ${operations} ${what} of ${load.clients} clients: ${rounded(perSecond)}/s, p99 ${rounded(p99Ms)} ms\n`,
   );
@@ -59,8 +59,7 @@ function countedSince(before: NodeStatus, now: NodeStatus): NodeStatus {
   return { ...now, counters: Object.fromEntries(counters) };
 }
 
-function printTop(all: readonly string[][]): void {
-  const stacks = all.filter((stack) => !stack.some((name) => name.endsWith("probe.js")));
+function printTop(stacks: readonly string[][]): void {
   const percent = (some: readonly unknown[]) => ((100 * some.length) / stacks.length).toFixed(1);
   const rows = largestGroups(stacks, ([name]) => name ?? "(unknown)")
     .slice(0, top)
@@ -68,12 +67,7 @@ function printTop(all: readonly string[][]): void {
       percent(own),
       percent(stacks.filter((stack) => stack.includes(name))),
       name,
-      largestGroups(own, (stack) =>
-        stack
-          .slice(1, 4)
-          .map((caller) => caller.split(" ")[0])
-          .join(" < "),
-      )[0]![0],
+      largestGroups(own, (stack) => stack.slice(1, 4).join(" < "))[0]![0],
     ]);
   printTable(["self, %", "with callees, %", "function", "mostly called by"], rows);
 }

@@ -42,7 +42,7 @@ const find = (program: string) => Bun.which(program, { PATH: `${built}:${process
 const generator = find("peer-load");
 
 export async function startKvraft(keyCount: number): Promise<System> {
-  const probes = new Probes("stops");
+  const probes = new Probes();
   const idle = track(Bun.spawn([...probes.wrapper, process.execPath, "-e", "setInterval(() => {}, 1e9)"]));
   const cluster = await Cluster.start({ wrapper: probes.wrapper });
   const pids = pidsOf(cluster);
