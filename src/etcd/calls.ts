@@ -3,6 +3,7 @@ import { wideLevel } from "../kv/feature-level.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
 import { ownSource } from "../service/caller.ts";
+import type { KeyValues } from "../service/key-values.ts";
 import type { Method } from "./call.ts";
 import { code, type EtcdError, errors, ownError } from "./errors.ts";
 import type { EtcdHost } from "./etcd-host.ts";
@@ -13,7 +14,9 @@ import { type CallOwner, type Carrier, RunningCall } from "./running-call.ts";
 const leaderlessTimeouts = 3;
 const levelMsMax = 5_000;
 
-/** Begins the calls of all connections, and ends those that need a leader when there is none. */
+/**
+ * Begins the calls of all connections. Ends those that need a leader when there is none, and all when their node is gone.
+ */
 export class Calls implements CallOwner {
   readonly host: EtcdHost;
   ids = { clusterId: 0n, memberId: 0n };
@@ -21,6 +24,7 @@ export class Calls implements CallOwner {
   #nodeId = "";
   readonly #logins: CallLogins;
   readonly #bugs: RateLimitedLog;
+  readonly #open = new Set<RunningCall>();
   readonly #needLeader = new Set<RunningCall>();
   #leaderless = 0;
   #timer: Timer | undefined;
@@ -29,6 +33,9 @@ export class Calls implements CallOwner {
     this.host = host;
     this.#logins = new CallLogins(host.gateway);
     this.#bugs = new RateLimitedLog(host.env.clock, (line) => host.log("error", line));
+    host.gateway.atChange(() => {
+      for (const call of this.#open) call.fail(errors.stopped);
+    });
   }
 
   /** Returns undefined if the call is refused. The carrier has the error then. */
@@ -41,16 +48,20 @@ export class Calls implements CallOwner {
       this.ids = { clusterId: BigInt(`0x${member.clusterId}`), memberId: BigInt(`0x${member.nodeId}`) };
     }
     const call = new RunningCall(this, member.db, method, carrier);
+    this.#open.add(call);
     if (!carrier.needsLeader || ("answer" in method && method.kind !== undefined)) return call;
     this.#needLeader.add(call);
     this.#timer ??= this.#checkLater();
     return call;
   }
 
-  loginOf(method: Method, { token, client }: Carrier): Login | undefined | Promise<Login | undefined> {
+  loginOf(
+    method: Method,
+    { db, carrier: { token, client } }: RunningCall,
+  ): Login | undefined | Promise<Login | undefined> {
     if (method.isPublic === true) return undefined;
-    if (this.host.gateway.member!.db.featureLevel >= wideLevel) return this.#logins.loginOf(token, client);
-    return this.#awaitLevel().then(() => this.#logins.loginOf(token, client));
+    if (db.featureLevel >= wideLevel) return this.#logins.loginOf(token, client);
+    return this.#awaitLevel(db).then(() => this.#logins.loginOf(token, client));
   }
 
   bug(error: unknown): EtcdError {
@@ -59,6 +70,7 @@ export class Calls implements CallOwner {
   }
 
   ended(call: RunningCall, status: number): void {
+    this.#open.delete(call);
     if (call.carrier.needsLeader) this.#needLeader.delete(call);
     this.host.monitor.portAnswered("etcd", status);
   }
@@ -68,8 +80,7 @@ export class Calls implements CallOwner {
   }
 
   /** A member that has just started has not applied the cluster's feature level yet. */
-  async #awaitLevel(): Promise<void> {
-    const { db } = this.host.gateway.member!;
+  async #awaitLevel(db: KeyValues): Promise<void> {
     await db.catchUp({ source: ownSource, login: clusterLogin, timeoutMs: levelMsMax, isGone: false });
     if (db.featureLevel >= wideLevel) return;
     const text = `etcd's API needs feature level ${wideLevel}, and the cluster has ${db.featureLevel}`;
@@ -84,7 +95,7 @@ export class Calls implements CallOwner {
   #checkLater(): Timer {
     const { env, timings, gateway } = this.host;
     return env.clock.after(timings.electionMaxMs, () => {
-      this.#leaderless = gateway.member!.db.knowsLeader ? 0 : this.#leaderless + 1;
+      this.#leaderless = gateway.member?.db.knowsLeader === true ? 0 : this.#leaderless + 1;
       if (this.#leaderless >= leaderlessTimeouts)
         for (const call of this.#needLeader) call.fail(errors.noLeader);
       this.#timer = this.#needLeader.size === 0 ? undefined : this.#checkLater();

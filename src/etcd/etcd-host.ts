@@ -55,7 +55,10 @@ export interface HostGateway {
   readonly member:
     | { readonly db: KeyValues; readonly clusterId: string; readonly nodeId: string }
     | undefined;
+  /** Throws a ServiceError while there is no member. */
   readonly parts: HostParts;
+  /** Calls `run` whenever another node, or none, answers the clients from now on. */
+  atChange(run: () => void): void;
   readonly usersAreOn: boolean;
   /** Takes a connection within this process, as that of a client who has logged in. */
   accept(socket: Socket, login: Login | undefined): SocketHandler;

@@ -35,7 +35,7 @@ export interface Carrier {
 export interface CallOwner {
   readonly host: EtcdHost;
   readonly ids: { readonly clusterId: bigint; readonly memberId: bigint };
-  loginOf(method: Method, carrier: Carrier): Login | undefined | Promise<Login | undefined>;
+  loginOf(method: Method, call: RunningCall): Login | undefined | Promise<Login | undefined>;
   /** Logs an unexpected error, and returns what the client is told. */
   bug(error: unknown): EtcdError;
   ended(call: RunningCall, code: number): void;
@@ -209,7 +209,7 @@ export class RunningCall implements Call {
   async #run(request: Message<MessageName>): Promise<void> {
     const method = this.#method;
     try {
-      const login = this.#calls.loginOf(method, this.carrier);
+      const login = this.#calls.loginOf(method, this);
       this.login = login instanceof Promise ? await login : login;
       if ("answer" in method) this.send(await method.answer(this, request), true);
       else if ("stream" in method) await method.stream(this, request);
@@ -226,7 +226,7 @@ export class RunningCall implements Call {
     try {
       while (!this.isGone && (this.#receiver === undefined || this.#requests?.length)) {
         // Users may be turned on while the stream is open.
-        this.login ??= await this.#calls.loginOf(method, this.carrier);
+        this.login ??= await this.#calls.loginOf(method, this);
         if (this.isGone) return;
         this.#receiver ??= method.open(this);
         if (!this.#requests?.length) break;

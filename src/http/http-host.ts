@@ -29,6 +29,8 @@ export type LoggedIn = Grant & { readonly login: Login | undefined; readonly isU
 /** Lets the HTTP port connect to its own server, log users in and query peers. Implemented in server/gateway.ts. */
 interface ServerGateway {
   readonly connectionsMax: number;
+  /** Undefined while the server belongs to no cluster, or is being repaired. */
+  readonly member: object | undefined;
   readonly usersAreOn: boolean;
   /** A revision that the cluster has certainly reached. */
   readonly revision: number;

@@ -42,6 +42,8 @@ export class RequestGuard {
     const { gateway, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head, settings.hosts);
+    // Without a member, no credentials can be checked. The metrics then tell nothing about the data, and alerts need them.
+    if (head.path === "/metrics" && gateway.member === undefined) return undefined;
     const visitor = isPublic ? undefined : await this.identify(head.headers, exchange);
     const login = visitor?.login;
     // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).

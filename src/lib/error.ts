@@ -51,7 +51,10 @@ export class KvraftError extends Error {
   }
 }
 
-/** A data folder whose files are sound, but which cannot be its member any more: it is set back, or its node was removed. */
+/**
+ * A data folder whose files are sound, but which cannot be its member any more: it is set back or incomplete, or its node
+ * was removed.
+ */
 export class LostFolder extends KvraftError {
   constructor(message: string) {
     super("IDENTITY", message);

@@ -420,7 +420,8 @@ export class Driver {
       this.#raft.tick();
       this.#reportWriteRate();
       this.#evictEntries();
-      if (!this.#isInstalling) this.#options.compaction.tick();
+      // A retired node sends no snapshot, so a voter that is behind can catch up with it only from its log.
+      if (!this.#isInstalling && !this.#isRetired) this.#options.compaction.tick();
     });
     this.schedule();
   }

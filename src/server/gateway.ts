@@ -14,6 +14,7 @@ import type { Logins } from "../service/access/logins.ts";
 import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { RequestMeter } from "../service/request-meter.ts";
+import { ServiceError } from "../service/service-error.ts";
 import type { Node } from "./node.ts";
 import type { ServerPorts } from "./server-ports.ts";
 import type { SidePortName } from "./side-ports.ts";
@@ -31,6 +32,7 @@ export class Gateway {
   readonly #ports: ServerPorts;
   readonly #node: () => Node | undefined;
   readonly #accesses = new WeakMap<SocketHandler, Pick<ConnectionInfo, "login" | "readsStale">>();
+  readonly #atChange: (() => void)[] = [];
   #answers: Promise<PeerAnswer[]> | undefined;
 
   constructor(ports: ServerPorts, node: () => Node | undefined) {
@@ -60,12 +62,23 @@ export class Gateway {
     );
   }
 
-  /** The parts of the member that administrative calls use. Only for a server that belongs to a cluster. */
+  /** Calls `run` whenever another node, or none, answers the clients from now on. */
+  atChange(run: () => void): void {
+    this.#atChange.push(run);
+  }
+
+  changed(): void {
+    for (const run of this.#atChange) run();
+  }
+
+  /** The parts of the member that administrative calls use. Throws a ServiceError if it has gone since the call began. */
   get parts(): Pick<Replica, "machine" | "members" | "raft" | "driver" | "quota"> & {
     readonly gate: Gate;
     readonly logins: Logins;
   } {
-    const { replica, service, users } = this.#node()!;
+    const node = this.#node();
+    if (node === undefined) throw new ServiceError("ErrWrongLeader", "This server is being repaired");
+    const { replica, service, users } = node;
     const { machine, members, raft, driver, quota } = replica;
     return { machine, members, raft, driver, quota, gate: service.gate, logins: users.logins };
   }

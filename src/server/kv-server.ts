@@ -109,6 +109,7 @@ export class KVServer {
       log,
       makeNode: (own) => this.#makeNode(own, join),
       changed: (why, who) => {
+        this.gateway.changed();
         this.#ports.closeWhere("client", () => true, why);
         if (who === "all") this.#ports.closeWhere("peer", () => true, why);
       },

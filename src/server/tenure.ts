@@ -299,6 +299,10 @@ export class Tenure {
         retired: whileOwn((error) => this.#retired(error)),
       });
     } catch (error) {
+      if (this.#makesRoom(error)) {
+        this.#leave();
+        return this.#reopen();
+      }
       const loss = this.#asLoss(error);
       this.#leave();
       return this.#askPermit(loss);

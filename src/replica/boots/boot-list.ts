@@ -16,7 +16,7 @@ import { replaceFile } from "../../env/disk/replace-file.ts";
 import { type Bytes, equalBytes, toHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter, readU32 } from "../../lib/codec.ts";
-import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError, LostFolder, replaceNodeAdvice } from "../../lib/error.ts";
 import type { Boot } from "../../rpc/hello.ts";
 
 const fileName = "boots";
@@ -136,8 +136,7 @@ function header(): Bytes {
 }
 
 function missing(folder: string, path: string): KvraftError {
-  return new KvraftError(
-    "IDENTITY",
+  return new LostFolder(
     `Cannot use "${folder}": its list of starts, "${path}", is missing, so the other members cannot tell whether the ` +
       `folder is a copy; put the file back, or ${replaceNodeAdvice}`,
   );

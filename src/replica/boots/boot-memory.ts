@@ -21,7 +21,7 @@ import { replaceFile } from "../../env/disk/replace-file.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, readU32 } from "../../lib/codec.ts";
-import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError, LostFolder, replaceNodeAdvice } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
@@ -122,8 +122,7 @@ export class BootMemory {
     const path = `${folder}/${fileName}`;
     const bytes = disk.read(path);
     if (bytes === undefined)
-      throw new KvraftError(
-        "IDENTITY",
+      throw new LostFolder(
         `Cannot use "${folder}": "${path}" is missing, so this node cannot tell a copy of another member's folder from ` +
           `the folder; put the file back, or ${replaceNodeAdvice}`,
       );

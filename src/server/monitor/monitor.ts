@@ -61,9 +61,10 @@ export class Monitor {
     const node = this.#checkedNode();
     const usage = this.#options.env.usage?.();
     this.#writeServer(out, node);
-    if (node !== undefined) writeNodeMetrics(out, node);
+    const serving = node?.replica.driver.isRetired === true ? undefined : node;
+    if (serving !== undefined) writeNodeMetrics(out, serving);
     this.#writeBackups(out);
-    this.#writeMemory(out, node, usage);
+    this.#writeMemory(out, serving, usage);
     this.#writeProcess(out, usage);
     return { contentType: out.contentType, body: out.body };
   }

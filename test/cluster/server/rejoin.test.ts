@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
+import { KvraftError } from "../../../src/lib/error.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "./world.ts";
 
@@ -20,8 +21,8 @@ function startAll(own = settings, limits = {}) {
   for (const machine of world.machines) machine.start(own);
 }
 
-async function formed(own = settings) {
-  startAll(own);
+async function formed(own = settings, limits = {}) {
+  startAll(own, limits);
   await world.wait(client.allowFormation());
   await healthy();
   for (let at = 0; at < 60; at++) await world.wait(client.put(`key${at}`, `${at}`.repeat(100)));
@@ -128,6 +129,36 @@ for (const pattern of [/^data\/identity$/, /^data\/store\/MANIFEST$/, /^data\/st
     );
   });
 
+for (const name of ["boots", "admitted"])
+  test(`a folder that has lost the file ${name} is set aside, and replaced`, async () => {
+    await formed();
+    const machine = follower();
+    const oldId = idOf(machine);
+    await machine.stop();
+    machine.disk.remove(`data/${name}`);
+    machine.start(settings);
+    await replaced(machine, oldId);
+  });
+
+test("a server that starts on a full disk deletes the folder that it has set aside", async () => {
+  await formed();
+  const machine = follower();
+  const oldId = idOf(machine);
+  spoil(machine, /identity$/);
+  machine.server.scrub();
+  await replaced(machine, oldId);
+  await machine.stop();
+  const isFull = () => machine.disk.exists("data/set-aside/identity");
+  expect(isFull()).toBe(true);
+  machine.disk.failure = (action, path) =>
+    action === "write" && path.startsWith("data/log/") && isFull()
+      ? new KvraftError("NO_SPACE", "the disk is full")
+      : undefined;
+  machine.start(settings);
+  await healthy();
+  expect(pathsOf(machine, "data/set-aside/")).toEqual([]);
+});
+
 test("a damaged folder stays untouched while another voter is away", async () => {
   await formed();
   const machine = follower();
@@ -157,6 +188,27 @@ test("two members with damaged tables keep voting, and are repaired one after th
   await world.wait(client.put("meanwhile", "yes"));
   for (const [at, machine] of damaged.entries()) await replaced(machine, oldIds[at]);
   expect(await world.wait(client.get("meanwhile"))).toBe("yes");
+});
+
+test("a damaged member keeps its log, because it can send no snapshot to a voter that is behind", async () => {
+  await formed(settings, { segmentBytes: 8192, logTailEntries: 30, logTailBytes: 30_000 });
+  const { leader } = world;
+  const [damaged, behind] = world.machines.filter((machine) => machine !== leader);
+  const write = async (count) => {
+    for (let at = 0; at < count; at++) await world.wait(client.put("last", `${at} `.repeat(500)));
+  };
+  await behind.stop();
+  await write(15);
+  await world.run(200);
+  spoil(damaged, /^data\/store\/\d+/);
+  damaged.server.scrub();
+  await world.until(() => said(damaged, "asks the cluster"), "it knows");
+  await write(60);
+  await world.run(1000);
+  wipe(leader);
+  behind.start(settings);
+  await healthy();
+  expect(await world.wait(client.get("last"))).toBe("59 ".repeat(500));
 });
 
 test("an old copy of the folder is set aside, and so is a volume that returns after its replacement", async () => {
