@@ -23,8 +23,9 @@ import {
   voterFolder,
   writeMark,
 } from "../replica/folder/set-aside.ts";
+import type { Members } from "../replica/members/members.ts";
 import { ownServer } from "../replica/members/profile.ts";
-import { nameOf, predecessorOf } from "../replica/members/succession.ts";
+import { nameOf, placesOf, predecessorOf } from "../replica/members/succession.ts";
 import { noId } from "../rpc/hello.ts";
 import { answerFormed, Formation } from "./formation.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
@@ -115,17 +116,7 @@ export class Tenure {
   get stage(): string | undefined {
     if (this.#options.config.rejoin === undefined) return undefined;
     const node = this.servingNode;
-    if (node !== undefined) {
-      const members = node.replica.members.inForce;
-      const predecessor = predecessorOf(
-        members,
-        members.list.find(({ nodeId }) => nodeId === this.identity.nodeId),
-      );
-      return (
-        predecessor &&
-        `This server has rejoined, and replaces ${nameOf(predecessor)} when it has caught up and that member is silent`
-      );
-    }
+    if (node !== undefined) return stageOfLearner(node.replica.members.inForce, this.identity.nodeId);
     if (this.#formation !== undefined)
       return `This server waits for ${this.#formation.obstacle || "the other servers"}`;
     return this.#folder === undefined || this.node !== undefined
@@ -496,6 +487,19 @@ export class Tenure {
     folder?.close(false);
     this.#options.changed("this server has lost its data folder", "all");
   }
+}
+
+function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
+  const own = members.list.find((member) => member.nodeId === nodeId);
+  if (own?.role !== "learner") return undefined;
+  const predecessor = predecessorOf(members, own);
+  if (predecessor !== undefined)
+    return `This server has rejoined, and replaces ${nameOf(predecessor)} when it has caught up and that member is silent`;
+  // A leader of 0.5.0 takes the server as an ordinary learner.
+  const earlier = placesOf(members, noId, own).find(({ role }) => role === "voter");
+  if (earlier === undefined) return undefined;
+  const command = `kvraft member replace ${earlier.nodeId}=${nodeId}`;
+  return `This server has rejoined, but cannot replace ${nameOf(earlier)} by itself; run "${command}"`;
 }
 
 function isLoss(error: unknown): error is KvraftError {
