@@ -91,7 +91,12 @@ function settle(cluster: Cluster): Promise<void> {
 async function addNode(cluster: Cluster): Promise<void> {
   const index = cluster.add();
   cluster.join(index, 0);
-  await cluster.awaitCaughtUp(index, stepMsMax);
+  const revision = await cluster.client({ timeoutMs: stepMsMax }).put("joined", "");
+  const hasAll = async () => {
+    await Bun.sleep(500);
+    return ((await cluster.status())[index]!.revision ?? 0) >= revision;
+  };
+  await until("the new node has the state", hasAll, stepMsMax);
 }
 
 async function restart(cluster: Cluster, index: number): Promise<void> {
