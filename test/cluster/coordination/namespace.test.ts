@@ -10,7 +10,7 @@ const neighbours = ["a", "app", "app.", "app0"];
 test("a namespace has every call on keys", () => {
   expect(
     Object.getOwnPropertyNames(KeyClient.prototype).filter((name) => !(name in Namespace.prototype)),
-  ).toEqual(["compact"]);
+  ).toEqual(["compact", "revisionBefore"]);
 });
 
 test(

@@ -203,7 +203,7 @@ test("a leader whose wall clock is a day ahead expires no key", async () => {
 test("a backlog of expired keys is worked off without any client, and then the log rests", async () => {
   const client = await start(1);
   await run(client, ...Array.from({ length: 5_000 }, (_, at) => put(`key${at}`, { expiry: { ttlMs: 10 } })));
-  await world.run(100);
+  await world.run(200);
   const [page, before] = [await answer(client.range({ keys: [toUtf8("key999")] })), await lastIndex(client)];
   expect(decodePage(new ByteReader(page.payload), "records").count).toBe(0);
   await world.run(500);

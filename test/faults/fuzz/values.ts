@@ -239,6 +239,8 @@ export function randomMembers(prng: Prng): Members {
     ...(prng.chance(1, 2) && { peerAddress: address() }),
     ...(prng.chance(1, 4) && { level: prng.int(2, 65_535) }),
     ...(prng.chance(1, 4) && { etcdUrl: `https://${address()}` }),
+    ...(prng.chance(1, 4) && { replaces: randomNodeId(prng), rejoins: [prng.int(0, 1 << 30)] }),
+    ...(prng.chance(1, 8) && { mayLeave: true }),
     role: prng.pick(["voter", "incoming", "outgoing", "learner"]),
   });
   const removed = Array.from({ length: prng.int(0, 3) }, known);
@@ -248,7 +250,7 @@ export function randomMembers(prng: Prng): Members {
 /** Fields of a member that this build does not know. */
 function laterFields(prng: Prng): Uint8Array {
   return encoded((writer) => {
-    for (let tag = prng.int(8, 9); tag < 12; tag += prng.int(1, 4)) {
+    for (let tag = prng.int(12, 13); tag < 16; tag += prng.int(1, 4)) {
       writer.u8(tag);
       writer.bytes(randomBytes(prng, 20));
     }

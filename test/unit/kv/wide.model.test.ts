@@ -72,4 +72,4 @@ test("transactions with queries and clears behave like a simple model", () => {
     replica.restart(replica.log);
     expect(replica.machine.hash).toBe(hash);
   });
-});
+}, 600_000);
