@@ -161,6 +161,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 # `make bench NAME=x` runs test/bench/x.ts. The lines below are the list that it prints.
 #bench peers: kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
 #bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,mixed,put,get, ROUNDS=5, SECONDS=3, WARM_UP=10, CLIENTS=64
+#bench kubernetes: Node leases, pods and lists through kube-apiserver, in turns with etcd (needs Go, micromamba): NODES=5000, ROUNDS=5, SECONDS=20, WARM_UP=30
 #bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
 #bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
 #bench state: A large state is loaded, sent to a new node, opened again and deleted: GB=12 (needs four times as much disk), BYTES=4096, ROUNDS=5
