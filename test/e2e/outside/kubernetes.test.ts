@@ -31,7 +31,7 @@ describe("Kubernetes on kvraft", () => {
       "--event-ttl=5s",
       "--etcd-compaction-interval=8s",
     );
-    kube.startControllerManager();
+    kube.startControllerManager("deployment,replicaset,garbagecollector,namespace,serviceaccount");
   }, 900_000);
 
   test("creates, updates, refuses a conflict, and kvraft's own client sees the same revision", async () => {

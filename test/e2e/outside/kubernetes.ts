@@ -12,6 +12,7 @@ export class Kubernetes {
   readonly #token = randomBytes(16).toString("hex");
   readonly #config = join(this.#folder, "config");
   #bin;
+  #ca;
 
   static async make() {
     const made = new Kubernetes();
@@ -71,12 +72,13 @@ export class Kubernetes {
     return server;
   }
 
-  startControllerManager() {
+  startControllerManager(controllers, ...flags) {
     return background([
       join(this.#bin, "kube-controller-manager"),
       `--kubeconfig=${this.#config}`,
       "--secure-port=0",
-      "--controllers=deployment,replicaset,garbagecollector,namespace,serviceaccount",
+      `--controllers=${controllers}`,
+      ...flags,
     ]);
   }
 
@@ -100,13 +102,13 @@ export class Kubernetes {
 
   /** Sends one request without the cost of starting kubectl. */
   async request(method, path, body) {
-    const ca = await Bun.file(join(this.#folder, "certs/apiserver.crt")).text();
+    this.#ca ??= await Bun.file(join(this.#folder, "certs/apiserver.crt")).text();
     const headers = { Authorization: `Bearer ${this.#token}`, "Content-Type": "application/json" };
     return fetch(`https://127.0.0.1:${this.#port}${path}`, {
       method,
       headers,
       body: body && JSON.stringify(body),
-      tls: { ca },
+      tls: { ca: this.#ca },
     });
   }
 }

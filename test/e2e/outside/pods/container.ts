@@ -1,0 +1,84 @@
+/** Containers as plain processes. They use only a network namespace and bind mounts, which need root. */
+import { chmodSync, chownSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { binary } from "../../binary.ts";
+import { temporaryFolder } from "../../processes.ts";
+import { programOf } from "../../release-programs.ts";
+
+/** Each container has its own version of these folders. The rest of its files are the machine's. */
+const ownFolders = ["etc", "var", "usr/local", "tmp"];
+
+const containerfile = readFileSync(join(import.meta.dir, "../../../../ops/container/Containerfile"), "utf8");
+const instruction = (name) => new RegExp(`^${name} (.*)`, "m").exec(containerfile)[1];
+
+/** Returns the folder that is /usr/local in the image of a release. Without a release, it has the binary under test. */
+export function makeImage(release?: string): string {
+  const folder = temporaryFolder();
+  const program = join(folder, "bin/kvraft");
+  mkdirSync(join(folder, "bin"));
+  copyFileSync(join(import.meta.dir, "host-name.js"), join(folder, "host-name.js"));
+  if (release === undefined) copyFileSync(binary, program);
+  else {
+    copyFileSync(process.execPath, join(folder, "bin/bun"));
+    writeFileSync(join(folder, "bin/main.js"), Bun.gunzipSync(readFileSync(programOf(release))));
+    writeFileSync(join(folder, "main.ts"), 'import "./bin/main.js";\n');
+    writeFileSync(program, '#!/bin/sh\nexec bun /usr/local/bin/main.js "$@"\n');
+  }
+  Bun.spawnSync(["chmod", "-R", "a+rX", folder]);
+  chmodSync(program, 0o755);
+  return folder;
+}
+
+/** Makes the folder of a volume, with these files, as the kubelet does for a pod with `fsGroup`. */
+export function makeVolume(group: number, files = {}, mode = 0o644): string {
+  const folder = temporaryFolder();
+  chownSync(folder, 0, group);
+  chmodSync(folder, 0o2775);
+  for (const [name, content] of Object.entries(files)) {
+    writeFileSync(join(folder, name), content);
+    chmodSync(join(folder, name), mode);
+  }
+  return folder;
+}
+
+/**
+ * Returns the start of a command that runs a program with the user and the mounts of the pod's container. `folders` has the
+ * folder of each volume, and `files` further files by their place in the container.
+ */
+export function enter({ spec }, image: string, folders, files): string[] {
+  const bind = (from, to, flags = "--bind") => `mount -n --no-canonicalize ${flags} '${from}' '${to}'`;
+  const { runAsUser, runAsGroup, fsGroup } = spec.securityContext;
+  const steps = [
+    `umask 022 && cd '${temporaryFolder()}' && mkdir -p ${ownFolders.join(" ")}`,
+    bind(image, "usr/local"),
+    ...Object.entries(files).map(([place, file]) => `touch .${place} && ${bind(file, `.${place}`)}`),
+    ...spec.containers[0].volumeMounts.flatMap(({ name, mountPath, readOnly }) => [
+      `mkdir -p .${mountPath}`,
+      bind(folders[name], `.${mountPath}`, readOnly ? "--bind -o ro" : "--bind"),
+    ]),
+    ...ownFolders.map((folder) => bind(folder, `/${folder}`, "--rbind")),
+    `cd ${instruction("WORKDIR")}`,
+    `exec setpriv --reuid ${runAsUser} --regid ${runAsGroup} --groups ${fsGroup} --no-new-privs "$@"`,
+  ];
+  return ["unshare", "--mount", "sh", "-c", steps.join(" && "), "sh"];
+}
+
+export function commandOf({ command, args }): string[] {
+  return [...(command ?? JSON.parse(instruction("ENTRYPOINT"))), ...args];
+}
+
+export function environmentOf({ metadata, spec }) {
+  return {
+    PATH: "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    HOME: "/",
+    HOSTNAME: spec.hostname ?? metadata.name,
+    BUN_OPTIONS: "--preload=/usr/local/host-name.js",
+    ...Object.fromEntries((spec.containers[0].env ?? []).map(({ name, value }) => [name, value])),
+  };
+}
+
+/** Whether this machine lets a process have its own mounts and another user. */
+export function canContain(): boolean {
+  const script = "mount -n --rbind /tmp /var && setpriv --reuid 1 --regid 1 --groups 1 --no-new-privs true";
+  return Bun.which("unshare") !== null && Bun.spawnSync(["unshare", "--mount", "sh", "-c", script]).success;
+}

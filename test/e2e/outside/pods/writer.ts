@@ -1,0 +1,21 @@
+/** Writes new keys to the servers in its arguments until its stdin closes. Prints each key that was acknowledged. */
+import { makeKVClient } from "../../../../src/client/kv-client.ts";
+
+const client = makeKVClient(process.argv.slice(2), { timeoutMs: 120_000 });
+let isOver = false;
+process.stdin
+  .on("end", () => {
+    isOver = true;
+  })
+  .resume();
+
+async function write(lane) {
+  for (let at = 0; !isOver && at < 20_000; at++) {
+    await client.put(`load/${lane}/${at}`, "x".repeat(200));
+    console.log(`load/${lane}/${at}`);
+    await Bun.sleep(50);
+  }
+}
+
+await Promise.all(["a", "b", "c"].map(write));
+await client.close();
