@@ -25,6 +25,7 @@ const levels: Record<string, number> = {
   "0.3.0": 2,
   "0.4.0": 3,
   "0.5.0": 4,
+  "0.6.0": 5,
 };
 
 test("each earlier release has its program", () => expect(programs.toSorted()).toEqual(Object.keys(levels)));
