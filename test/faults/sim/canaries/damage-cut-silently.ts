@@ -40,6 +40,6 @@ export const canary: Canary = {
   ],
   kinds: ["bit-rot"],
   isStatic: true,
-  firstSeed: 231,
+  firstSeed: 171,
   runsMax: 60,
 };

@@ -145,12 +145,6 @@ func (t *twin) compareWatches() {
 		}
 	}
 	etcd, kvraft := t.sides[0].watches.seen, t.sides[1].watches.seen
-	// etcd's notice of progress can overtake events.
-	for id, events := range kvraft {
-		if len(etcd[id]) < len(events) {
-			t.sides[0].watches.await(5*time.Second, func(*pb.WatchResponse) bool { return len(etcd[id]) >= len(events) })
-		}
-	}
 	for _, id := range slices.Concat(slices.Collect(maps.Keys(etcd)), slices.Collect(maps.Keys(kvraft))) {
 		for at := range max(len(etcd[id]), len(kvraft[id])) {
 			from := func(seen []string) string {
