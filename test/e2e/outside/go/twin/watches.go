@@ -110,7 +110,7 @@ func (t *twin) watchRequest() {
 	}
 	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
 	created := t.sendToStreams("Watch/create", request, func(r *pb.WatchResponse) bool { return r.Created })
-	if !created.Canceled && create.StartRevision > 0 && create.StartRevision < t.compacted {
+	if created.Created && !created.Canceled && create.StartRevision > 0 && create.StartRevision < t.compacted {
 		for _, s := range t.sides {
 			s.watches.await(20*time.Second, func(r *pb.WatchResponse) bool { return r.Canceled && r.WatchId == created.WatchId })
 		}
