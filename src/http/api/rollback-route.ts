@@ -14,7 +14,7 @@ export const rollbackRoute: Route = {
   kind: "transaction",
   summary: "Put the keys with a prefix back as they were, or show what that would change",
   query: ["prefix", "to", "previewed", "dryRun", "all", "encoding"],
-  required: { to: parameters.to },
+  required: { to: { description: parameters.to.description, schema: parameters.to.schema } },
   responses: { 200: "Rollback" },
   async answer({
     client,
