@@ -32,7 +32,7 @@ test("three servers are upgraded one by one under load, and the level rises afte
   workload.slowDown();
 
   for (const [index, server] of cluster.servers.entries()) {
-    expect(await levelsOf(cluster)).toEqual([supportedLevel, supportedLevel, supportedLevel]);
+    await awaitLevel(cluster, supportedLevel);
     await workload.speedUp();
     expect(await cluster.stop(index)).toBe(0);
     // The level rises after the last start, and writes must be under way then.
