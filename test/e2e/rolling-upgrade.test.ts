@@ -32,7 +32,7 @@ test("three servers are upgraded one by one under load, and the level rises afte
   workload.slowDown();
 
   for (const [index, server] of cluster.servers.entries()) {
-    await awaitLevel(cluster, supportedLevel);
+    expect(await levelsOf(cluster)).toEqual([supportedLevel, supportedLevel, supportedLevel]);
     await workload.speedUp();
     expect(await cluster.stop(index)).toBe(0);
     // The level rises after the last start, and writes must be under way then.
@@ -77,6 +77,7 @@ async function buildNewer(folder: string): Promise<string> {
   await Bun.build({
     entrypoints: [join(root, "src/main.ts")],
     compile: { outfile, autoloadDotenv: false, autoloadBunfig: false },
+    define: { KVRAFT_VERSION: JSON.stringify("newer") },
     plugins: [
       {
         name: "one more level",
@@ -105,7 +106,7 @@ async function awaitLevel(cluster: Cluster, wanted: number): Promise<void> {
       return levels.every((level) => level === wanted);
     },
     20_000,
-    () => JSON.stringify(levels),
+    () => JSON.stringify(levels) + cluster.servers.map(({ log }) => `\n${log.slice(-1200)}`).join(""),
   );
 }
 
