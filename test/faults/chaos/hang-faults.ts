@@ -11,7 +11,7 @@ function hang(what: "store" | "log", weight: number): Fault {
       const victims = await (prng.chance(3, 4) ? theLeader : anyOne)(stage, prng);
       const [victim] = victims;
       if (victim === undefined || !nodes.take(victims)) return undefined;
-      nodes.hang(victim, what);
+      await nodes.hang(victim, what);
       let met = false;
       return {
         target: namesOf(victims),

@@ -62,6 +62,9 @@ export function prepareHangs(cluster: Cluster, index: number): void {
   };
 }
 
+/** The store syncs only when a memtable is full, which takes some seconds between the other faults. */
+const hangWaitMs = 15_000;
+
 /** The exit statuses of a node that was removed from the cluster, and of a node whose folder was set back. */
 const [removedStatus, refusedStatus] = [2, 2];
 const saysRemoved = "was removed from the cluster";
@@ -332,9 +335,12 @@ export class Nodes {
     this.start(index);
   }
 
-  /** Makes the syncs of a node's store, or the writes of its log, hang until `endHangs`. */
-  hang(index: number, what: "store" | "log"): void {
-    writeFileSync(join(hangsFolderOf(this.cluster, index), what), "");
+  /** Makes the syncs of a node's store, or the writes of its log, hang until `endHangs`. Resolves when a call hangs, or after `hangWaitMs`. */
+  async hang(index: number, what: "store" | "log"): Promise<void> {
+    const path = join(hangsFolderOf(this.cluster, index), what);
+    writeFileSync(path, "");
+    const endMs = performance.now() + hangWaitMs;
+    while (!existsSync(`${path}-held`) && performance.now() < endMs) await Bun.sleep(50);
   }
 
   /** Ends the hanging calls of a node. Returns whether there were any. */
