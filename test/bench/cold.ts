@@ -1,0 +1,42 @@
+/** `make bench NAME=cold` measures requests to keys in memory while other clients read from a slow disk. See docs/benchmarks.md. */
+import { join } from "node:path";
+import { Cluster } from "../e2e/cluster.ts";
+import { checked, runBenchmark } from "./benchmark.ts";
+import { fillKeys, loadLeader, pidsOf } from "./cluster-load.ts";
+import { medianOf } from "./data-cluster.ts";
+import { printAims, printTable } from "./markdown.ts";
+import { numberOption } from "./options.ts";
+import { awaitIdle } from "./processes.ts";
+
+const rounds = numberOption("ROUNDS", 5);
+const seconds = numberOption("SECONDS", 2);
+const cold = { prefix: "cold:", keyCount: numberOption("KEYS", 500_000), mix: { get: 1 }, clients: 8 };
+const hot = { prefix: "hot:", keyCount: 1000, mix: { get: 1, put: 1 }, connections: 1 };
+
+await runBenchmark(async () => {
+  const wrapper = ["env", `BUN_OPTIONS=--preload=${join(import.meta.dir, "slow-reads.js")}`];
+  await using cluster = await Cluster.start({ wrapper });
+  for (const keys of [cold, hot]) await fillKeys(cluster, keys);
+  await loadLeader(cluster, numberOption("WARM_UP", 6), hot);
+  await awaitIdle(pidsOf(cluster), 1000, 60_000);
+  const term = async () => Math.max(...(await cluster.status()).map(({ term }) => term));
+  const firstTerm = await term();
+  const results = [];
+  while (results.length < rounds) {
+    const alone = checked("requests", await loadLeader(cluster, seconds, hot));
+    const both = await Promise.all([hot, cold].map((load) => loadLeader(cluster, seconds, load)));
+    results.push([alone, ...both.map((each) => checked("requests", each))]);
+  }
+  printTable(
+    ["", "per s", "p99, ms"],
+    ["keys in memory, alone", "keys in memory, beside cold gets", "cold gets"].map((name, at) => [
+      name,
+      ...["perSecond", "p99Ms"].map((field) => medianOf(results, (round) => round[at][field])),
+    ]),
+  );
+  const ratio = medianOf(results, ([alone, beside]) => beside.perSecond / alone.perSecond);
+  printAims([
+    ["rate beside cold gets, times that alone", ratio, "at least", 0.5],
+    ["elections", (await term()) - firstTerm, "at most", 0],
+  ]);
+});
