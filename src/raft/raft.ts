@@ -309,6 +309,12 @@ export class Raft {
     return this.#leadership?.isTransferring === true;
   }
 
+  /** Whether there is a leader, and this node has nothing to write, commit, apply or hand over. */
+  get isCalm(): boolean {
+    if (this.#leader === undefined || this.#write.current !== undefined || this.isTransferring) return false;
+    return this.#log.applied === this.#log.lastIndex;
+  }
+
   /** The configuration in force, committed or not. */
   get configuration(): Configuration {
     return this.#configurations.latest;

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../env/clock.ts";
+import type { Clock } from "../env/clock.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Store } from "../leveldb/store.ts";
@@ -20,6 +20,7 @@ import type { Persister } from "../raftlog/persister.ts";
 import { entryOverheadBytes } from "../raftlog/records.ts";
 import { DriverMeter } from "./driver-meter.ts";
 import type { LogCompaction } from "./log-compaction.ts";
+import { Ticker } from "./ticker.ts";
 
 /**
  * The replica, as the driver sees it. `turnBegins` and `turnEnds` may call back into the driver, for example to propose
@@ -45,6 +46,8 @@ export interface DriverOwner {
    * still processed in the same turn.
    */
   turnBegins(): void;
+  /** Whether `turnBegins` has work to do within this many ms. */
+  isDueWithin(ms: number): boolean;
   /** Called after the last `send` of this turn of the event loop. The owner should flush its connections now. */
   messagesSent(): void;
   /** The driver has finished its work in this turn of the event loop. The replies to clients may be sent now. */
@@ -75,6 +78,8 @@ export interface DriverOptions {
   readonly store: Store;
   readonly compaction: LogCompaction;
   readonly tickMs: number;
+  /** See `Ticker`. */
+  readonly restTicks: number;
   /** A retired node campaigns only after it has known no leader for this many ms. */
   readonly leaderlessMsMax: number;
   /**
@@ -128,6 +133,7 @@ export class Driver {
   readonly #options: DriverOptions;
   readonly #owner: DriverOwner;
   readonly #raft: Raft;
+  readonly #ticker: Ticker;
   #results!: Results;
   #answerer!: Answerer;
   #isScheduled = false;
@@ -135,8 +141,6 @@ export class Driver {
   #isRetired = false;
   /** For how long a retired node has known no leader. */
   #leaderlessMs = 0;
-  #timer: Timer | undefined;
-  #tickedAtMs: number;
   /**
    * `#taken` is the batch of committed entries that is being applied. `#next` is the position of its first unapplied
    * entry.
@@ -198,8 +202,14 @@ export class Driver {
     this.#sealedIndex = this.#appliedIndex;
     this.#configuration = options.raft.configuration;
     options.machine.waits.resume = () => this.schedule();
-    this.#tickedAtMs = options.clock.monotonicMs();
-    this.#timer = options.clock.after(options.tickMs, () => this.#onTimer());
+    this.#ticker = new Ticker({
+      clock: options.clock,
+      tickMs: options.tickMs,
+      restTicks: options.restTicks,
+      woke: (lateMs) => this.meter.loopDelay.add(lateMs),
+      overslept: (ticks) => this.#raft.overslept(ticks),
+      tick: () => this.#tick(),
+    });
     this.schedule();
   }
 
@@ -225,6 +235,7 @@ export class Driver {
   /** Passes a received message to Raft. Returns an error text if the message violates the protocol. */
   step(message: Message): string | undefined {
     if (this.#isStopped) return undefined;
+    if (message.kind !== "heartbeat" && message.kind !== "heartbeat-reply") this.#ticker.rouse();
     let problem: string | undefined;
     this.#guard(() => {
       problem = this.#raft.step(message);
@@ -261,6 +272,7 @@ export class Driver {
 
   reportGone(id: NodeId): void {
     this.#raft.reportGone(id);
+    this.#ticker.rouse();
   }
 
   /** Requests a background flush of the memtable, unless the entries up to `index` are already flushed or being flushed. */
@@ -314,6 +326,7 @@ export class Driver {
   }
 
   readIndex(context: number): boolean {
+    this.#ticker.rouse();
     return this.#raft.readIndex(context).ok;
   }
 
@@ -346,17 +359,12 @@ export class Driver {
   /** Stops the driver at once. The disk may still finish a write that is under way. */
   stop(): void {
     this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#ticker.stop();
   }
 
-  /**
-   * The last time at which this process was certainly running (monotonic clock, in ms). Normally returns the current time.
-   * If the tick timer is late, the process may have been suspended. In that case, returns the time of the last tick.
-   */
+  /** See `Ticker.workedAtMs`. */
   get workedAtMs(): number {
-    const { clock, tickMs } = this.#options;
-    const nowMs = clock.monotonicMs();
-    return nowMs - this.#tickedAtMs > 3 * tickMs ? this.#tickedAtMs : nowMs;
+    return this.#ticker.workedAtMs;
   }
 
   /** Flushes the applied state to disk at a clean shutdown, so that the next start need not replay those entries. */
@@ -387,32 +395,17 @@ export class Driver {
       this.#answerReads();
       this.#owner.turnEnds();
       this.#answerer.turnEnds();
+      if (!this.#isCalm) this.#ticker.rouse();
     });
   };
 
-  /**
-   * Runs one Raft tick, even if several are overdue.
-   *
-   * If the timer is very late, this process may have been suspended, and a heartbeat may be waiting unread in a socket. So
-   * the tick then waits until the event loop has read the sockets. Otherwise it could start a needless election.
-   */
-  #onTimer(): void {
-    if (this.#isStopped) return;
-    const { clock, tickMs } = this.#options;
-    const passedMs = clock.monotonicMs() - this.#tickedAtMs;
-    this.meter.loopDelay.add(Math.max(0, passedMs - tickMs));
-    const passedTicks = Math.floor(passedMs / tickMs);
-    if (passedTicks > 2) {
-      this.#raft.overslept(passedTicks);
-      clock.soon(() => clock.soon(() => this.#tick()));
-    } else this.#tick();
+  get #isCalm(): boolean {
+    const { tickMs, restTicks } = this.#options;
+    if (!this.#raft.isCalm || this.#isInstalling || this.#isRetired || this.#taken.length > 0) return false;
+    return !this.#owner.isDueWithin(restTicks * tickMs);
   }
 
   #tick(): void {
-    if (this.#isStopped) return;
-    const { clock, tickMs } = this.#options;
-    this.#tickedAtMs = clock.monotonicMs();
-    this.#timer = clock.after(tickMs, () => this.#onTimer());
     this.#pressedBytes = 0;
     this.#guard(() => {
       if (this.#isRetired) this.#avoidLeading();

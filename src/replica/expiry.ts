@@ -60,7 +60,7 @@ export class Expiry {
 
   /**
    * If a lease or key has expired, proposes an `expire` command, unless one is already pending. Called each time the Raft
-   * driver runs, at least once per tick.
+   * driver runs.
    */
   turnBegins(): void {
     const { machine, time } = this.#options;
@@ -75,17 +75,26 @@ export class Expiry {
    * a client's command. `expire` then comes first in the log, so the client's command seldom meets anything overdue.
    */
   proposeIfDue(): void {
-    const { machine, time } = this.#options;
-    const { preparedMs, preparedWallMs } = time;
-    const deadlineMs = machine.leases.first?.deadlineMs ?? Number.POSITIVE_INFINITY;
-    const delayMs = Math.max(preparedMs - deadlineMs, preparedWallMs - machine.firstExpiryMs);
-    const passedMs = preparedMs - this.#proposedMs;
+    const delayMs = this.#delayMs;
+    const passedMs = this.#options.time.preparedMs - this.#proposedMs;
     if (delayMs < 0 || passedMs === 0) return;
     this.#leastDelayMs = this.#hasBacklog ? Math.min(this.#leastDelayMs, delayMs) : delayMs;
     if (!this.#hasBacklog) return this.#propose(usualCount);
     const urgent = Math.min(Math.floor((delayMs - this.#leastDelayMs) / delayStepMs) - 1, urgentCommandsMax);
     for (let sent = this.#pending.length; sent < urgent; sent++) this.#propose(expireCountMax);
     if (this.#pending.length === 0) this.#propose(Math.min(passedMs * backlogCountPerMs, expireCountMax));
+  }
+
+  /** Whether a lease or key expires within this many ms. Call it on a leader, after `turnBegins`. */
+  isDueWithin(ms: number): boolean {
+    return this.#delayMs > -ms;
+  }
+
+  /** For how long the first lease or key has been expired. Negative if it has time left. */
+  get #delayMs(): number {
+    const { machine, time } = this.#options;
+    const deadlineMs = machine.leases.first?.deadlineMs ?? Number.POSITIVE_INFINITY;
+    return Math.max(time.preparedMs - deadlineMs, time.preparedWallMs - machine.firstExpiryMs);
   }
 
   #propose(count: number): void {

@@ -46,6 +46,7 @@ import { Quota } from "./quota.ts";
 import { firstMemtableBytes } from "./replica-limits.ts";
 import { Scrub } from "./scrub.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
+import { restTicksOf } from "./ticker.ts";
 
 /**
  * When the Raft log has grown by `unsealedMemtables * memtableBytes` bytes since the last flush, the node flushes the
@@ -390,6 +391,7 @@ export class Replica {
         store: this.store,
         compaction: this.#makeCompaction(),
         tickMs: this.#options.config.timings.tickMs,
+        restTicks: restTicksOf(this.#options.config.timings),
         leaderlessMsMax: 4 * this.#options.config.timings.electionMaxMs,
         unsealedBytesMax: unsealedMemtables * this.#options.config.limits.memtableBytes,
       },
@@ -453,6 +455,7 @@ export class Replica {
         this.sweep.lostLeadership();
       },
       turnBegins: () => this.expiry.turnBegins(),
+      isDueWithin: (ms) => this.driver.isReady && this.expiry.isDueWithin(ms),
       messagesSent: () => this.peers.flush(),
       turnEnds: () => this.boots.turn(),
       damaged: (error) => this.metDamage(error),

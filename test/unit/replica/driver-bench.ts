@@ -99,6 +99,7 @@ export class Bench {
         store,
         compaction: this.#compaction(persister),
         tickMs: 10,
+        restTicks: 5,
         unsealedBytesMax: 1 << 30,
       },
       {
@@ -110,6 +111,7 @@ export class Bench {
         reached: () => {},
         snapshotOffered: () => {},
         turnBegins: () => {},
+        isDueWithin: () => false,
         messagesSent: () => {},
         turnEnds: () => {},
         failed: (error) => {
