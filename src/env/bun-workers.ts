@@ -5,7 +5,7 @@
  * until one arrives. Another counter shows whether the worker makes progress.
  */
 import { edenGC } from "bun:jsc";
-import { setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 import {
   MessageChannel,
   type MessagePort,
@@ -190,7 +190,7 @@ function lowerPriority(): void {
   if (process.platform !== "linux") return;
   // Ignore a failure: the worker simply keeps its normal priority.
   try {
-    setPriority(workerNice);
+    setPriority(Math.max(getPriority(), workerNice));
   } catch {}
 }
 

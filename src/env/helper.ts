@@ -3,7 +3,7 @@
  * threads with the server, and it can be killed while it waits for a disk or the network.
  */
 import { existsSync } from "node:fs";
-import { setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 import { messageOf } from "../lib/error.ts";
 import { runtimeArguments } from "./own-program.ts";
 
@@ -94,7 +94,7 @@ export async function serveHelper(work: (parent: HelperParent) => Promise<unknow
   // A reload may signal all processes of the service.
   process.on("SIGHUP", () => {});
   try {
-    setPriority(10);
+    setPriority(Math.max(getPriority(), 10));
   } catch {
     // A sandbox may forbid it. The work is only less polite then.
   }
