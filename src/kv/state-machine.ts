@@ -108,6 +108,8 @@ export class StateMachine {
   #stepsLeft = sliceSteps;
   /** The entry of a short command that waits for the disk. It has not begun. */
   #unbegun: Pick<Running, "index" | "data"> | undefined;
+  /** How many rows of an unbegun `sweep` were read ahead. */
+  #rowsAhead = 0;
   #writing: Writing | undefined;
   #loading: Generator<undefined, void, undefined> | undefined;
 
@@ -219,9 +221,9 @@ export class StateMachine {
    * Returns the revision that was current at `timeMs`, or a slightly older one, but never less than `compactRevision`.
    * `timeMs` is a time on the lease clock, which all members share (replica/cluster-time.ts).
    */
-  revisionAt(timeMs: number): number {
+  *revisionAt(timeMs: number): Steps<number> {
     if (this.#state.events.lastChangeMs <= timeMs) return this.revision;
-    return this.#findRow((row) => row.timeMs <= timeMs);
+    return yield* this.#findRow((row) => row.timeMs <= timeMs);
   }
 
   /**
@@ -249,7 +251,7 @@ export class StateMachine {
    * Returns the revision up to which the history must be compacted to shrink it to about `bytes` bytes. The result is never
    * below the revision of the last compaction (`compactRevision`).
    */
-  revisionBeforeBytes(bytes: number): number {
+  revisionBeforeBytes(bytes: number): Steps<number> {
     const all = this.#state.events.bytes;
     return this.#findRow((row) => all - row.bytesBefore >= bytes);
   }
@@ -323,6 +325,11 @@ export class StateMachine {
     return this.#state.expiries.removedCount + this.#state.leases.counts.ended;
   }
 
+  /** How many leases and times of keys were added. Not replicated. */
+  get expiringCount(): number {
+    return this.#state.expiries.addedCount + this.#state.leases.counts.granted;
+  }
+
   /** Whether a read of the present state may show a key or a lease that is overdue at the lease time `leaseMs`. */
   mayShowOverdue(read: Bytes | RangeRead, leaseMs: number): boolean {
     if (this.isLoading) return true;
@@ -350,7 +357,7 @@ export class StateMachine {
     const state = this.#state;
     const command = decodeOrStop(index, data);
     const clockMs = Math.max(state.clockMs, command.timeMs);
-    if (this.#reads(command, clockMs) && !state.waits.attempt(this.#readAhead, command)) {
+    if (this.#reads(command, clockMs) && !this.#readAhead(command)) {
       this.#unbegun = { index, data };
       return undefined;
     }
@@ -547,9 +554,10 @@ export class StateMachine {
     return true;
   }
 
-  #findRow(isOld: (row: RowHead) => boolean): number {
+  *#findRow(isOld: (row: RowHead) => boolean): Steps<number> {
     const { events, compactRevision } = this.#state;
-    return Math.max(this.compactRevision, events.findLast(compactRevision + 1, this.revision, isOld) ?? 0);
+    const found = yield* events.findLast(compactRevision + 1, this.revision, isOld);
+    return Math.max(this.compactRevision, found ?? 0);
   }
 
   #checkNext(index: number): void {
@@ -596,11 +604,19 @@ export class StateMachine {
       : type === "delete" || type === "sweep";
   }
 
-  readonly #readAhead = (command: Command): void => {
-    const { store, expiries } = this.#state;
-    if (command.type === "sweep") for (const row of command.rows) expiries.isOutdated(row);
-    else if (command.type === "put" || command.type === "delete") store.getHead(userKey(command.key));
-  };
+  /** Brings into memory what the command will read. Returns false if it must pause and call this again. */
+  #readAhead(command: Command): boolean {
+    const { waits, expiries } = this.#state;
+    if (command.type === "put" || command.type === "delete")
+      return waits.attempt(this.#readHead, command.key);
+    if (command.type !== "sweep") return true;
+    for (; this.#rowsAhead < command.rows.length; this.#rowsAhead++)
+      if (!waits.attempt((row) => expiries.isOutdated(row), command.rows[this.#rowsAhead]!)) return false;
+    this.#rowsAhead = 0;
+    return true;
+  }
+
+  readonly #readHead = (key: Bytes): unknown => this.#state.store.getHead(userKey(key));
 
   #runAfter(
     overdue: Overdue,

@@ -3,6 +3,7 @@ import { sweepCommand } from "../kv/command.ts";
 import { overdueLevel } from "../kv/feature-level.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { Driver } from "./driver.ts";
@@ -74,7 +75,9 @@ export class ExpirySweep {
     const untilMs = clock.monotonicMs() + searchMs;
     let visits = 0;
     const mayGoOn = () => ++visits % 64 !== 0 || (visits < searchRowsMax && clock.monotonicMs() < untilMs);
-    const { rows, keptCount, next } = machine.findOutdated(this.#next, mayGoOn);
+    const found = machine.atOnce((from) => machine.findOutdated(from, mayGoOn), this.#next);
+    if (found instanceof ColdRead) return;
+    const { rows, keptCount, next } = found;
     if (rows.length > 0) {
       const started = time.prepare() ? driver.start(sweepCommand(time.nextStampMs(), rows)) : undefined;
       if (started?.ok !== true) {

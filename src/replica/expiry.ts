@@ -17,9 +17,15 @@ const usualCount = 256;
  */
 const backlogCountPerMs = 40;
 /**
- * Controls how the leader speeds up when keys expire faster than it deletes them. It watches the delay between a key's
- * expiry and its deletion. If that delay has grown by 2 steps of this many ms, the leader keeps one `expire` command of
- * maximum size in flight. Each further step adds one more command. These commands slow down the clients' writes.
+ * The commands of clients wait for those before them in the log. So until this many ms after the last one, a backlog that
+ * does not grow gets only commands of the usual size.
+ */
+const sharedMs = 1_000;
+/**
+ * Controls how the leader speeds up when clients keep adding keys that expire faster than it deletes them. It watches the
+ * delay between a key's expiry and its deletion. If that delay has grown by 2 steps of this many ms, the leader keeps one
+ * `expire` command of maximum size in flight. Each further step adds one more command. These commands slow down the clients'
+ * writes.
  */
 const delayStepMs = 1_000;
 /**
@@ -29,7 +35,7 @@ const delayStepMs = 1_000;
 const urgentCommandsMax = 16;
 
 export interface ExpiryOptions {
-  readonly machine: Pick<StateMachine, "leases" | "firstExpiryMs">;
+  readonly machine: Pick<StateMachine, "leases" | "firstExpiryMs" | "expiringCount" | "freedCount">;
   readonly driver: Pick<Driver, "start" | "schedule">;
   readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs" | "preparedMs" | "preparedWallMs">;
 }
@@ -53,6 +59,12 @@ export class Expiry {
    * clients.
    */
   #leastDelayMs = 0;
+  /** The machine's `expiringCount` and `freedCount` when the current backlog began. */
+  #countsBefore = { added: 0, freed: 0 };
+  /** The index of the last applied `expire` command. */
+  #appliedIndex = 0;
+  /** When other commands last lay between two `expire` commands of a backlog, on the lease clock. */
+  #sharedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ExpiryOptions) {
     this.#options = options;
@@ -79,10 +91,19 @@ export class Expiry {
     const passedMs = this.#options.time.preparedMs - this.#proposedMs;
     if (delayMs < 0 || passedMs === 0) return;
     this.#leastDelayMs = this.#hasBacklog ? Math.min(this.#leastDelayMs, delayMs) : delayMs;
-    if (!this.#hasBacklog) return this.#propose(usualCount);
-    const urgent = Math.min(Math.floor((delayMs - this.#leastDelayMs) / delayStepMs) - 1, urgentCommandsMax);
+    const { expiringCount, freedCount } = this.#options.machine;
+    if (!this.#hasBacklog) {
+      this.#countsBefore = { added: expiringCount, freed: freedCount };
+      return this.#propose(usualCount);
+    }
+    // A backlog that gets few new keys ends at any pace, however late its last key is.
+    const isFed = 2 * (expiringCount - this.#countsBefore.added) > freedCount - this.#countsBefore.freed;
+    const steps = isFed ? Math.floor((delayMs - this.#leastDelayMs) / delayStepMs) : 0;
+    const urgent = Math.min(steps - 1, urgentCommandsMax);
     for (let sent = this.#pending.length; sent < urgent; sent++) this.#propose(expireCountMax);
-    if (this.#pending.length === 0) this.#propose(Math.min(passedMs * backlogCountPerMs, expireCountMax));
+    const isShared = this.#options.time.preparedMs - this.#sharedAtMs < sharedMs;
+    const countMax = isShared && !isFed ? usualCount : expireCountMax;
+    if (this.#pending.length === 0) this.#propose(Math.min(passedMs * backlogCountPerMs, countMax));
   }
 
   /** Whether a lease or key expires within this many ms. Call it on a leader, after `turnBegins`. */
@@ -111,6 +132,8 @@ export class Expiry {
   applied(index: number, result: Result): void {
     if (this.#pending.length === 0 || index < this.#pending[0]!) return;
     this.#pending.shift();
+    if (this.#hasBacklog && index > this.#appliedIndex + 1) this.#sharedAtMs = this.#options.time.preparedMs;
+    this.#appliedIndex = index;
     this.#hasBacklog = result.payload[0] === 1;
     if (this.#hasBacklog) this.#options.driver.schedule();
   }

@@ -9,9 +9,11 @@
  * A row may be outdated, because later puts and deletes leave it in place until the command `sweep` removes it. The key's
  * own record has the true expiry time.
  */
+
 import { hashKey } from "../../leveldb/key-hash.ts";
-import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes, successorOf } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import { ColdRead } from "../../lib/cold-read.ts";
 import { expiryPrefix, userKey } from "../keys.ts";
 import { expireBytesMax, sweptRowsMax } from "../state-limits.ts";
 import type { StateStore } from "../state-store.ts";
@@ -27,7 +29,8 @@ const spansPerTtl = 16;
 export const expiryIndexStart: Bytes = expiryRowKey(0, emptyBytes);
 
 export class ExpiryIndex {
-  /** How many rows this process has removed. Not replicated. */
+  /** How many rows this process has added for the future, and removed. Not replicated. */
+  addedCount = 0;
   removedCount = 0;
   readonly #store: StateStore;
   #walkFrom: Bytes = emptyBytes;
@@ -75,6 +78,7 @@ export class ExpiryIndex {
     for (; 2 * spanMs * spansPerTtl <= remainingMs; spanMs *= 2) spanBits++;
     const row = expiryRowKey(expires - ((expires + hashKey(key)) % spanMs), key);
     this.#store.put(row, Uint8Array.of(spanBits), revision);
+    if (remainingMs > 0) this.addedCount++;
     if (this.isEmpty || compareBytes(row, this.#walkFrom) < 0) this.walkFrom = row;
   }
 
@@ -91,23 +95,30 @@ export class ExpiryIndex {
     );
   }
 
-  /** Looks at the rows from `from` on, as long as `mayGoOn` allows. Changes nothing. */
+  /** Looks at the rows from `from` on, as long as `mayGoOn` allows and no read is cold. Changes nothing. */
   findOutdated(from: Bytes, mayGoOn: () => boolean): OutdatedRows {
     const found: OutdatedRows = { rows: [], keptCount: 0, next: undefined };
     const iterator = this.#store.newIterator({ showsDeletions: true });
     let bytes = 0;
+    let next = from;
     try {
       for (iterator.seek(from); iterator.valid() && iterator.key()[0] === expiryPrefix; iterator.next()) {
         const row = iterator.key().slice();
         if (found.rows.length === sweptRowsMax || bytes >= expireBytesMax || !mayGoOn())
           return { ...found, next: row };
-        if (iterator.isDeleted()) continue;
-        const { expires, valueBytes = 0 } = this.#store.getHead(userKey(keyOfRow(row))) ?? {};
-        bytes += row.length + valueBytes;
-        if (rowCovers(row, iterator.value(), expires)) found.keptCount++;
-        else found.rows.push(row);
+        next = row;
+        if (!iterator.isDeleted()) {
+          const { expires, valueBytes = 0 } = this.#store.getHead(userKey(keyOfRow(row))) ?? {};
+          bytes += row.length + valueBytes;
+          if (rowCovers(row, iterator.value(), expires)) found.keptCount++;
+          else found.rows.push(row);
+        }
+        next = successorOf(row);
       }
       return found;
+    } catch (error) {
+      if (error instanceof ColdRead) return { ...found, next };
+      throw error;
     } finally {
       iterator.close();
     }

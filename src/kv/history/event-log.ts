@@ -1,7 +1,9 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { patiently } from "../../lib/cold-read.ts";
+import type { Steps } from "../execution.ts";
 import { shortRowsLevel } from "../feature-level.ts";
-import type { StateStore, StoreIterator } from "../state-store.ts";
+import type { StateStore } from "../state-store.ts";
 import { type Event, eventsFrom, lastRow, newEventIterator, rowOf } from "./event-reader.ts";
 import {
   changeBytes,
@@ -161,55 +163,40 @@ export class EventLog {
    * later. Returns undefined if there are no events.
    */
   timeOf(revision: number): number | undefined {
-    const iterator = newEventIterator(this.#store);
-    try {
-      return this.#rowOf(iterator, revision)?.timeMs;
-    } finally {
-      iterator.close();
-    }
+    return this.#rowOf(revision)?.timeMs;
   }
 
   /**
    * Finds the last row (batch of events) that passes the test `isOld`, between the revisions `first` and `last`. Returns
    * the revision at which that row begins, or undefined if no row passes.
    *
-   * This is a binary search. It requires that all rows before a passing row pass the test too.
+   * This is a binary search. It requires that all rows before a passing row pass the test too. It pauses at each cold read.
    */
-  findLast(first: number, last: number, isOld: (row: RowHead) => boolean): number | undefined {
-    const iterator = newEventIterator(this.#store);
+  *findLast(first: number, last: number, isOld: (row: RowHead) => boolean): Steps<number | undefined> {
     let [low, high] = [first, last];
     let found: number | undefined;
-    try {
-      while (low <= high) {
-        const middle = Math.floor((low + high) / 2);
-        const row = this.#rowOf(iterator, middle);
-        if (row === undefined) break;
-        if (!isOld(row)) high = Math.min(middle, row.revision) - 1;
-        else {
-          found = row.revision;
-          low = Math.max(middle, row.revision) + 1;
-        }
+    while (low <= high) {
+      const middle = Math.floor((low + high) / 2);
+      const row = yield* patiently(this.#store, () => this.#rowOf(middle));
+      if (row === undefined) break;
+      if (!isOld(row)) high = Math.min(middle, row.revision) - 1;
+      else {
+        found = row.revision;
+        low = Math.max(middle, row.revision) + 1;
       }
-      return found;
-    } finally {
-      iterator.close();
     }
+    return found;
   }
 
   /** Returns the highest revision from `first` to `last` whose row was begun at `wallMs` or earlier. */
   lastBegunBy(first: number, last: number, wallMs: number): number | undefined {
-    const iterator = newEventIterator(this.#store);
     let [low, high] = [first, last];
-    try {
-      while (low <= high) {
-        const middle = low + Math.floor((high - low) / 2);
-        if ((this.#rowOf(iterator, middle)?.wallMs ?? Number.POSITIVE_INFINITY) <= wallMs) low = middle + 1;
-        else high = middle - 1;
-      }
-      return high < first ? undefined : high;
-    } finally {
-      iterator.close();
+    while (low <= high) {
+      const middle = low + Math.floor((high - low) / 2);
+      if ((this.#rowOf(middle)?.wallMs ?? Number.POSITIVE_INFINITY) <= wallMs) low = middle + 1;
+      else high = middle - 1;
     }
+    return high < first ? undefined : high;
   }
 
   /**
@@ -235,9 +222,14 @@ export class EventLog {
     else if (++this.#revisions === rowRevisionsMax || this.#place.part > 0) this.#end(revision);
   }
 
-  #rowOf(iterator: StoreIterator, revision: number): (RowPlace & RowHead) | undefined {
-    const isOpen = this.#row.length > 0 && revision >= this.#place.revision;
-    return isOpen ? { ...this.#place, ...this.#head } : rowOf(iterator, revision);
+  #rowOf(revision: number): (RowPlace & RowHead) | undefined {
+    if (this.#row.length > 0 && revision >= this.#place.revision) return { ...this.#place, ...this.#head };
+    const iterator = newEventIterator(this.#store);
+    try {
+      return rowOf(iterator, revision);
+    } finally {
+      iterator.close();
+    }
   }
 
   get #isOld(): boolean {

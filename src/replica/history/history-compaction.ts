@@ -1,9 +1,11 @@
 import type { History } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import { compactCommand } from "../../kv/command.ts";
+import type { Steps } from "../../kv/execution.ts";
 import { historyLevel } from "../../kv/feature-level.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import { patiently } from "../../lib/cold-read.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
@@ -60,6 +62,8 @@ export class HistoryCompaction {
   readonly #followers = new Map<NodeId, { readonly revision: number; readonly atMs: number }>();
   #heardTerm = 0;
   #lookedAtMs = 0;
+  /** The search for the oldest revision to keep, while it waits for the disk. */
+  #search: Steps<number> | undefined;
   /** The last term in which this node has led, and the time at which it began to lead. */
   #leading = { term: 0, sinceMs: 0 };
   /** The message of the last store error. Used to avoid logging the same error repeatedly. */
@@ -108,15 +112,20 @@ export class HistoryCompaction {
     if (machine.featureLevel < historyLevel) return;
     const nowMs = clock.monotonicMs();
     this.#freeSpace(nowMs);
+    const waiting = this.#leading.term === raft.term ? this.#search : undefined;
+    this.#search = undefined;
     if (!driver.isReady || (history.automatic === false && this.#options.quota?.staysExceeded !== true))
       return;
     if (this.#leading.term !== raft.term) this.#leading = { term: raft.term, sinceMs: nowMs };
-    if (nowMs - this.#lookedAtMs < history.leastMs / looksPerLeast || !time.isRunning) return;
+    const isDue = waiting !== undefined || nowMs - this.#lookedAtMs >= history.leastMs / looksPerLeast;
+    if (!isDue || !time.isRunning) return;
     this.#lookedAtMs = nowMs;
     try {
-      const revision = this.#oldestToKeep();
-      if (revision > machine.compactRevision && time.prepare())
-        driver.start(compactCommand(revision, time.nextStampMs()));
+      const search = waiting ?? this.#oldestToKeep();
+      const step = search.next();
+      if (step.done !== true) this.#search = search;
+      else if (step.value > machine.compactRevision && time.prepare())
+        driver.start(compactCommand(step.value, time.nextStampMs()));
     } catch (error) {
       this.#cannotRead(error);
     }
@@ -147,24 +156,29 @@ export class HistoryCompaction {
   }
 
   /** Returns the oldest revision that should stay readable. */
-  #oldestToKeep(): number {
-    const { clock, history, machine, time } = this.#options;
+  *#oldestToKeep(): Steps<number> {
+    const { history, machine, time } = this.#options;
     const { revisions, ageMs, bytes, leastMs } = history;
     const nowMs = time.leaseMs;
     const unneeded = Math.max(
       machine.revision - (this.#options.quota?.staysExceeded ? 0 : revisions),
-      machine.revisionAt(nowMs - ageMs),
-      machine.revisionBeforeBytes(bytes),
+      yield* machine.revisionAt(nowMs - ageMs),
+      yield* machine.revisionBeforeBytes(bytes),
     );
-    const wanted = Math.min(unneeded, machine.revisionAt(nowMs - leastMs));
-    const isNewLeader = clock.monotonicMs() - this.#leading.sinceMs < newLeaderLeasts * leastMs;
-    const inUse = isNewLeader ? 0 : Math.min(this.inUse.oldest, ...this.#followersInUse());
-    if (inUse >= wanted) return wanted;
+    const wanted = Math.min(unneeded, yield* machine.revisionAt(nowMs - leastMs));
+    if (this.#oldestInUse >= wanted) return wanted;
+    const wantedMs = yield* patiently(machine, () => machine.timeOf(wanted));
     const latest = Math.max(
-      machine.revisionAt(machine.timeOf(wanted) - heldLeasts * leastMs),
-      machine.revisionBeforeBytes(heldBytesFactor * bytes),
+      yield* machine.revisionAt(wantedMs - heldLeasts * leastMs),
+      yield* machine.revisionBeforeBytes(heldBytesFactor * bytes),
     );
-    return Math.min(wanted, Math.max(inUse, latest));
+    return Math.min(wanted, Math.max(this.#oldestInUse, latest));
+  }
+
+  get #oldestInUse(): number {
+    const { clock, history } = this.#options;
+    const isNewLeader = clock.monotonicMs() - this.#leading.sinceMs < newLeaderLeasts * history.leastMs;
+    return isNewLeader ? 0 : Math.min(this.inUse.oldest, ...this.#followersInUse());
   }
 
   /**

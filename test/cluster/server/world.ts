@@ -201,7 +201,7 @@ export class Machine {
       net,
       disk,
       tables,
-      workers: new MemoryWorkers({ disk, tables }, (run) => clock.soon(run)),
+      workers: new MemoryWorkers({ disk, tables: new MemoryTables(disk) }, (run) => clock.soon(run)),
       passwords: quickPasswords(clock),
       random32: () => this.world.prng.u32(),
     };

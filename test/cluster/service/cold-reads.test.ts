@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { defaultHistory } from "../../../src/config/config.ts";
+import { metric } from "../server/scrape.ts";
 import { World } from "../server/world.ts";
 
 // Goal: a read that waits for the disk holds up nobody but its own client, and the commands behind its own command.
@@ -65,5 +67,25 @@ test("while a command waits for the disk, the loop goes on, and later commands k
   await world.run(900);
   expect([world.leader, fetches.length]).toEqual([leader, 3]);
   expect(await withDisks(done)).toEqual([true, true, false]);
+  await world.stop();
+});
+
+test("compaction of the history and the sweep of expiry times get on without waiting for the disk", async () => {
+  const world = new World(1);
+  const [machine] = world.machines;
+  const settings = { history: { ...defaultHistory, revisions: 10, leastMs: 1200 } };
+  machine.start({ history: { ...defaultHistory, automatic: false } });
+  const client = world.client(60_000);
+  for (let at = 0; at < 400; at++)
+    await world.wait(client.put(`${at % 8}`, textOf(at), { ttlMs: 1e9 - at * 1e6 }));
+  await machine.stop();
+  machine.start(settings);
+  let fetchCount = 0;
+  machine.tables.fetchLater = (fetch) => Boolean(world.clock.after(5, fetch), fetchCount++);
+  await world.until(() => world.leader !== undefined, "it leads");
+  await world.until(() => metric(machine, "compact_revision") > 300, "the history is compacted");
+  await world.run(12_000);
+  expect(fetchCount).toBeGreaterThan(1);
+  expect(machine.tables.blockedReads).toBe(0);
   await world.stop();
 });

@@ -43,7 +43,7 @@ test("the leader finds an old revision without a look at deleted keys, of which 
   iterator.close();
   let revision = 0;
   const find = () => {
-    revision = replica.machine.revisionAt(50_000);
+    revision = replica.machine.revisionAt(50_000).next().value;
   };
   // The best round counts, because the compiler and the garbage collector add their time to some rounds.
   const finding = Math.min(...Array.from({ length: 5 }, () => costOf(find)));

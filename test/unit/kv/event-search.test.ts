@@ -20,6 +20,6 @@ test("the search for an old revision reads none of the large values that follow 
   expect(db.runFiles.length).toBeGreaterThan(3);
   db.tables.bytesRead = 0;
   for (let revision = 2; revision <= 7; revision++)
-    expect(events.findLast(2, 9, ({ timeMs }) => timeMs <= revision * 1_000_000)).toBe(revision);
+    expect(events.findLast(2, 9, ({ timeMs }) => timeMs <= revision * 1_000_000).next().value).toBe(revision);
   expect(db.tables.bytesRead).toBeLessThan(value.length);
 });

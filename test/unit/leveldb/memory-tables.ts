@@ -13,6 +13,8 @@ export class MemoryTables implements Tables {
   /** Number of open tables, for tests that check it. */
   openCount = 0;
   blocksRead = 0;
+  /** The reads that would have waited for the disk, apart from those that open a file. */
+  blockedReads = 0;
   bytesRead = 0;
   readonly cold = { mayWait: true };
   /** Makes blocks cold: it gets the fetch of each block that was not fetched lately, and returns whether it will run it. */
@@ -43,12 +45,17 @@ export class MemoryTables implements Tables {
     const blocks = decodeBlocks(bytes, path);
     this.openCount++;
     let isOpen = true;
+    let isOpening = true;
+    queueMicrotask(() => {
+      isOpening = false;
+    });
     const read = (number: number) => {
       this.blocksRead++;
       assert(isOpen, "a table is read before it is closed");
       const block = blocks[number];
       if (block === undefined) throw damaged(path, `block ${number} is missing`);
       this.#checkWarm(block);
+      if (!isOpening && this.fetchLater !== undefined && !this.#fetched.has(block)) this.blockedReads++;
       this.bytesRead += block.length;
       return block.slice();
     };

@@ -31,3 +31,36 @@ test("expiry keeps up with clients that put more keys in each commit than one co
   }
   expect(replica.wallMs - replica.machine.firstExpiryMs).toBeLessThan(4000);
 }, 60_000);
+
+test.each([
+  ["beside other writes in small commands, however long it takes", true, 256],
+  ["faster when nobody writes", false, 800],
+])(
+  "keys that expire together go %s",
+  (_, hasClients, countMax) => {
+    const replica = new TimedReplica();
+    for (let batch = 0; batch < 20; batch++)
+      replica.propose(
+        commandOf(Array.from({ length: 2000 }, (_, at) => put(`${batch}/${at}`, { expiry: { ttlMs: 10 } }))),
+      );
+    const log: Bytes[] = [];
+    const time = { isRunning: true, prepare: () => true, nextStampMs: () => replica.nowMs };
+    const driver = {
+      start: (command) => ({ ok: true, index: log.push(command), term: 1 }),
+      schedule: () => {},
+    };
+    const expiry = new Expiry({ machine: replica.machine, driver, time });
+    const counts: number[] = [];
+    for (let applied = 0; replica.machine.firstExpiryMs < Number.POSITIVE_INFINITY; ) {
+      replica.nowMs += 20;
+      Object.assign(time, { preparedMs: replica.nowMs, preparedWallMs: replica.wallMs });
+      expiry.proposeIfDue();
+      if (hasClients) log.push(commandOf([put("other")]));
+      const { freedCount } = replica.machine;
+      for (const command of log.slice(applied)) expiry.applied(++applied, replica.propose(command));
+      counts.push(replica.machine.freedCount - freedCount);
+    }
+    expect(Math.max(...counts.slice(2))).toBe(countMax);
+  },
+  60_000,
+);
