@@ -5,6 +5,9 @@ import type { HeldBytes, Holder } from "../rpc/held-bytes.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { bufferedBytesMax, lingerMsMax, progressBytesMin, sendMsMax } from "./http-limits.ts";
 
+/** So much output leaves before the end of the turn. Collecting more would cost fresh memory, and copies as it grows. */
+const earlyBytes = 64 * 1024;
+
 /** Thrown when the client's connection has ended. The current request then needs no response. */
 export class ClientGone extends Error {}
 
@@ -74,7 +77,11 @@ export class SocketStream implements SocketHandler, Holder {
   /** Buffers `bytes` to be sent at the end of this event loop turn. Throws ClientGone if the connection is closed. */
   write(bytes: Bytes): void {
     if (this.#isClosed) throw new ClientGone();
+    const hadRoom = this.#output.length < earlyBytes;
     this.#output.push(bytes);
+    // `drain` follows in any case. It handles a failure, and calls back.
+    if (hadRoom && this.#output.length >= earlyBytes)
+      this.#output.take(Math.max(0, this.socket.write(this.#output.view)));
     if (!this.#isDrainDue) this.#owner.clock.soon(() => this.drain());
     this.#isDrainDue = true;
     this.#count();

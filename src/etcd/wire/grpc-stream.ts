@@ -25,6 +25,8 @@ export interface GrpcConnection extends Source {
 
 /** Each message has a flag for compression and a length before it. */
 const prefixBytes = 5;
+/** The parts of a larger message are not copied into one buffer. */
+const joinedBytesMax = 64 * 1024;
 const responseHeaders: HeaderBlock = { ":status": 200, "content-type": "application/grpc" };
 const success: HeaderBlock = { "grpc-status": "0" };
 const timeoutUnitsMs: Readonly<Record<string, number>> = {
@@ -139,18 +141,12 @@ export class GrpcStream implements StreamHandler, Carrier {
     if (this.#state === "ended") return;
     let length = 0;
     for (const { bytes } of parts) length += bytes;
-    const message = Buffer.allocUnsafe(prefixBytes + length);
-    message[0] = 0;
-    message.writeUInt32BE(length, 1);
-    let at = prefixBytes;
-    for (const { content, bytes } of parts) {
-      message.set(content as Bytes, at);
-      at += bytes;
-    }
     this.#respond();
-    this.#queue(message.length);
-    if (isLast) this.#last = message;
-    else this.#stream.write(message);
+    this.#queue(prefixBytes + length);
+    const pieces = [prefixOf(length), ...parts.map(({ content }) => content as Bytes)];
+    const written = length > joinedBytesMax ? pieces : [Buffer.concat(pieces)];
+    if (isLast) this.#last = written.pop();
+    for (const piece of written) this.#stream.write(piece);
   }
 
   end(error: EtcdError | undefined): void {
@@ -207,6 +203,10 @@ export class GrpcStream implements StreamHandler, Carrier {
     }
     throw tooManyFields(input);
   }
+}
+
+function prefixOf(length: number): Bytes {
+  return Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
 }
 
 export function tokenOf(header: HeaderBlock[string]): string | undefined {
