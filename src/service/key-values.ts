@@ -82,6 +82,10 @@ export class KeyValues {
     return this.#machine.revision;
   }
 
+  get compactRevision(): number {
+    return this.#machine.compactRevision;
+  }
+
   /** The newest revision that this member has applied, or has named in an answer. */
   get knownRevision(): number {
     return Math.max(this.#machine.revision, this.#answeredRevision);

@@ -62,7 +62,7 @@ export class EtcdWatch implements WatchSink {
       this.hasBegun = true;
       return this.#owner.began(this);
     }
-    if (page.events.length > 0 || this.#isInRevision) this.#send(page);
+    if (page.events.length > 0 || this.#isInRevision) this.#send(this.#withoutCompacted(page));
     // A sink must not call the service while it takes a page.
     if (page.events.length > 0)
       void Promise.resolve().then(() => this.watcher && call.db.watches.resume(this.watcher));
@@ -79,6 +79,15 @@ export class EtcdWatch implements WatchSink {
     if (this.watcher !== undefined) this.#owner.call.db.watches.close(this.watcher);
     this.watcher = undefined;
     this.#takeUnsent();
+  }
+
+  /** A watch from the compacted revision gets no previous values for it, even if this member still has them in its cache. */
+  #withoutCompacted(page: EventPage): EventPage {
+    const first = page.events[0]?.revision;
+    if (first === undefined || first > this.#owner.call.db.compactRevision) return page;
+    if (BigInt(first) !== this.request.startRevision) return page;
+    const bare = (event: PageEvent) => (event.revision === first ? { ...event, previous: undefined } : event);
+    return { ...page, events: page.events.map(bare) };
   }
 
   #send(page: EventPage): void {
