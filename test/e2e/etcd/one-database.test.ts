@@ -132,6 +132,22 @@ test("watchers of both sides get the same changes, and the end of a key as a del
   await watcher.cancel();
 });
 
+test("a watch from the compacted revision has no previous value, although a cache has it", async () => {
+  using etcd = etcd3Of(cluster, await cluster.awaitLeader());
+  const open = await etcd.watch().key("cached").withPreviousKV().create();
+  await client.put("cached", "1");
+  const compacted = await client.put("cached", "2");
+  await client.put("cached", "3");
+  await etcd.kv.compact({ revision: compacted });
+  const seen = [];
+  const late = etcd.watch().key("cached").withPreviousKV().startRevision(`${compacted}`).watcher();
+  late.on("put", (_, previous) => seen.push(previous?.value.toString()));
+  await until("the events", () => seen.length >= 2);
+  expect(seen).toEqual([undefined, "2"]);
+  await late.cancel();
+  await open.cancel();
+});
+
 test("a watch on a follower misses and repeats nothing when the leader is killed", async () => {
   const leader = await cluster.awaitLeader();
   using etcd = etcd3Of(cluster, (leader + 1) % 3);
@@ -210,20 +226,4 @@ test("users and roles of either side hold on all ports", async () => {
   expect(await rita.get("red/a").string()).toBe("rita");
   await admin.users.revoke("rita", "red");
   await expect(rita.get("red/a").string()).rejects.toThrow("permission denied");
-});
-
-test("a watch from the compacted revision has no previous value, although a cache has it", async () => {
-  using etcd = etcd3Of(cluster, await cluster.awaitLeader());
-  const open = await etcd.watch().key("cached").withPreviousKV().create();
-  await client.put("cached", "1");
-  const compacted = await client.put("cached", "2");
-  await client.put("cached", "3");
-  await etcd.kv.compact({ revision: compacted });
-  const seen = [];
-  const late = etcd.watch().key("cached").withPreviousKV().startRevision(`${compacted}`).watcher();
-  late.on("put", (_, previous) => seen.push(previous?.value.toString()));
-  await until("the events", () => seen.length >= 2);
-  expect(seen).toEqual([undefined, "2"]);
-  await late.cancel();
-  await open.cancel();
 });
