@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"math"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
@@ -63,7 +64,9 @@ func (t *twin) keyRequest() {
 	case dice < 135:
 		t.call("KV/DeleteRange", t.deleteRequest(true), &pb.DeleteRangeResponse{})
 	case dice < 199:
-		t.call("KV/Txn", t.txnRequest(3), &pb.TxnResponse{})
+		if request := t.txnRequest(3); !deletesItsPut(request) {
+			t.call("KV/Txn", request, &pb.TxnResponse{})
+		}
 	default:
 		// Whether a watch that is behind survives a compaction is a race.
 		t.compareWatches()
@@ -142,6 +145,43 @@ func (t *twin) txnRequest(depth int) *pb.TxnRequest {
 		request.Failure = append(request.Failure, t.operation(depth))
 	}
 	return request
+}
+
+// etcd lets a nested transaction delete what an earlier one has put. That gives two events there, and at most one in kvraft.
+func deletesItsPut(request *pb.TxnRequest) bool {
+	for _, branch := range [][]*pb.RequestOp{request.GetSuccess(), request.GetFailure()} {
+		var earlier [][]byte
+		for _, operation := range branch {
+			nested := operation.GetRequestTxn()
+			puts, deletions := writesOf(nested)
+			for _, key := range earlier {
+				for _, d := range deletions {
+					if bytes.Equal(key, d.Key) || (bytes.Compare(d.Key, key) < 0 && bytes.Compare(key, d.RangeEnd) < 0) {
+						return true
+					}
+				}
+			}
+			if nested != nil && deletesItsPut(nested) {
+				return true
+			}
+			earlier = append(earlier, puts...)
+		}
+	}
+	return false
+}
+
+func writesOf(request *pb.TxnRequest) (puts [][]byte, deletions []*pb.DeleteRangeRequest) {
+	for _, operation := range slices.Concat(request.GetSuccess(), request.GetFailure()) {
+		if put := operation.GetRequestPut(); put != nil {
+			puts = append(puts, put.Key)
+		} else if deletion := operation.GetRequestDeleteRange(); deletion != nil {
+			deletions = append(deletions, deletion)
+		} else if nested := operation.GetRequestTxn(); nested != nil {
+			nestedPuts, nestedDeletions := writesOf(nested)
+			puts, deletions = append(puts, nestedPuts...), append(deletions, nestedDeletions...)
+		}
+	}
+	return puts, deletions
 }
 
 func (t *twin) operation(depth int) *pb.RequestOp {
