@@ -1,5 +1,4 @@
 import type { Bytes } from "../lib/bytes.ts";
-import { restoreBlockingAtExit } from "./blocking-mode.ts";
 import type { Output } from "./context.ts";
 import { isTerminal } from "./terminal-modes.ts";
 
@@ -9,14 +8,10 @@ export interface ProcessOutput extends Output {
   written(): Promise<unknown>;
 }
 
-/** A pipe takes this many bytes whole or not at all (PIPE_BUF). */
-const atomicBytesMax = 512;
-
 type Write = (data: string | Bytes) => Promise<boolean>;
 
 /** Writes through `process.stdout` or `process.stderr`, and so stays in order with the prompt, which uses them too. */
 export function streamOutput(descriptor: 1 | 2, failed: (error: Error) => void): ProcessOutput {
-  restoreBlockingAtExit(descriptor);
   const stream = descriptor === 1 ? process.stdout : process.stderr;
   stream.on("error", failed);
   const send: Write = (data) => new Promise((resolve) => stream.write(data, (error) => resolve(!error)));
@@ -25,23 +20,13 @@ export function streamOutput(descriptor: 1 | 2, failed: (error: Error) => void):
 
 /** Writes through Bun's own writer. The first use of `process.stdout` would take longer than all of `kvraft get`. */
 export function directOutput(descriptor: 1 | 2, failed: (error: Error) => void): ProcessOutput {
-  const file = descriptor === 1 ? Bun.stdout : Bun.stderr;
-  let first: Promise<number> | undefined;
   let writer: Bun.FileSink | undefined;
   let hasFailed = false;
   let all: Promise<unknown> = Promise.resolve();
   const write: Write = async (data) => {
     if (hasFailed) return false;
     try {
-      // Most commands write one short line, and need no writer.
-      if (first === undefined && writer === undefined && Buffer.byteLength(data) <= atomicBytesMax) {
-        first = Bun.write(file, data);
-        await first;
-        return true;
-      }
-      if (first !== undefined) await first;
-      if (writer === undefined) restoreBlockingAtExit(descriptor);
-      writer ??= file.writer();
+      writer ??= (descriptor === 1 ? Bun.stdout : Bun.stderr).writer();
       await Promise.all([writer.write(data), writer.flush()]);
     } catch (error) {
       if (!hasFailed) failed(error as Error);
