@@ -84,6 +84,7 @@ async function expiryRound(cluster: Cluster, client: KVClient, prefix: string, f
   isOver = true;
   const during = await load;
   const usedMs = serverCpuMs(cluster) - cpuMs;
+  if ((await client.count({ prefix })) > 0) throw new Error("Keys are left after the last one has expired");
   const startMs = Date.now();
   return { allMs, usedMs, usual, during, oneMs: (await deletedAtMs(client, "one", 200)) - startMs - 200 };
 }
@@ -106,12 +107,12 @@ async function measureExpiry(cluster: Cluster): Promise<Row[]> {
   return [
     {
       ...{ what: `${count(keys)} keys are gone after their time`, value: allMs, unit: "ms" },
-      beside,
+      ...{ beside, aim: "at most 2 s", isMet: allMs <= 2_000 },
     },
     {
       ...{ what: "p99 of these puts", value: medianOf(results, ({ during }) => during.p99Ms), unit: "ms" },
       beside: `without expiry: ${usualMs.toFixed(1)} ms${failuresOf(...results.map(({ during }) => during))}`,
-      ...{ ratio, aim: "at most 3 times", isMet: ratio <= 3 },
+      ...{ ratio, aim: "under 2 times", isMet: ratio < 2 },
     },
     {
       what: "one key is gone after its time",
