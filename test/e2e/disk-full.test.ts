@@ -1,7 +1,6 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { cpSync, existsSync, readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { $ } from "bun";
 import { KVError } from "../../src/client/kv-client.ts";
 import { Cluster } from "./cluster.ts";
 import { startWithHttp } from "./http-cluster.ts";
@@ -35,6 +34,13 @@ async function expectAll(cluster: Cluster, numbers: readonly number[], valueByte
     expect(await client.get(`key ${number}`)).toBe(String(number).padStart(valueBytes, "."));
   await client.put("room", "again");
   expect(await client.get("room")).toBe("again");
+}
+
+/** The space that the files below a folder take on the disk. */
+function bytesIn(folder: string): number {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .map((name) => statSync(join(folder, name), { throwIfNoEntry: false })?.blocks ?? 0)
+    .reduce((bytes, blocks) => bytes + blocks * 512, 0);
 }
 
 describe("a node whose log cannot be written stops with status 1 and a clear last word, and recovers", () => {
@@ -171,10 +177,10 @@ describe.if(canMount)("over HTTP", () => {
     const freeBytes = () => statfsSync(disk).bavail * statfsSync(disk).bsize;
     // The first backup also flushes the memtable. The second one would fit, but would take two thirds of the rest.
     const { length } = await (await fetch(`${url}/v1/snapshot`)).bytes();
-    const descriptors = `/proc/${cluster.servers[0]!.pid}/fd`;
+    // The file of a backup has no name, and holds its space until the server has closed it.
     await until(
-      "the server has closed the file",
-      async () => !(await $`ls -l ${descriptors}`.nothrow().text()).includes("kvraft-backup"),
+      "only named files take space",
+      () => statfsSync(disk).blocks * statfsSync(disk).bsize - freeBytes() === bytesIn(disk),
     );
     writeFileSync(join(disk, "filler"), new Uint8Array(freeBytes() - 1.5 * length));
     const refused = await fetch(`${url}/v1/snapshot`);
