@@ -10,6 +10,35 @@ export interface ProcessOutput extends Output {
 
 type Write = (data: string | Bytes) => Promise<boolean>;
 
+/**
+ * Opens stdout or stderr. A short command avoids `process.stdout`, whose first use takes longer than all of `kvraft get`.
+ */
+export async function openOutput(
+  descriptor: 1 | 2,
+  isShort: boolean,
+  failed: (error: Error) => void,
+): Promise<ProcessOutput> {
+  const pipe = await reopenPipe(descriptor);
+  if (pipe === undefined && !isShort) return streamOutput(descriptor, failed);
+  return directOutput(descriptor, failed, () => pipe ?? fileOf(descriptor).writer());
+}
+
+const fileOf = (descriptor: 1 | 2): Bun.BunFile => (descriptor === 1 ? Bun.stdout : Bun.stderr);
+
+/**
+ * Bun makes a pipe non-blocking for all processes that share it, so the next program of a script would fail with EAGAIN.
+ * A pipe that is opened anew has a mode of its own. Returns undefined for what is no pipe, for the pipe of another user, and
+ * on a system without /proc.
+ */
+async function reopenPipe(descriptor: 1 | 2): Promise<Bun.FileSink | undefined> {
+  try {
+    if (!(await fileOf(descriptor).stat()).isFIFO()) return undefined;
+    return Bun.file(`/proc/self/fd/${descriptor}`).writer();
+  } catch {
+    return undefined;
+  }
+}
+
 /** Writes through `process.stdout` or `process.stderr`, and so stays in order with the prompt, which uses them too. */
 export function streamOutput(descriptor: 1 | 2, failed: (error: Error) => void): ProcessOutput {
   const stream = descriptor === 1 ? process.stdout : process.stderr;
@@ -18,15 +47,19 @@ export function streamOutput(descriptor: 1 | 2, failed: (error: Error) => void):
   return { ...kindOf(descriptor), write: (data) => void stream.write(data), send, written: () => send("") };
 }
 
-/** Writes through Bun's own writer. The first use of `process.stdout` would take longer than all of `kvraft get`. */
-export function directOutput(descriptor: 1 | 2, failed: (error: Error) => void): ProcessOutput {
+/** Writes through Bun's own writer, which `open` makes at the first write. */
+function directOutput(
+  descriptor: 1 | 2,
+  failed: (error: Error) => void,
+  open: () => Bun.FileSink,
+): ProcessOutput {
   let writer: Bun.FileSink | undefined;
   let hasFailed = false;
   let all: Promise<unknown> = Promise.resolve();
   const write: Write = async (data) => {
     if (hasFailed) return false;
     try {
-      writer ??= (descriptor === 1 ? Bun.stdout : Bun.stderr).writer();
+      writer ??= open();
       await Promise.all([writer.write(data), writer.flush()]);
     } catch (error) {
       if (!hasFailed) failed(error as Error);

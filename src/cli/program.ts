@@ -4,7 +4,7 @@ import type { Context } from "./context.ts";
 import { leaveDebugger } from "./debugger.ts";
 import { exitStatus, statusWithoutOutput } from "./exit-status.ts";
 import { processContext } from "./process-context.ts";
-import { directOutput, streamOutput } from "./process-output.ts";
+import { openOutput } from "./process-output.ts";
 import { shortCallIn } from "./short-commands.ts";
 import { keepTerminalModesAtExit } from "./terminal-modes.ts";
 
@@ -17,10 +17,10 @@ export async function runProgram(): Promise<void> {
   const shortCall = await shortCallIn(args);
   if (shortCall !== undefined) return run(shortCall, true);
   const { runCommandLine } = await import("./commands.ts");
-  run((context) => runCommandLine(context, args), false);
+  return run((context) => runCommandLine(context, args), false);
 }
 
-function run(command: (context: Context) => Promise<number>, isShort: boolean): void {
+async function run(command: (context: Context) => Promise<number>, isShort: boolean): Promise<void> {
   /** The exit status of the command. Undefined while it still runs. */
   let status: number | undefined;
   let isOutputLost = false;
@@ -33,10 +33,9 @@ function run(command: (context: Context) => Promise<number>, isShort: boolean): 
     });
 
   keepTerminalModesAtExit();
-  const outputOf = isShort ? directOutput : streamOutput;
   // An error of stderr is ignored, because there is no other place to report it.
-  const stderr = outputOf(2, () => {});
-  const stdout = outputOf(1, (error) => {
+  const stderr = await openOutput(2, isShort, () => {});
+  const stdout = await openOutput(1, isShort, (error) => {
     // The reader has closed the pipe, as `head` does. This is not an error.
     if ("code" in error && error.code === "EPIPE") return;
     isOutputLost = true;
