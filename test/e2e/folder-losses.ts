@@ -10,11 +10,14 @@ export async function awaitRepaired(cluster: Cluster, timeoutMs = 60_000): Promi
     (all) =>
       all.length === count &&
       all.some(({ role }) => role === "leader") &&
-      all.every((node) => node.memberCount === count && (node.problems ?? node.behind) === undefined),
+      all.every((node) => node.memberCount === count && node.behind === undefined && !hasProblem(node)),
     timeoutMs,
   );
   return nodes.map(({ nodeId }) => nodeId!);
 }
+
+/** No repair ends an exceeded quota. */
+const hasProblem = ({ problems = [] }) => problems.some((problem) => !problem.includes("its quota is"));
 
 export function wipe(folder: string): void {
   rmSync(folder, { recursive: true, force: true });
