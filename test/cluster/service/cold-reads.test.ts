@@ -89,3 +89,28 @@ test("compaction of the history and the sweep of expiry times get on without wai
   expect(machine.tables.blockedReads).toBe(0);
   await world.stop();
 });
+
+test("over the quota, a sweep that waits for the disk gives the space of deleted keys back", async () => {
+  const world = new World(1, 1, { segmentBytes: 32 * 1024 });
+  const [machine] = world.machines;
+  const history = { ...defaultHistory, leastMs: 600 };
+  machine.start({ history });
+  const client = world.client(60_000);
+  const keys = Array.from({ length: 3_000 }, (_, at) => `k${at}-${world.prng.u32()}`.padEnd(200, "."));
+  await world.wait(
+    client.batch(keys.map((key) => ({ type: "put", key, value: "", ttlMs: 30 * 86_400_000 }))),
+  );
+  await machine.stop();
+  machine.start({ history, limits: { ...machine.config.limits, quotaBytes: 256 * 1024 } });
+  let fetchCount = 0;
+  machine.tables.fetchLater = (fetch) => Boolean(world.clock.after(5, fetch), fetchCount++);
+  await world.wait(client.batch(keys.slice(1).map((key) => ({ type: "delete", key }))));
+  // The deletions of the newest revision stay, for watches.
+  await world.wait(client.delete(keys[0]));
+  expect(metric(machine, "quota_exceeded")).toBe(1);
+  const fetchesOfDeletes = fetchCount;
+  await world.until(() => metric(machine, "quota_exceeded") === 0, "the space returns", 60_000);
+  expect(fetchCount).toBeGreaterThan(fetchesOfDeletes);
+  await world.wait(client.put("new", "v"));
+  await world.stop();
+});
