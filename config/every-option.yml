@@ -51,13 +51,14 @@ servers:
 # scrub:
 #   every: 24h          # 0s: only when "kvraft scrub" asks
 
-# tick <= heartbeat < electionMin < electionMax. The same on every server.
+# tick <= heartbeat < electionMin < electionMax. Best the same on every server.
+# If you give heartbeat, electionMin or electionMax, the defaults of these three are 50ms, 300ms and 600ms.
 # timings:
 #   tick: 10ms          # the unit in which the others are counted
-#   heartbeat: 50ms     # how often a leader says that it lives
-#   electionMin: 300ms  # a follower that hears of no leader for this long, drawn anew each time
-#   electionMax: 600ms  # between the two, asks for votes
-#   diskStall: 5s       # a leader whose disk write hangs for this long steps down
+#   heartbeat: 100ms    # how often a leader says that it lives
+#   electionMin: 1s     # a follower that hears of no leader for this long, drawn anew each time
+#   electionMax: 2s     # between the two, asks for votes
+#   diskStall: 5s       # a leader whose disk hangs, or is much slower than the others, for this long gives way
 
 # A put with the longest key and value must fit into clientOutputBytes, clientBytes, segmentBytes and uncommittedBytes.
 # limits:

@@ -112,7 +112,8 @@ export interface Timings {
   readonly electionMaxMs: number;
   /**
    * A leader steps down when a write to its Raft log takes this many milliseconds. It may step down earlier when
-   * a majority has already committed entries that this leader has not written to its disk.
+   * a majority has already committed entries that this leader has not written to its disk. It hands over when its
+   * writes have been much slower than those of a majority for this long.
    */
   readonly diskStallMs: number;
 }
@@ -201,12 +202,24 @@ export interface ClientConfig {
   readonly tls?: ClientTlsConfig;
 }
 
+/** The heartbeat and the election timeouts are those of etcd. They outlast the pauses of a busy machine. */
 export const defaultTimings: Timings = {
   tickMs: 10,
+  heartbeatMs: 100,
+  electionMinMs: 1_000,
+  electionMaxMs: 2_000,
+  diskStallMs: 5_000,
+};
+
+/**
+ * The defaults of a configuration that gives the heartbeat or an election timeout. Releases up to 0.6.0 have only these,
+ * and what was chosen to fit them may contradict `defaultTimings`.
+ */
+export const shortTimings: Timings = {
+  ...defaultTimings,
   heartbeatMs: 50,
   electionMinMs: 300,
   electionMaxMs: 600,
-  diskStallMs: 5_000,
 };
 
 export const defaultLimits: Limits = {

@@ -15,6 +15,7 @@ import {
   type LogLevel,
   peerAddressOf,
   type ServerConfig,
+  shortTimings,
   type Timings,
 } from "./config.ts";
 import { readEtcd } from "./etcd-settings.ts";
@@ -199,12 +200,14 @@ function readTimings(from: Mapping): Timings | undefined {
   const keys = Object.keys(timingRanges);
   from.allowOnly(keys);
   const read = (key: string, otherwise: number) => readDuration(from, key, timingRanges[key]!, otherwise);
+  const isTuned = ["heartbeat", "electionMin", "electionMax"].some((key) => from.has(key));
+  const defaults = isTuned ? shortTimings : defaultTimings;
   const timings = {
-    tickMs: read("tick", defaultTimings.tickMs),
-    heartbeatMs: read("heartbeat", defaultTimings.heartbeatMs),
-    electionMinMs: read("electionMin", defaultTimings.electionMinMs),
-    electionMaxMs: read("electionMax", defaultTimings.electionMaxMs),
-    diskStallMs: read("diskStall", defaultTimings.diskStallMs),
+    tickMs: read("tick", defaults.tickMs),
+    heartbeatMs: read("heartbeat", defaults.heartbeatMs),
+    electionMinMs: read("electionMin", defaults.electionMinMs),
+    electionMaxMs: read("electionMax", defaults.electionMaxMs),
+    diskStallMs: read("diskStall", defaults.diskStallMs),
   };
   const { tickMs, heartbeatMs, electionMinMs, electionMaxMs } = timings;
   relate(from, "heartbeat", heartbeatMs, "at least", "tick", tickMs, 0);

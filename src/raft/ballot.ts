@@ -14,6 +14,11 @@ export class Ballot {
     if (isRefused(configuration, (id) => this.#votes.get(id) === false)) return "lost";
     return "open";
   }
+
+  /** Whether the election can be won only with the vote of `absent`. */
+  needs(absent: NodeId | undefined, configuration: Configuration): boolean {
+    return isRefused(configuration, (id) => !(this.#votes.get(id) ?? id !== absent));
+  }
 }
 
 /**

@@ -42,6 +42,11 @@ export class ElectionTimer {
     return this.elapsed >= this.#timeout + this.#extraTicks;
   }
 
+  /** Whether this node has voted since the last reset. */
+  get hasVoted(): boolean {
+    return this.#part === "voter";
+  }
+
   /** Whether this node has voted in an election that slow disks may still hold up. */
   get awaitsResult(): boolean {
     return this.#part === "voter" && this.elapsed < this.#extraTicks;
@@ -68,7 +73,7 @@ export class ElectionTimer {
     if (this.#part === "none") this.#part = "witness";
   }
 
-  /** Shortens the timeout to a few ticks from now. Called when the leader's process has exited. */
+  /** Shortens the timeout to a few ticks from now. */
   shorten(): void {
     this.#timeout = Math.min(this.#timeout, this.elapsed + this.#chance.int(1, leaderGoneTicksMax));
   }

@@ -61,6 +61,8 @@ export class Leader {
   readonly #firstIndex: Index;
   /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
+  /** The target of the last transfer that has timed out. It may be dead, or unable to lead. */
+  #failedTarget: NodeId | undefined;
   #heartbeatElapsed = 0;
 
   /**
@@ -119,7 +121,7 @@ export class Leader {
    * same target does not restart this timeout.
    */
   transferTo(to: NodeId | undefined): boolean {
-    const chosen = to ?? this.#mostAdvanced();
+    const chosen = to ?? this.#mostAdvanced(this.#failedTarget) ?? this.#failedTarget;
     if (chosen === undefined || !this.#mayLead(chosen) || !this.#progress.get(chosen)!.isHeard) return false;
     if (this.#transfer?.to !== chosen) this.#transfer = { to: chosen, ticks: 0, isAsked: false };
     return true;
@@ -194,7 +196,10 @@ export class Leader {
     const lostTicks = Math.max(stuckTicks, acknowledgementWrites * writeTicks);
     for (const progress of this.#progress.values()) progress.tick(heartbeatTicks, lostTicks);
     const transferTicks = Math.max(stuckTicks, transferWrites * writeTicks);
-    if (this.#transfer !== undefined && ++this.#transfer.ticks >= transferTicks) this.#transfer = undefined;
+    if (this.#transfer !== undefined && ++this.#transfer.ticks >= transferTicks) {
+      this.#failedTarget = this.#transfer.to;
+      this.#transfer = undefined;
+    }
     if (++this.#heartbeatElapsed < heartbeatTicks) return;
     this.#heartbeatElapsed = 0;
     this.broadcastHeartbeat();
@@ -325,11 +330,11 @@ export class Leader {
   }
 
   /** Picks a successor for this leader: of the voters that replied recently, the one that acknowledged the most entries. */
-  #mostAdvanced(): NodeId | undefined {
+  #mostAdvanced(except?: NodeId): NodeId | undefined {
     let best: NodeId | undefined;
     let bestMatch = -1;
     for (const [id, { match, isHeard }] of this.#progress) {
-      if (!this.#mayLead(id) || !isHeard || match <= bestMatch) continue;
+      if (id === except || !this.#mayLead(id) || !isHeard || match <= bestMatch) continue;
       best = id;
       bestMatch = match;
     }

@@ -39,7 +39,7 @@ export interface RaftOptions {
    * applied, hold more than this many bytes of data.
    */
   readonly uncommittedBytesMax: number;
-  /** Receives a line of text for the debug log whenever this node's role changes. */
+  /** Receives a line of text for the debug log whenever this node's role changes, or it decides to hand over. */
   readonly trace?: (line: string, newRole: Role, newTerm: Term) => void;
 }
 

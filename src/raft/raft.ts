@@ -53,6 +53,8 @@ export class Raft {
   #role: Role = "follower";
   /** The leader of the current term, if this node knows it. */
   #leader: NodeId | undefined;
+  /** The last leader, if its process has exited and no other leader is known yet. */
+  #goneLeader: NodeId | undefined;
   /** The leader's state. Undefined in every other role. */
   #leadership: Leader | undefined;
   /** The pre-votes received. Undefined unless this node is a pre-candidate. */
@@ -96,6 +98,7 @@ export class Raft {
   /** Advances time by one tick. Pass all received messages to `step` first, or an election may start needlessly. */
   tick(): void {
     this.#write.tick();
+    this.#stalls.tick();
     this.#timer.elapsed++;
     if (this.#leadership !== undefined) this.#tickLeader(this.#leadership);
     else if (this.#timer.hasRunOut) this.#preCampaign();
@@ -175,8 +178,20 @@ export class Raft {
    */
   reportGone(id: NodeId): void {
     if (this.#role !== "follower" || this.#leader !== id) return;
+    this.#goneLeader = id;
     this.#leader = undefined;
     this.#timer.shorten();
+  }
+
+  /**
+   * Call when the process of node `id`, which may be this node, begins to take part. If that is a voter and no leader is
+   * known, a quorum may have become possible, so this node asks for pre-votes within a few ticks.
+   */
+  reportArrived(id: NodeId): void {
+    if (this.#leader !== undefined || this.#timer.hasVoted) return;
+    const { configuration } = this;
+    const mayHelp = id !== this.#options.id || voters(configuration).length === 1;
+    if (mayHelp && isVoter(configuration, id)) this.#timer.shorten();
   }
 
   /**
@@ -239,7 +254,11 @@ export class Raft {
 
   /** Call when log write `id` is durable. Sends the messages that waited for this write, unless their term is outdated. */
   wrote(id: number): void {
+    const wasBehind = this.#log.commit > this.#log.durable;
     this.#log.wrote(this.#write.end(id).entries);
+    const why = this.#stalls.reasonToHandOver(this.#leadership, wasBehind);
+    if (why !== undefined && !this.isTransferring && this.transferLeadership())
+      this.#options.trace?.(`${this.#options.id} hands over the leadership (${why})`, this.#role, this.#term);
     for (const message of this.#outbox.release(id)) {
       if (message.term !== this.#term) continue;
       // This node is still in the term of the message, so no newer leader has truncated its log. So the entries that the
@@ -406,6 +425,7 @@ export class Raft {
     assert(this.#vote === this.#options.id, "a leader voted for itself");
     this.#role = "leader";
     this.#leader = this.#options.id;
+    this.#goneLeader = undefined;
     this.#preVotes = undefined;
     this.#votes = undefined;
     this.#timer.elapsed = 0;
@@ -543,6 +563,9 @@ export class Raft {
     const result = ballot.result(this.configuration);
     if (result === "lost" && !preVote) this.#votes = undefined;
     if (result === "lost") this.#becomeFollower(this.#term, undefined, "a quorum refused");
+    // The living voters have split their votes, so waiting is of no use.
+    const isSplit = !preVote && result === "open" && ballot.needs(this.#goneLeader, this.configuration);
+    if (isSplit) this.#timer.shorten();
     if (result !== "won") return;
     if (preVote) this.#campaign("a quorum would vote for it", false);
     else this.#becomeLeader();
@@ -553,6 +576,7 @@ export class Raft {
     assert(this.#leader === undefined || this.#leader === leader, "a term has one leader");
     if (this.#role !== "follower") this.#becomeFollower(this.#term, leader, "another node leads the term");
     this.#leader = leader;
+    this.#goneLeader = undefined;
     this.#votes = undefined;
     this.#timer.reset();
   }

@@ -3,6 +3,7 @@ import type { RaftLog } from "./raft-log.ts";
 import type { WriteSlot } from "./write-slot.ts";
 
 export interface StallOptions {
+  readonly heartbeatTicks: number;
   readonly electionTicksMin: number;
   readonly electionTicksMax: number;
   readonly diskStallTicks: number;
@@ -17,6 +18,8 @@ const storeStallElections = 2;
 const storeStallWrites = 6;
 /** A leader's disk counts as much slower than its quorum when a write takes this many times as long as a commit. */
 const slowerFactor = 3;
+/** The same for a disk that stays slow. A commit may wait for two writes, so the others are up to four times as fast. */
+const steadilySlowerFactor = 2;
 
 /**
  * Detects a stalled disk: a log write that does not finish, or a store that stops applying committed entries. A stalled
@@ -27,6 +30,8 @@ export class Stalls {
   readonly #log: RaftLog;
   readonly #write: WriteSlot;
   #storeTicks = 0;
+  /** For how long this leader's disk has been much slower than its quorum. */
+  #slowTicks: number | undefined;
 
   constructor(options: StallOptions, log: RaftLog, write: WriteSlot) {
     this.#options = options;
@@ -40,6 +45,25 @@ export class Stalls {
    */
   reportStore(isHeldUp: boolean): void {
     this.#storeTicks = isHeldUp ? this.#storeTicks + 1 : 0;
+  }
+
+  tick(): void {
+    if (this.#slowTicks !== undefined) this.#slowTicks++;
+  }
+
+  /**
+   * Call after each write. `wasBehind` says that the others have committed without it. Returns why this leader should
+   * transfer the leadership, at most once in `diskStallTicks`: it answers a client only after its own write.
+   */
+  reasonToHandOver(leadership: Leader | undefined, wasBehind: boolean): string | undefined {
+    const { heartbeatTicks, diskStallTicks } = this.#options;
+    const { ticks, usualTicks } = this.#write;
+    const commitTicks = leadership?.commitTimer.usual.ticks ?? Number.POSITIVE_INFINITY;
+    const ticksMin = Math.max(heartbeatTicks, steadilySlowerFactor * commitTicks);
+    this.#slowTicks = usualTicks < ticksMin ? undefined : (this.#slowTicks ?? 0);
+    if ((this.#slowTicks ?? 0) < diskStallTicks || ticks < ticksMin || !wasBehind) return undefined;
+    this.#slowTicks = undefined;
+    return `its disk is slow: a write takes ${ticks} ticks, and the others commit within ${commitTicks + 1}`;
   }
 
   /** How many ticks a durable write usually takes: on this node, or on the quorum of `leadership` if that is slower. */

@@ -218,6 +218,7 @@ export class Replica {
       this.#corruptionCheck = this.#makeCorruptionCheck();
       this.addresses = this.#makeAddresses();
       this.peers = this.#makePeers();
+      this.raft.reportArrived(identity.nodeId);
       if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
     } catch (error) {
       this.#abandon();
@@ -373,7 +374,7 @@ export class Replica {
       trace: (line, role, term) => {
         const { raft, driver, identity } = this;
         if (role === "candidate") driver.meter.elections++;
-        // Warn if a leader steps down although it is still a voter and has seen no newer term. That happens only after a
+        // Warn if a leader gives way although it is still a voter and has seen no newer term. That happens only after a
         // fault: it has lost its quorum, or has stalled.
         const isFault = raft.isLeader && term === raft.term && isVoter(raft.configuration, identity.nodeId);
         log(isFault ? "warn" : "info", line);
@@ -499,7 +500,14 @@ export class Replica {
       silenceMs: 2 * config.timings.electionMaxMs,
       isMember: (nodeId) => this.members.isMember(nodeId),
       nameOf: (nodeId) => this.members.addressOf(nodeId) || `node ${nodeId}`,
-      admitted: (nodeId, bootId) => this.addresses.met(nodeId, accepted.addressOf(nodeId, bootId)),
+      admitted: (nodeId, bootId) => {
+        this.addresses.met(nodeId, accepted.addressOf(nodeId, bootId));
+        // All servers of a new cluster are about to come, and its first clients expect them.
+        const isComplete = this.members.others.every(
+          (each) => this.boots.admittedBoot(each.nodeId) !== undefined,
+        );
+        if (isComplete || this.boots.start.boot.number > 1) this.raft.reportArrived(nodeId);
+      },
     });
   }
 

@@ -16,6 +16,7 @@ import { until } from "./wait.ts";
 
 /** Settings in the configuration of a node, besides `me`, `servers` and `dataDir`. */
 export interface Overrides {
+  /** `{}` gives the defaults of the server. */
   readonly timings?: Readonly<Record<string, string>>;
   readonly limits?: Readonly<Record<string, string | number>>;
   readonly history?: Readonly<Record<string, string | number | boolean>>;
@@ -102,7 +103,7 @@ export class Cluster {
 
   /** Writes the configuration of a node again, for its next start. `ports` is the list of servers in this configuration. */
   configure(index: number, ports = this.#listOf(index), overrides: Overrides = this.#options): void {
-    const { timings, limits, history, logLevel } = overrides;
+    const { timings = usualTimings, limits, history, logLevel } = overrides;
     const servers = ports.map((port) => ({ ip: "127.0.0.1", port, peerPort: this.#peerPorts.get(port) }));
     const { tls } = this;
     const security = tls && { tls: { cert: tls.cert, key: tls.key, clientCa: tls.ca }, peerTls: tls };
@@ -305,3 +306,7 @@ export class Cluster {
     await Promise.all(this.servers.map((server) => server.kill9()));
   }
 }
+
+/** Tests wait less with short timings. Benchmarks measure the defaults. */
+const usualTimings =
+  process.env.NODE_ENV === "test" ? { heartbeat: "50ms", electionMin: "300ms", electionMax: "600ms" } : {};

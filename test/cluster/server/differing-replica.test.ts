@@ -25,6 +25,8 @@ test("one replica of three that differs stops, leader or not, and names the entr
     try {
       world.start();
       await world.until(() => world.leader !== undefined, "a leader");
+      // Hashes are believed only on connections that a node has dialled, and some of these are still to come.
+      await world.run(500);
       expect(born.length).toBe(3);
       const client = world.client();
       await world.wait(client.put("a", "0"));

@@ -11,6 +11,7 @@ const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 
 /** Returns for each round the time from the start of `remove` until a write is done that another leader has taken. */
 async function gapsOf(remove) {
   const world = new World(3);
+  world.timings = defaultTimings;
   const client = world.client();
   const gaps = [];
   for (let round = 0; round < rounds; round++) {
@@ -39,8 +40,8 @@ test("a leader that stops hands over its leadership first", async () => {
 
 test("after the death of the leader's process, the others elect at once", async () => {
   const gaps = await gapsOf((leader) => leader.crash());
-  expect(median(gaps)).toBeLessThan(defaultTimings.electionMinMs / 2);
-  expect(Math.max(...gaps)).toBeLessThan(1500);
+  expect(median(gaps)).toBeLessThan(150);
+  expect(Math.max(...gaps)).toBeLessThan(300);
 });
 
 test("clients follow a transfer of the leadership", async () => {

@@ -3,9 +3,9 @@ import { KVClient } from "../../../src/client/kv-client.ts";
 import {
   defaultHistory,
   defaultLimits,
-  defaultTimings,
   type Limits,
   type ServerConfig,
+  shortTimings,
 } from "../../../src/config/config.ts";
 import type { Clock, Timer } from "../../../src/env/clock.ts";
 import type { Env } from "../../../src/env/env.ts";
@@ -138,6 +138,9 @@ export class Machine {
   disk = new CrashDisk();
   /** While this is set, no write to the disk ends. */
   isDiskHung = false;
+  /** How long durable writes take, in ms. */
+  syncMs = 0;
+  #syncedMs = 0;
   skewMs = 0;
   /** The highest level that its build supports. */
   level = supportedLevel;
@@ -164,12 +167,12 @@ export class Machine {
   }
 
   get config(): ServerConfig {
-    const { addresses, limits } = this.world;
+    const { addresses, limits, timings } = this.world;
     return {
       me: this.place,
       servers: addresses,
       dataDir: "data",
-      timings: defaultTimings,
+      timings,
       limits: { ...defaultLimits, ...limits },
       history: defaultHistory,
       logLevel: "info",
@@ -236,6 +239,13 @@ export class Machine {
     return this.#net!.holdTo(other.address);
   }
 
+  /** Lets a millisecond pass for the disk. */
+  runDisk(): void {
+    if (this.isDiskHung || this.disk.pendingCount === 0 || ++this.#syncedMs < this.syncMs) return;
+    this.#syncedMs = 0;
+    this.disk.run();
+  }
+
   /** Ends the process like SIGTERM. */
   async stop(): Promise<void> {
     let isDone = false;
@@ -262,6 +272,8 @@ export class World {
   readonly prng: Prng;
   readonly machines: Machine[];
   readonly limits: Partial<Limits>;
+  /** Short ones, because each virtual millisecond costs real time. */
+  timings = shortTimings;
   /** The machines that form the cluster. Further machines join it. */
   readonly #count: number;
 
@@ -300,7 +312,7 @@ export class World {
   async run(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed++) {
       this.clock.run(1);
-      for (const machine of this.machines) if (!machine.isDiskHung) machine.disk.run();
+      for (const machine of this.machines) machine.runDisk();
       await new Promise((resolve) => setImmediate(resolve));
     }
   }

@@ -1,8 +1,8 @@
-import { defaultTimeoutMs, defaultTimings } from "../../../src/config/config.ts";
+import { defaultTimeoutMs, shortTimings } from "../../../src/config/config.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import type { Incident, Plan } from "./plan.ts";
 
-/** Returns the world with the default timeouts, and with disks that all need about `writeMs` for a durable write. */
+/** Returns the world with the short election timeouts, and with disks that all need about `writeMs` for a durable write. */
 export function withSlowDisks(plan: Plan, writeMs: number): Plan {
   const writeMsMin = Math.round(0.9 * writeMs);
   const machines = plan.machines.map((machine) => ({
@@ -13,7 +13,7 @@ export function withSlowDisks(plan: Plan, writeMs: number): Plan {
     clockRate: 1 + (machine.clockRate - 1) / 20,
   }));
   const clients = plan.clients.map((client) => ({ ...client, timeoutMs: defaultTimeoutMs }));
-  return { ...plan, machines, clients, timings: defaultTimings, slowWriteMs: writeMs };
+  return { ...plan, machines, clients, timings: shortTimings, slowWriteMs: writeMs };
 }
 
 /**

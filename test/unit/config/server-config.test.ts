@@ -40,6 +40,18 @@ describe("a configuration that works", () => {
     expect(warnings).toEqual([]);
   });
 
+  test("has etcd's timings, or the short ones beside a heartbeat or an election timeout that it gives", () => {
+    const timingsOf = (given: string) => {
+      const { timings } = parseServerConfig(`me: 1\n${three}timings: {${given}}\n`, "n.yml").config;
+      return [timings.heartbeatMs, timings.electionMinMs, timings.electionMaxMs];
+    };
+    expect(timingsOf("")).toEqual([100, 1000, 2000]);
+    expect(timingsOf("tick: 50ms, diskStall: 1s")).toEqual([100, 1000, 2000]);
+    expect(timingsOf("heartbeat: 20ms")).toEqual([20, 300, 600]);
+    expect(timingsOf("electionMin: 80ms")).toEqual([50, 80, 600]);
+    expect(timingsOf("electionMax: 700ms")).toEqual([50, 300, 700]);
+  });
+
   test("may name another address to listen on, also all addresses of the machine", () => {
     const listenOf = (line: string) => parseServerConfig(`me: 1\n${three}${line}\n`, "n.yml").config.listen;
     expect(listenOf("listen: 0.0.0.0:6001")).toEqual({ host: "0.0.0.0", port: 6001 });

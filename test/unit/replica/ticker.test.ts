@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultTimings } from "../../../src/config/config.ts";
+import { shortTimings } from "../../../src/config/config.ts";
 import { restTicksOf, Ticker } from "../../../src/replica/ticker.ts";
 import { CostlyClock } from "./driver-bench.ts";
 
@@ -59,7 +59,7 @@ test("a stopped ticker cannot be roused", () => {
 });
 
 test("groups of ticks stay far below the room between a heartbeat and an election", () => {
-  expect(restTicksOf(defaultTimings)).toBe(5);
-  expect(restTicksOf({ ...defaultTimings, heartbeatMs: 200 })).toBe(2);
-  expect(restTicksOf({ ...defaultTimings, heartbeatMs: 290 })).toBe(1);
+  expect(restTicksOf(shortTimings)).toBe(5);
+  expect(restTicksOf({ ...shortTimings, heartbeatMs: 200 })).toBe(2);
+  expect(restTicksOf({ ...shortTimings, heartbeatMs: 290 })).toBe(1);
 });
