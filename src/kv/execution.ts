@@ -24,7 +24,7 @@ export const writtenAtOnceMax = 8192;
 export interface Execution {
   /** Runs one step. Returns whether that was the last one. */
   step(): boolean;
-  /** How many bytes were read from the store so far. */
+  /** How many bytes were read from the store so far. Other work that makes a step long counts as such bytes. */
   readonly readBytes: number;
   /** Whether `finish` may delete so many keys that it must pause. Read this after the last step. */
   readonly isLarge: boolean;

@@ -33,6 +33,12 @@ export const branchesLevel = 5;
 /** From this feature level on, the history knows the time of each change to a second, instead of a minute. */
 export const shortRowsLevel = 5;
 
+/** From this feature level on, a row of events also ends when the wall time has jumped, as it does after a downtime. */
+export const wallRowsLevel = 6;
+
+/** From this feature level on, a transaction fails beyond `effortMax`. */
+export const effortLevel = 6;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

@@ -50,6 +50,20 @@ export const visitedKeysMax = 10_000;
  */
 export const scannedKeysMax = 1_000_000;
 export const clearedBytesMax = 128 * 1024 * 1024;
+/**
+ * From level 6 on, this limits the work of a transaction that no other limit counts. One unit takes about a microsecond, so
+ * a transaction that reaches the limit has outlasted the default timeout of its request.
+ */
+export const effortMax = 10_000_000;
+export const effortOf = {
+  /** A key that a query passes because it was put after the query's revision. */
+  laterKey: 1,
+  overdueKey: 4,
+  /** Each byte of a key in a range. */
+  keyByte: 1 / 2048,
+  /** Each byte of a value that is sorted or returned, also if the transaction has put it, or takes the result back. */
+  valueByte: 1 / 8192,
+} as const;
 /** One transaction may return this many rows. A server decodes and encodes them in one step. */
 export const returnedRowsMax = 50_000;
 /**

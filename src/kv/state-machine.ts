@@ -635,7 +635,7 @@ export class StateMachine {
     while (this.#stepsLeft > 0 && !this.#state.waits.isWaiting) {
       const readBefore = execution.readBytes;
       if (execution.step()) return this.#finish(running);
-      this.#stepsLeft -= 1 + (execution.readBytes - readBefore) / stepBytes;
+      this.#stepsLeft -= 1 + Math.max(0, execution.readBytes - readBefore) / stepBytes;
     }
     return undefined;
   }

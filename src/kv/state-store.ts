@@ -50,6 +50,10 @@ export interface StoreIterator {
   key(): Bytes;
   compareKey(key: Bytes): number;
   isDeleted(): boolean;
+  /** Whether the current key was written after the revision that is read. */
+  hasNewer(): boolean;
+  /** Returns the revision of the newest deletion that it has passed without a stop since the last call, or 0. */
+  takeJumpedSince(): number;
   value(): Bytes;
   /** Returns the current key's value and metadata. The iterator must not be on a deleted key. */
   record(): KeyRecord;

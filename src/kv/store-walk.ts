@@ -28,6 +28,12 @@ export class StoreWalk {
     this.#move = "next";
   }
 
+  /** The next `arrive` moves to the first key at or after `key`. */
+  jumpTo(key: Bytes): void {
+    this.#key = key;
+    this.#move = "seek";
+  }
+
   /** Returns false if the command must pause and call this again. */
   arrive(): boolean {
     return this.#move === "none" || this.#waits.attempt(StoreWalk.#arrive, this);

@@ -22,7 +22,7 @@ import { leaseIdBytes } from "../lease/lease-rows.ts";
 import type { Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { renewalsMax } from "../state-limits.ts";
-import { isPermitted } from "../users/permissions.ts";
+import { isPermitted, type Rights } from "../users/permissions.ts";
 
 /** The leases that one request renews. */
 export interface Renewal {
@@ -86,11 +86,17 @@ export class RenewExecution implements Execution {
     return true;
   }
 
-  // biome-ignore lint/correctness/useYield: all renewals of a command fit into one step.
   *finish(): Steps<Result> {
     const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
     const overdue = Overdue.at(this.#state, clockMs);
+    // A check may pass all keys of the lease, and the lease remembers the checks of only a few users.
+    const verdicts = new Map<string, boolean>();
+    const isAllowed = (principal: number, lease: string, rights: Rights): boolean => {
+      const name = `${principal} ${lease}`;
+      if (!verdicts.has(name)) verdicts.set(name, isPermitted({ type: "renew-lease", lease }, rights));
+      return verdicts.get(name)!;
+    };
     for (const { principal, ids } of this.#renewals) {
       // `rightsOf` needs the user's password version (`userGeneration`), and rejects an old one. The command does not carry
       // that version, so pass the user's current one. This is safe: the leader checked the login when the request arrived.
@@ -100,7 +106,7 @@ export class RenewExecution implements Execution {
       });
       for (const reader = new ByteReader(ids); reader.remaining > 0; this.finishSteps++) {
         const lease = reader.id();
-        const mayRenew = !users.meta.isEnabled || isPermitted({ type: "renew-lease", lease }, rights);
+        const mayRenew = !users.meta.isEnabled || isAllowed(principal, lease, rights);
         payload.varint(
           mayRenew && overdue?.hasLease(lease) !== true ? leases.renew(lease, clockMs, revision) : 0,
         );

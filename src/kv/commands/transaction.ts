@@ -5,13 +5,14 @@ import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import { type Execution, type OnChange, type Steps, stepBytes, writtenAtOnceMax } from "../execution.ts";
 import { Overdue } from "../expiry/overdue.ts";
-import { historyLevel, wideLevel } from "../feature-level.ts";
+import { effortLevel, historyLevel, wideLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import { type State, wallMsAt } from "../state.ts";
 import {
+  effortMax,
   leaseKeyBytesMax,
   leaseKeysMax,
   leasesMax,
@@ -60,6 +61,7 @@ export class TransactionExecution implements Execution {
       wallMs: wallMsAt(state, timeMs),
       revision: state.revision + 1,
       leaseLimits: state.featureLevel < wideLevel ? firstLimits : isReader ? readerLimits : wideLimits,
+      effortMax: state.featureLevel < effortLevel ? Number.POSITIVE_INFINITY : effortMax,
       overdue: Overdue.at(state, timeMs),
     };
     this.#steps = new TransactionSteps(state, this.#circumstances);
@@ -85,7 +87,7 @@ export class TransactionExecution implements Execution {
   }
 
   get readBytes(): number {
-    return this.#steps.readBytes;
+    return this.#steps.readBytes + this.#steps.effort * stepBytes;
   }
 
   get finishSteps(): number {

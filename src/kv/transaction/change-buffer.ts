@@ -3,6 +3,7 @@ import type { OnChange } from "../execution.ts";
 import type { KeyRange } from "../key-range.ts";
 import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
+import { effortOf } from "../state-limits.ts";
 import type { StateStore } from "../state-store.ts";
 import type { Parts, StoredKeys } from "./stored-keys.ts";
 
@@ -48,8 +49,8 @@ export interface Clearance {
 export interface BufferOwner {
   /** All buffers of one transaction share it. */
   readonly stored: StoredKeys;
-  /** Called when a scan passes a key that the buffer has deleted, by a change or by a clearance, to count that work. */
-  passed(by: "change" | "clearance"): void;
+  /** Called when a scan passes a key that a change, a clearance or its time has ended, to count that work. */
+  passed(by: "change" | "clearance" | "time"): void;
   /** A stored key for which this is true counts as missing. */
   isOverdue(key: Bytes): boolean;
   /** Prepares `isOverdue`. Returns false if the transaction must pause and call this again. */
@@ -115,6 +116,11 @@ export class ChangeBuffer {
       count: (older?.count ?? 0) + 1,
       ...change.lifetime,
     };
+  }
+
+  /** Whether a read of this key leaves its stored value alone. */
+  hidesStored(key: Bytes): boolean {
+    return this.#find(userKey(key)) !== undefined || this.isCleared(key) || this.#owner.isOverdue(key);
   }
 
   getRecord(key: Bytes): KeyRecord | undefined {
@@ -211,6 +217,7 @@ export class ChangeBuffer {
     for (let at = this.#placeOf(start); at < this.#changes.length; at++) {
       const change = this.#changes[at]!;
       if (compareBytes(change.key, end) >= 0) return;
+      this.#owner.stored.spend(change.key.length * effortOf.keyByte);
       yield this.#keyIfLive(change);
     }
   }
@@ -240,8 +247,9 @@ export class ChangeBuffer {
   }
 
   #isShown(key: Bytes): boolean {
-    if (!this.isCleared(key)) return !this.#owner.isOverdue(key);
-    this.#owner.passed("clearance");
+    const isCleared = this.isCleared(key);
+    if (!isCleared && !this.#owner.isOverdue(key)) return true;
+    this.#owner.passed(isCleared ? "clearance" : "time");
     return false;
   }
 

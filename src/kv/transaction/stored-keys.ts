@@ -4,8 +4,10 @@ import type { KeyRange } from "../key-range.ts";
 import type { KeyRecord } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import type { State } from "../state.ts";
+import { effortOf } from "../state-limits.ts";
 import type { AtSequence } from "../state-store.ts";
 import { StoreWalk } from "../store-walk.ts";
+import { PassedTombstones } from "./passed-tombstones.ts";
 
 /** What a transaction can read of a key, from the cheapest to the dearest. */
 export interface Parts {
@@ -19,11 +21,15 @@ export interface Parts {
  * the last key is remembered.
  */
 export class StoredKeys {
+  readonly spend: (effort: number) => void;
   readonly #state: Pick<State, "store" | "waits">;
+  #tombstones: PassedTombstones | undefined;
   #key: Bytes | undefined;
   #parts: { -readonly [Part in keyof Parts]?: Parts[Part] | null } = {};
 
-  constructor(state: Pick<State, "store" | "waits">) {
+  /** `spend` is called only for keys that all replicas have, so that all reach `effortMax` at the same key. */
+  constructor(state: Pick<State, "store" | "waits">, spend: (effort: number) => void) {
+    this.spend = spend;
     this.#state = state;
   }
 
@@ -40,19 +46,39 @@ export class StoredKeys {
   }
 
   /** Yields the keys of a range, at a revision or at the present one. Undefined is a chance to pause. */
-  *keysIn(range: KeyRange, at?: AtSequence): Generator<Bytes | undefined, void> {
+  *keysIn(range: KeyRange, at?: AtSequence, spend = this.spend): Generator<Bytes | undefined, void> {
     const end = range.end === undefined ? userKeysEnd : userKey(range.end);
     const walk = new StoreWalk(this.#state, userKey(range.start), { readsHeads: true, ...at });
     const { iterator } = walk;
     try {
-      for (; ; walk.leave()) {
+      for (;;) {
         while (!walk.arrive()) yield undefined;
-        if (!iterator.valid() || iterator.compareKey(end) >= 0) return;
-        yield iterator.isDeleted() ? undefined : iterator.key().slice(1);
+        const jumpedSince = iterator.takeJumpedSince();
+        if (!iterator.valid() || iterator.compareKey(end) >= 0)
+          return this.#tombstones?.stopAt(end, jumpedSince);
+        const [key, isMissing] = [iterator.key(), iterator.isDeleted()];
+        walk.leave();
+        if (isMissing && !iterator.hasNewer()) this.#passTombstone(walk, jumpedSince, at);
+        else {
+          this.#tombstones?.stopAt(key, jumpedSince);
+          spend(key.length * effortOf.keyByte + (isMissing ? effortOf.laterKey : 0));
+        }
+        yield isMissing ? undefined : key.slice(1);
       }
     } finally {
+      this.#tombstones?.walkEnded();
       walk.close();
     }
+  }
+
+  #passTombstone(walk: StoreWalk, jumpedSince: number, at: AtSequence | undefined): void {
+    const { iterator } = walk;
+    this.#tombstones ??= new PassedTombstones();
+    const end = this.#tombstones.endOf(iterator.key(), at?.sequence ?? Number.POSITIVE_INFINITY);
+    if (end === undefined)
+      return this.#tombstones.add(iterator.key(), Math.max(jumpedSince, iterator.row().modified));
+    this.#tombstones.stopAt(iterator.key(), jumpedSince);
+    walk.jumpTo(end);
   }
 
   #turnTo(key: Bytes): void {

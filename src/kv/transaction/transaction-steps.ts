@@ -14,6 +14,7 @@ import {
   changedBytesMax,
   clearedBytesMax,
   commandTimeMsMax,
+  effortOf,
   readBytesMax,
   returnedBytesMax,
   returnedRowsMax,
@@ -50,6 +51,7 @@ export interface Circumstances {
   /** The revision that its changes will have. */
   readonly revision: number;
   readonly leaseLimits: LeaseLimits;
+  readonly effortMax: number;
   /** The transaction does not see what is overdue. The caller ends it before it writes the changes. */
   readonly overdue: Overdue | undefined;
 }
@@ -65,6 +67,7 @@ const comparedParts = {
   lease: "head",
 } as const;
 
+const free = (): void => {};
 const never = (): boolean => false;
 
 /**
@@ -88,21 +91,28 @@ export class TransactionSteps {
   #returnedRows = 0;
   #clearedBytes = 0;
   #pastBytes = 0;
+  #effort = 0;
+  readonly #effortMax: number;
   /** The revision that a query has asked for in vain. */
   wantedRevision = 0;
 
-  constructor(state: State, { wallMs, revision, leaseLimits, overdue }: Circumstances) {
+  constructor(state: State, { wallMs, revision, leaseLimits, effortMax, overdue }: Circumstances) {
     const { store } = state;
     this.#state = state;
     this.#wallMs = wallMs;
-    this.#stored = new StoredKeys(state);
+    this.#effortMax = effortMax;
+    this.#stored = new StoredKeys(state, (effort) => this.#spend(effort));
     this.#isOverdue = overdue === undefined ? never : (key) => overdue.hasKey(key);
     const isLeaseOverdue = overdue === undefined ? never : (id: string) => overdue.hasLease(id);
     this.leases = new LeaseChanges(state.leases, leaseLimits, isLeaseOverdue);
     const owner: BufferOwner = {
       stored: this.#stored,
       mayAskOverdue: (key) => this.#load(key, undefined),
-      passed: (by) => (by === "change" ? this.#visit() : this.#scan()),
+      passed: (by) => {
+        if (by === "time") this.#spend(effortOf.overdueKey);
+        else if (by === "change") this.#visit();
+        else this.#scan();
+      },
       isOverdue: this.#isOverdue,
     };
     this.buffer = new ChangeBuffer(store, revision, owner);
@@ -117,6 +127,11 @@ export class TransactionSteps {
   /** Bytes of values that were read from the store so far. */
   get readBytes(): number {
     return this.buffer.readBytes + this.#before.readBytes + this.#pastBytes;
+  }
+
+  /** What it has spent of `effortMax` so far. */
+  get effort(): number {
+    return this.#effort;
   }
 
   /**
@@ -166,7 +181,7 @@ export class TransactionSteps {
     yield;
     if (keys instanceof Uint8Array) {
       this.#visit();
-      while (!this.#load(keys, part)) yield;
+      while (!this.#load(keys, part, before)) yield;
       return isTrueFor(comparison, before.getPart(keys, part));
     }
     let isEmpty = true;
@@ -175,7 +190,7 @@ export class TransactionSteps {
       if (key === undefined) continue;
       this.#visit();
       isEmpty = false;
-      while (!this.#load(key, part)) yield;
+      while (!this.#load(key, part, before)) yield;
       if (!isTrueFor(comparison, before.getPart(key, part))) return false;
     }
     return !isEmpty || isTrueFor(comparison, undefined);
@@ -361,10 +376,11 @@ export class TransactionSteps {
       if (!selector.wantsRecord) selector.pass(1);
       else {
         while (at === undefined && !this.#load(key, part)) yield;
-        selector.add(
-          key,
-          recordOf(at === undefined ? this.buffer.getPart(key, part)! : yield* this.#past(key, part, at)),
+        const record = recordOf(
+          at === undefined ? this.buffer.getPart(key, part)! : yield* this.#past(key, part, at),
         );
+        if (query.sortBy === "value") this.#spend(record.value.length * effortOf.valueByte);
+        selector.add(key, record);
       }
       if (selector.bytes > 2 * returnedBytesMax) throw new TooMuch();
     }
@@ -390,9 +406,11 @@ export class TransactionSteps {
   }
 
   /** Reads ahead what the next step needs of a key. Returns false if the transaction must pause and call this again. */
-  #load(key: Bytes, part: keyof Parts | undefined): boolean {
+  #load(key: Bytes, part: keyof Parts | undefined, through = this.buffer): boolean {
     if (this.#isOverdue !== never && !this.#stored.load(key, "head")) return false;
-    return part === undefined || this.#stored.load(key, part);
+    if (part === undefined) return true;
+    // No limit would count a stored value that the transaction does not see.
+    return this.#stored.load(key, part === "record" && through.hidesStored(key) ? "wholeHead" : part);
   }
 
   *#deleteRange({ type, range, returnsPrevious }: DeleteRangeOperation): Steps<Status> {
@@ -414,7 +432,7 @@ export class TransactionSteps {
       buffer.clear({
         count: cleared,
         has: (key) => isInRange(range, key),
-        keys: () => this.#stored.keysIn(range),
+        keys: () => this.#stored.keysIn(range, undefined, free),
       });
     if (returnsPrevious) payload.u8(endMark);
     payload.varint(count);
@@ -432,6 +450,7 @@ export class TransactionSteps {
 
   #record(record: KeyRecord): void {
     if (this.payload.length + record.value.length > returnedBytesMax) throw new TooMuch();
+    this.#spend(record.value.length * effortOf.valueByte);
     encodeKeyRecord(this.payload, record);
   }
 
@@ -453,6 +472,11 @@ export class TransactionSteps {
     this.#clearedBytes += cleared?.length ?? 0;
     const isTooMuch = ++this.#scannedKeys > scannedKeysMax || this.#clearedBytes > clearedBytesMax;
     if (isTooMuch || this.readBytes > readBytesMax) throw new TooMuch();
+  }
+
+  #spend(effort: number): void {
+    this.#effort += effort;
+    if (this.#effort > this.#effortMax) throw new TooMuch();
   }
 
   #change(key: Bytes, valueBytes: number): void {

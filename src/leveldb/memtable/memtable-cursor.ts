@@ -12,6 +12,7 @@ import type { Place } from "./memtable-index.ts";
  * the memtable gets more writes.
  */
 export class MemtableCursor implements Cursor {
+  hasNewer = false;
   readonly #memtable: Memtable;
   readonly #stamp: number;
   readonly #sequence: number;
@@ -163,8 +164,9 @@ export class MemtableCursor implements Cursor {
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);
-    if (address === -1 || this.#isVisible(address)) this.#standOn(address);
-    else this.#settleBackward();
+    this.hasNewer = address !== -1 && !this.#isVisible(address);
+    if (this.hasNewer) this.#settleBackward();
+    else this.#standOn(address);
   }
 
   /**

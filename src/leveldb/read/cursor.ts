@@ -14,6 +14,8 @@ export interface Cursor {
   readonly isValid: boolean;
   /** Whether all versions of the current key are newer than the reader's snapshot. `isTombstone` is then true, too. */
   readonly isBlind: boolean;
+  /** Whether the current key has a version that is newer than the snapshot. Only valid after a move forward. */
+  readonly hasNewer: boolean;
   /** The current key. */
   readonly key: Bytes;
   /** The sequence number of the version at the cursor. */

@@ -82,7 +82,7 @@ export class Gaps {
    * An iterator has met only tombstones from the key `first` to the key `last`, in either direction. Returns a span that
    * has `last` and that the iterator may jump over, if there is one.
    */
-  around(first: Bytes, last: Bytes, moment: Moment): Span | undefined {
+  around(first: Bytes, last: Bytes, moment: Moment): Gap | undefined {
     const list = this.#list;
     const isWhole = list.find(last) !== undefined && list.find(last) === list.find(first);
     if (!isWhole && moment.changes === this.changes) this.#survey(first, compareBytes(first, last) < 0);

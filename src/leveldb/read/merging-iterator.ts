@@ -4,10 +4,9 @@ import { KvraftError } from "../../lib/error.ts";
 import { foldLife, type KeyRecord, type Life, type MutableLife, withLifetime } from "../record.ts";
 import type { VersionedRange } from "../retention.ts";
 import type { Cursor } from "./cursor.ts";
-import type { Gaps, Moment } from "./gaps.ts";
+import type { Gap, Gaps, Moment } from "./gaps.ts";
 import { ScanMemory } from "./scan-memory.ts";
 import { ShownRow } from "./shown-row.ts";
-import type { Span } from "./span-list.ts";
 import type { View } from "./view.ts";
 
 export interface ShownState {
@@ -68,6 +67,7 @@ export class MergingIterator {
   #untilJump = 0;
   /** The looks in a row that have found no gap. Each one doubles the pause. */
   #vainLooks = 0;
+  #jumpedSince = 0;
 
   /**
    * Creates an iterator over `view` that ignores versions above `sequence` and keys outside `range`. `close` releases
@@ -157,6 +157,25 @@ export class MergingIterator {
    */
   isDeleted(): boolean {
     return this.#validCursor().isTombstone();
+  }
+
+  /**
+   * Whether the current key was written after the state that this iterator reads. Requires a move forward. With
+   * `showsDeletions` the iterator stops at every such key, whatever merges have removed and whichever gaps are known.
+   */
+  hasNewer(): boolean {
+    const current = this.#validCursor();
+    if (current.hasNewer || !this.#isShared) return current.hasNewer;
+    return this.#openCursors().some(
+      (each) => each.isValid && each.hasNewer && equalBytes(each.key, current.key),
+    );
+  }
+
+  /** Returns the sequence number of the newest deletion in the gaps that it has jumped over since the last call, or 0. */
+  takeJumpedSince(): number {
+    const since = this.#jumpedSince;
+    this.#jumpedSince = 0;
+    return since;
   }
 
   /** The current value. The caller may keep it and must not change its bytes. */
@@ -285,6 +304,7 @@ export class MergingIterator {
       if (!this.#showsDeletions) this.#leave(current, direction);
       return this.#showsDeletions;
     }
+    this.#jumpedSince = Math.max(this.#jumpedSince, gap.since);
     for (const cursor of this.#openCursors()) {
       if (!cursor.isValid) continue;
       if (direction === 1 && cursor.compareKey(gap.end) < 0) cursor.seek(gap.end, this.#range?.end);
@@ -293,7 +313,7 @@ export class MergingIterator {
     return false;
   }
 
-  #gapAround(tombstone: Cursor): Span | undefined {
+  #gapAround(tombstone: Cursor): Gap | undefined {
     if (this.#gaps === undefined) return undefined;
     if (this.#firstTombstone === undefined) {
       this.#firstTombstone = tombstone.key;

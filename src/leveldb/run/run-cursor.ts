@@ -29,6 +29,7 @@ export interface BlockReading {
  * transaction on the run's files between calls, so it may stay open indefinitely.
  */
 export class RunCursor implements Cursor {
+  hasNewer = false;
   readonly #run: Run;
   readonly #sequence: number;
   /**
@@ -208,7 +209,8 @@ export class RunCursor implements Cursor {
    * on a version that the snapshot can see.
    */
   #settleForward(): void {
-    if (this.#block === undefined || !this.isBlind) return;
+    this.hasNewer = this.#block !== undefined && this.isBlind;
+    if (!this.hasNewer) return;
     const { bytes, keyStart, keyEnd, row } = this.#pointer;
     const [part, blockNumber] = [this.#part, this.#blockNumber];
     for (let steps = 1; this.#isOnKey(bytes, keyStart, keyEnd); steps++) {

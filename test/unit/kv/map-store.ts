@@ -99,6 +99,8 @@ export class MapStore implements StateStore {
       key: () => keys[at]!,
       compareKey: (key) => compareBytes(keys[at]!, key),
       isDeleted: () => false,
+      hasNewer: () => false,
+      takeJumpedSince: () => 0,
       record: () => records.get(toHex(keys[at]!))!,
       row: () => storedRow(keys[at]!, records.get(toHex(keys[at]!))!),
       value: () => records.get(toHex(keys[at]!))!.value,
