@@ -57,7 +57,7 @@ async function run(command: (context: Context) => Promise<number>, isShort: bool
       if (isShort) endWhenWritten();
       // After a signal, exit explicitly: an interrupted `kvraft import` may still read stdin, which keeps the process alive.
       if (status === exitStatus.interrupted || status === exitStatus.terminated) endWhenWritten();
-      // So would a request to S3 that was given up, because Bun cannot cancel it.
+      // So may an import that has met a damaged line.
       if (status === exitStatus.usage) endWhenWritten();
       if (wasInterrupted) setTimeout(() => process.exit(), lastOutputMs).unref();
     },

@@ -10,7 +10,7 @@ import {
   wantedS3Address,
 } from "../lib/s3-address.ts";
 import { pathIn, readDuration, readWhole } from "./scalars.ts";
-import type { Mapping } from "./yaml-mapping.ts";
+import type { Located, Mapping } from "./yaml-mapping.ts";
 
 /** The backups that a cluster makes by itself. Credentials are no settings, so that nothing can show them. */
 export interface BackupSettings extends S3Service {
@@ -21,7 +21,7 @@ export interface BackupSettings extends S3Service {
   readonly keep: number;
 }
 
-const keys = ["to", "every", "keep", "endpoint", "region"];
+const keys = ["to", "every", "keep", "endpoint", "region", "ca"];
 const hourMs = 3_600_000;
 
 /** Reads the section `backup`. Returns undefined if there is none. */
@@ -38,10 +38,11 @@ export function readBackup(file: Mapping): BackupSettings | undefined {
   const to = readTarget(from);
   const everyMs = readDuration(from, "every", { min: 1_000, max: 31 * 24 * hourMs }, hourMs);
   const keep = readWhole(from, "keep", { min: 1, max: 100_000 }, 48);
-  const endpoint = readOfS3(from, "endpoint", to, isEndpoint, wantedEndpoint);
-  const region = readOfS3(from, "region", to, isRegion, wantedRegion);
+  const endpoint = readOfS3(from, "endpoint", to, textIf(isEndpoint), wantedEndpoint);
+  const region = readOfS3(from, "region", to, textIf(isRegion), wantedRegion);
+  const ca = readOfS3(from, "ca", to, (located) => pathIn(from, located), "the path of a PEM file");
   if (to === undefined || everyMs === undefined || keep === undefined) return undefined;
-  return { to, everyMs, keep, ...(endpoint && { endpoint }), ...(region && { region }) };
+  return { to, everyMs, keep, ...(endpoint && { endpoint }), ...(region && { region }), ...(ca && { ca }) };
 }
 
 function readTarget(from: Mapping): string | undefined {
@@ -64,16 +65,21 @@ function readOfS3(
   from: Mapping,
   name: string,
   to: string | undefined,
-  isValid: (text: string) => boolean,
+  read: (located: Located) => string | undefined,
   wanted: string,
 ): string | undefined {
   const located = from.get(name);
   if (located === undefined) return undefined;
   const { scalar, line, key, shown } = located;
-  if (typeof scalar !== "string" || !isValid(scalar))
+  const value = read(located);
+  if (value === undefined)
     from.problems.add(line, key, typeof scalar === "string" ? shownAddress(scalar) : shown, wanted);
   else if (to !== undefined && !hasScheme(to))
     from.problems.add(line, key, "it with a folder as backup.to", "it only with an s3:// address");
-  else return scalar;
+  else return value;
   return undefined;
+}
+
+function textIf(isValid: (text: string) => boolean): (located: Located) => string | undefined {
+  return ({ scalar }) => (typeof scalar === "string" && isValid(scalar) ? scalar : undefined);
 }

@@ -8,6 +8,8 @@ export interface S3Address {
 export interface S3Service {
   readonly endpoint?: string | undefined;
   readonly region?: string | undefined;
+  /** The path of a PEM file with further CAs to trust. */
+  readonly ca?: string | undefined;
 }
 
 export const wantedS3Address =

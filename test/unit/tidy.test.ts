@@ -207,6 +207,7 @@ test("every file is used", () => {
     "src/cli/server/etcd-port.ts",
     "src/cli/server/backups.ts",
     "src/backup/listing.ts",
+    "src/env/shelf/s3-shelf.ts",
     "src/etcd/snapshot/etcd-snapshot.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);

@@ -41,7 +41,7 @@ const unverified = ".unverified";
 /** Makes one backup, unless the shelf has a recent one, and then removes old ones. It blocks: see `job-process.ts`. */
 export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
   const { settings, clusterId, nodeId, nowMs } = job;
-  const shelf = openShelf(settings.to, settings, host.moved);
+  const shelf = await openShelf(settings.to, settings, host.moved);
   if (shelf.folder !== undefined) new BunDisk().createFolder(shelf.folder, "private");
   const names = (await shelf.list()).map(({ name }) => name);
   const last = lastBackupOf(names, clusterId, nowMs);

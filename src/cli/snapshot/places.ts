@@ -10,6 +10,7 @@ import { ProgressLine, percentOf } from "../output/progress-line.ts";
 export const s3Flags: readonly Flag[] = [
   { name: "s3-endpoint", value: "URL", summary: "the S3 server (default: $AWS_ENDPOINT_URL, or AWS)" },
   { name: "s3-region", value: "NAME", summary: "the region of the bucket (default: $AWS_REGION)" },
+  { name: "s3-ca", value: "FILE", summary: "a private CA of the S3 server (default: $AWS_CA_BUNDLE)" },
 ];
 
 /** Returns the S3 server that the flags name. Throws a UsageError if `place` has no use for one. */
@@ -19,11 +20,15 @@ export function serviceOf(
   command: Syntax,
   otherwise: S3Service = {},
 ): S3Service {
-  const [endpoint, region] = s3Flags.map(({ name }) => {
+  const [endpoint, region, ca] = s3Flags.map(({ name }) => {
     if (flags.has(name) && !hasScheme(place)) throw usageError(`--${name} needs an s3:// address`, command);
     return flags.get(name) as string | undefined;
   });
-  return { endpoint: endpoint ?? otherwise.endpoint, region: region ?? otherwise.region };
+  return {
+    endpoint: endpoint ?? otherwise.endpoint,
+    region: region ?? otherwise.region,
+    ca: ca ?? otherwise.ca,
+  };
 }
 
 /** Calls `use` with the shelf at `place`, and shows the progress of its transfers. */
@@ -35,7 +40,7 @@ export async function withShelf<T>(
 ): Promise<T> {
   const { openShelf } = await import("../../env/shelf/open-shelf.ts");
   const line = new ProgressLine(context.stderr);
-  const shelf = openShelf(place, service, (progress) => {
+  const shelf = await openShelf(place, service, (progress) => {
     if (progress.done === progress.total) line.clear();
     else line.show(() => `copying: ${percentOf(progress)}`);
   });

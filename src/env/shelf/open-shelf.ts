@@ -8,11 +8,10 @@ import {
 } from "../../lib/s3-address.ts";
 import { FolderShelf } from "./folder-shelf.ts";
 import { s3AccessOf } from "./s3-access.ts";
-import { S3Shelf } from "./s3-shelf.ts";
 import type { Moved, Shelf } from "./shelf.ts";
 
 /** Opens a folder or `s3://BUCKET/PREFIX`. Throws a KvraftError if the address is wrong, or credentials are missing. */
-export function openShelf(place: string, service: S3Service, moved: Moved = () => {}): Shelf {
+export async function openShelf(place: string, service: S3Service, moved: Moved = () => {}): Promise<Shelf> {
   if (!hasScheme(place)) return new FolderShelf(place);
   const address = parseS3Address(place);
   if (address === undefined)
@@ -20,5 +19,6 @@ export function openShelf(place: string, service: S3Service, moved: Moved = () =
       "INVALID_ARGUMENT",
       `Cannot use ${shownAddress(place)}: wanted a path, or ${wantedS3Address}`,
     );
+  const { S3Shelf } = await import("./s3-shelf.ts");
   return new S3Shelf(address, s3AccessOf(service, process.env), moved);
 }

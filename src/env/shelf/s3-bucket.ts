@@ -1,0 +1,120 @@
+import { AwsV4Signer } from "aws4fetch";
+import type { Bytes } from "../../lib/bytes.ts";
+import { messageOf } from "../../lib/error.ts";
+import { isRegion } from "../../lib/s3-address.ts";
+import { abridged } from "../../lib/text.ts";
+import { type Answer, AwsFailure, AwsHttp } from "./aws-http.ts";
+import { bucketUrlOf, type S3Access } from "./s3-access.ts";
+import { S3Credentials } from "./s3-credentials.ts";
+
+export interface S3Request {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Bytes;
+}
+
+const requestMsMax = 90_000;
+/** No attempt begins later than this after the first one. */
+const retryMsMax = 120_000;
+const [pauseMsMin, pauseMsMax] = [200, 10_000];
+
+const credentialsAdvice = "check the credentials";
+const advice: ReadonlyMap<string, string> = new Map([
+  ["AccessDenied", "the credentials need the rights to list, read, write and delete there"],
+  ["InvalidAccessKeyId", credentialsAdvice],
+  ["SignatureDoesNotMatch", credentialsAdvice],
+  ["ExpiredToken", credentialsAdvice],
+  ["InvalidToken", credentialsAdvice],
+  ["NoSuchBucket", "make the bucket first"],
+  ["RequestTimeTooSkewed", "check the clock of this machine"],
+]);
+
+/** Signs the requests to one bucket, and repeats those that fail for a passing reason. */
+export class S3Bucket {
+  readonly name: string;
+  readonly #http: AwsHttp;
+  readonly #credentials: S3Credentials;
+  readonly #attempting: () => void;
+  #access: S3Access;
+
+  /** `attempting` is called before each attempt, as a sign of life. */
+  constructor(name: string, access: S3Access, attempting: () => void) {
+    this.name = name;
+    this.#access = access;
+    this.#http = new AwsHttp(access.ca);
+    this.#credentials = new S3Credentials(access.source, this.#http);
+    this.#attempting = attempting;
+  }
+
+  /** `read` is a part of each attempt, so it can ask for another one by an AwsFailure. */
+  async ask<T>(request: S3Request, read: (answer: Answer) => T): Promise<T> {
+    const deadlineMs = performance.now() + retryMsMax;
+    for (let attempt = 1; ; attempt++) {
+      this.#attempting();
+      try {
+        return read(await this.#send(request));
+      } catch (error) {
+        const isLast = attempt >= this.#access.attemptsMax || performance.now() > deadlineMs;
+        if (isLast || !(error instanceof AwsFailure) || !(this.#learnFrom(error) || error.isPassing))
+          throw error;
+      }
+      await Bun.sleep(Math.min(pauseMsMax, pauseMsMin * 2 ** (attempt - 1)) * (1 - Math.random() / 2));
+    }
+  }
+
+  /** Returns the server, the cause and the way out, for a message. */
+  explain(error: unknown): string {
+    const { code, message, isPassing, wayOut, region } =
+      error instanceof AwsFailure ? error : new AwsFailure("", messageOf(error));
+    const cause = this.#credentials
+      .withoutSecrets([code, message].filter(Boolean).join(": "))
+      .replace(/\.$/, "");
+    const otherwise = isPassing
+      ? "try again later, or check the S3 server"
+      : `check the endpoint, the region${region && isRegion(region) ? ` (the bucket is in ${region})` : ""} and the S3 server`;
+    const parts = [abridged(cause, 300).replace(/\p{Cc}/gu, " "), wayOut ?? advice.get(code) ?? otherwise];
+    return `at ${this.#access.endpoint ?? "AWS"}: ${parts.filter(Boolean).join("; ")}`;
+  }
+
+  /** Returns whether the next attempt differs. */
+  #learnFrom({ code, region }: AwsFailure): boolean {
+    if (code === "ExpiredToken") return this.#credentials.forget();
+    if (region === undefined || region === this.#access.region || !isRegion(region)) return false;
+    this.#access = { ...this.#access, region };
+    return true;
+  }
+
+  async #send({ method, key, query = {}, headers, body }: S3Request): Promise<Answer> {
+    const search = Object.entries(query)
+      .map((pair) => pair.map(encoded).join("="))
+      .join("&");
+    const url =
+      bucketUrlOf(this.#access, this.name) + key.split("/").map(encoded).join("/") + (search && `?${search}`);
+    const signed = await new AwsV4Signer({
+      ...(await this.#credentials.keys()),
+      service: "s3",
+      region: this.#access.region,
+      method,
+      url,
+      headers: {
+        ...headers,
+        "x-amz-content-sha256": Bun.CryptoHasher.hash("sha256", body ?? "", "hex"),
+        // Object Lock demands a checksum, and many stores know none of the newer ones.
+        ...(body && { "content-md5": Bun.CryptoHasher.hash("md5", body, "base64") }),
+      },
+    }).sign();
+    // Ranges count the stored bytes. Proxies change this header, so it is not signed.
+    signed.headers.set("accept-encoding", "identity");
+    return this.#http.send(url, { method, headers: signed.headers, ...(body && { body }) }, requestMsMax);
+  }
+}
+
+/** Signature Version 4 leaves only the unreserved characters of RFC 3986 as they are. */
+function encoded(text: string): string {
+  return encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+}

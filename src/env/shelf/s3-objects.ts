@@ -1,0 +1,118 @@
+/** The calls of the S3 API that a shelf needs. They reject with AwsFailures. */
+import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
+import { codeOf } from "../error-code.ts";
+import { AwsFailure, childOf, rootOf, textOf } from "./aws-http.ts";
+import type { S3Bucket } from "./s3-bucket.ts";
+
+/** A file travels in parts of this size, so that memory is bounded, and a failure costs only one part. */
+const partBytesMin = 8 * 1024 * 1024;
+/** S3 allows 10,000 parts. */
+const partsMax = 9_000;
+
+const ignore = (): void => {};
+
+/** Returns the sizes of the objects by their keys, without those that have a slash after the prefix. */
+export async function listObjects(bucket: S3Bucket, prefix: string): Promise<Map<string, number>> {
+  const sizes = new Map<string, number>();
+  for (let token: string | undefined; ; ) {
+    const query = { "list-type": "2", prefix, delimiter: "/", ...(token && { "continuation-token": token }) };
+    const page = await bucket.ask({ method: "GET", key: "", query }, (answer) =>
+      rootOf(answer, "ListBucketResult"),
+    );
+    for (const item of [childOf(page, "Contents") ?? []].flat())
+      sizes.set(textOf(item, "Key") ?? "", Number(textOf(item, "Size") ?? 0));
+    if (textOf(page, "IsTruncated") !== "true") return sizes;
+    const next = textOf(page, "NextContinuationToken");
+    if (!next || next === token) throw new AwsFailure("", "the list does not go on");
+    token = next;
+  }
+}
+
+/** Asks by a list, because the answer to a HEAD request has no body that could say why it failed. */
+export async function hasObject(bucket: S3Bucket, key: string): Promise<boolean> {
+  return (await listObjects(bucket, key)).has(key);
+}
+
+export async function putObject(
+  bucket: S3Bucket,
+  key: string,
+  file: Blob,
+  sent: (bytes: number) => void,
+): Promise<void> {
+  const partBytes = Math.max(partBytesMin, Math.ceil(file.size / partsMax));
+  const headers = { "content-type": "application/octet-stream" };
+  if (file.size <= partBytes)
+    return bucket.ask({ method: "PUT", key, headers, body: await file.bytes() }, ignore);
+  const uploadId = await bucket.ask({ method: "POST", key, headers, query: { uploads: "" } }, (answer) =>
+    textOf(rootOf(answer, "InitiateMultipartUploadResult"), "UploadId"),
+  );
+  if (!uploadId) throw new AwsFailure("", "the answer has no UploadId");
+  try {
+    const parts: { PartNumber: string; ETag: string | null }[] = [];
+    for (let at = 0; at < file.size; at += partBytes) {
+      const [partNumber, body] = [`${parts.length + 1}`, await file.slice(at, at + partBytes).bytes()];
+      const request = { method: "PUT", key, query: { partNumber, uploadId }, body } as const;
+      parts.push({
+        PartNumber: partNumber,
+        ETag: await bucket.ask(request, ({ headers }) => headers.get("etag")),
+      });
+      sent(at + body.length);
+    }
+    const list = { "@xmlns": "http://s3.amazonaws.com/doc/2006-03-01/", Part: parts };
+    const body = toUtf8(Bun.XML.stringify({ CompleteMultipartUpload: list })!);
+    await bucket.ask(
+      { method: "POST", key, query: { uploadId }, headers: { "content-type": "application/xml" }, body },
+      (answer) => rootOf(answer, "CompleteMultipartUploadResult"),
+    );
+  } catch (error) {
+    // An attempt whose answer was lost has completed the upload.
+    if (codeOf(error) === "NoSuchUpload" && (await hasObject(bucket, key))) return;
+    // Parts that stay are paid for.
+    await bucket.ask({ method: "DELETE", key, query: { uploadId } }, ignore).catch(ignore);
+    throw error;
+  }
+}
+
+export interface ObjectPart {
+  readonly at: number;
+  readonly bytes: Bytes;
+  /** The size of the whole object. */
+  readonly total: number;
+}
+
+/** Yields at least one part. */
+export async function* objectParts(bucket: S3Bucket, key: string): AsyncGenerator<ObjectPart> {
+  for (let at = 0, total = Infinity; at < total; ) {
+    const part = await readPart(bucket, key, at, Math.min(total, at + partBytesMin));
+    yield part;
+    [at, total] = [at + part.bytes.length, part.total];
+  }
+}
+
+async function readPart(bucket: S3Bucket, key: string, at: number, end: number): Promise<ObjectPart> {
+  const request = { method: "GET", key, headers: { range: `bytes=${at}-${end - 1}` } } as const;
+  try {
+    return await bucket.ask(request, ({ status, headers, body }) => {
+      const range = headers.get("content-range");
+      // A server may answer with the whole object (RFC 9110, 14.2).
+      if (status === 200 && range === null) return { at, bytes: body.subarray(at), total: body.length };
+      const [, first, last, total] = /^bytes (\d+)-(\d+)\/(\d+)$/.exec(range ?? "")?.map(Number) ?? [];
+      if (first === at && last === at + body.length - 1 && body.length > 0)
+        return { at, bytes: body, total: total! };
+      throw new AwsFailure("", "the answer is not the range that was asked for", true);
+    });
+  } catch (error) {
+    // An empty object has no range.
+    if (at === 0 && codeOf(error) === "InvalidRange") return { at, bytes: emptyBytes, total: 0 };
+    throw error;
+  }
+}
+
+export async function removeObject(bucket: S3Bucket, key: string): Promise<void> {
+  try {
+    await bucket.ask({ method: "DELETE", key }, ignore);
+  } catch (error) {
+    // Some stores answer a repeated request so.
+    if (codeOf(error) !== "NoSuchKey") throw error;
+  }
+}
