@@ -15,7 +15,7 @@ const requestDigitsMax = requestBytesMax * digitsPerByte.hex;
 export const jsonValuesMax = 400_000;
 
 /** Returns the same kind of error as a server would. `what` is the subject of the message, such as "The value". */
-function tooLarge(what: string): KVError {
+export function tooLarge(what: string): KVError {
   const text = `${what} is too large: one request has at most ${frameBodyBytesMax} bytes; send less at a time`;
   return new KVError("refused", "ErrTooLarge", text);
 }

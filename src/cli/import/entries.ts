@@ -1,4 +1,5 @@
 /** Unpacks and decodes a file, recognises its format, and hands it to the reader of that format. */
+
 import { pipeline, Readable } from "node:stream";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
@@ -7,6 +8,7 @@ import { abridged } from "../../lib/text.ts";
 import { chunksOf, decoded, Peeked, plainContent, readAll } from "../input.ts";
 import { assignment, envEntries } from "./env-reader.ts";
 import { jsonEntries, jsonLines } from "./json-reader.ts";
+import { propertiesEntries } from "./properties-reader.ts";
 import { DamagedLine, type Entry, type Format, type Reading, type ReadingOptions } from "./reading.ts";
 import { isKeyField, isValueField } from "./record.ts";
 import { namedHeader } from "./table-layout.ts";
@@ -49,9 +51,10 @@ export async function entriesOf(
     return head.trim() === "" && input.isWhole
       ? jsonLines(input.all(), reading)
       : tableEntries(input.all(), head, reading);
-  if (format !== "yaml" && format !== "env") return jsonEntries(input.all(), reading);
+  if (format !== "yaml" && format !== "env" && format !== "properties")
+    return jsonEntries(input.all(), reading);
   reading.format = format;
-  return (format === "yaml" ? yamlEntries : envEntries)(input.all(), reading);
+  return { yaml: yamlEntries, env: envEntries, properties: propertiesEntries }[format](input.all(), reading);
 }
 
 /** Reads the head of the file. A code fence is removed, and lone carriage returns as line ends become line feeds. */
@@ -131,13 +134,16 @@ function continuesInRecords(lines: readonly string[], { from, format = "kvraft" 
 function recognised(head: string, lines: readonly string[], name: string, options: ReadingOptions): Format {
   const named = formatOfName(name);
   const filled = lines.filter((line) => !/^\s*(#|$)/.test(line));
-  const start = head.replaceAll(/^\s*(\/\/|#).*|^\s*\/\*.*\*\//gm, "").trimStart();
+  if (filled.length === 0 && named !== undefined && named !== "csv") return named;
+  const start = head.replaceAll(/^[^\S\r\n\u2028\u2029]*((\/\/|#).*|\/\*.*\*\/)/gm, "").trimStart();
   if (
     /^(\/\*|\{\s*("|\}|\/|$)|\[\s*(\{\s*("|\/|$)|[[\]]|$)|$)/.test(start) &&
-    !(named === "yaml" && /^\s*#/m.test(head))
+    !(named === "yaml" && lines.some((line) => /^\s*#/.test(line)))
   )
     return "json";
   if (options.hasHeader !== undefined || options.delimiter !== undefined) return "csv";
+  // Every text is a valid file of this format.
+  if (named === "properties") return named;
   if (filled.length === 0) return "yaml";
   const fitting: Format[] = [];
   if (namedHeader(lines) !== undefined) fitting.push("csv");
@@ -172,6 +178,7 @@ function isYaml(lines: readonly string[]): boolean {
 function formatOfName(name: string): Format | undefined {
   const plain = name.toLowerCase().replace(/\.gz$/, "");
   if (/\.(csv|tsv|tab)$/.test(plain)) return "csv";
+  if (plain.endsWith(".properties")) return "properties";
   if (/\.ya?ml$/.test(plain)) return "yaml";
   if (/\.(json[lc]?|ndjson)$/.test(plain)) return "json";
   return /\.env(\.[\w-]+)?$/.test(plain) ? "env" : undefined;

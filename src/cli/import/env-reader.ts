@@ -7,7 +7,7 @@
  * Text in quotes may have several lines.
  */
 import type { Bytes } from "../../lib/bytes.ts";
-import { inputBytesMax } from "../input.ts";
+import { LongText, replaceEscapes } from "./long-text.ts";
 import { DamagedLine, damaged, type Entry, type Reading } from "./reading.ts";
 import { textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
@@ -23,45 +23,51 @@ export async function* envEntries(chunks: AsyncIterable<Bytes>, reading: Reading
     const [start, name] = assignment.exec(first) ?? [""];
     const rest = first.slice(start.length);
     const quote = name === undefined ? undefined : /^\s*(["'`])/.exec(rest)?.[1];
-    const { text, after } =
-      quote === undefined
-        ? { text: rest.split(/\s#/, 1)[0]!.trim(), after: "" }
-        : await quoted(rest.trimStart().slice(1), quote, lines, line);
+    const written = new LongText();
+    let after = "";
+    if (quote === undefined) written.add(rest.split(/\s#/, 1)[0]!.trim());
+    else after = await quoted(rest.trimStart().slice(1), quote, lines, line, written);
     const read = () => {
       // The messages quote nothing, because these files hold secrets.
       if (name === undefined) throw damaged("wanted NAME=value, or a comment that begins with #");
       if (!/^\s*(#|$)/.test(after)) throw damaged(`found more text after the closing quote ${quote}`);
+      const text = written.text();
+      if (
+        quote === undefined &&
+        reading.options.format === undefined &&
+        /\\([\\:=#! ]|u[\da-f]{4}|$)/i.test(text)
+      )
+        reading.warn(
+          line,
+          "a backslash is stored as it is written; give --format properties for Java's escapes, or --format env",
+        );
       if (quote !== "'" && /(?<!\\)\$[{(A-Z_]/.test(text))
         reading.warn(
           line,
           "a variable such as $HOME is stored as it is written; single quotes say that this is meant",
         );
       const value =
-        quote === '"' ? text.replaceAll(/\\([nrt"\\$])/g, (_, mark: string) => escapes[mark] ?? mark) : text;
+        quote === '"' ? replaceEscapes(text, /\\([nrt"\\$])/g, (mark) => escapes[mark] ?? mark) : text;
       return { type: "put", key: textBytes(name, "key"), value: textBytes(value, "value") } as const;
     };
-    yield { line, bytes: text.length, read };
+    yield { line, bytes: written.length, read };
   }
 }
 
-/** Returns the text up to the closing quote, and the rest of that line. */
+/** Adds the text up to the closing quote to `written`, and returns the rest of that line. */
 async function quoted(
   first: string,
   quote: string,
   lines: AsyncIterator<string>,
   line: number,
-): Promise<{ text: string; after: string }> {
-  let text = "";
-  for (
-    let next: string | undefined = first;
-    next !== undefined && text.length < inputBytesMax;
-    next = (await lines.next()).value
-  ) {
-    for (let at = 0; at < next.length; at++) {
-      if (next[at] === quote) return { text: text + next.slice(0, at), after: next.slice(at + 1) };
-      if (quote === '"' && next[at] === "\\") at++;
-    }
-    text += `${next}\n`;
+  written: LongText,
+): Promise<string> {
+  for (let next: string | undefined = first; next !== undefined; next = (await lines.next()).value) {
+    let at = 0;
+    while (at < next.length && next[at] !== quote) at += quote === '"' && next[at] === "\\" ? 2 : 1;
+    written.add(next.slice(0, at));
+    if (at < next.length) return next.slice(at + 1);
+    written.add("\n");
   }
   throw new DamagedLine(line, `the quote ${quote} is not closed`);
 }

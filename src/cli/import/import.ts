@@ -55,6 +55,7 @@ export const importCommand: Command = {
     "  json, yaml  a list of records with key and value, or an object that gives one key for each member",
     "  csv, tsv    a table with the headers key and value",
     "  env         lines such as NAME=value",
+    "  properties  a file of Java, recognised by the ending .properties",
     "",
     "Numbers and objects are stored as their JSON text. Fields such as keyBase64 and valueHex hold any bytes. A key with",
     'the field ttl ("30s") or expires (a time) ends then. A key with a lease is left out, because it belongs to a running',

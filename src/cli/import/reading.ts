@@ -1,7 +1,17 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 
-export const formats = ["kvraft", "etcd", "consul", "json", "yaml", "csv", "tsv", "env"] as const;
+export const formats = [
+  "kvraft",
+  "etcd",
+  "consul",
+  "json",
+  "yaml",
+  "csv",
+  "tsv",
+  "env",
+  "properties",
+] as const;
 export type Format = (typeof formats)[number];
 
 /** What the flags say about a file. Whatever is missing must follow from the content. */

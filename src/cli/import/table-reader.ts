@@ -33,6 +33,11 @@ export async function* tableEntries(
   for await (const given of rowsOf(withoutLines(chunks, layout.titleLines), layout.delimiter, reading)) {
     const line = reading.lineCount + 1;
     reading.lineCount += given.reduce((count, cell) => count + (cell.match(lineEnds)?.length ?? 0), 1);
+    if (layout.delimiter === "\t" && reading.lineCount > line)
+      reading.warn(
+        line,
+        'a cell in quotes spans several lines; if these are rows, write a value "a as """a"',
+      );
     const row = hasReturns ? given.map((cell) => cell.replaceAll(lineEnds, "\n")) : given;
     if (row.every((cell) => cell === "") || (row.length === 1 && row[0]!.startsWith("#"))) continue;
     if (isHeader) isHeader = false;

@@ -1,9 +1,11 @@
 /** Reads YAML: a mapping with a member for each key, or a list of records. */
+
 import type * as Yaml from "yaml";
 import { plainYaml, yamlProblem } from "../../config/plain-yaml.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
+import { LongText, textLengthMax } from "./long-text.ts";
 import { DamagedLine, damaged, type Entry, type ImportedPut, type Reading } from "./reading.ts";
 import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
@@ -15,7 +17,7 @@ const piecePartsMax = 1_000_000;
 
 export async function* yamlEntries(chunks: AsyncIterable<Bytes>, reading: Reading): AsyncGenerator<Entry> {
   const parser = new PieceParser(await import("yaml"), reading);
-  let [piece, first] = ["", 1];
+  let [piece, first] = [new LongText(), 1];
   let isList: boolean | undefined;
   for await (const text of textLines(chunks, reading)) {
     const isItem = /^-(\s|$)/.test(text);
@@ -24,14 +26,14 @@ export async function* yamlEntries(chunks: AsyncIterable<Bytes>, reading: Readin
     else if (isItem || isMember) isList ??= isItem;
     // In a mapping, the items of a member's list need no indentation.
     if (piece.length >= pieceLengthMin && (isList ? isItem : isMember) && parser.canCut) {
-      yield* parser.entries(piece, first);
-      [piece, first] = ["", reading.lineCount];
+      yield* parser.entries(piece.text(), first);
+      [piece, first] = [new LongText(), reading.lineCount];
     }
     if (/^(--- *)?[[{]/.test(text)) parser.canCut = false;
-    piece += `${text}\n`;
-    if (piece.length > 64 * 1024 * 1024) throw tooLong(first);
+    piece.add(`${text}\n`);
+    if (piece.length > textLengthMax) throw tooLong(first);
   }
-  yield* parser.entries(piece, first);
+  yield* parser.entries(piece.text(), first);
 }
 
 function tooLong(line: number): DamagedLine {
@@ -58,6 +60,8 @@ class PieceParser {
   readonly #reading: Reading;
   /** The values with an anchor, by its name. An alias may lie in a later piece. */
   readonly #anchored = new Map<string, { value: unknown; size: number }>();
+  /** The top-level keys of this document, which `<<` must not overwrite. Hashes, because a name keeps its piece in memory. */
+  readonly #taken = new Set<number>();
   /** About how many bytes the values have, with each alias counted in full. */
   #size = 0;
   /** A document in brackets needs no indentation, so its lines tell nothing. */
@@ -76,7 +80,11 @@ class PieceParser {
     const lineAt = (offset = 0) => first - 1 + lineCounter.linePos(offset).line;
     const plain = plainYaml(text);
     const options = { lineCounter, prettyErrors: false, uniqueKeys: false };
-    for (const { contents, errors, warnings } of parseAllDocuments(plain, options)) {
+    for (const [at, { contents, errors, warnings, directives }] of parseAllDocuments(
+      plain,
+      options,
+    ).entries()) {
+      if (at > 0) this.#taken.clear();
       const [error] = [...errors, ...warnings];
       if (error !== undefined) {
         const found = yamlProblem(
@@ -93,12 +101,14 @@ class PieceParser {
           contents.items.map(({ key }) => String(key)),
           line,
         );
+        for (const { key } of contents.items) if (isScalar(key)) this.#taken.add(hashOf(key.source));
         for (const pair of contents.items) yield* this.#members(pair, lineAt(pair.key?.range[0]));
       } else if (contents !== null && !(isScalar(contents) && contents.source === ""))
         throw new DamagedLine(
           line,
           'found a single YAML value, wanted "key: value" lines or a list of records',
         );
+      if (directives.docEnd) this.#taken.clear();
     }
   }
 
@@ -114,6 +124,8 @@ class PieceParser {
     const members = new Map<string, unknown>();
     const bytes = this.#measure(line, () => this.#add(pair, members));
     for (const [name, value] of members) {
+      if (name !== "<<" && this.#isMerge(pair.key) && this.#taken.has(hashOf(name))) continue;
+      this.#taken.add(hashOf(name));
       const read = (): ImportedPut => ({
         type: "put",
         key: textBytes(name, "key"),
@@ -188,12 +200,22 @@ class PieceParser {
     const [given, member] = [this.#valueOf(key), this.#valueOf(value)];
     const name = given instanceof Uint8Array ? fromUtf8(given) : given instanceof Plain ? given.text : given;
     if (typeof name !== "string") throw damaged("found a list or a mapping as a key, wanted text");
-    const merged = name === "<<" ? [member].flat() : [];
-    if (merged.length === 0 || !merged.every((each) => each instanceof Map)) return members.set(name, member);
+    const merged = [member].flat();
+    if (!this.#isMerge(key) || !merged.every((each) => each instanceof Map)) return members.set(name, member);
     for (const [name, value] of merged.flatMap((each) => [...each]))
       if (!members.has(name)) members.set(name, value);
     return members;
   }
+
+  /** In quotes, `<<` is an ordinary key. */
+  #isMerge(key: unknown): boolean {
+    if (!this.#yaml.isScalar(key) || key.source !== "<<") return false;
+    return key.tag === undefined ? key.type === "PLAIN" : key.tag === "tag:yaml.org,2002:merge";
+  }
+}
+
+function hashOf(name: string): number {
+  return Number(Bun.hash(name));
 }
 
 function textOf(value: unknown): string {

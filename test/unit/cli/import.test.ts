@@ -86,7 +86,8 @@ const files: [name: string, format: string, text: string][] = [
 ];
 
 describe.each(files)("%s", (_, format, text) => {
-  const done = { status: 0, out: "imported 3 keys\n", err: "", stored: pairs };
+  const err = format === "tsv" ? expect.stringMatching(/^.*a cell in quotes spans several lines.*\n$/) : "";
+  const done = { status: 0, out: "imported 3 keys\n", err, stored: pairs };
 
   test("gives the same keys, however it was saved or packed", async () => {
     for (const [name, save] of savedForms) {
@@ -133,6 +134,11 @@ test.each<[string, Record<string, string>, ...string[]]>([
   ["- key:\u00a0a\n\tvalue:\n\t\tb:\u00a01\n", { a: '{"b":1}' }],
   ["a: |\n  b:\u00a01\n  \tc\n", { a: "b:\u00a01\n\tc\n" }],
   [linesOf([{ ...etcd[0], value: undefined }, etcd[2]!]), { "zoo/bird": "", "zoo/size": "1.50" }],
+  ["d: &d {port: 80, a: 1}\nport: 9000\n<<: *d", { d: '{"port":80,"a":1}', port: "9000", a: "1" }],
+  ["port: 9000\n<<: [{port: 80, a: 1}, {a: 2}]", { a: "1" }, "--from", "2"],
+  ["a: 1\nb: 1\n---\n<<: {a: 2}", { a: "2", b: "1" }],
+  ['"<<": {a: 1}\nb: {"<<": {c: 2}, <<: []}', { "<<": '{"a":1}', b: '{"<<":{"c":2}}' }],
+  ['key\tvalue\na\t"""x"" y"\nb\t5"\nc\t""', { a: '"x" y', b: '5"', c: "" }],
   ["[{key: a, value: 1}]", { a: "1" }],
   ['# zoo\n{"key":"a","value":"1"}\n# end\n', { a: "1" }],
   ["key,valueHex\na,6869\n", { a: "hi" }],
@@ -149,6 +155,11 @@ test.each<[string | Bytes, string, ...string[]]>([
   ["a,b,c\n1,2,3\n", "found 3 columns"],
   ["key,value,Value\n", 'two columns have the header "value"'],
   ["key,value\n\na,1,5\n", "line 3: found 3 columns, wanted 2"],
+  ['key\tvalue\na\t"open\nb\t2\nc\tsay "hi"\n', "line 2: found more text after a closing quote"],
+  ['key,value\na,"open\nb,"2"\n', "line 2: found more text after a closing quote"],
+  ['key\tvalue\na\t""x\n', "line 2: found more text after a closing quote"],
+  ['key\tvalue\na\t"" "x"\n', "line 2: found more text after a closing quote"],
+  ["\na=C:\\users", "line 2: found \\u without four hexadecimal digits", "--format", "properties"],
   ["key,value\n,5\n", "line 2: the key is empty"],
   ['key,value\n\na,"1\nb,2\n', 'line 3: the quote " is not closed'],
   ['{\n"key":"a",\n"value":"b"}', "--format kvraft for that, or --format json"],
@@ -202,6 +213,8 @@ test.each<[string, string, Record<string, string>]>([
   [linesOf([{ header, kvs: [etcd[2]], more: true, count: 3 }]), "--limit", { "zoo/size": "1.50" }],
   ["Author,Anna\nkey,value\na,1\n", "line 1: left out as a title", { a: "1" }],
   ["key,value\na,1\nkey,value\n", "line 3: left out, because it repeats the header", { a: "1" }],
+  ['key\tvalue\na\t"x\nb\t5"\n', "line 2: a cell in quotes spans several lines", { a: "x\nb\t5" }],
+  ["a=http\\://b\n", "--format properties", { a: "http\\://b" }],
   ["A=$HOME/x\n", "is stored as it is written", { A: "$HOME/x" }],
 ])("%j gives a warning", async (text, warning, stored) => {
   expect(await imported(text)).toEqual({
@@ -211,6 +224,41 @@ test.each<[string, string, Record<string, string>]>([
     stored,
   });
 });
+
+test("a merge stores no default of a key that the document has, however far away", async () => {
+  const filler = `f: ${"x".repeat(70_000)}\n`;
+  expect((await imported(`a: 1\n${filler}<<: {a: 2}`)).stored.a).toBe("1");
+  for (const end of ["---", "..."])
+    expect((await imported(`a: 1\n${filler}${end}\n<<: {a: 2}`)).stored.a).toBe("2");
+  expect((await imported("<<: {a: 2}\na: 1")).out).toBe("imported 1 key\n");
+});
+
+test("a .properties file is read by Java's rules, however it was saved", async () => {
+  const lines = [
+    ["! a comment does not go on \\"],
+    ["url=http\\://a/#b # c ", "url", "http://a/#b # c "],
+    ["  path : C:\\\\temp\\\\", "path", "C:\\temp\\"],
+    ["a\\ b\\=c  M\\u00f6we\\t\\ud83d\\ude00\\z", "a b=c", "Möwe\t😀z"],
+    ["list = a, \\\n   #b\\\n", "list", "a, #b"],
+    ['quoted=="$A', "quoted", '="$A'],
+    ["alone", "alone", ""],
+  ];
+  for (const [name, save] of savedForms) {
+    const world = new World();
+    world.files.set("app.properties", save(lines.map(([line]) => `${line}\n`).join("")));
+    expect((await world.run("import", "app.properties")).err, name).toBe("");
+    expect(storedIn(world), name).toEqual(Object.fromEntries(lines.slice(1).map((each) => each.slice(1))));
+  }
+});
+
+test.each(["A=1", "A: 1", "key,value\nA,1", '{"A":1}'])(
+  "blank lines after %j cost little processor time",
+  async (text) => {
+    const before = process.cpuUsage();
+    expect((await imported(text + "\n".repeat(60_000))).stored).toEqual({ A: "1" });
+    expect(process.cpuUsage(before).user).toBeLessThan(3_000_000);
+  },
+);
 
 test("another encoding is read when it is named", async () => {
   const { stored } = await imported(

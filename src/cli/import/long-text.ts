@@ -1,0 +1,36 @@
+import { tooLarge } from "../../client/request-size.ts";
+
+/** This leaves room for the escapes and the indentation of the largest value. */
+export const textLengthMax = 64 * 1024 * 1024;
+const loosePiecesMax = 4096;
+
+/** Collects a text from millions of pieces, of which `+=` would keep each as an object. Too much is only counted. */
+export class LongText {
+  readonly #blocks: string[] = [];
+  #pieces: string[] = [];
+  length = 0;
+
+  add(piece: string): void {
+    this.length += piece.length;
+    if (this.length > textLengthMax || this.#pieces.push(piece) < loosePiecesMax) return;
+    this.#blocks.push(this.#pieces.join(""));
+    this.#pieces = [];
+  }
+
+  /** Throws ErrTooLarge if it has not been kept. */
+  text(): string {
+    if (this.length > textLengthMax) throw tooLarge("The value");
+    return this.#blocks.concat(this.#pieces).join("");
+  }
+}
+
+/** Replaces each match by the meaning of its first group. `replaceAll` would hold all matches at once. */
+export function replaceEscapes(text: string, pattern: RegExp, meaningOf: (mark: string) => string): string {
+  const plain = new LongText();
+  let end = 0;
+  for (const match of text.matchAll(pattern)) {
+    plain.add(text.slice(end, match.index) + meaningOf(match[1]!));
+    end = match.index + match[0].length;
+  }
+  return plain.text() + text.slice(end);
+}

@@ -1,0 +1,55 @@
+/** Reads a .properties file as `java.util.Properties.load(Reader)` does. */
+
+import type { Bytes } from "../../lib/bytes.ts";
+import { LongText, replaceEscapes } from "./long-text.ts";
+import { damaged, type Entry, type ImportedPut, type Reading } from "./reading.ts";
+import { textBytes } from "./record.ts";
+import { textLines } from "./text-lines.ts";
+
+const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", f: "\f" };
+
+export async function* propertiesEntries(
+  chunks: AsyncIterable<Bytes>,
+  reading: Reading,
+): AsyncGenerator<Entry> {
+  let [joined, line] = [new LongText(), 0];
+  for await (const given of textLines(chunks, reading))
+    for (const indented of given.split("\r")) {
+      const text = indented.replace(/^[ \t\f]+/, "");
+      if (joined.length === 0) {
+        if (/^([#!]|$)/.test(text)) continue;
+        line = reading.lineCount;
+      }
+      let goesOn = false;
+      for (let at = text.length - 1; text[at] === "\\"; at--) goesOn = !goesOn;
+      joined.add(goesOn ? text.slice(0, -1) : text);
+      if (goesOn) continue;
+      yield entryOf(joined, line);
+      joined = new LongText();
+    }
+  if (joined.length > 0) yield entryOf(joined, line);
+}
+
+function entryOf(joined: LongText, line: number): Entry {
+  const read = (): ImportedPut => {
+    const text = joined.text();
+    let end = 0;
+    while (end < text.length && !"=: \t\f".includes(text[end]!)) end += text[end] === "\\" ? 2 : 1;
+    const [key, value] = [text.slice(0, end), text.slice(end).replace(/^[ \t\f]*[=:]?[ \t\f]*/, "")];
+    return {
+      type: "put",
+      key: textBytes(unescaped(key), "key"),
+      value: textBytes(unescaped(value), "value"),
+    };
+  };
+  return { line, bytes: joined.length, read };
+}
+
+function unescaped(text: string): string {
+  return replaceEscapes(text, /\\(u[\da-fA-F]{4}|.)/gs, (mark) => {
+    if (mark === "u") throw damaged("found \\u without four hexadecimal digits; write a backslash as \\\\");
+    return mark.length === 1
+      ? (escapes[mark] ?? mark)
+      : String.fromCharCode(Number.parseInt(mark.slice(1), 16));
+  });
+}
