@@ -1,3 +1,5 @@
+import { BunDisk } from "../env/disk/bun-disk.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import type { Shelf } from "../env/shelf/shelf.ts";
 import { KvraftError } from "../lib/error.ts";
 import { type BackupName, compareBackups, parseBackupName } from "./backup-name.ts";
@@ -22,6 +24,8 @@ export async function listBackups(shelf: Shelf, downloads: boolean): Promise<Lis
     const origin = parseBackupName(name) ?? (mayRead ? await shelf.withFile(name, originOf) : undefined);
     found.push({ name, bytes, origin });
   }
+  if (found.length === 0 && shelf.folder !== undefined)
+    refuseEtcdFolder(new BunDisk(), shelf.folder, "find backups in");
   const unknown = { clusterId: "", timeMs: 0, revision: 0 };
   return found.sort(
     ({ origin: a = unknown, name }, { origin: b = unknown, name: other }) =>

@@ -6,8 +6,10 @@
  * (server/formation.ts). The identity file of the folder contains the state `restoring` during the restore, and
  * `prepared` afterwards.
  */
+
 import type { ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { namesIn } from "../env/disk/names-in.ts";
 import type { Env } from "../env/env.ts";
 import { checkFeatureLevel, headsLevel, supportedLevel } from "../kv/feature-level.ts";
@@ -56,6 +58,7 @@ const namesOfWaiting: readonly string[] = [
 
 /** Throws EXISTS when the folder contains data. The files of an interrupted restore do not count as data. */
 export function checkRestorable({ disk }: RestoreEnv, folder: string): void {
+  refuseEtcdFolder(disk, folder, "restore into");
   const names = namesIn(folder).filter((name) => !namesBefore.includes(name));
   if (names.length === 0 || isInterrupted({ disk }, folder)) return;
   // Setting aside leaves the folders `log` and `store` empty.

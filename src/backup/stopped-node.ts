@@ -4,6 +4,7 @@
  */
 
 import type { Disk, DiskLock } from "../env/disk/disk.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { OverlayDisk } from "../env/disk/overlay-disk.ts";
 import type { Env } from "../env/env.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
@@ -72,6 +73,7 @@ export class StoppedNode {
    */
   static open(options: StoppedNodeOptions): StoppedNode {
     const { env, folder } = options;
+    refuseEtcdFolder(env.disk, folder, "back up");
     const old = readOldIdentity(env.disk, folder);
     if (old?.isMember === false) throw hasNoData(folder);
     const identity = old ?? readFormed(env.disk.exists(folder), readIdentity(env.disk, folder), folder);

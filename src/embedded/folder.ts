@@ -1,6 +1,7 @@
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
 import { corruption } from "../leveldb/corruption.ts";
-import { manifestPath } from "../leveldb/folder-names.ts";
+import { manifestName, manifestPath } from "../leveldb/folder-names.ts";
 import { refuseForeignFolder, refuseServerFolder } from "../leveldb/foreign-folder.ts";
 import { beginsAsManifest } from "../leveldb/manifest.ts";
 import { holdsRun } from "../leveldb/run/own-runs.ts";
@@ -18,6 +19,7 @@ export function ownFolder(env: EmbeddedEnv, location: string, action: string): s
   const folder = env.absolute(location);
   refuseForeignFolder(env.disk, folder, action);
   refuseServerFolder(env.disk, folder, action);
+  refuseEtcdFolder(env.disk, folder, action, manifestName);
   refuseOtherManifest(env, folder, action);
   return folder;
 }

@@ -2,7 +2,9 @@
  * Checks the data folder of a server that does not run: its identity, its Raft log and its store, and whether these
  * belong together. The check holds the lock of the folder and changes nothing.
  */
+
 import type { DiskLock } from "../env/disk/disk.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import {
   type CheckEnv,
   checkStore,
@@ -69,6 +71,7 @@ function checkIsDataFolder({ disk }: CheckEnv, folder: string): void {
   const isData = (name: string) => name.endsWith(".log") || name.endsWith(".run") || name === "MANIFEST";
   const hasData = (part: string) => disk.list(`${folder}/${part}`).some(isData);
   if (disk.exists(`${folder}/identity`) || hasData("log") || hasData("store")) return;
+  refuseEtcdFolder(disk, folder, "check");
   const why = disk.exists(folder)
     ? "it is no node's data folder: it holds no identity, no Raft log and no store"
     : "there is no such folder";

@@ -7,6 +7,7 @@
  * Example: "0123456789abcdef 1798000000000\n".
  */
 
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
 import { fromUtf8, toUtf8 } from "../lib/bytes.ts";
@@ -30,6 +31,7 @@ export interface ResetMark {
  * if `folder` is not a data folder, and LOCKED if its server is running.
  */
 export function writeResetMark(env: Env, folder: string): void {
+  refuseEtcdFolder(env.disk, folder, "mark");
   const action = `Cannot mark "${folder}" for a reset`;
   if (!env.disk.exists(`${folder}/identity`))
     throw new KvraftError(

@@ -1,6 +1,7 @@
 import type { LogLevel, ServerConfig } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import type { Env } from "../env/env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { type Address, placeOf } from "../lib/address.ts";
@@ -507,6 +508,7 @@ function isLoss(error: unknown): error is KvraftError {
 }
 
 function lockFolder(env: Env, folder: string): DiskLock {
+  refuseEtcdFolder(env.disk, folder, "use");
   env.disk.createFolder(folder, "private");
   const lock = env.disk.lock(`${folder}/LOCK`);
   if (lock !== undefined) return lock;

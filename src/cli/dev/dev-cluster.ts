@@ -3,6 +3,7 @@ import type { Subprocess } from "bun";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import { endOfFile } from "../../env/disk/end-of-file.ts";
+import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import { runtimeArguments } from "../../env/own-program.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
@@ -164,6 +165,7 @@ export function clusterOf(serverFolder: string): string | undefined {
 /** Makes the folder if it does not exist, and locks it. Throws a KvraftError (LOCKED) when another `dev` uses it. */
 export function lockFolder(dataDir: string): DiskLock {
   const disk = new BunDisk();
+  refuseEtcdFolder(disk, dataDir, "start a cluster in", "server1.yml");
   disk.createFolder(dataDir);
   const lock = disk.lock(`${dataDir}/LOCK`);
   if (lock !== undefined) return lock;

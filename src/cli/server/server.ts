@@ -1,5 +1,6 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
+import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
 import { type Address, parseFindableAddress } from "../../lib/address.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer, KVServerOptions } from "../../server/kv-server.ts";
@@ -76,6 +77,7 @@ export const serverCommand: Command = {
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
     const config = await readServerConfig(formatted, source);
+    await checkDataDir(config);
     await loadBackups(config);
     await checkCredentials(formatted, config);
     printDone(context, call.settings, "OK", { valid: true });
@@ -192,6 +194,16 @@ async function runServer(
   } finally {
     stopRequest.unlisten();
     setTimeout(() => process.exit(), lingerMs).unref();
+  }
+}
+
+async function checkDataDir({ dataDir }: ServerConfig): Promise<void> {
+  const { BunDisk } = await import("../../env/disk/bun-disk.ts");
+  try {
+    refuseEtcdFolder(new BunDisk(), dataDir, "use");
+  } catch (error) {
+    // Whoever checks a configuration need not have the rights of the server.
+    if (!(error instanceof KvraftError) || error.code === "FORMAT") throw error;
   }
 }
 
