@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { withCallersEnvironment, withCallersFileLimit } from "./inheritance.ts";
 
 /** While processes end, `stop` looks for them at this interval, in ms. */
 const lookEveryMs = 10;
@@ -35,11 +36,10 @@ export class ProcessTree {
     session: "own" | "shared",
   ) {
     this.#hasSession = session === "own";
-    this.child = Bun.spawn([...command], {
-      stdio: [stdin, "inherit", "inherit"],
-      env: { ...process.env, ...variables, ...(this.mark && { [this.mark]: "1" }) },
-      detached: this.#hasSession,
-    });
+    const program = withCallersEnvironment(command, { ...variables, ...(this.mark && { [this.mark]: "1" }) });
+    this.child = withCallersFileLimit(() =>
+      Bun.spawn({ ...program, stdio: [stdin, "inherit", "inherit"], detached: this.#hasSession }),
+    );
   }
 
   /** Sends a signal to the child's process group, or to the child if it has no group of its own. False if nobody got it. */

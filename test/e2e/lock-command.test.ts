@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "kvraft";
 import { binary, cleanEnvironment } from "./binary.ts";
@@ -282,4 +282,41 @@ test("at the prompt, Ctrl-C ends the command under a lock, or a request to a han
   terminal.press("increment after 77\rexit\r");
   await terminal.see("\n77\r\n");
   expect(await terminal.ended()).toBe(0);
+});
+
+test.each([
+  ["lock exact", "text", "env"],
+  ["lock exact", "a\\377\\n\\303b", "env"],
+  ["elect exact me", "\\377", "a=b/env"],
+])("%s passes on the environment with %s byte for byte to %s", async (words, value, name) => {
+  const program = name === "env" ? name : join(cluster.folder, name);
+  if (program !== name) symlinkSync("/usr/bin", join(cluster.folder, "a=b"));
+  const printed = async (...command: string[]) => {
+    const script = `v=$(printf '${value}'); exec env "V=$v" "N$v=1" TZ= a.b=c 1=2 "$@" -0`;
+    const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints });
+    const { stdout } = track(Bun.spawn(["sh", "-c", script, "sh", ...command], { env }));
+    return Buffer.from(await stdout.bytes())
+      .toString("latin1")
+      .split("\0")
+      .sort();
+  };
+  const got = await printed(binary, ...words.split(" "), "--", program);
+  expect(got.filter((each) => !/^_?KVRAFT_(?!ENDPOINTS)/.test(each))).toEqual(await printed("env"));
+  expect(got).toContainEqual(expect.stringMatching(/^KVRAFT_FENCE=\d+$/));
+});
+
+test.each([
+  ['ulimit -n 900; ulimit -Sn 256; "$@"; exit', "256\n900\n"],
+  ['ulimit -Sn 256; (ulimit -n 900; exec "$@"); exit', "900\n900\n"],
+])("the command gets the caller's limit of open files: %s", async (script, stdout) => {
+  const { ended } = startUnder(
+    ["sh", "-c", script, "sh"],
+    "lock",
+    "files",
+    "--",
+    "sh",
+    "-c",
+    "ulimit -Sn; ulimit -Hn",
+  );
+  expect(await ended).toEqual({ code: 0, stdout, stderr: "" });
 });
