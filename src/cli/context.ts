@@ -43,6 +43,8 @@ export interface Context {
     clusterId?: string,
     options?: KVClientOptions,
   ): Promise<Client>;
+  /** Whether any client of this process has ever had a connection. */
+  readonly hasReachedServer?: () => boolean;
   /**
    * Asks the person at the terminal a question, and returns the answer. After Ctrl-C or Ctrl-D, returns `ifCancelled`,
    * which is "" by default. Call this only when stdin is a terminal.

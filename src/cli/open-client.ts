@@ -1,14 +1,23 @@
 import { clientEndsOf, makeKVClient } from "../client/kv-client.ts";
 import { realClientEnv } from "../env/client-env.ts";
+import type { Dialer } from "../env/net/net.ts";
 import { isTypedByHand } from "./by-hand.ts";
 import type { Client, Context } from "./context.ts";
 
 /** `Context.openClient` of this process. Importing by name lets the build leave out the rest of the library. */
 export function openClient(
-  exitsSoon: boolean,
+  dialling: { readonly exitsSoon: boolean; hasConnected: boolean },
   ...[servers, timeoutMs, clusterId, options]: Parameters<Context["openClient"]>
 ): Client {
-  return makeKVClient(clientEndsOf(servers, realClientEnv({ exitsSoon })), {
+  const env = realClientEnv(dialling);
+  const connect: Dialer["connect"] = (host, port, opened, failed) => {
+    const noted: typeof opened = (socket) => {
+      dialling.hasConnected = true;
+      return opened(socket);
+    };
+    return env.net.connect(host, port, noted, failed);
+  };
+  return makeKVClient(clientEndsOf(servers, { ...env, net: { connect } }), {
     ...options,
     timeoutMs,
     // A script may have started its servers a moment ago.

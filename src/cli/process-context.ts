@@ -18,6 +18,7 @@ import { isTerminal } from "./terminal-modes.ts";
 export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdout" | "stderr"> {
   const { XDG_CONFIG_HOME, XDG_STATE_HOME } = process.env;
   const own = Object.entries(process.env).filter(([name]) => name.startsWith("KVRAFT_"));
+  const dialling = { exitsSoon, hasConnected: false };
   return {
     stdin: processStdin(),
     environment: { ...Object.fromEntries(own), XDG_CONFIG_HOME, XDG_STATE_HOME },
@@ -28,7 +29,8 @@ export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdou
       const file = openGivenFile(path);
       return file && { bytes: file.bytes, chunks: givenFileChunks(path, file) };
     },
-    openClient: async (...given) => (await import("./open-client.ts")).openClient(exitsSoon, ...given),
+    openClient: async (...given) => (await import("./open-client.ts")).openClient(dialling, ...given),
+    hasReachedServer: () => dialling.hasConnected,
     ask,
     askSecret: async (question) => (await import("./auth/ask-secret.ts")).askSecret(question),
     onInterrupt,

@@ -14,7 +14,7 @@ import type { Context, Output, Settings } from "../context.ts";
 import { codeOf, describeError, exitStatus, failedOutcomeOf, Interruption } from "../exit-status.ts";
 import { jsonLine } from "./output.ts";
 
-type WithStderr = Pick<Context, "stderr">;
+type WithStderr = Pick<Context, "stderr" | "hasReachedServer">;
 
 /** With -o json, wraps `stderr` so that each write becomes a line `{"note":...}`. Otherwise returns `stderr` itself. */
 export function stderrFor(format: Settings["format"], stderr: Output): Output {
@@ -29,7 +29,9 @@ export function stderrFor(format: Settings["format"], stderr: Output): Output {
 /** Prints an error to stderr, with `more` appended to its message. */
 export function tellError(context: WithStderr, error: unknown, more = ""): void {
   const isBrief = error instanceof UsageError && context.stderr.plain !== undefined;
-  const code = codeOf(error) ?? (error instanceof Interruption ? "Interrupted" : "Bug");
+  const given = codeOf(error) ?? (error instanceof Interruption ? "Interrupted" : "Bug");
+  // A script waits for its servers, where a person is told at once. Both get the same code.
+  const code = given === "Deadline" && context.hasReachedServer?.() === false ? "Unreachable" : given;
   tellProblem(context, code, (isBrief ? error.problem : describeError(error)) + more, failedOutcomeOf(error));
 }
 
