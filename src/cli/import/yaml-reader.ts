@@ -60,7 +60,7 @@ class PieceParser {
   readonly #reading: Reading;
   /** The values with an anchor, by its name. An alias may lie in a later piece. */
   readonly #anchored = new Map<string, { value: unknown; size: number }>();
-  /** The top-level keys of this document, which `<<` must not overwrite. Hashes, because a name keeps its piece in memory. */
+  /** Hashes of this document's top-level keys, which `<<` must not overwrite. A name would keep its piece in memory. */
   readonly #taken = new Set<number>();
   /** About how many bytes the values have, with each alias counted in full. */
   #size = 0;

@@ -88,7 +88,8 @@ export function bucketUrlOf({ endpoint, region, isVirtualHosted }: S3Access, buc
 }
 
 function awsUrlOf(service: string, region: string): string {
-  return `https://${service}.${region === "auto" ? "us-east-1" : region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+  const domain = region.startsWith("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
+  return `https://${service}.${region === "auto" ? "us-east-1" : region}.${domain}`;
 }
 
 function regionOf(endpoint: string | undefined): string {

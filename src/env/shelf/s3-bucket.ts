@@ -71,9 +71,10 @@ export class S3Bucket {
     const cause = this.#credentials
       .withoutSecrets([code, message].filter(Boolean).join(": "))
       .replace(/\.$/, "");
+    const named = region && isRegion(region) ? ` (the bucket is in ${region})` : "";
     const otherwise = isPassing
       ? "try again later, or check the S3 server"
-      : `check the endpoint, the region${region && isRegion(region) ? ` (the bucket is in ${region})` : ""} and the S3 server`;
+      : `check the endpoint, the region${named} and the S3 server`;
     const parts = [abridged(cause, 300).replace(/\p{Cc}/gu, " "), wayOut ?? advice.get(code) ?? otherwise];
     return `at ${this.#access.endpoint ?? "AWS"}: ${parts.filter(Boolean).join("; ")}`;
   }
