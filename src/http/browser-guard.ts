@@ -1,5 +1,5 @@
 /** Stops a malicious web page from reaching a private kvraft server through its visitor's browser. */
-import { canonicalHost, placeOf } from "../lib/address.ts";
+import { canonicalHost, placeOf, withoutFinalDot } from "../lib/address.ts";
 import { HttpError, quoted } from "../port/http-error.ts";
 import type { RequestHead } from "../port/request-head.ts";
 
@@ -38,8 +38,12 @@ function hasOwnOrigin({ method, headers }: RequestHead, names: readonly string[]
  * attackers point their own domain at this server, so that browsers treat their page and this API as the same origin.
  */
 export function checkHost({ headers }: RequestHead, names: readonly string[]): void {
-  const host = (headers.get("host") ?? "localhost").replace(/:\d{0,5}$/, "").toLowerCase();
-  if (/^(localhost|(\d{1,3}\.){3}\d{1,3}|\[[\da-f:.]+\])$/.test(host) || names.includes(host)) return;
+  const host = withoutFinalDot((headers.get("host") ?? "localhost").replace(/:\d{0,5}$/, "").toLowerCase());
+  if (
+    /^(localhost|(\d{1,3}\.){3}\d{1,3}|\[[\da-f:.]+\])$/.test(host) ||
+    names.map(withoutFinalDot).includes(host)
+  )
+    return;
   const advice = "use an IP address, or add the name to the setting http.hosts";
   throw new HttpError(403, "ForeignHost", `Cannot answer a request for the host ${quoted(host)}: ${advice}`);
 }

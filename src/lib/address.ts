@@ -71,6 +71,11 @@ export function canonicalHost(host: string): string {
   return formatIpv6(ipv6Groups(address)) + (zone === undefined ? "" : `%${zone}`);
 }
 
+/** A final dot only makes a resolver skip its search list. Certificates and TLS (RFC 6066, 3) have the name without it. */
+export function withoutFinalDot(host: string): string {
+  return host.endsWith(".") ? host.slice(0, -1) : host;
+}
+
 /**
  * Returns whether the host is 0.0.0.0 or `::`, in any spelling. A server can listen on these addresses, but a client
  * cannot connect to them.
@@ -84,7 +89,7 @@ export function isAnyHost(host: string): boolean {
  * no DNS lookup, so different results may still mean the same server.
  */
 export function placeOf({ host, port }: Address): string {
-  const plain = canonicalHost(host).replace(/^::ffff:(?=[\d.]+$)/, "");
+  const plain = withoutFinalDot(canonicalHost(host)).replace(/^::ffff:(?=[\d.]+$)/, "");
   return formatAddress({ host: plain === "localhost" ? "127.0.0.1" : plain, port });
 }
 
@@ -97,15 +102,16 @@ export function isPort(port: number): boolean {
 }
 
 /**
- * Returns whether the text is a host name: labels of letters, digits, `-` and `_`.
+ * Returns whether the text is a host name: labels of letters, digits, `-` and `_`, and perhaps a final dot.
  *
  * If the last label is a decimal or hexadecimal number, operating systems read the whole text as an IPv4 address. Such a
  * text is accepted only in standard dotted-decimal form, so 127.0.0.256, 0, 0x0 and 0177.1 are rejected.
  */
 function isHostName(text: string): boolean {
   if (/(^|\.)(\d+|0x[\da-f]*)\.?$/i.test(text)) return isIpv4(text);
-  if (text.length > 253) return false;
-  return text.split(".").every((label) => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label));
+  const name = withoutFinalDot(text);
+  if (name.length > 253) return false;
+  return name.split(".").every((label) => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label));
 }
 
 function isIpv4(text: string): boolean {

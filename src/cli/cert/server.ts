@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { isAnyHost, isHost } from "../../lib/address.ts";
+import { isAnyHost, isHost, withoutFinalDot } from "../../lib/address.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
@@ -22,7 +22,7 @@ export const certServerCommand: Command = {
     "The files are named after the first one: HOST.crt and HOST.key, with --peer HOST.peer.crt and HOST.peer.key.",
   examples: ["kvraft cert server 127.0.0.1 localhost", "kvraft cert server alpha 10.0.0.1"],
   async run(context, call) {
-    const hosts = call.positionals;
+    const hosts = call.positionals.map((host) => (isDialled(host) ? withoutFinalDot(host) : host));
     const wrong = hosts.find((host) => !isServerName(host) && !isDialled(host));
     if (wrong !== undefined) {
       const wanted = "wanted a host name or an IP address that others dial, without a port";

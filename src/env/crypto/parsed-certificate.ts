@@ -1,5 +1,5 @@
 import type { X509Certificate } from "node:crypto";
-import { canonicalHost, isIp } from "../../lib/address.ts";
+import { canonicalHost, isIp, withoutFinalDot } from "../../lib/address.ts";
 import type { Certificate, TlsContext } from "./tls.ts";
 
 /** The object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
@@ -46,7 +46,10 @@ export class ParsedCertificate implements Certificate {
   covers(host: string): boolean {
     try {
       if (isIp(host)) return this.x509.checkIP(certifiedIp(host)) !== undefined;
-      return this.x509.checkHost(host, { subject: "never", partialWildcards: false }) !== undefined;
+      return (
+        this.x509.checkHost(withoutFinalDot(host), { subject: "never", partialWildcards: false }) !==
+        undefined
+      );
     } catch {
       return false; // The runtime throws for a malformed name, and a peer chooses the name.
     }

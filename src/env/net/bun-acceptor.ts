@@ -4,6 +4,7 @@ import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import type { Acceptor, Socket, SocketHandler } from "./net.ts";
+import { nameForSystem } from "./resolver.ts";
 
 /**
  * The time, in ms, that a listening port may spend accepting connections in one turn of the event loop. It equals Raft's
@@ -46,7 +47,7 @@ export class BunAcceptor implements Acceptor {
   constructor(host: string, port: number, accept: (socket: Socket) => SocketHandler) {
     this.#accept = accept;
     try {
-      this.#listener = this.#listen(host, port);
+      this.#listener = this.#listen(nameForSystem(host), port);
     } catch (error) {
       const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
       const [code, problem] = problemOf(error);

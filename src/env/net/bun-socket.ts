@@ -1,5 +1,5 @@
 import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
-import { isIp } from "../../lib/address.ts";
+import { isIp, withoutFinalDot } from "../../lib/address.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
 import {
@@ -133,7 +133,7 @@ export class BunSocket implements Socket {
       done();
     };
     // The server name must not be an IP address (RFC 6066, section 3). Without "", Bun would send the dialled address.
-    this.#upgrade(context, { serverName: isIp(host) ? "" : host, rejectUnauthorized }, {});
+    this.#upgrade(context, { serverName: isIp(host) ? "" : withoutFinalDot(host), rejectUnauthorized }, {});
   }
 
   acceptTls(context: TlsContext, rejected: (text: string) => void, protocols?: readonly string[]): void {

@@ -1,3 +1,4 @@
+import { withoutFinalDot } from "../../lib/address.ts";
 import type { Clock, Timer } from "../clock.ts";
 import { dnsCodeOf } from "./dns-question.ts";
 import { type Lookup, lookUpAddresses } from "./resolver.ts";
@@ -61,7 +62,7 @@ export class HostNames {
    * `cancel`. There is no timeout: for an uncached name, `done` waits as long as the resolver does.
    */
   lookUp(host: string, done: LookupDone): { cancel(): void } {
-    if (host.toLowerCase() === "localhost") {
+    if (withoutFinalDot(host.toLowerCase()) === "localhost") {
       done({ ok: true, addresses: loopback });
       return { cancel: () => {} };
     }

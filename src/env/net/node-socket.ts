@@ -1,5 +1,5 @@
 import type { Socket as RawSocket } from "node:net";
-import { formatAddress, isIp } from "../../lib/address.ts";
+import { formatAddress, isIp, withoutFinalDot } from "../../lib/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
 import type { HandshakeFailure, TlsContext } from "../crypto/tls.ts";
@@ -57,7 +57,7 @@ export class NodeSocket implements Socket {
    */
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const { secureContext, insecureSkipVerify } = context;
-    const names = { host, ...(!isIp(host) && { servername: host }) };
+    const names = { host, ...(!isIp(host) && { servername: withoutFinalDot(host) }) };
     const raw = nodeTls().connect({
       socket: this.#tcp,
       ...names,

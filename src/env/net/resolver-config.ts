@@ -1,4 +1,4 @@
-import { isIp } from "../../lib/address.ts";
+import { isIp, withoutFinalDot } from "../../lib/address.ts";
 
 /** The settings of resolv.conf(5) that decide how a name is looked up. */
 export interface ResolverConfig {
@@ -58,6 +58,7 @@ export function parseResolverConfig(
  * and the host `db.b` gives `db.b` and `db.b.a.org`.
  */
 export function namesToAsk({ domains, dotsMin, options }: ResolverConfig, host: string): string[] {
+  if (host.endsWith(".")) return [withoutFinalDot(host)];
   const inDomains = domains.map((domain) => (domain === "" ? host : `${host}.${domain}`));
   const dots = host.split(".").length - 1;
   const asItIs = dots === 0 && domains.length > 0 && options.has("no-tld-query") ? [] : [host];

@@ -1,3 +1,4 @@
+import { withoutFinalDot } from "../../lib/address.ts";
 import { newPromise } from "../new-promise.ts";
 import { nodeFs, nodeOs } from "../node-modules.ts";
 import { type Answer, askServer, isNoSuchHost } from "./dns-question.ts";
@@ -34,9 +35,14 @@ export function lookUpAddresses(host: string): Lookup {
   );
 }
 
+/** Returns `host` as the C library finds it, which matches no final dot in /etc/hosts. */
+export function nameForSystem(host: string): string {
+  return host.endsWith(".") && hostsOf(textOf("/etc/hosts"), host).length > 0 ? withoutFinalDot(host) : host;
+}
+
 /** Returns the addresses that a hosts file contains for a name. */
 export function hostsOf(file: string, host: string): string[] {
-  const wanted = host.toLowerCase();
+  const wanted = withoutFinalDot(host.toLowerCase());
   const lines = file.split("\n").map((line) => line.replace(/#.*/, "").trim().toLowerCase().split(/\s+/));
   return [...new Set(lines.flatMap(([address, ...names]) => (names.includes(wanted) ? [address!] : [])))];
 }
