@@ -98,6 +98,7 @@ servers:
 # - keep: 48                 older ones are removed after a new one was verified
 # - endpoint: URL            the S3 server, if it is not AWS
 # - region: NAME
+# - ca: FILE                 a private CA of the S3 server
 # backup: {}
 
 # TLS for clients, mutual TLS between the members (each needs a peerPort), and the key that members without TLS share. All
