@@ -11,9 +11,12 @@ export class DiskWaits {
   /** Without this, every read blocks. */
   resume: (() => void) | undefined;
   readonly #store: StateStore;
+  readonly #isUrgent: boolean;
   #inRow = 0;
 
-  constructor(store: StateStore) {
+  /** The reads of commands are urgent, because all later commands wait for them. */
+  constructor(store: StateStore, isUrgent = true) {
+    this.#isUrgent = isUrgent;
     this.#store = store;
   }
 
@@ -27,7 +30,7 @@ export class DiskWaits {
     }
     this.#inRow++;
     this.isWaiting = true;
-    cold.isUrgent = true;
+    cold.isUrgent ||= this.#isUrgent;
     cold.whenFetched(this.#fetched);
     return false;
   }

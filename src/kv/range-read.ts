@@ -138,6 +138,14 @@ export function isList(keys: RangeRead["keys"]): keys is readonly Bytes[] {
   return Array.isArray(keys);
 }
 
+/**
+ * Whether a client may read further keys at the revision of this list's answer. `getMany` divides its keys into lists of
+ * 5,000 keys or 1 MiB, and no request says that another follows.
+ */
+export function mayBePartOfList(keys: readonly Bytes[]): boolean {
+  return keys.length >= 5000 || keys.reduce((sum, key) => sum + key.length, 0) >= 512 * 1024;
+}
+
 /** Returns the encoded form of a range-read. */
 export function rangeReadBytes(read: RangeRead): Bytes {
   const writer = new ByteWriter();

@@ -45,6 +45,7 @@ import { writeLeasePage } from "./lease/lease-page.ts";
 import type { LeaseTable } from "./lease/lease-table.ts";
 import { encodeMeta, readMeta } from "./meta.ts";
 import { type PageLimits, writePage } from "./page-writer.ts";
+import { Deadline, Pin } from "./pinned/pin.ts";
 import { isAboutLeases, type RangeRead } from "./range-read.ts";
 import { plainResult, type Result } from "./result.ts";
 import { isDecided, statusNumber } from "./result-status.ts";
@@ -70,8 +71,8 @@ interface Running {
 interface Writing {
   readonly steps: Steps<Result>;
   readonly revision: number;
-  /** Whether anything was overdue when the writing began. The tables of leases and expiry times no longer tell. */
-  readonly wasDue: boolean;
+  /** `LeaseTable.lastSerial` before the command. */
+  readonly lastSerial: number;
   readonly listener: HistoryListener | undefined;
 }
 
@@ -330,14 +331,31 @@ export class StateMachine {
     return this.#state.expiries.addedCount + this.#state.leases.counts.granted;
   }
 
-  /** Whether a read of the present state may show a key or a lease that is overdue at the lease time `leaseMs`. */
-  mayShowOverdue(read: Bytes | RangeRead, leaseMs: number): boolean {
-    if (this.isLoading) return true;
-    const overdue = Overdue.at(this.#state, leaseMs);
-    if (this.#writing !== undefined) return overdue !== undefined || this.#writing.wasDue;
+  /** Whether anything may be overdue at the lease time `leaseMs`. Reads nothing. At the time 0 nothing is. */
+  isAnyDue(leaseMs: number): boolean {
+    return leaseMs > 0 && (!this.areLeasesWhole || Overdue.at(this.#state, leaseMs) !== undefined);
+  }
+
+  isOverdue(key: Bytes, leaseMs: number): boolean {
     return (
-      overdue !== undefined && (read instanceof Uint8Array ? overdue.hasKey(read) : overdue.mayBeIn(read))
+      this.#deadlineAt(leaseMs)?.hasPassed(this.#state.store.getWholeHead(userKey(key), this.#shown)) === true
     );
+  }
+
+  /** Returns the present revision, for a read that must show nothing that is overdue at the lease time `leaseMs`. */
+  pin(leaseMs: number): Pin {
+    return new Pin(this.#state, this.revision, this.#deadlineAt(leaseMs));
+  }
+
+  #deadlineAt(leaseMs: number): Deadline | undefined {
+    if (!this.isAnyDue(leaseMs)) return undefined;
+    const { lastSerial } = this.#writing ?? this.#state.leases;
+    return new Deadline(this.#state, { lastSerial, isWhole: this.areLeasesWhole }, leaseMs);
+  }
+
+  /** The index of the entry whose command has paused; undefined between two commands. */
+  get pausedIndex(): number | undefined {
+    return (this.#running ?? this.#unbegun)?.index;
   }
 
   get sessionCount(): number {
@@ -649,8 +667,7 @@ export class StateMachine {
     const steps = execution.finish(this.#noteChange);
     if (!execution.isLarge) return this.#end(running, state.waits.toEnd(steps));
     // Watchers must not see a part of a revision. They read it from the store when it is complete.
-    const wasDue = Overdue.at(state, state.clockMs) !== undefined;
-    this.#writing = { steps, revision, wasDue, listener: events.listener };
+    this.#writing = { steps, revision, lastSerial: state.leases.lastSerial, listener: events.listener };
     events.listener = undefined;
     return undefined;
   }

@@ -27,6 +27,8 @@ export interface StateStore {
   newIterator(options?: AtSequence & StoreIteratorOptions): StoreIterator;
 }
 
+export type ReadStore = Pick<StateStore, "getRecord" | "getHead" | "getWholeHead" | "newIterator">;
+
 /** Set `sequence` to a revision to read the store as it was at that revision. Omit it to read the present state. */
 export interface AtSequence {
   readonly sequence?: number;

@@ -5,7 +5,7 @@ import { ExpiryIndex } from "./expiry/expiry-index.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import { EventLog } from "./history/event-log.ts";
 import { LeaseTable } from "./lease/lease-table.ts";
-import type { StateStore } from "./state-store.ts";
+import type { ReadStore, StateStore } from "./state-store.ts";
 import type { UserChange } from "./users/user-change.ts";
 import { UserTable } from "./users/user-table.ts";
 
@@ -54,6 +54,14 @@ export interface State {
   boots: Map<string, BootRow>;
   /** Grows by 1 at each update of `boots`. A caller can remember the number to notice later updates. */
   bootsChanges: number;
+}
+
+/** What a transaction reads: the state itself, or one revision of it (pinned/pin.ts). */
+export interface ReadState
+  extends Readonly<
+    Pick<State, "waits" | "featureLevel" | "revision" | "compactRevision" | "leases" | "expiries">
+  > {
+  readonly store: ReadStore;
 }
 
 /** Returns the state of an empty database. It does not load anything from `store`. */

@@ -1,22 +1,26 @@
 import type { Bytes } from "../lib/bytes.ts";
 import { successorOf } from "../lib/bytes.ts";
-import type { State } from "./state.ts";
+import type { ReadState } from "./state.ts";
 import type { AtSequence, StoreIterator, StoreIteratorOptions } from "./state-store.ts";
 
-/** Goes forward through the store's keys for a command, with tombstones. A step may have to wait for the disk. */
+/** Goes through the store's keys, with tombstones. A step may have to wait for the disk. */
 export class StoreWalk {
   /** It may be read after `arrive` has returned true. */
   readonly iterator: StoreIterator;
-  readonly #waits: State["waits"];
+  readonly #waits: ReadState["waits"];
+  readonly #isReverse: boolean;
   /** What `arrive` has to do: nothing, step beyond `#key`, seek it, or seek beyond it because the step was cut short. */
   #move: "none" | "next" | "seek" | "seek-next" = "seek";
   #key: Bytes;
 
+  /** A reverse walk begins before `start`. */
   constructor(
-    { store, waits }: Pick<State, "store" | "waits">,
+    { store, waits }: Pick<ReadState, "store" | "waits">,
     start: Bytes,
     options?: AtSequence & StoreIteratorOptions,
+    isReverse = false,
   ) {
+    this.#isReverse = isReverse;
     this.iterator = store.newIterator({ showsDeletions: true, ...options });
     this.#waits = waits;
     this.#key = start;
@@ -46,8 +50,10 @@ export class StoreWalk {
   static #arrive(walk: StoreWalk): void {
     if (walk.#move === "next") {
       walk.#move = "seek-next";
-      walk.iterator.next();
-    } else walk.iterator.seek(walk.#move === "seek" ? walk.#key : successorOf(walk.#key));
+      if (walk.#isReverse) walk.iterator.prev();
+      else walk.iterator.next();
+    } else if (walk.#isReverse) walk.iterator.seekBefore(walk.#key);
+    else walk.iterator.seek(walk.#move === "seek" ? walk.#key : successorOf(walk.#key));
     walk.#move = "none";
   }
 }

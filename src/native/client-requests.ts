@@ -362,6 +362,11 @@ class PageRequest extends ReadRequest implements PageRead {
     this.waitingBytes = requestBytes + bytes.length + (isList(keys) ? keys.length * viewBytes : 0);
   }
 
+  /** A forwarded read may come from the etcd port of another member. */
+  get endsAtLimit(): boolean {
+    return (this.options & isForwarded) === 0;
+  }
+
   page(head: ReadHead, write: (answer: ByteWriter) => void): void {
     const body = this.replies.beginRead(this, "OK", head, true);
     if (body === undefined) return;

@@ -27,16 +27,22 @@ export abstract class Attempt<Answer> implements Caller {
   readonly remainingMs: number;
   readonly mayForward = true;
   protected resolve!: (answer: Answer) => void;
+  readonly #requester: Requester;
   #reject!: (error: ServiceError) => void;
 
-  constructor({ source, login }: Requester, remainingMs: number) {
-    this.source = source;
-    this.login = login;
+  constructor(requester: Requester, remainingMs: number) {
+    this.#requester = requester;
+    this.source = requester.source;
+    this.login = requester.login;
     this.remainingMs = remainingMs;
     this.answer = new Promise((resolve, reject) => {
       this.resolve = resolve;
       this.#reject = reject;
     });
+  }
+
+  get isGone(): boolean {
+    return this.#requester.isGone;
   }
 
   done(_: Result): void {}

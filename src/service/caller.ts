@@ -2,6 +2,7 @@ import type { KeyRecord } from "../kv/key-record.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
+import type { Transaction } from "../kv/transaction/transaction.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
@@ -47,6 +48,8 @@ export interface Caller extends Asker {
   readonly remainingMs: number;
   /** Whether a node that does not lead may forward the request to the leader. */
   readonly mayForward: boolean;
+  /** Whether the caller has stopped waiting, although its connection is open. */
+  readonly isGone?: boolean | undefined;
   done(result: Result): void;
   refused(status: Status, text: string, facts?: RefusalFacts): void;
   unknown(text: string): void;
@@ -70,10 +73,10 @@ export interface RefusalFacts {
 }
 
 /**
- * A read request. The service answers by calling one of the request's methods: `value`, `record`, `page`, `index` or
- * `refused`.
+ * A read request. The service answers by calling one of the request's methods: `value`, `record`, `page`, `index`,
+ * `done` or `refused`.
  */
-export type Read = KeyRead | PageRead | IndexRead;
+export type Read = KeyRead | PageRead | IndexRead | TransactionRead;
 
 /** Describes the state that has answered a read. For a forwarded read, that is the leader's. */
 export interface ReadHead {
@@ -111,6 +114,10 @@ export interface KeyRead extends AnyRead {
 export interface PageRead extends AnyRead {
   readonly type: "page";
   readonly range: RangeRead;
+  /** Whether the keys beyond the limit cannot matter. The etcd port counts them, at the revision of the first page. */
+  readonly endsAtLimit?: boolean;
+  /** A revision at which the read shows nothing overdue. The service sets it, so that a cold page needs no second search. */
+  searchedRevision?: number;
   /**
    * The time at which the caller stops waiting, in ms of the monotonic clock. The service sets it when the request
    * arrives.
@@ -118,6 +125,16 @@ export interface PageRead extends AnyRead {
   deadlineMs: number;
   /** Replies with one page. The callback `write` encodes the page into the reply. If `write` throws, no reply is sent. */
   page(head: ReadHead, write: (answer: ByteWriter) => void): void;
+}
+
+/** A transaction that cannot write. `done` answers it. */
+export interface TransactionRead extends AnyRead {
+  readonly type: "transaction";
+  readonly transaction: Transaction;
+  /** The encoded command, for the leader, if this member is too far behind. */
+  readonly bytes: Bytes;
+  /** See `PageRead`. */
+  deadlineMs: number;
 }
 
 /**

@@ -3,9 +3,11 @@ import type { Clock } from "../env/clock.ts";
 import { type Command, levelOf, transactionCommand } from "../kv/command.ts";
 import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
 import type { RenewCommand } from "../kv/commands/renew.ts";
+import type { TransactionCommand } from "../kv/commands/transaction.ts";
 import { overdueLevel, wideLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
+import { isReadOnly } from "../kv/transaction/transaction.ts";
 import { resultForRetry } from "../kv/users/apply-check.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
@@ -21,7 +23,7 @@ import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Gate } from "./access/gate.ts";
 import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
-import type { Caller, KeyRead, PageRead, Proposer, Read, Source } from "./caller.ts";
+import type { Caller, Proposer, Read, Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarding } from "./forwarding.ts";
 import { needsSpace } from "./needs-space.ts";
@@ -29,6 +31,7 @@ import { PostponedReads } from "./postponed-reads.ts";
 import { ReadyReads } from "./ready-reads.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "./service-limits.ts";
+import { TransactionRequest } from "./transaction-request.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 import { Watches } from "./watch/watches.ts";
 
@@ -70,6 +73,7 @@ interface Behind {
  * - A follower refuses commands and reads with ErrWrongLeader, unless the request has the option `mayForward`.
  * - With `mayForward`, a follower forwards a command to the leader, but answers a read itself. It first asks the leader for
  *   a read index, and applies the log up to that index.
+ * - A transaction that cannot write is a read.
  * - Two kinds of reads need no leader: a stale read, and a read at a revision that this member has already reached.
  *
  * All reads of one turn of the event loop share one ReadIndex round. The service spends only a few ms of each turn on
@@ -93,6 +97,8 @@ export class KvService {
   readonly #postponed: PostponedReads;
   /** The applied index at which the postponed reads were tried last. */
   #triedIndex = 0;
+  /** The number of commands under way that end overdue keys for postponed reads. Those are tried again after the last. */
+  #touches = 0;
   #batchNumber = 0;
   /** The number of reads that wait for their ReadIndex round, or for this node to apply the resulting index. */
   #waitingReads = 0;
@@ -107,8 +113,8 @@ export class KvService {
     const gate = new Gate(options.machine.users, options.audit, options.isJoining);
     this.gate = gate;
     this.#postponed = new PostponedReads(options.clock);
-    const postpone = (read: KeyRead | PageRead): void => {
-      this.#postponed.add(read);
+    const postpone: PostponedReads["add"] = (read, keys) => {
+      this.#postponed.add(read, keys);
       options.driver.schedule();
     };
     this.#ready = new ReadyReads({ ...options, gate, postpone });
@@ -126,6 +132,8 @@ export class KvService {
     const { driver, clock, forwarder } = this.#options;
     if (!isForClients(command))
       return caller.refused("NoKeyValue", `Clients cannot propose a ${command.type} command`);
+    if (command.type === "transaction" && this.#isRead(command, bytes))
+      return this.read(new TransactionRequest(caller, command, bytes, chunk));
     if (!driver.isReady) {
       const early = this.gate.earlyRefusalOf(caller, command);
       if (early !== undefined) return caller.refused(early.status, early.text);
@@ -145,6 +153,15 @@ export class KvService {
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") this.#renew(caller, command);
     else this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
+  }
+
+  /** One with a session number stays in the log, or its session would have a gap. The leader refuses one with a problem. */
+  #isRead(command: TransactionCommand, bytes: Bytes): boolean {
+    return (
+      command.session === undefined &&
+      isReadOnly(command.transaction) &&
+      this.#problemOf(command, bytes.length) === undefined
+    );
   }
 
   /**
@@ -222,7 +239,8 @@ export class KvService {
   /** Queues a read, which is answered once this node's state is recent enough. May instead refuse the read at once. */
   read(read: Read): void {
     const { driver, limits, clock } = this.#options;
-    if (read.type === "page") read.deadlineMs = clock.monotonicMs() + read.remainingMs;
+    if (read.type === "page" || read.type === "transaction")
+      read.deadlineMs = clock.monotonicMs() + read.remainingMs;
     const problem =
       this.gate.earlyRefusalOf(read, read) ??
       (read.type === "key" ? keyProblemOf(read.key, limits) : undefined);
@@ -305,14 +323,17 @@ export class KvService {
   }
 
   #endOverdue(): void {
-    const { driver, clock } = this.#options;
+    if (this.#postponed.count === 0 || this.#touches > 0 || !this.#options.driver.isReady) return;
+    const ended = (): void => void this.#touches--;
+    const proposer = { done: ended, refused: ended, unknown: ended };
     for (
       let touch = this.#postponed.takeTransaction();
       touch !== undefined;
       touch = this.#postponed.takeTransaction()
-    )
-      if (driver.isReady)
-        this.#start(nobodyWaits, transactionCommand(touch), undefined, clock.monotonicMs(), clusterLogin);
+    ) {
+      this.#touches++;
+      this.#start(proposer, transactionCommand(touch), undefined, Number.POSITIVE_INFINITY, clusterLogin);
+    }
   }
 
   /**
@@ -323,6 +344,7 @@ export class KvService {
     const { applied } = this.#options.driver;
     if (
       this.#postponed.count > 0 &&
+      this.#touches === 0 &&
       applied.index !== this.#triedIndex &&
       this.#options.machine.areLeasesWhole
     ) {
@@ -398,6 +420,8 @@ export class KvService {
         this.#options.forwarder.read(read);
       }
     if (this.#postponed.count === 0) return;
+    // The keys for which a read was postponed may have ended between its pin and its last slice.
+    this.#triedIndex = 0;
     const { isReady } = this.#options.driver;
     for (const read of this.#postponed.takeLate((read) => (isReady ? read.remainingMs : behindMsMax))) {
       read.source.hold(-read.waitingBytes);
@@ -532,12 +556,11 @@ export class KvService {
   /** The number of requests that wait for their answer. */
   get inFlightCount(): number {
     const { forwarder } = this.#options;
-    const reads = this.#waitingReads + this.#ready.count + this.#ready.coldCount + this.#postponed.count;
+    const reads = this.#waitingReads + this.#ready.count + this.#ready.asideCount + this.#postponed.count;
     return this.#waiters.count + this.#waitingRenewals + reads + forwarder.count;
   }
 }
 
-const nobodyWaits: Proposer = { done() {}, refused() {}, unknown() {} };
 const busyText = "Too many requests wait already; try again in a moment";
 const leaderBusyText = "The leader transfers its leadership, or too many writes wait; try again in a moment";
 /**

@@ -1,24 +1,24 @@
 import type { Clock } from "../env/clock.ts";
-import { isList } from "../kv/range-read.ts";
-import type { Transaction } from "../kv/transaction/transaction.ts";
+import { nameOf } from "../kv/lease/lease-table.ts";
+import type { GetOperation, Transaction } from "../kv/transaction/transaction.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import type { KeyRead, PageRead } from "./caller.ts";
+import type { IndexRead, Read } from "./caller.ts";
 
-type DataRead = KeyRead | PageRead;
+type DataRead = Exclude<Read, IndexRead>;
 
-/** One command ends the overdue keys of at most this many reads, and a list of keys counts only if it is this short. */
+/** One command ends at most this many overdue keys. */
 const keysMax = 256;
-/** A command takes no more keys once it has this many bytes of them. The keys of a list have no size limit of their own. */
+/** A command takes no more keys once it has this many bytes of them. */
 const keyBytesMax = 1024 * 1024;
 
-/** The reads that would show an overdue key or lease. They are tried again whenever entries were applied. */
+/** The reads that would show an overdue key or lease. They are tried again when entries were applied. */
 export class PostponedReads {
   readonly #clock: Clock;
   #reads: DataRead[] = [];
   /** When each read was postponed first, in monotonic ms. */
   readonly #sinceMs = new WeakMap<DataRead, number>();
-  /** The keys of reads for which no command was proposed yet. */
-  #keys: Bytes[] = [];
+  /** The overdue keys of the reads for which no command was proposed yet. */
+  readonly #keys = new Map<string, Bytes>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -28,12 +28,10 @@ export class PostponedReads {
     return this.#reads.length;
   }
 
-  add(read: DataRead): void {
+  add(read: DataRead, keys: readonly Bytes[]): void {
     this.#reads.push(read);
-    if (this.#sinceMs.has(read)) return;
-    this.#sinceMs.set(read, this.#clock.monotonicMs());
-    const keys = read.type === "key" ? [read.key] : read.range.keys;
-    if (isList(keys) && keys.length <= keysMax) this.#keys.push(...keys);
+    if (!this.#sinceMs.has(read)) this.#sinceMs.set(read, this.#clock.monotonicMs());
+    for (const key of keys) this.#keys.set(nameOf(key), key);
   }
 
   /**
@@ -41,15 +39,20 @@ export class PostponedReads {
    * wait for all the keys that have expired before its own.
    */
   takeTransaction(): Transaction | undefined {
-    if (this.#keys.length === 0) return undefined;
-    let [count, bytes] = [0, 0];
-    while (count < Math.min(keysMax, this.#keys.length) && bytes < keyBytesMax)
-      bytes += this.#keys[count++]!.length;
-    const ifTrue = this.#keys.splice(0, count).map((key) => ({ type: "get", key }) as const);
+    if (this.#keys.size === 0) return undefined;
+    const ifTrue: GetOperation[] = [];
+    let bytes = 0;
+    for (const [name, key] of this.#keys) {
+      if (ifTrue.length === keysMax || bytes >= keyBytesMax) break;
+      this.#keys.delete(name);
+      ifTrue.push({ type: "get", key });
+      bytes += key.length;
+    }
     return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
   }
 
   takeAll(): DataRead[] {
+    this.#keys.clear();
     return this.#reads.splice(0);
   }
 

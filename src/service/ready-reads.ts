@@ -1,6 +1,10 @@
 import type { Clock } from "../env/clock.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
-import { isAboutLeases, type RangeRead } from "../kv/range-read.ts";
+import type { PageLimits } from "../kv/page-writer.ts";
+import { OverdueSearch } from "../kv/pinned/overdue-search.ts";
+import type { PinnedRead } from "../kv/pinned/pinned-read.ts";
+import { PinnedTransaction } from "../kv/pinned/pinned-transaction.ts";
+import { isAboutLeases } from "../kv/range-read.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../lib/cold-read.ts";
@@ -10,9 +14,10 @@ import type { Driver } from "../replica/driver.ts";
 import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { Gate } from "./access/gate.ts";
-import type { IndexRead, KeyRead, PageRead, Read, ReadHead, Source } from "./caller.ts";
+import type { IndexRead, KeyRead, PageRead, Read, ReadHead, Source, TransactionRead } from "./caller.ts";
 import { ReadRotation } from "./read-rotation.ts";
 import { listBytesMax, listMs, pageBytesMax, pageMs, readTurnMs } from "./service-limits.ts";
+import { type LongRead, SlicedReads } from "./sliced-reads.ts";
 
 export interface ReadyReadsOptions {
   readonly clock: Clock;
@@ -26,8 +31,8 @@ export interface ReadyReadsOptions {
    * next page at the same revision.
    */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
-  /** Takes a read that would show something overdue. It must wait until a command has ended that. */
-  readonly postpone: (read: KeyRead | PageRead) => void;
+  /** Takes a read that would show something overdue, such as `keys`. It must wait until a command has ended that. */
+  readonly postpone: (read: KeyRead | LongRead, keys: readonly Bytes[]) => void;
 }
 
 type SmallRead = KeyRead | IndexRead;
@@ -41,9 +46,10 @@ type SmallRead = KeyRead | IndexRead;
 export class ReadyReads {
   readonly #options: ReadyReadsOptions;
   readonly #small = new ReadRotation<SmallRead>((read) => this.#answer(read));
-  readonly #pages = new ReadRotation<PageRead>((read) => this.#answerPage(read));
+  readonly #pages = new ReadRotation<LongRead>((read) => this.#answerLong(read));
+  readonly #sliced = new SlicedReads();
   /** The number of reads that wait for the disk. */
-  coldCount = 0;
+  #coldCount = 0;
   /**
    * The time (monotonic ms) at which this turn of the event loop stops answering single-key reads. The remaining reads wait
    * for the next turn. 0 until this turn begins to answer reads.
@@ -64,16 +70,22 @@ export class ReadyReads {
     return this.#small.count + this.#pages.count;
   }
 
+  /** The number of reads that wait for the disk, or for their next slice. */
+  get asideCount(): number {
+    return this.#coldCount + this.#sliced.pausedCount;
+  }
+
   add(reads: readonly Read[]): void {
     if (reads.every(isSmall)) return this.#small.add(reads);
     this.#small.add(reads.filter(isSmall));
-    this.#pages.add(reads.filter(isPage));
+    this.#pages.add(reads.filter(isLong));
   }
 
   /** Resets the time budget for reads. Call this when a turn of the event loop starts. */
   turnBegins(): void {
     this.#untilMs = 0;
     this.#pagesUntilMs = 0;
+    if (!this.#sliced.isEmpty) this.#pages.add(this.#sliced.takeResumed(this.#options.clock.monotonicMs()));
   }
 
   /** Answers reads until none is left or this turn of the event loop has no time left for them. */
@@ -100,7 +112,7 @@ export class ReadyReads {
 
   /** Removes and returns all reads that were not answered yet. */
   takeAll(): Read[] {
-    return [...this.#small.takeAll(), ...this.#pages.takeAll()];
+    return [...this.#small.takeAll(), ...this.#pages.takeAll(), ...this.#sliced.takeAll()];
   }
 
   readonly #hasTime = (): boolean => this.#options.clock.monotonicMs() < this.#untilMs;
@@ -131,7 +143,10 @@ export class ReadyReads {
 
   readonly #lookUp = (read: KeyRead): KeyRecord | Bytes | undefined | "postponed" => {
     const { machine } = this.#options;
-    if (this.#isPostponed(read, read.key)) return "postponed";
+    if (machine.isOverdue(read.key, read.leaseMs)) {
+      this.#postpone(read, [read.key]);
+      return "postponed";
+    }
     return read.wantsRecord ? machine.getRecord(read.key) : machine.get(read.key);
   };
 
@@ -154,54 +169,130 @@ export class ReadyReads {
     if (!(error instanceof ColdRead)) throw error;
     read.source.hold(read.waitingBytes);
     read.coldReads = (read.coldReads ?? 0) + 1;
-    this.coldCount++;
+    this.#coldCount++;
     error.whenFetched(() => {
-      this.coldCount--;
+      this.#coldCount--;
       if (read.source.isOpen) this.add([read]);
       this.#options.driver.schedule();
     });
   }
 
   /**
-   * Answers a range read with one page. Normally returns Infinity as the size of the answer, so that `ReadRotation` treats
-   * the read as large and serves another connection next. Returns 0 if the read has timed out or `#isRefused` refuses it.
+   * Gives a range read or a transaction one slice. Normally returns Infinity as the size of the answer, so that
+   * `ReadRotation` serves another connection next. Returns 0 if the read is refused.
    */
-  #answerPage(read: PageRead): number {
-    const { machine, clock, revisionsInUse, time } = this.#options;
-    const { revision, bytesMax, limit } = read.range;
+  #answerLong(read: LongRead): number {
     read.source.hold(-read.waitingBytes);
-    if (this.#isRefused(read)) return 0;
-    if (clock.monotonicMs() >= read.deadlineMs) {
-      read.refused("ErrBusy", "Too many other pages were read first, until the time of the request was over");
+    // A transaction shows only the revision at which it was checked.
+    const isChecked = read.type === "transaction" && this.#sliced.workOf(read) !== undefined;
+    if ((!isChecked && this.#isRefused(read)) || this.#isLate(read)) {
+      this.#sliced.end(read);
       return 0;
     }
+    try {
+      if (read.type === "page") this.#answerPage(read);
+      else this.#answerTransaction(read);
+    } catch (error) {
+      this.#sliced.end(read);
+      // After a compaction past its pin, the read begins anew.
+      if (error instanceof KvraftError && error.code === "COMPACTED") this.#sliced.pause(read);
+      else this.#failed(read, error);
+      this.#schedule();
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  #isLate(read: LongRead): boolean {
+    if (this.#options.clock.monotonicMs() < read.deadlineMs && read.isGone !== true) return false;
+    read.refused("ErrBusy", lateTexts[read.type]);
+    return true;
+  }
+
+  #answerTransaction(read: TransactionRead): void {
+    if (!this.#sliced.mayAdvance(read)) return this.#sliced.pause(read);
+    const begun = this.#sliced.workOf(read) as PinnedTransaction | undefined;
+    const work = begun ?? new PinnedTransaction(this.#options.machine.pin(read.leaseMs), read.transaction);
+    const result = this.#advance(read, work);
+    if (result !== undefined) read.done(result);
+  }
+
+  /** Runs a slice. Returns undefined if the read is paused or postponed. */
+  #advance<Outcome>(read: LongRead, work: PinnedRead<Outcome>): Outcome | undefined {
+    const { waits, revision, overdueKeys } = work.pin;
+    waits.resume = this.#schedule;
+    const outcome = work.advance(this.#limitsOf(pageMs, pageBytesMax));
+    if (outcome === undefined) {
+      this.#options.revisionsInUse.note(revision);
+      this.#sliced.pause(read, work);
+      if (!waits.isWaiting) this.#schedule();
+      return undefined;
+    }
+    work.close();
+    this.#sliced.end(read);
+    // Other reads may wait for the memory of this one.
+    if (this.#sliced.pausedCount > 0) this.#schedule();
+    if (outcome !== "overdue") return outcome;
+    this.#postpone(read, overdueKeys);
+    return undefined;
+  }
+
+  readonly #schedule = (): void => this.#options.driver.schedule();
+
+  #limitsOf(ms: number, bytesMax: number): PageLimits {
+    const { clock } = this.#options;
+    const untilMs = clock.monotonicMs() + ms;
+    return { bytesMax, hasTime: () => clock.monotonicMs() < untilMs };
+  }
+
+  #answerPage(read: PageRead): void {
+    const { machine, revisionsInUse, time } = this.#options;
+    const { revision, bytesMax, limit } = read.range;
     const oldestRevision = machine.compactRevision;
     if (revision > machine.revision) {
       const text = `Revision ${revision} does not exist yet; the present one is ${machine.revision}`;
-      read.refused("ErrFutureRevision", text);
-    } else if (revision !== 0 && revision < oldestRevision) {
-      const text = `Revision ${revision} is not kept any more; the oldest one that can be read is ${oldestRevision}`;
-      read.refused("ErrCompacted", text, { oldestRevision });
-    } else {
-      const untilMs = clock.monotonicMs() + (limit === 0 ? pageMs : listMs);
-      const ownBytesMax = limit === 0 ? pageBytesMax : listBytesMax;
-      const limits = {
-        bytesMax: bytesMax === 0 ? ownBytesMax : Math.min(bytesMax, ownBytesMax),
-        hasTime: () => clock.monotonicMs() < untilMs,
-      };
-      const leaseMs = isAboutLeases(read.range) ? time.leaseMs : undefined;
-      try {
-        if (revision === 0 && this.#atOnce(() => this.#isPostponed(read, read.range), read))
-          return Number.POSITIVE_INFINITY;
-        revisionsInUse.note(revision === 0 ? machine.revision : revision);
-        read.page(this.#headFor(read), (answer) =>
-          this.#atOnce(() => machine.writePage(answer, read.range, limits, leaseMs), read),
-        );
-      } catch (error) {
-        this.#failed(read, error);
-      }
+      return read.refused("ErrFutureRevision", text);
     }
-    return Number.POSITIVE_INFINITY;
+    if (revision !== 0 && revision < oldestRevision) {
+      const text = `Revision ${revision} is not kept any more; the oldest one that can be read is ${oldestRevision}`;
+      return read.refused("ErrCompacted", text, { oldestRevision });
+    }
+    const present = revision === 0 ? this.#revisionWithoutOverdue(read) : machine.revision;
+    if (present === undefined) return;
+    const range = present === machine.revision ? read.range : { ...read.range, revision: present };
+    const ownBytesMax = limit === 0 ? pageBytesMax : listBytesMax;
+    const limits = this.#limitsOf(
+      limit === 0 ? pageMs : listMs,
+      bytesMax === 0 ? ownBytesMax : Math.min(bytesMax, ownBytesMax),
+    );
+    const leaseMs = isAboutLeases(range) ? time.leaseMs : undefined;
+    revisionsInUse.note(revision === 0 ? present : revision);
+    read.page(this.#headFor(read, present), (answer) =>
+      this.#atOnce(() => machine.writePage(answer, range, limits, leaseMs), read),
+    );
+  }
+
+  /** Returns a revision since the read's index at which it shows nothing overdue; undefined if it is paused or postponed. */
+  #revisionWithoutOverdue(read: PageRead): number | undefined {
+    const { machine } = this.#options;
+    const { range, leaseMs, searchedRevision = 0 } = read;
+    const needsLeases = isAboutLeases(range);
+    if (needsLeases && !machine.areLeasesWhole) {
+      this.#sliced.end(read);
+      this.#postpone(read, []);
+      return undefined;
+    }
+    // The usual case. It also ends a search that takes longer than the deletion of all that was due.
+    if (!machine.isAnyDue(leaseMs)) {
+      this.#sliced.end(read);
+      return machine.revision;
+    }
+    if (searchedRevision >= machine.compactRevision) return searchedRevision;
+    const searched = read.endsAtLimit === true ? range : { ...range, limit: 0 };
+    const search = this.#sliced.workOf(read) ?? new OverdueSearch(machine.pin(leaseMs), searched);
+    if (this.#advance(read, search) === undefined) return undefined;
+    if (needsLeases) return machine.revision;
+    read.searchedRevision = search.pin.revision;
+    return read.searchedRevision;
   }
 
   /** Call this just before answering a read. If the client lacks permission, refuses the read and returns true. */
@@ -212,28 +303,26 @@ export class ReadyReads {
     return problem !== undefined;
   }
 
-  #isPostponed(read: KeyRead | PageRead, keys: Bytes | RangeRead): boolean {
-    const { machine, postpone } = this.#options;
-    const needsLeases = !(keys instanceof Uint8Array) && isAboutLeases(keys);
-    const mustWait =
-      (needsLeases && !machine.areLeasesWhole) ||
-      (read.leaseMs > 0 && machine.mayShowOverdue(keys, read.leaseMs));
-    if (!mustWait) return false;
+  #postpone(read: KeyRead | LongRead, keys: readonly Bytes[]): void {
     read.source.hold(read.waitingBytes);
-    postpone(read);
-    return true;
+    this.#options.postpone(read, keys);
   }
 
-  #headFor(read: Read): ReadHead {
-    const { machine, freshness } = this.#options;
-    return { revision: machine.revision, ageMs: read.isStale ? freshness.ageMs : undefined };
+  #headFor(read: Read, revision = this.#options.machine.revision): ReadHead {
+    return { revision, ageMs: read.isStale ? this.#options.freshness.ageMs : undefined };
   }
 }
 
-function isPage(read: Read): read is PageRead {
-  return read.type === "page";
+const lateTexts = {
+  page: "Too many other pages were read first, until the time of the request was over",
+  transaction:
+    "The time of the request was over before the transaction had read everything; divide it into smaller parts",
+};
+
+function isLong(read: Read): read is LongRead {
+  return !isSmall(read);
 }
 
 function isSmall(read: Read): read is SmallRead {
-  return read.type !== "page";
+  return read.type === "key" || read.type === "index";
 }

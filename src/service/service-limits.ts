@@ -76,3 +76,5 @@ export const pageBytesMax = 124 * 1024;
 /** A read with a limit is a list that its client waits for as a whole. Its pages may be larger and take longer. */
 export const listBytesMax = 2 * 1024 * 1024;
 export const listMs = 4;
+/** The memory for the unfinished results of all transactions that only read. One of them may exceed it. */
+export const slicedBytesMax = 64 * 1024 * 1024;

@@ -1,7 +1,7 @@
 import { encodeCommand } from "../../kv/command.ts";
 import type { SessionStamp } from "../../kv/command-head.ts";
 import { transactionDepthMax, transactionPartsMax } from "../../kv/state-limits.ts";
-import type { Transaction } from "../../kv/transaction/transaction.ts";
+import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import type { UserChange } from "../../kv/users/user-change.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type Method, method } from "../../rpc/method.ts";
@@ -49,6 +49,10 @@ export function sizeOf(change: Change): number {
   return change.type === "transaction" ? change.bytes : 0;
 }
 
+export function onlyReads(change: Change): boolean {
+  return change.type === "transaction" && isReadOnly(change.transaction);
+}
+
 export function methodOf({ type }: Change): Method {
   if (type === "put") return method.put;
   return type === "delete" ? method.delete : method.propose;
@@ -58,7 +62,7 @@ export function methodOf({ type }: Change): Method {
  * Encodes the change as a command into `body`. The timestamp and the user's identity are left at 0 for the leader to fill
  * in.
  */
-export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp): void {
+export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp | undefined): void {
   const { type } = change;
   if (type === "put") {
     // Fast path for puts, the most frequent write. It avoids the object spread used below, which costs more than the

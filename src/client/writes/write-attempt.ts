@@ -15,7 +15,10 @@ export interface Write extends Linked<Write> {
   /** The name of the call in error messages, for example "put". */
   readonly name: string;
   readonly change: Change;
+  readonly isRead: boolean;
   readonly deadlineMs: number;
+  /** How long its next attempt may take. */
+  attemptMs: number;
   /** Decodes the result of the write from the answer of the servers. */
   readonly read: (payload: ByteReader, head: AnswerHead) => unknown;
   /** Resolves the caller's promise with the decoded result. A delete that finds no key resolves with `false`. */

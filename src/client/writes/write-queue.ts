@@ -16,7 +16,7 @@ import { DeadlineTimer } from "../deadline-timer.ts";
 import { failureOf, KVError, resultGone } from "../kv-error.ts";
 import type { Failure, Reply } from "../leader/call-reply.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
-import { encodeChange, sizeOf } from "./change.ts";
+import { encodeChange, onlyReads, sizeOf } from "./change.ts";
 import { Attempt, type Sender, type Session, type Write } from "./write-attempt.ts";
 
 /**
@@ -38,6 +38,12 @@ export interface WriteQueueOptions {
   /** Returns a unique name for a new session. */
   readonly newName: () => string;
 }
+
+/**
+ * Stands for the session of transactions that only read, which the servers answer without their log. Like any other session,
+ * it waits for the one before it, and the next one waits for it. So these transactions keep their place among the writes.
+ */
+const unnumbered: Session = { name: "", bornMs: 0, nextSequence: 0, usedAtMs: 0 };
 
 /**
  * The writes of one client. Each write is applied at most once, however often it is sent, and the writes are applied in
@@ -66,6 +72,8 @@ export class WriteQueue {
   #unsent: Write | undefined;
   /** The session that new writes join. Undefined if the next write must open a new one. */
   #session: Session | undefined;
+  /** The newest write that does not only read, until it is sent. */
+  #lastChange: Write | undefined;
   #round = 1;
   /**
    * The cluster's time, as the leader reported it in an `ErrSessionEnded` reply. After that reply the client needs a new
@@ -118,6 +126,7 @@ export class WriteQueue {
     const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
     const write = newWrite(asked, deadlineMs);
     this.#queue.add(write);
+    if (!write.isRead) this.#lastChange = write;
     this.#unsent ??= write;
     this.#deadline.watch(deadlineMs);
     this.#pump();
@@ -155,6 +164,11 @@ export class WriteQueue {
     while (this.#unsent !== undefined && this.#inFlight < this.#window) {
       const write = this.#unsent;
       if (this.#inFlight > 0 && this.#inFlightBytes + sizeOf(write.change) > inFlightBytesMax) return;
+      if (write.isRead && write.session === undefined) {
+        if (write.previous === undefined || write.previous.session === unnumbered) write.session = unnumbered;
+        // Between two writes, a read takes a number. Otherwise a client with many callers would send one call at a time.
+        else if (this.#lastChange?.isListed !== true) return;
+      }
       const { first } = this.#queue;
       if (write !== first && (write.session ?? this.#session) !== first?.session) return;
       this.#unsent = write.next;
@@ -165,11 +179,12 @@ export class WriteQueue {
   #send(write: Write): void {
     const { clock, search } = this.#options;
     const session = this.#join(write);
+    if (write === this.#lastChange) this.#lastChange = undefined;
     const end = search.current;
     this.#inFlight++;
     this.#inFlightBytes += sizeOf(write.change);
     const leftMs = write.isAbandoned ? attemptTimeoutMs : write.deadlineMs - clock.monotonicMs();
-    const timeoutMs = Math.max(1, Math.min(attemptTimeoutMs, leftMs));
+    const timeoutMs = Math.max(1, Math.min(write.attemptMs, leftMs));
     end.request(new Attempt(this.#sender, write, { session, end, round: this.#round, timeoutMs }));
   }
 
@@ -180,7 +195,7 @@ export class WriteQueue {
     const acknowledged = this.#acknowledged(session);
     const { name, bornMs } = session;
     const { change, sequence } = attempt.asked;
-    encodeChange(body, change, { name, sequence, acknowledged, bornMs });
+    encodeChange(body, change, session === unnumbered ? undefined : { name, sequence, acknowledged, bornMs });
   }
 
   /**
@@ -243,6 +258,8 @@ export class WriteQueue {
       return this.#pump();
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
+    // No server keeps the result of an unnumbered read, so a long one needs a longer attempt.
+    if (session === unnumbered && (reply.isLate || reply.code === "ErrBusy")) write.attemptMs *= 2;
     // Each retry resends all queued writes and increments `#round`. If this attempt was sent before the latest retry, that
     // retry already covers its write, so do not retry again.
     if (round !== this.#round) return;
@@ -329,6 +346,7 @@ export class WriteQueue {
    * will.
    */
   #renew(session: Session, from: number): void {
+    if (session === unnumbered) return;
     if (this.#session === session) this.#session = undefined;
     let first: Write | undefined;
     // The writes that this loop moves to a new session must be sent again. So after the loop, `#unsent` (the next write to
@@ -401,7 +419,9 @@ function newWrite({ name, change, read, resolve, reject }: WriteRequest, deadlin
   return {
     name,
     change,
+    isRead: onlyReads(change),
     deadlineMs,
+    attemptMs: attemptTimeoutMs,
     read,
     resolve,
     reject,

@@ -1,14 +1,13 @@
 /** A command that runs one transaction. ../transaction/transaction.ts describes the encoding. */
 
-import type { Bytes } from "../../lib/bytes.ts";
-import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
+import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import { type Execution, type OnChange, type Steps, stepBytes, writtenAtOnceMax } from "../execution.ts";
 import { Overdue } from "../expiry/overdue.ts";
 import { effortLevel, historyLevel, wideLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { plainResult, type Result } from "../result.ts";
+import type { Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import { type State, wallMsAt } from "../state.ts";
 import {
@@ -47,7 +46,7 @@ const readerLimits: LeaseLimits = { ...wideLimits, leases: readerLeasesMax };
 export class TransactionExecution implements Execution {
   readonly #state: State;
   readonly #transaction: Transaction;
-  #circumstances: Circumstances;
+  #circumstances: Circumstances & { readonly overdue: Overdue | undefined };
   #steps: TransactionSteps;
   #run: Generator<undefined, Status, undefined>;
   #status: Status | undefined;
@@ -87,7 +86,7 @@ export class TransactionExecution implements Execution {
   }
 
   get readBytes(): number {
-    return this.#steps.readBytes + this.#steps.effort * stepBytes;
+    return this.#steps.workBytes;
   }
 
   get finishSteps(): number {
@@ -103,33 +102,24 @@ export class TransactionExecution implements Execution {
   *finish(changed: OnChange): Steps<Result> {
     const state = this.#state;
     const status = this.#status!;
-    const { buffer, leases, wantedRevision } = this.#steps;
+    const { buffer, leases } = this.#steps;
     const { overdue } = this.#circumstances;
     if (overdue !== undefined) yield* overdue.end(changed);
-    if (status === "ErrRevision")
-      return { status, revision: state.revision, payload: varintOf(wantedRevision) };
-    if (status !== "OK") return plainResult(status, state.revision);
-    const changes = buffer.write(changed);
+    if (status !== "OK") return this.#steps.resultOf(status, state.revision);
+    const changes = buffer.write(state.store, changed);
     if (changes.length > 0 || buffer.clearances.length > 0) state.revision++;
     leases.writeGrants(state.clockMs, state.revision);
     noteLifetimes(state, changes);
     if (buffer.clearances.length > 0) yield* writeWithClearances(state, buffer, changes, changed);
     else if (state.featureLevel >= historyLevel) noteChanges(state, changes);
     leases.writeRevocations(state.revision);
-    return { status, revision: state.revision, payload: payloadOf(this.#steps) };
+    return this.#steps.resultOf(status, state.revision);
   }
 
   abandon(): void {
     this.#run.return("ErrTooMuch");
   }
 }
-
-/** Returns the encoded results of a transaction. Short results are copied, which is faster than creating a view. */
-function payloadOf({ payload }: TransactionSteps): Bytes {
-  return payload.length < shortBytes ? payload.copy() : payload.take();
-}
-
-const shortBytes = 1024;
 
 /** Updates the lease table and the expiry index with the new lease and expiry time of each changed key. */
 function noteLifetimes(
@@ -189,10 +179,4 @@ function* writeWithClearances(
     }
   }
   append(undefined);
-}
-
-function varintOf(number: number): Bytes {
-  const writer = new ByteWriter(8);
-  writer.varint(number);
-  return writer.copy();
 }

@@ -2,14 +2,10 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { OnChange, Steps } from "../execution.ts";
 import { overdueLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
-import { userKey, userKeysEnd } from "../keys.ts";
+import { userKey } from "../keys.ts";
 import { nameOf } from "../lease/lease-table.ts";
-import { isAboutLeases, isList, type RangeRead } from "../range-read.ts";
 import type { State } from "../state.ts";
 import { expireBytesMax, expireCountMax } from "../state-limits.ts";
-
-/** A range read that has more rows than this is not examined: it waits until nothing at all is overdue. */
-const examinedRowsMax = 256;
 
 /**
  * Finds the keys and leases whose time is over at one moment, and that no `expire` command has reached yet. It remembers
@@ -59,24 +55,6 @@ export class Overdue {
     const name = nameOf(key);
     if (!this.#keys.has(name) && this.#spend(1, key.length + valueBytes)) this.#keys.set(name, key.slice());
     return true;
-  }
-
-  /** Whether any page of `read` may show something overdue. */
-  mayBeIn(read: RangeRead): boolean {
-    const { keys } = read;
-    if (isAboutLeases(read)) return true;
-    if (isList(keys)) return keys.length > examinedRowsMax || keys.some((key) => this.hasKey(key));
-    const end = keys.end === undefined ? userKeysEnd : userKey(keys.end);
-    const iterator = this.#state.store.newIterator({ showsDeletions: true, readsHeads: true });
-    try {
-      iterator.seek(userKey(keys.start));
-      for (let rows = 0; iterator.valid() && iterator.row().compareKey(end) < 0; iterator.next())
-        if (++rows > examinedRowsMax || (!iterator.isDeleted() && this.hasKey(iterator.key().subarray(1))))
-          return true;
-      return false;
-    } finally {
-      iterator.close();
-    }
   }
 
   /** Whether `end` will delete keys, and so make a revision. */

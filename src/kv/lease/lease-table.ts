@@ -23,12 +23,15 @@ export interface Lease extends LeaseTimes {
   /** The lease's id: 16 hexadecimal digits. */
   readonly id: string;
   readonly keyCount: number;
+  /** Tells leases apart that have had the same id: a later one has a higher number. Not replicated. */
+  readonly serial: number;
   /** The estimated memory of the lease's keys, in bytes: see `attachedBytesOf`. */
   readonly keyBytes: number;
 }
 
 class HeldLease implements Lease {
   readonly id: string;
+  readonly serial: number;
   ttlMs: number;
   deadlineMs: number;
   place = 0;
@@ -41,7 +44,8 @@ class HeldLease implements Lease {
    */
   checks: { readonly set: KeySet; outside: number }[] | undefined;
 
-  constructor(id: string, { ttlMs, deadlineMs }: LeaseTimes) {
+  constructor(id: string, { ttlMs, deadlineMs }: LeaseTimes, serial: number) {
+    this.serial = serial;
     this.id = id;
     this.ttlMs = ttlMs;
     this.deadlineMs = deadlineMs;
@@ -59,6 +63,7 @@ class HeldLease implements Lease {
 export class LeaseTable {
   /** Metrics counters since this process started; not replicated. Each `grant` counts as both `granted` and `extended`. */
   readonly counts = { granted: 0, extended: 0, ended: 0 };
+  lastSerial = 0;
   readonly #store: StateStore;
   readonly #byId = new Map<string, HeldLease>();
   readonly #byKey = new Map<string, HeldLease>();
@@ -105,6 +110,12 @@ export class LeaseTable {
   /** Returns the keys attached to a lease, sorted. */
   keysOf(id: string): Bytes[] {
     return [...(this.#byId.get(id)?.keys ?? [])].sort().map(keyOf);
+  }
+
+  /** Yields the keys of one lease, or of all. The table may change meanwhile. */
+  *unsortedKeysOf(id: string | undefined): Generator<Bytes> {
+    for (const name of id === undefined ? this.#byKey.keys() : (this.#byId.get(id)?.keys ?? []))
+      yield keyOf(name);
   }
 
   /**
@@ -215,7 +226,7 @@ export class LeaseTable {
   }
 
   #add(id: string, times: LeaseTimes): HeldLease {
-    const lease = new HeldLease(id, times);
+    const lease = new HeldLease(id, times, ++this.lastSerial);
     this.#byId.set(id, lease);
     this.#deadlines.add(lease);
     return lease;

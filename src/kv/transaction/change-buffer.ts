@@ -71,7 +71,6 @@ interface Undo {
  * The store itself changes only in `write`.
  */
 export class ChangeBuffer {
-  readonly #store: StateStore;
   /** The revision that the changes will have. */
   readonly #revision: number;
   readonly #owner: BufferOwner;
@@ -82,8 +81,7 @@ export class ChangeBuffer {
   #readBytes = 0;
   #changesMade = 0;
 
-  constructor(store: StateStore, revision: number, owner: BufferOwner) {
-    this.#store = store;
+  constructor(revision: number, owner: BufferOwner) {
     this.#revision = revision;
     this.#owner = owner;
   }
@@ -232,14 +230,14 @@ export class ChangeBuffer {
    * Writes the buffered changes to the store in key order, and calls `changed` for each. Returns the written changes in the
    * order in which the transaction made them.
    */
-  write(changed: OnChange): readonly Change[] {
+  write(store: StateStore, changed: OnChange): readonly Change[] {
     const written: Change[] = [];
     for (const change of this.#changes) {
       const { key, value, lifetime, isNewLife, isStored } = change;
       // Skip a key that the transaction has created and then deleted: the store needs no change.
       if (value === undefined && isStored === false) continue;
-      if (value === undefined || (isNewLife && isStored === true)) this.#store.delete(key, this.#revision);
-      if (value !== undefined) this.#store.put(key, value, this.#revision, lifetime);
+      if (value === undefined || (isNewLife && isStored === true)) store.delete(key, this.#revision);
+      if (value !== undefined) store.put(key, value, this.#revision, lifetime);
       changed(key, value, lifetime);
       written.push(change);
     }

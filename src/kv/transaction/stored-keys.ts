@@ -3,7 +3,7 @@ import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import type { KeyRange } from "../key-range.ts";
 import type { KeyRecord } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
-import type { State } from "../state.ts";
+import type { ReadState } from "../state.ts";
 import { effortOf } from "../state-limits.ts";
 import type { AtSequence } from "../state-store.ts";
 import { StoreWalk } from "../store-walk.ts";
@@ -22,13 +22,13 @@ export interface Parts {
  */
 export class StoredKeys {
   readonly spend: (effort: number) => void;
-  readonly #state: Pick<State, "store" | "waits">;
+  readonly #state: ReadState;
   #tombstones: PassedTombstones | undefined;
   #key: Bytes | undefined;
   #parts: { -readonly [Part in keyof Parts]?: Parts[Part] | null } = {};
 
   /** `spend` is called only for keys that all replicas have, so that all reach `effortMax` at the same key. */
-  constructor(state: Pick<State, "store" | "waits">, spend: (effort: number) => void) {
+  constructor(state: ReadState, spend: (effort: number) => void) {
     this.spend = spend;
     this.#state = state;
   }

@@ -1,15 +1,16 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
-import type { Steps } from "../execution.ts";
+import { type Steps, stepBytes } from "../execution.ts";
 import type { Overdue } from "../expiry/overdue.ts";
 import { wideLevel } from "../feature-level.ts";
 import { isInRange } from "../key-range.ts";
 import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import { type Query, Selector } from "../query.ts";
+import { plainResult, type Result } from "../result.ts";
 import { type Status, statusNumber } from "../result-status.ts";
-import type { State } from "../state.ts";
+import type { ReadState } from "../state.ts";
 import {
   changedBytesMax,
   clearedBytesMax,
@@ -53,11 +54,14 @@ export interface Circumstances {
   readonly leaseLimits: LeaseLimits;
   readonly effortMax: number;
   /** The transaction does not see what is overdue. The caller ends it before it writes the changes. */
-  readonly overdue: Overdue | undefined;
+  readonly overdue: Pick<Overdue, "hasKey" | "hasLease"> | undefined;
 }
 
 /** A clear or a revocation deletes this many keys one by one, and the rest as one `Clearance`. */
 const listedKeysMax = 64;
+
+/** Shorter results are copied, which is faster than creating a view. */
+const shortBytes = 1024;
 
 const comparedParts = {
   value: "record",
@@ -77,7 +81,7 @@ const never = (): boolean => false;
 export class TransactionSteps {
   readonly buffer: ChangeBuffer;
   readonly leases: LeaseChanges;
-  readonly #state: State;
+  readonly #state: ReadState;
   readonly #stored: StoredKeys;
   readonly #wallMs: number;
   readonly #isOverdue: (key: Bytes) => boolean;
@@ -94,10 +98,10 @@ export class TransactionSteps {
   #effort = 0;
   readonly #effortMax: number;
   /** The revision that a query has asked for in vain. */
-  wantedRevision = 0;
+  #wantedRevision = 0;
+  #selector: Selector | undefined;
 
-  constructor(state: State, { wallMs, revision, leaseLimits, effortMax, overdue }: Circumstances) {
-    const { store } = state;
+  constructor(state: ReadState, { wallMs, revision, leaseLimits, effortMax, overdue }: Circumstances) {
     this.#state = state;
     this.#wallMs = wallMs;
     this.#effortMax = effortMax;
@@ -115,8 +119,8 @@ export class TransactionSteps {
       },
       isOverdue: this.#isOverdue,
     };
-    this.buffer = new ChangeBuffer(store, revision, owner);
-    this.#before = new ChangeBuffer(store, revision, owner);
+    this.buffer = new ChangeBuffer(revision, owner);
+    this.#before = new ChangeBuffer(revision, owner);
   }
 
   /** Bytes of keys and values that were put and deleted so far. */
@@ -132,6 +136,26 @@ export class TransactionSteps {
   /** What it has spent of `effortMax` so far. */
   get effort(): number {
     return this.#effort;
+  }
+
+  /** See `Execution.readBytes`. */
+  get workBytes(): number {
+    return this.readBytes + this.#effort * stepBytes;
+  }
+
+  /** About how much memory its results take. */
+  get heldBytes(): number {
+    return this.payload.length + (this.#selector?.bytes ?? 0);
+  }
+
+  /** `status` is what `run` has returned, and `revision` that of the state after the transaction. */
+  resultOf(status: Status, revision: number): Result {
+    const { payload } = this;
+    if (status === "ErrRevision") {
+      payload.clear();
+      payload.varint(this.#wantedRevision);
+    } else if (status !== "OK") return plainResult(status, revision);
+    return { status, revision, payload: payload.length < shortBytes ? payload.copy() : payload.take() };
   }
 
   /**
@@ -363,11 +387,12 @@ export class TransactionSteps {
     const { range, revision } = query;
     const { revision: present, compactRevision } = this.#state;
     if (revision > present || (revision > 0 && revision < compactRevision)) {
-      this.wantedRevision = revision;
+      this.#wantedRevision = revision;
       return "ErrRevision";
     }
     const at = revision === 0 ? undefined : { sequence: revision };
     const selector = new Selector(query);
+    this.#selector = selector;
     const part = query.reads === "records" || query.sortBy === "value" ? "record" : "wholeHead";
     for (const key of at === undefined ? this.buffer.keysIn(range) : this.#stored.keysIn(range, at)) {
       yield;

@@ -181,6 +181,18 @@ export function decodeTransaction(reader: ByteReader, size = new Size()): Transa
   return transaction;
 }
 
+/** Whether neither branch has a write, at any depth. */
+export function isReadOnly({ ifTrue, ifFalse }: Transaction): boolean {
+  return ifTrue.every(onlyReads) && ifFalse.every(onlyReads);
+}
+
+function onlyReads(operation: Operation): boolean {
+  const { type } = operation;
+  return type === "transaction"
+    ? isReadOnly(operation.transaction)
+    : type === "get" || type === "range" || type === "query";
+}
+
 /** Returns the lowest feature level that has all operations of both branches. */
 export function levelOfTransaction({ ifTrue, ifFalse }: Transaction): FeatureLevel {
   let level = historyLevel;

@@ -174,7 +174,11 @@ test(
       for (const isTrue of [false, true]) {
         const condition = compare.createdOf("task").is(isTrue ? revision : 0);
         const get = operations.get("task");
-        const transaction = asker.client.transaction(options).if(condition).then(get).else(get);
+        const transaction = asker.client
+          .transaction(options)
+          .if(condition)
+          .then(get, operations.delete("none"))
+          .else(get);
         const error = await errorOf(withLostReply(world, asker, () => transaction.run()));
         expect(error).toMatchObject({ code: "ErrResultGone", isTrue, revision: whileHeld.fence });
       }
@@ -187,7 +191,7 @@ test(
     await client.put("task", "x".repeat(2048));
     const cases = [
       ["if missing task\nthen\nput task me\nelse\nget task", 1, "a condition was false"],
-      ["if exists task\nthen\nget task", 5, "its conditions were true"],
+      ["if exists task\nthen\nget task\nput other me", 5, "its conditions were true"],
     ] as const;
     for (const [text, status, reason] of cases) {
       const [shell, asker] = [new Shell(), await program()];
@@ -205,7 +209,7 @@ test(
 test("reads of an overdue key among very long keys make no entry that is too large for the log", () => {
   const long = (at) => toUtf8(`${at}`.padEnd(1_000_000, "."));
   const reads = new PostponedReads(new World(1).clock);
-  for (let at = 0; at < 40; at++) reads.add({ type: "page", range: { keys: [toUtf8("z"), long(at)] } });
+  for (let at = 0; at < 40; at++) reads.add({ type: "page" }, [toUtf8(`z${at}`), long(at)]);
   let count = 0;
   for (let touch = reads.takeTransaction(); touch !== undefined; touch = reads.takeTransaction()) {
     expect(transactionCommand(touch).length).toBeLessThanOrEqual(commandBytesMax);

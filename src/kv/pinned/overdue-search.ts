@@ -1,0 +1,71 @@
+import type { Bytes } from "../../lib/bytes.ts";
+import type { Steps } from "../execution.ts";
+import type { KeyRange } from "../key-range.ts";
+import { userKey, userKeysEnd } from "../keys.ts";
+import { isAboutLeases, isList, mayBePartOfList, type RangeRead } from "../range-read.ts";
+import { StoreWalk } from "../store-walk.ts";
+import { allKeys, onlyLeaseIn } from "../users/permissions.ts";
+import type { Deadline, Pin } from "./pin.ts";
+import { PinnedRead } from "./pinned-read.ts";
+
+/** Looks for overdue keys and leases that any page of a read would show, because all pages have the first one's revision. */
+export class OverdueSearch extends PinnedRead<"none"> {
+  readonly heldBytes = 0;
+  protected readBytes = 0;
+  readonly #read: RangeRead;
+
+  constructor(pin: Pin, read: RangeRead) {
+    super(pin);
+    this.#read = read;
+  }
+
+  protected *run(): Steps<"none" | "overdue"> {
+    const { keys } = this.#read;
+    const { deadline } = this.pin;
+    if (deadline === undefined) return "none";
+    if (isList(keys)) yield* mayBePartOfList(keys) ? this.#inRange(deadline, allKeys, 0) : this.#among(keys);
+    else if (isAboutLeases(this.#read)) return yield* this.#inLeases(deadline, onlyLeaseIn(keys));
+    else yield* this.#inRange(deadline, keys, this.#read.limit);
+    return "none";
+  }
+
+  *#among(keys: Iterable<Bytes>): Steps<void> {
+    const { waits, meets } = this.pin;
+    for (const key of keys) {
+      while (!waits.attempt(meets, key)) yield;
+      this.readBytes += key.length;
+      yield;
+    }
+  }
+
+  /** Without `lease`, the read is about all leases. It shows how many keys each has. */
+  *#inLeases(deadline: Deadline, lease: string | undefined): Steps<"none" | "overdue"> {
+    const { leases } = this.pin;
+    if (lease === undefined && deadline.areLeasesDue) return "overdue";
+    const isOver = lease !== undefined && leases.get(lease) !== undefined && deadline.hasPassed({ lease });
+    if (isOver || deadline.areTimesDue) yield* this.#among(leases.unsortedKeysOf(lease));
+    return isOver ? "overdue" : "none";
+  }
+
+  *#inRange(deadline: Deadline, range: KeyRange, limit: number): Steps<void> {
+    const { isReverse } = this.#read;
+    const [start, end] = [userKey(range.start), range.end === undefined ? userKeysEnd : userKey(range.end)];
+    const walk = new StoreWalk(this.pin, isReverse ? end : start, { readsHeads: true }, isReverse);
+    const { iterator } = walk;
+    try {
+      for (let shown = 0; limit === 0 || shown < limit; ) {
+        while (!walk.arrive()) yield;
+        if (!iterator.valid() || iterator.compareKey(start) < 0 || iterator.compareKey(end) >= 0) return;
+        this.readBytes += iterator.key().length;
+        if (!iterator.isDeleted()) {
+          if (deadline.hasPassed(iterator.row())) this.pin.overdueKeys.push(iterator.key().slice(1));
+          else shown++;
+        }
+        walk.leave();
+        yield;
+      }
+    } finally {
+      walk.close();
+    }
+  }
+}

@@ -1,0 +1,65 @@
+import { decodeCommand } from "../kv/command.ts";
+import type { TransactionCommand } from "../kv/commands/transaction.ts";
+import type { Result } from "../kv/result.ts";
+import type { Status } from "../kv/result-status.ts";
+import type { Transaction } from "../kv/transaction/transaction.ts";
+import type { Login } from "../kv/users/login.ts";
+import { type Bytes, ownedBytes } from "../lib/bytes.ts";
+import type { Caller, RefusalFacts, Source, TransactionRead } from "./caller.ts";
+
+/** About how much memory a decoded comparison or operation takes. */
+const partBytes = 200;
+
+/** Makes a read of a proposed transaction that cannot write. */
+export class TransactionRequest implements TransactionRead {
+  readonly type = "transaction";
+  readonly isStale = false;
+  readonly transaction: Transaction;
+  readonly bytes: Bytes;
+  readonly waitingBytes: number;
+  readonly source: Source;
+  readonly login: Login | undefined;
+  readonly remainingMs: number;
+  readonly mayForward: boolean;
+  leaseMs = 0;
+  deadlineMs = Number.POSITIVE_INFINITY;
+  readonly #caller: Caller;
+
+  /** `command` and `bytes` are views into the receive buffer `chunk`. */
+  constructor(caller: Caller, command: TransactionCommand, bytes: Bytes, chunk: Bytes) {
+    this.#caller = caller;
+    this.source = caller.source;
+    this.login = caller.login;
+    this.remainingMs = caller.remainingMs;
+    this.mayForward = caller.mayForward;
+    this.bytes = ownedBytes(bytes, chunk);
+    this.transaction = (
+      this.bytes === bytes ? command : (decodeCommand(this.bytes) as TransactionCommand)
+    ).transaction;
+    this.waitingBytes = bytes.length + partBytes * partsOf(this.transaction);
+  }
+
+  get isGone(): boolean | undefined {
+    return this.#caller.isGone;
+  }
+
+  done(result: Result): void {
+    this.#caller.done(result);
+  }
+
+  refused(status: Status, text: string, facts?: RefusalFacts): void {
+    this.#caller.refused(status, text, facts);
+  }
+
+  /** A read may always be repeated. */
+  unknown(text: string): void {
+    this.refused("ErrWrongLeader", text);
+  }
+}
+
+function partsOf({ comparisons, ifTrue, ifFalse }: Transaction): number {
+  let parts = 1 + comparisons.length;
+  for (const operation of [...ifTrue, ...ifFalse])
+    parts += operation.type === "transaction" ? partsOf(operation.transaction) : 1;
+  return parts;
+}
