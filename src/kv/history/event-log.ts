@@ -2,7 +2,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
 import type { Steps } from "../execution.ts";
-import { shortRowsLevel } from "../feature-level.ts";
+import { shortRowsLevel, wallRowsLevel } from "../feature-level.ts";
 import type { StateStore } from "../state-store.ts";
 import { type Event, eventsFrom, lastRow, newEventIterator, rowOf } from "./event-reader.ts";
 import {
@@ -233,8 +233,10 @@ export class EventLog {
   }
 
   get #isOld(): boolean {
-    const { bytesBefore, timeMs } = this.#head;
-    const { clockMs, featureLevel } = this.#clocks;
+    const { bytesBefore, timeMs, wallMs } = this.#head;
+    const { clockMs, wallOffsetMs, featureLevel } = this.#clocks;
+    if (featureLevel >= wallRowsLevel && Math.abs(clockMs + wallOffsetMs - wallMs) >= shortRowMsMax)
+      return true;
     const msMax = featureLevel >= shortRowsLevel ? shortRowMsMax : rowMsMax;
     return this.#bytes - bytesBefore >= rowChangesBytesMax || clockMs - timeMs >= msMax;
   }

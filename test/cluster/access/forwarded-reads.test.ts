@@ -4,6 +4,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward, withLife } from "../../../src/rpc/request.ts";
+import { commandOf } from "../../unit/kv/timed-replica.ts";
 import { quickHash } from "../server/quick-passwords.ts";
 import { passwordOf, prefix, put, UsersStage } from "./users-stage.ts";
 
@@ -60,4 +61,26 @@ test("a forwarded read returns a value, a record, a missing key, or the oldest r
   expect([value.value, missing.status]).toEqual(["value", "ErrNoKey"]);
   expect(decodeKeyRecord(new ByteReader(record.payload))).toMatchObject({ created: 3, count: 1 });
   expect(compacted).toMatchObject({ status: "ErrCompacted", oldestRevision: 2 });
+});
+
+test("a transaction that only reads has the rights that its user has at its read index", async () => {
+  const stage = await new UsersStage().start();
+  await stage.add("ann", ["read", prefix("n")]);
+  await stage.world.run(100);
+  const ann = await stage.as("ann", stage.follower);
+  const read = (key) =>
+    ann.call(
+      method.propose,
+      5000,
+      (body) => body.raw(commandOf([{ type: "get", key: toUtf8(key) }])),
+      mayForward,
+    );
+  const replies = await whileBehind(stage, () => [read("new"), read("secret")]);
+  const resume = stage.world.leader.holdTo(stage.follower);
+  await stage.change({ type: "revoke-role", user: "ann", role: "ann" });
+  const late = read("new");
+  await stage.world.run(20);
+  resume();
+  await stage.answered(late);
+  expect([...replies, late].map(({ status }) => status)).toEqual(["OK", "ErrPermission", "ErrPermission"]);
 });
