@@ -129,7 +129,8 @@ test("a transaction whose result is lost gets 504 with its branch and its revisi
   const other = world.machines.find((machine) => machine !== at && machine !== leader)!;
   // The entry reaches both followers, but the leader hears of it from neither.
   for (const machine of [at, other]) machine.isDiskHung = true;
-  const body = '{"if":[{"type":"missing","key":"task"}],"else":[{"type":"get","key":"task"}]}';
+  const body =
+    '{"if":[{"type":"missing","key":"task"}],"then":[{"type":"delete","key":"task"}],"else":[{"type":"get","key":"task"}]}';
   const sent = world.send("POST /v1/txn", { at, body });
   await world.run(30);
   leader.crash();
