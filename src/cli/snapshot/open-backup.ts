@@ -2,8 +2,10 @@ import { statSync } from "node:fs";
 import { BackupReader } from "../../backup/backup-reader.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { isBolt } from "../../etcd/snapshot/bolt-file.ts";
+import type { EtcdSnapshot } from "../../etcd/snapshot/etcd-snapshot.ts";
 
-export type OpenBackup = Pick<BackupReader, "check" | "rows" | "close">;
+export type OpenBackup = Pick<BackupReader, "check" | "rows" | "close"> &
+  Partial<Pick<EtcdSnapshot, "checkSizes">>;
 
 /** Opens a backup of kvraft or a snapshot of etcd. Throws as the constructor of `BackupReader` does. */
 export async function openBackup(path: string): Promise<OpenBackup> {
@@ -11,7 +13,12 @@ export async function openBackup(path: string): Promise<OpenBackup> {
   const { EtcdSnapshot } = await import("../../etcd/snapshot/etcd-snapshot.ts");
   const file = new BunDisk().open(path, "read");
   const snapshot = new EtcdSnapshot(path, file);
-  return { check: () => snapshot.check(), rows: () => snapshot.rows(), close: () => file.close() };
+  return {
+    check: () => snapshot.check(),
+    checkSizes: (keyBytes) => snapshot.checkSizes(keyBytes),
+    rows: () => snapshot.rows(),
+    close: () => file.close(),
+  };
 }
 
 function isEtcdSnapshot(path: string): boolean {

@@ -65,6 +65,7 @@ export const snapshotRestoreCommand: Command = {
     checkRestorable(env, config.dataDir);
     const service = serviceOf(call, path, snapshotRestoreCommand, config.backup);
     return withBackup(context, path, service, async (reader, checked) => {
+      reader.checkSizes?.(config.limits.keyBytes);
       const line = new ProgressLine(context.stderr);
       try {
         const options: RestoreOptions = {

@@ -22,12 +22,15 @@ import { emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { Progress } from "../../lib/examination.ts";
+import { frameBodyBytesMax } from "../../rpc/wire-limits.ts";
 import { permissionOf } from "../admin/permission-forms.ts";
 import { leaseOf } from "../kv/translation.ts";
 import { decode, type Message, type MessageName } from "../wire/messages.ts";
 import { BoltFile, type Place, type ReadFile } from "./bolt-file.ts";
 
 const stepBytes = 1024 * 1024;
+/** A key with its value must fit into one reply. */
+const dataBytesMax = frameBodyBytesMax - 4096;
 
 export class EtcdSnapshot {
   readonly #path: string;
@@ -77,6 +80,26 @@ export class EtcdSnapshot {
         `Cannot use the snapshot "${this.#path}": ${error.message}; it is damaged, use another one`,
       );
     }
+  }
+
+  /** Throws FORMAT if a server with this `limits.keyBytes` could not read or delete every key. Only after `check`. */
+  checkSizes(keyBytes: number): void {
+    const shown = (name: string): string =>
+      JSON.stringify(Buffer.from(name.slice(0, 60), "latin1").toString());
+    let longest = "";
+    for (const [name, { dataBytes }] of this.#keys) {
+      if (name.length > longest.length) longest = name;
+      if (dataBytes > dataBytesMax)
+        this.#need(
+          false,
+          `the key ${shown(name)} and its value have ${dataBytes} bytes, at most ${dataBytesMax} fit`,
+        );
+    }
+    this.#need(
+      longest.length <= keyBytes,
+      `its longest key begins with ${shown(longest)} and has ${longest.length} bytes, at most ${keyBytes} are allowed`,
+      "raise limits.keyBytes on all servers (up to 1MiB), or delete such keys in etcd and save again",
+    );
   }
 
   /** Yields the rows in the order of the store. Only after `check`. */
@@ -259,12 +282,9 @@ export class EtcdSnapshot {
     }
   }
 
-  #need(holds: boolean, problem: string): void {
+  #need(holds: boolean, problem: string, wayOut = "change that in etcd, and save again"): void {
     if (!holds)
-      throw new KvraftError(
-        "FORMAT",
-        `Cannot use the snapshot "${this.#path}": ${problem}; change that in etcd, and save again`,
-      );
+      throw new KvraftError("FORMAT", `Cannot use the snapshot "${this.#path}": ${problem}; ${wayOut}`);
   }
 }
 
