@@ -215,7 +215,12 @@ class Server {
   constructor(port: MessagePort, counters: Int32Array<SharedArrayBuffer>, make: MakeWorkerService) {
     this.#port = port;
     this.#counters = counters;
-    const env = { disk: new BunDisk(), tables: new SqliteTables(), monotonicMs: () => performance.now() };
+    const env = {
+      disk: new BunDisk(),
+      tables: new SqliteTables(),
+      monotonicMs: () => performance.now(),
+      sleep: Bun.sleepSync,
+    };
     this.#service = make(env, (message) => this.#send(message));
     port.on("message", (message: unknown) => this.#run(message));
   }

@@ -20,7 +20,7 @@ export interface Env {
   readonly descriptorsMax?: number | undefined;
   /** Returns how many more file descriptors this process may open now. Undefined if unknown. */
   readonly freeDescriptors?: () => number | undefined;
-  /** These three functions report resource use, for metrics and logging only. The simulator omits them. */
+  /** These three functions report resource use. The simulator omits them. */
   readonly usage?: () => ProcessUsage;
   readonly freeDiskBytes?: (folder: string) => number | undefined;
   readonly measureFreeDiskBytes?: (folder: string, done: (bytes: number | undefined) => void) => void;

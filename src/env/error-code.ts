@@ -10,3 +10,8 @@ export function whyClosed(error: Error | undefined): string {
   const code = codeOf(error);
   return code === "ECONNRESET" ? "the other side reset the connection" : (code ?? error.message);
 }
+
+/** Whether the cause of `error` is that this process, or the whole system, may open no further file. */
+export function lacksDescriptor(error: unknown): boolean {
+  return error instanceof Error && ["EMFILE", "ENFILE"].includes(codeOf(error.cause) ?? "");
+}

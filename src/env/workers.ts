@@ -7,6 +7,8 @@ export interface WorkerEnv {
   readonly tables: Tables;
   /** Returns the milliseconds since some moment in the past. This time never jumps back. */
   monotonicMs(): number;
+  /** Blocks this thread. */
+  sleep(ms: number): void;
 }
 
 /** The code that runs in a worker thread. It alternates between handling messages and working for a few milliseconds. */

@@ -7,3 +7,7 @@ import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 export function corruption(action: string, found: string, cause?: unknown): KvraftError {
   return new KvraftError("CORRUPTION", `Cannot ${action}: ${found}; ${replaceNodeAdvice}`, { cause });
 }
+
+export function damagedRun(path: string, what: string, cause?: unknown): KvraftError {
+  return corruption(`read run "${path}"`, `the file is damaged (${what})`, cause);
+}

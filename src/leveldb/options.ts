@@ -84,8 +84,11 @@ export interface StoreOptions {
   readonly checkLog?: (sequence: number) => void;
   /** Called each time the flush of a memtable is durable. The store's `applied` is already updated at that time. */
   readonly flushed?: () => void;
-  /** Called when a read inside `atOnce` meets damage, before the error is thrown. */
-  readonly damaged?: (error: KvraftError) => void;
+  /**
+   * Called when any read of the open store meets damage (see `isDamage`). The read throws the error that it returns.
+   * Damage that the worker meets goes to `failed`.
+   */
+  readonly damaged?: (error: KvraftError) => KvraftError;
   /** Called with each message for the operator. A message is one line. */
   readonly report?: (line: string) => void;
   /**

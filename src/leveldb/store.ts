@@ -12,11 +12,13 @@
  * CLOSED, except `close`, `pause` and the properties (such as `sequence`). In the comments below, "Requires ..." states
  * a precondition. Violating it is a bug in the caller, and throws an AssertionError.
  */
+
 import type { DiskLock } from "../env/disk/disk.ts";
 import type { ColdReads } from "../env/tables/tables.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
+import { isDamage } from "../lib/damage.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
 import { filesPerMemtable, pauseEveryBytes, pauseMsMax, pressureOf, sealedMax } from "./backpressure.ts";
@@ -60,7 +62,6 @@ export class Store {
   /** Open iterators and scans; `close` closes them. */
   readonly #readers = new Set<{ close(): void }>();
   readonly #cold: ColdReads;
-  readonly #damaged: StoreOptions["damaged"];
   readonly #gaps = new Gaps(() => this.#iterator(survey, undefined));
   readonly #census = new Census({
     sequence: () => this.#sequence,
@@ -111,7 +112,6 @@ export class Store {
     const { memtableBytesMax, memtableBytesMin, cacheBytesMax, ...forWorker } = settings;
     this.#lock = lock;
     this.#cold = env.tables.cold;
-    this.#damaged = options.damaged;
     this.#memtableBytesMax = memtableBytesMax;
     this.#memtableBytesMin = memtableBytesMin;
     const { versioned, dropped } = options;
@@ -133,6 +133,7 @@ export class Store {
       flushed: options.flushed,
       failed: options.failed ?? (() => {}),
     });
+    this.#upkeep.runs.onDamage = options.damaged;
     this.#sequence = this.#upkeep.runs.manifest.sequence;
     this.#memtable = this.#newMemtable();
   }
@@ -266,7 +267,8 @@ export class Store {
       return read(given);
     } catch (error) {
       if (error instanceof ColdRead) return error;
-      if (error instanceof KvraftError && error.code === "CORRUPTION") this.#damaged?.(error);
+      // `read` itself may find that rows with sound checksums contradict each other.
+      if (isDamage(error)) this.#upkeep.runs.onDamage?.(error);
       throw error;
     } finally {
       this.#cold.mayWait = mayWait;

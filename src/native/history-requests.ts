@@ -1,4 +1,5 @@
 import type { ByteReader } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
 import type { Replica } from "../replica/replica.ts";
 import { method } from "../rpc/method.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
@@ -9,7 +10,7 @@ import type { Replies, ReplyTo } from "./replies.ts";
  *     RevisionBefore := head, ageMs varint       answer: revision varint
  */
 export function answerRevisionBefore(
-  { machine, time }: Replica,
+  { machine, time, driver }: Replica,
   replies: Replies,
   replyTo: ReplyTo,
   reader: ByteReader,
@@ -17,7 +18,14 @@ export function answerRevisionBefore(
   if (replyTo.method !== method.revisionBefore) return false;
   const ageMs = reader.varint();
   reader.end();
-  const revision = machine.revisionAtWallTime(time.wallMs - ageMs);
+  let revision: number | undefined;
+  try {
+    revision = machine.revisionAtWallTime(time.wallMs - ageMs);
+  } catch (error) {
+    if (!(error instanceof KvraftError)) throw error;
+    replies.refuse(replyTo, driver.isRetired ? "ErrWrongLeader" : "ErrLevelDB", error.message);
+    return true;
+  }
   const oldestRevision = machine.compactRevision;
   if (revision !== undefined) replies.answer(replyTo, "OK", (body) => body.varint(revision));
   else

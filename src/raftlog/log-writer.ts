@@ -1,5 +1,6 @@
 import type { Disk } from "../env/disk/disk.ts";
 import { syncFolderBeside } from "../env/disk/sync-folder-beside.ts";
+import { lacksDescriptor } from "../env/error-code.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
@@ -108,12 +109,16 @@ export class LogWriter {
     assert(this.#appender !== undefined && this.#segment !== undefined, "a log begins with a segment");
     const bytes = this.#writer.length - segmentHeaderBytes;
     const isFull = this.#appender.position + bytes > this.#options.segmentBytesMax;
-    if (isFull || beginning !== "when-full") {
-      const isAnew = beginning === "anew";
-      const header = this.#nextHeader(start, isAnew ? 0 : this.#number, isAnew ? 0 : this.#link);
-      this.#appendSegment(header, this.#seal(header), done);
-    } else {
-      this.#appendBatch(this.#segment, this.#appender, done);
+    const mayStay = beginning === "when-full";
+    if (mayStay && !isFull) return this.#appendBatch(this.#segment, this.#appender, done);
+    const isAnew = beginning === "anew";
+    const header = this.#nextHeader(start, isAnew ? 0 : this.#number, isAnew ? 0 : this.#link);
+    try {
+      this.#appendSegment(header, done);
+    } catch (error) {
+      // A full segment grows until a descriptor is free for the next one.
+      if (mayStay && lacksDescriptor(error)) this.#appendBatch(this.#segment, this.#appender, done);
+      else done(error as Error, undefined);
     }
   }
 
@@ -186,18 +191,15 @@ export class LogWriter {
     });
   }
 
-  #appendSegment(header: SegmentHeader, bytes: Bytes, done: BatchDone): void {
-    try {
-      const file = this.#disk.open(unfinishedName(this.#pathOf(header)), "create");
-      file.writeDurably(0, bytes, (error) => {
-        file.close();
-        if (this.#isClosed) return;
-        if (error === undefined) this.#publish(header, bytes.length, done);
-        else done(error, undefined);
-      });
-    } catch (error) {
-      done(error as Error, undefined);
-    }
+  #appendSegment(header: SegmentHeader, done: BatchDone): void {
+    const file = this.#disk.open(unfinishedName(this.#pathOf(header)), "create");
+    const bytes = this.#seal(header);
+    file.writeDurably(0, bytes, (error) => {
+      file.close();
+      if (this.#isClosed) return;
+      if (error === undefined) this.#publish(header, bytes.length, done);
+      else done(error, undefined);
+    });
   }
 
   /** Renames a synced segment file from its temporary name to its final one, and makes that name durable. */

@@ -1,4 +1,5 @@
 import type { Disk } from "../env/disk/disk.ts";
+import { lacksDescriptor } from "../env/error-code.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
@@ -75,6 +76,8 @@ export class Persister implements LogView {
   #isClosed = false;
   /** Whether `compact` has deleted a file, and that is not durable yet. */
   #isRemoving = false;
+  /** A segment whose removal is not durable yet. If no descriptor was free for the sync, the removal is repeated. */
+  #droppedPath: string | undefined;
   #lastBatch = 0;
 
   /**
@@ -264,8 +267,11 @@ export class Persister implements LogView {
     if (!this.#mayCompact(keep)) return false;
     if (this.#isRemoving) return true;
     this.#isRemoving = true;
-    this.#files.beginRemove(this.#folder, this.#map.dropFirst().path, (error) => {
+    this.#droppedPath ??= this.#map.dropFirst().path;
+    this.#files.beginRemove(this.#folder, this.#droppedPath, (error) => {
       this.#isRemoving = false;
+      if (lacksDescriptor(error)) return;
+      this.#droppedPath = undefined;
       if (error !== undefined && !this.#isClosed) this.#fail(error);
     });
     return this.#mayCompact(keep);

@@ -98,6 +98,8 @@ export class SegmentFiles {
   }
 
   #open(path: string): DiskFile {
+    if (!this.#files.has(path) && !this.#disk.exists(path))
+      throw damageError(path, 0, "a segment", "no file");
     const file = this.#files.get(path) ?? this.#disk.open(path, "read");
     this.#files.delete(path);
     this.#files.set(path, file);

@@ -3,6 +3,7 @@ import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Store } from "../leveldb/store.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import { isDamage } from "../lib/damage.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { ChangeResult, StartResult } from "../raft/raft-options.ts";
@@ -543,8 +544,7 @@ export class Driver {
     try {
       return this.#applyForTurn();
     } catch (error) {
-      if (error instanceof KvraftError && error.code === "CORRUPTION" && this.#owner.damaged(error))
-        return true;
+      if (isDamage(error) && this.#owner.damaged(error)) return true;
       throw error;
     }
   }

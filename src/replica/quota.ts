@@ -6,6 +6,7 @@ import { fileBytesOf } from "../leveldb/properties.ts";
 import type { Store } from "../leveldb/store.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Driver } from "./driver.ts";
+import type { RetiredLogs } from "./retired-logs.ts";
 
 export interface QuotaOptions {
   readonly clock: Clock;
@@ -15,6 +16,7 @@ export interface QuotaOptions {
   readonly machine: Pick<StateMachine, "freedCount">;
   readonly persister: Pick<Persister, "bytes">;
   readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
+  readonly retiredLogs: Pick<RetiredLogs, "problem">;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
 
@@ -33,14 +35,14 @@ const mergeShare = 1 / 4;
  * leader enforces the quota, by refusing to propose writes. Committed entries are always applied, even over the quota.
  */
 export class Quota {
-  /** Whether disk usage is over the quota. If so, a leader refuses writes that need more space. */
-  isExceeded = false;
   /** Whether disk usage has been over the quota for `staysExceededMs`. If so, a leader discards old revisions early. */
   staysExceeded = false;
   /** Whether disk usage is near or over the quota. If so, old log entries are no longer kept for lagging followers. */
   isTight = false;
-  /** The error message for an exceeded quota, with advice for the operator. Empty while the quota is not exceeded. */
+  /** Why a leader refuses writes that need more space, with advice for the operator. Empty if it does not. */
   problem = "";
+  /** The same, as far as this node's own disk usage is the cause. */
+  #ownProblem = "";
   readonly #options: QuotaOptions;
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
@@ -67,6 +69,10 @@ export class Quota {
     this.#options = options;
   }
 
+  get isExceeded(): boolean {
+    return this.problem !== "";
+  }
+
   get usedBytes(): number {
     return this.#options.persister.bytes + fileBytesOf(this.#options.store.state);
   }
@@ -81,25 +87,30 @@ export class Quota {
    * the usage is near or above the quota. Called several times a second.
    */
   check(): void {
-    const { bytesMax, isExceeded: wasExceeded } = this;
-    if (bytesMax === 0 && !this.isTight) return;
-    const { clock, store, log, limits } = this.#options;
-    const { usedBytes } = this;
+    const { log, retiredLogs } = this.#options;
+    const wasExceeded = this.isExceeded;
+    if (this.bytesMax > 0 || this.isTight) this.#checkOwn();
+    this.problem = this.#ownProblem || retiredLogs.problem;
+    if (this.isExceeded && !wasExceeded)
+      log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
+    if (wasExceeded && !this.isExceeded) log("info", "The data folder is within its quota again");
+  }
+
+  #checkOwn(): void {
+    const { clock, store, limits } = this.#options;
+    const { usedBytes, bytesMax } = this;
     // Count the memtables as used disk space too. A flush will write their data to table files before the node can delete it
     // from the Raft log, so for a while the data is on disk twice.
     const { memtableBytes, sealedBytes } = store.state;
     this.isTight =
       bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(limits);
-    this.isExceeded = bytesMax > 0 && usedBytes > bytesMax;
-    if (!wasExceeded) this.#exceededAtMs = clock.monotonicMs();
-    this.staysExceeded = this.isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
-    this.problem = this.isExceeded
+    const isExceeded = bytesMax > 0 && usedBytes > bytesMax;
+    if (this.#ownProblem === "") this.#exceededAtMs = clock.monotonicMs();
+    this.staysExceeded = isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
+    this.#ownProblem = isExceeded
       ? `The data folder holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
         `${formatSize(bytesMax)}; delete keys, or raise limits.quotaBytes on the servers`
       : "";
-    if (this.isExceeded && !wasExceeded)
-      log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
-    if (wasExceeded && !this.isExceeded) log("info", "The data folder is within its quota again");
     if (this.isTight) this.#freeSpace();
   }
 

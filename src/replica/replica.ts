@@ -7,7 +7,8 @@ import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { parseFindableAddress } from "../lib/address.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
-import { KvraftError, LostFolder, messageOf } from "../lib/error.ts";
+import { isDamage, UnreadableFile } from "../lib/damage.ts";
+import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../lib/error.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Index, Message, NodeId } from "../raft/types.ts";
@@ -44,6 +45,7 @@ import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { Quota } from "./quota.ts";
 import { firstMemtableBytes } from "./replica-limits.ts";
+import { logFullLevel, RetiredLogs } from "./retired-logs.ts";
 import { Scrub } from "./scrub.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 import { restTicksOf } from "./ticker.ts";
@@ -60,6 +62,8 @@ const transferMsMax = 1_000;
 const transferWrites = 8;
 /** A node that learns of its removal keeps running for this many milliseconds, so that it can send its last replies. */
 const removedLingerMs = 500;
+/** A node that goes on with damage says so, and hands over, at most this often. The others may be damaged, too. */
+const damageEveryMs = 60_000;
 
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends AcceptedPeers {
@@ -141,7 +145,9 @@ export class Replica {
   readonly scrub: Scrub;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
+  readonly #retiredLogs: RetiredLogs;
   #isRemoved = false;
+  #toldDamageAtMs = Number.NEGATIVE_INFINITY;
 
   /**
    * Opens the store and the log. Throws a KvraftError when they are damaged, or do not belong together. After such an
@@ -151,6 +157,7 @@ export class Replica {
     const { env, config, identity, folder } = options;
     this.#options = options;
     this.identity = identity;
+    this.#retiredLogs = new RetiredLogs(env, config);
     // Open the store before the Raft log. Opening the log writes to disk, and two things must happen before that:
     // - The store takes its own lock. No other process can then write here, even if the data folder's lock file was deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
@@ -160,9 +167,9 @@ export class Replica {
       memtableBytesMax: config.limits.memtableBytes,
       memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
       report: (line) => options.log("info", line),
-      damaged: (error) => this.metDamage(error),
+      damaged: (error) => this.#readMetDamage(error),
       failed: (error) => {
-        if (error.code !== "CORRUPTION" || !this.metDamage(error)) options.failed(error);
+        if (!isDamage(error) || !this.metDamage(error)) options.failed(error);
       },
     });
     try {
@@ -184,6 +191,7 @@ export class Replica {
       this.quota = new Quota({
         clock: env.clock,
         limits: config.limits,
+        retiredLogs: this.#retiredLogs,
         log: options.log,
         store: this.store,
         persister: this.log,
@@ -208,9 +216,7 @@ export class Replica {
         everyMs: config.scrubEveryMs ?? defaultScrubEveryMs,
         phase: Number.parseInt(identity.nodeId.slice(-2), 16) / 256,
         files: () => [folder.scrub(), ...this.log.scrubs(env.disk, identity), ...this.store.scrubs(env)],
-        damaged: (error) => {
-          if (!this.metDamage(error)) options.log("error", error.message);
-        },
+        damaged: (error) => this.metDamage(error),
         log: options.log,
       });
       this.freshness = this.#makeFreshness();
@@ -274,6 +280,12 @@ export class Replica {
       throw new DecodeError("a hash is believed only where this node has dialled");
     if (!this.boots.isAdmitted(from, bootId)) return;
     if (frame.method === method.stateHash) return this.#corruptionCheck.heard(from, frame.reader());
+    if (frame.method === method.logFull) {
+      frame.reader().end();
+      // As with a hash: anyone can connect and claim to be a member.
+      if (side === "dialled") this.#retiredLogs.heardFrom(this.members.addressOf(from));
+      return;
+    }
     const message = decodeMessage(frame.method, frame.reader(), from, this.identity.nodeId);
     checkEntries(message, this.#options.level);
     if (!this.boots.mayStep(message, bootId, this.#stepLater)) return;
@@ -309,18 +321,49 @@ export class Replica {
   }
 
   /**
-   * Call this when a file is found damaged. If the node can be repaired by a rejoin, it retires, and this
-   * returns true. Otherwise it goes on, and only what needs the damaged block fails.
+   * All damage that leaves Raft able to run comes here. If the node can be repaired by a rejoin, it retires, and this
+   * returns true. Otherwise it goes on, preferably as a follower, and only what needs the damaged block fails.
    */
   metDamage(error: KvraftError): boolean {
-    const { config, env, retired } = this.#options;
+    const { config, env, retired, log } = this.#options;
     // The constructor may still be reading the state.
-    if (config.rejoin === undefined || this.peers === undefined) return false;
+    if (this.peers === undefined) return false;
     if (this.driver.isRetired) return true;
-    if (voters(this.raft.configuration).length < 3 || this.machine.featureLevel < permitLevel) return false;
-    this.driver.retire();
-    env.clock.soon(() => retired(error));
-    return true;
+    this.scrub.damage ??= error;
+    const hasPermits =
+      voters(this.raft.configuration).length >= 3 && this.machine.featureLevel >= permitLevel;
+    if (config.rejoin !== undefined && hasPermits) {
+      this.driver.retire();
+      env.clock.soon(() => retired(error));
+    } else if (env.clock.monotonicMs() - this.#toldDamageAtMs >= damageEveryMs) {
+      this.#toldDamageAtMs = env.clock.monotonicMs();
+      log("error", error.message);
+      this.driver.transferLeadership();
+    }
+    return this.driver.isRetired;
+  }
+
+  /** The reader may pass the returned error on to a client or a peer, so it names this member. */
+  #readMetDamage(error: KvraftError): KvraftError {
+    if (this.peers === undefined) return error;
+    const { config, level } = this.#options;
+    const member = `The member ${ownProfile(config, level).address} has a damaged file`;
+    const text = this.metDamage(error)
+      ? `${member}, and repairs itself: ${error.message.replace(`; ${replaceNodeAdvice}`, "")}`
+      : `${member}: ${error.message}`;
+    const cause = { cause: error };
+    return error instanceof UnreadableFile
+      ? new UnreadableFile(text, cause)
+      : new KvraftError(error.code, text, cause);
+  }
+
+  /** Called several times a second. */
+  checkSpace(): void {
+    const { quota, driver, machine, log, store } = this;
+    quota.check();
+    if (!driver.isRetired || machine.featureLevel < logFullLevel) return;
+    if (this.#retiredLogs.mustTell(log.bytesAfter(store.applied.index), quota.usedBytes))
+      this.#options.accepted.tellBack(method.logFull, () => {});
   }
 
   /** Stops Raft, the state transfer and the search for members' new addresses. The store's worker continues to merge. */

@@ -2,6 +2,7 @@ import type { LogLevel } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import { codeOf } from "../env/error-code.ts";
 import { ColdRead } from "../lib/cold-read.ts";
+import { UnreadableFile } from "../lib/damage.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Progress } from "../lib/examination.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
@@ -38,7 +39,7 @@ const retryMs = 60_000;
 export class Scrub {
   /** The number of complete passes. */
   passes = 0;
-  /** The first damage that the present pass has found, or else the last complete one. */
+  /** The first damage that the present pass has found, or else the last complete one, or a read since then. */
   damage: KvraftError | undefined;
   readonly #options: ScrubOptions;
   #pass: Pass | undefined;
@@ -111,7 +112,7 @@ export class Scrub {
 
   #failed(pass: Pass, error: KvraftError): void {
     const { clock, log, damaged } = this.#options;
-    if (error.code === "IO_ERROR" && !["EIO", "ENOENT"].includes(codeOf(error.cause) ?? "")) {
+    if (error.code === "IO_ERROR" && !(error instanceof UnreadableFile) && codeOf(error.cause) !== "EIO") {
       log("warn", `The scrub cannot go on, and begins anew in a minute: ${error.message}`);
       this.#dueMs = clock.monotonicMs() + retryMs;
       return this.stop();
@@ -119,8 +120,8 @@ export class Scrub {
     const damage = new KvraftError("CORRUPTION", `The scrub has found damage: ${error.message}`, {
       cause: error,
     });
-    this.damage = pass.damage ??= damage;
     damaged(damage);
+    this.damage = pass.damage ??= damage;
   }
 
   #end({ damage, total }: Pass): void {

@@ -313,7 +313,10 @@ class Transfer {
     this.#askedAtMs = undefined;
     try {
       const reader = new ByteReader(result.body);
-      if (statusOf(reader.u8()) !== "OK") return decodeRefusal(reader).text;
+      const status = statusOf(reader.u8());
+      // The source's text is about its own folder. In this node's log, its advice would hit the wrong member.
+      if (status === "ErrLevelDB") return "that member cannot read its own files, and its log says why";
+      if (status !== "OK") return decodeRefusal(reader).text;
       decodeAnswerHead(reader);
       return decode(reader);
     } catch (error) {

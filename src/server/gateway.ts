@@ -2,6 +2,7 @@ import type { Socket, SocketHandler } from "../env/net/net.ts";
 import { newEventIterator, rowOf } from "../kv/history/event-reader.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ByteWriter } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Member } from "../replica/members/members.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -123,22 +124,25 @@ export class Gateway {
 
   /**
    * Returns when the row of events with `revision` was begun, in ms since 1970. That is up to a second before the revision,
-   * or a minute below level 5. Returns undefined if this node's history does not have the revision.
+   * or a minute below level 5. Returns undefined if this node's history does not have the revision, or cannot be read.
    */
   wallTimeOf(revision: number): number | undefined {
     if (revision > this.revision) return undefined;
     const { machine, store } = this.#node()!.replica;
     if (revision <= machine.compactRevision) return undefined;
-    const leaseMs = machine.timeOf(revision);
     const iterator = newEventIterator(store);
     try {
+      const leaseMs = machine.timeOf(revision);
       const row = rowOf(iterator, revision);
       if (row?.timeMs === leaseMs) return row.wallMs;
+      // The newest row is only in memory. For older rows this sum would be too late: the lease clock stops in outages.
+      return leaseMs + machine.wallOffsetMs;
+    } catch (error) {
+      if (error instanceof KvraftError) return undefined;
+      throw error;
     } finally {
       iterator.close();
     }
-    // The newest row is only in memory. For older rows this sum would be too late, because the lease clock stops in outages.
-    return leaseMs + machine.wallOffsetMs;
   }
 
   /**

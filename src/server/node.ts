@@ -231,7 +231,7 @@ export class Node implements Answerer {
   #expire(): void {
     this.stalls.check();
     this.cluster.check();
-    this.replica.quota.check();
+    this.replica.checkSpace();
     this.replica.time.check();
     this.replica.levelRaiser.check();
     this.replica.history.check();

@@ -5,6 +5,7 @@ import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import type { Env } from "../env/env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { type Address, placeOf } from "../lib/address.ts";
+import { isDamage } from "../lib/damage.ts";
 import { KvraftError, LostFolder, messageOf } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
@@ -160,7 +161,7 @@ export class Tenure {
       return this.#orFail(() => this.#reopen());
     }
     if (!isLoss(error) || this.node === undefined) return failed(error);
-    if (error.code === "CORRUPTION") this.#note("unusable", error);
+    if (isDamage(error)) this.#note("unusable", error);
     this.#leave();
     this.#askPermit(error);
   }
@@ -504,7 +505,7 @@ function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
 }
 
 function isLoss(error: unknown): error is KvraftError {
-  return error instanceof LostFolder || (error instanceof KvraftError && error.code === "CORRUPTION");
+  return error instanceof LostFolder || isDamage(error);
 }
 
 function lockFolder(env: Env, folder: string): DiskLock {

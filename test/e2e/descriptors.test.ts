@@ -31,7 +31,7 @@ test("a server with too few descriptors does not start, and tells how to raise t
 });
 
 test("with 200 descriptors, too many clients and silent strangers harm neither the leader, nor its log, nor idle clients", async () => {
-  // With the default timings, other programs on a busy machine could cause an election.
+  // With short timings, other programs on a busy machine could cause an election.
   const timings = { electionMin: "1500ms", electionMax: "2s" };
   await using cluster = await Cluster.start({ wrapper: limitedTo(200), limits, timings });
   const leader = await cluster.awaitLeader();
@@ -141,3 +141,25 @@ test("a backup that finds too few descriptors is refused, and the server goes on
   }
   expect((await fetch(`${url}/v1/snapshot`)).status).toBe(200);
 }, 60_000);
+
+test("a flush without a free descriptor waits, and goes on when there is one", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, limits: { ...limits, memtableBytes: "64KiB" } });
+  await using client = makeKVClient(clientEndsOf([cluster.address(0)]));
+  const setLimit = (count: number) =>
+    expect(
+      Bun.spawnSync(["prlimit", `--pid=${cluster.servers[0]!.pid}`, `--nofile=${count}:`]).exitCode,
+    ).toBe(0);
+  let count = 0;
+  const write = async (kibibytes: number) => {
+    for (let at = 0; at < kibibytes; at += 4) await client.put(`key${count++}`, "v".repeat(4096));
+  };
+  await write(100);
+  await (await client.snapshot({ fresh: true })).close();
+  setLimit(3);
+  // This fills a memtable, and a segment of the log.
+  await write(80);
+  await until("the flush waits", () => cluster.logOf(0).includes("waits for a free file descriptor"));
+  setLimit(1000);
+  await write(400);
+  expect(await client.count()).toBe(count);
+});

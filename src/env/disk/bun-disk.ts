@@ -2,6 +2,7 @@ import * as fs from "node:fs";
 import { dirname, resolve } from "node:path";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { UnreadableFile } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
@@ -87,6 +88,8 @@ export class BunDisk implements Disk {
       return new BunFile(path, descriptor, durable);
     } catch (error) {
       fs.closeSync(descriptor);
+      // The caller may try again.
+      if (mode === "create") this.remove(path);
       throw error;
     }
   }
@@ -265,7 +268,9 @@ function attempt<T>(action: string, path: string, run: () => T): T {
 function failure(action: string, path: string, error: unknown): KvraftError {
   const found = error instanceof Error ? error.message : String(error);
   const [code, advice] = judge(codeOf(error), path);
-  return new KvraftError(code, `Cannot ${action} "${path}": ${found}; ${advice}`, { cause: error });
+  const message = `Cannot ${action} "${path}": ${found}; ${advice}`;
+  if (action === "read" && codeOf(error) === "EIO") return new UnreadableFile(message, { cause: error });
+  return new KvraftError(code, message, { cause: error });
 }
 
 function judge(systemCode: string | undefined, path: string): [ErrorCode, string] {

@@ -15,9 +15,10 @@ import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
+import { UnreadableFile } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
 import { descriptorLimit } from "../descriptor-limit.ts";
-import { codeOf } from "../error-code.ts";
+import { lacksDescriptor } from "../error-code.ts";
 import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
 import { type FileCalls, PageReads } from "./page-reads.ts";
 import { SqliteBlocks, schema } from "./sqlite-blocks.ts";
@@ -81,19 +82,21 @@ function withRoom<Made>(open: OpenTables, make: () => Made): Made {
   try {
     return make();
   } catch (error) {
-    if (!isOutOfDescriptors(error) || !open.shrink()) throw error;
+    if (!lacksDescriptor(error) || !open.shrink()) throw error;
     return make();
   }
 }
 
-/**
- * Returns whether `error` may mean that the process is out of file descriptors. This includes every SQLITE_CANTOPEN,
- * because SQLite does not say why it could not open a file.
- */
-function isOutOfDescriptors(error: unknown): boolean {
-  const cause = error instanceof Error ? error.cause : undefined;
-  if (cause instanceof SQLiteError) return (cause.errno & 0xff) === sqliteCannotOpen;
-  return ["EMFILE", "ENFILE"].includes(codeOf(cause) ?? "");
+function createDatabase(path: string): Database {
+  const create = () => new Database(path, { create: true, readwrite: true, strict: true });
+  try {
+    return create();
+  } catch (error) {
+    if (!(error instanceof SQLiteError && (error.errno & 0xff) === sqliteCannotOpen)) throw error;
+    // SQLite does not say why it cannot open a file. The system does, unless the cause has passed.
+    closeSync(openSync(path, "a", 0o644));
+    return create();
+  }
 }
 
 /**
@@ -170,7 +173,7 @@ class SqliteTableBuilder implements TableBuilder {
   }
 
   #begin(): void {
-    const database = new Database(this.#path, { create: true, readwrite: true, strict: true });
+    const database = createDatabase(this.#path);
     this.#database = database;
     database.run(`PRAGMA page_size=${pageBytes}`);
     database.run(`PRAGMA cache_size=-${builderCacheKib}`);
@@ -297,6 +300,8 @@ function failure(action: string, path: string, error: unknown): Error {
     assert(error instanceof Error, "what is thrown is an Error");
     return error;
   }
+  if (action !== "build" && (code === "EIO" || code === "ENOENT"))
+    return new UnreadableFile(`${cannot}: ${messageOf(error)}`, cause);
   const kind: ErrorCode = code === "ENOSPC" || code === "EDQUOT" ? "NO_SPACE" : "IO_ERROR";
   return new KvraftError(kind, `${cannot}: ${messageOf(error)}`, cause);
 }

@@ -2,6 +2,7 @@ import { pageBytes } from "../../env/tables/tables.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
 import { stepBytes } from "../../lib/file-scrub.ts";
+import { damagedRun } from "../corruption.ts";
 import { checkBlock } from "../run/block.ts";
 import { seedOfHeads } from "../run/heads.ts";
 import type { Table } from "../run/table.ts";
@@ -29,7 +30,7 @@ export function* scrubTable({ disk, tables }: CheckEnv, table: Table): Generator
       return bytes;
     } catch (error) {
       if (error instanceof ColdRead) return bytes > 0 ? bytes : error;
-      throw error instanceof DecodeError ? table.damaged(error.message, error) : error;
+      throw error instanceof DecodeError ? damagedRun(path, error.message, error) : error;
     } finally {
       tables.cold.mayWait = true;
     }

@@ -163,7 +163,8 @@ export class DurableScan {
       if (!(error instanceof DecodeError)) throw error;
       const paths = this.#parts.flat().map(({ table }) => `"${table.path}"`);
       const what = `read runs ${paths.slice(0, filesNamed).join(", ")}`;
-      throw corruption(what, `one of them is damaged (${error.message})`, error);
+      const damage = corruption(what, `one of them is damaged (${error.message})`, error);
+      throw this.#parts.flat()[0]!.table.onDamage(damage);
     }
   }
 }

@@ -6,7 +6,7 @@ const aheadMax = 8;
 
 /** A read-ahead buffer for one reader that goes through the blocks of a file in order. */
 export class BlocksAhead {
-  #table: Table | undefined;
+  #table: Pick<Table, "blocks"> | undefined;
   #first = 0;
   #blocks: readonly Bytes[] = [];
   readonly #memoryFor: MemoryFor | undefined;
@@ -17,7 +17,7 @@ export class BlocksAhead {
   }
 
   /** Returns block `number` of `table`. Read-ahead stops before block `end`. */
-  read(table: Table, number: number, end: number): Bytes {
+  read(table: Pick<Table, "blocks">, number: number, end: number): Bytes {
     const at = number - this.#first;
     const isSameTable = table === this.#table;
     if (!isSameTable || at < 0 || at >= this.#blocks.length) {

@@ -1,3 +1,4 @@
+import type { Clock } from "../../env/clock.ts";
 import type { Disk, DiskLock } from "../../env/disk/disk.ts";
 import type { Tables } from "../../env/tables/tables.ts";
 import type { Workers } from "../../env/workers.ts";
@@ -16,12 +17,14 @@ import {
 import { BlockCache } from "./block-cache.ts";
 import { orphansOf, ownRunNames } from "./own-runs.ts";
 import { Run } from "./run.ts";
-import { Table } from "./table.ts";
+import { type DamageListener, Table } from "./table.ts";
 
 export interface StoreEnv {
   readonly disk: Disk;
   readonly tables: Tables;
   readonly workers: Workers;
+  /** With a clock, the store waits if no descriptor is free to open a new file for reads. Without one, it fails. */
+  readonly clock?: Clock;
 }
 
 /**
@@ -58,6 +61,8 @@ export function createStore(disk: Disk, folder: string): void {
 export class RunFolder {
   /** The size of all files that MANIFEST names, in bytes. */
   fileBytes = 0;
+  /** Hears of the damage in all files that have been opened. */
+  onDamage: DamageListener | undefined;
   readonly #tables: Tables;
   readonly #folder: string;
   readonly #cache: BlockCache;
@@ -180,7 +185,9 @@ export class RunFolder {
     const released = (table: Table): void => {
       if (this.#open.get(file.number) !== table) this.#unneeded(file.number);
     };
-    this.#open.set(file.number, new Table(this.#tables, this.#folder, file, this.#cache, released));
+    const table = new Table(this.#tables, this.#folder, file, this.#cache, released);
+    table.onDamage = (error) => this.onDamage?.(error) ?? error;
+    this.#open.set(file.number, table);
   }
 
   #tableOf(number: number): Table {

@@ -22,7 +22,7 @@ const sharedPage = new Uint8Array(pageBytes);
 const lendSharedPage = (): Bytes => sharedPage;
 
 /** What a section needs of its `Table`. */
-interface SectionOwner {
+interface SectionOwner extends Pick<TableBlocks, "block" | "blocks"> {
   readonly file: TableFile;
   readonly footer: TableFooter;
   decoding<T>(run: () => T): T;
@@ -33,7 +33,6 @@ interface SectionOwner {
 export class Section {
   readonly table: SectionOwner;
   readonly blocks: number;
-  readonly #file: TableBlocks;
   readonly #cache: BlockCache | undefined;
   readonly #hasHeads: boolean;
   /** The number of its first block in the file. */
@@ -44,11 +43,10 @@ export class Section {
   readonly #pointer = new RowPointer(emptyBytes);
 
   /** Reads the index. Throws CORRUPTION if it is damaged. */
-  constructor(table: SectionOwner, file: TableBlocks, cache: BlockCache | undefined, kind: "rows" | "heads") {
+  constructor(table: SectionOwner, cache: BlockCache | undefined, kind: "rows" | "heads") {
     const { number, smallest, largest, headBlocks = 0 } = table.file;
     const { dataBlocks } = table.footer;
     this.table = table;
-    this.#file = file;
     this.#cache = cache;
     this.#hasHeads = kind === "heads";
     this.#first = this.#hasHeads ? dataBlocks + 2 : 0;
@@ -56,7 +54,7 @@ export class Section {
     this.blocks = this.#hasHeads ? headBlocks : dataBlocks;
     const indexAt = this.#hasHeads ? this.#first + headBlocks : dataBlocks + 1;
     const readIndex = (): BlockIndex =>
-      new BlockIndex(openBlock(file.block(indexAt), this.#seed, indexAt), sharedBytesOf(smallest, largest));
+      new BlockIndex(openBlock(table.block(indexAt), this.#seed, indexAt), sharedBytesOf(smallest, largest));
     this.#index = table.decoding(readIndex);
     if (this.#index.blocks !== this.blocks)
       throw table.damaged(`its index is of ${this.#index.blocks} blocks, not ${this.blocks}`);
@@ -103,7 +101,7 @@ export class Section {
   rows(block: number, fillCache = true): RowBlock {
     const cached = this.#cache?.get(this.table.file.number, this.#first + block);
     if (cached !== undefined) return cached;
-    const rows = this.#checkRows(block, this.#file.block(this.#first + block));
+    const rows = this.#checkRows(block, this.table.block(this.#first + block));
     if (fillCache) this.#cache?.add(this.table.file.number, this.#first + block, rows);
     return rows;
   }
@@ -115,7 +113,7 @@ export class Section {
   rowsAhead(block: number, ahead: BlocksAhead): RowBlock {
     const cached = this.#cache?.get(this.table.file.number, this.#first + block);
     return (
-      cached ?? this.#checkRows(block, ahead.read(this.#file, this.#first + block, this.#first + this.blocks))
+      cached ?? this.#checkRows(block, ahead.read(this.table, this.#first + block, this.#first + this.blocks))
     );
   }
 
@@ -203,7 +201,7 @@ export class Section {
     const cached = this.#cache?.borrow(number, place);
     if (cached !== undefined) return cached;
     const page = fillCache ? this.#cache?.admit(number, place) : undefined;
-    const bytes = this.#file.blocks(place, 1, page === undefined ? lendSharedPage : () => page)[0]!;
+    const bytes = this.table.blocks(place, 1, page === undefined ? lendSharedPage : () => page)[0]!;
     const rows = this.#checkRows(block, bytes);
     if (page !== undefined)
       this.#cache?.add(number, place, rows, rows.bytes.length > pageBytes ? undefined : page);

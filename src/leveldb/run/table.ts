@@ -1,8 +1,10 @@
-import type { Table as TableBlocks, Tables } from "../../env/tables/tables.ts";
+import type { MemoryFor, Table as TableBlocks, Tables } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
-import { corruption } from "../corruption.ts";
+import { isDamage } from "../../lib/damage.ts";
+import type { KvraftError } from "../../lib/error.ts";
+import { damagedRun } from "../corruption.ts";
 import { runPath } from "../folder-names.ts";
 import type { TableFile } from "../manifest.ts";
 import { openBlock } from "./block.ts";
@@ -10,6 +12,9 @@ import type { BlockCache } from "./block-cache.ts";
 import { mayContain } from "./bloom-filter.ts";
 import { Section } from "./section.ts";
 import { dataBlocksOf, decodeFooter, type TableFooter } from "./table-footer.ts";
+
+/** Gets each damage that a read meets, and returns the error that the read throws. */
+export type DamageListener = (error: KvraftError) => KvraftError;
 
 /**
  * An open, reference-counted table file. Every read verifies the bytes, and throws CORRUPTION with the file's name if
@@ -22,6 +27,7 @@ export class Table {
   readonly rows: Section;
   /** For reads that need no values. In a file without heads, this is `rows`. */
   readonly heads: Section;
+  onDamage: DamageListener = (error) => error;
   readonly #blocks: TableBlocks;
   /** The Bloom filter of the keys. The first call of `mayContain` reads it from the file. */
   #filter: Bytes | undefined;
@@ -45,9 +51,8 @@ export class Table {
     this.#blocks = tables.open(this.path);
     try {
       this.footer = this.#readFooter();
-      this.rows = new Section(this, this.#blocks, cache, "rows");
-      this.heads =
-        file.headBlocks === undefined ? this.rows : new Section(this, this.#blocks, cache, "heads");
+      this.rows = new Section(this, cache, "rows");
+      this.heads = file.headBlocks === undefined ? this.rows : new Section(this, cache, "heads");
     } catch (error) {
       this.#blocks.close();
       throw error;
@@ -84,14 +89,28 @@ export class Table {
     return mayContain(this.#filter, hash);
   }
 
+  /** Reads a block without checking it. */
+  block(number: number): Bytes {
+    return this.blocks(number, 1)[0]!;
+  }
+
+  /** Every read of the file comes through here. See `blocks` in env/tables/tables.ts. */
+  blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[] {
+    try {
+      return this.#blocks.blocks(number, most, memoryFor);
+    } catch (error) {
+      throw isDamage(error) ? this.onDamage(error) : error;
+    }
+  }
+
   /** Reads a block of any kind, verifies its checksum, and returns the bytes before the checksum. */
   payload(block: number): Bytes {
-    return this.decoding(() => openBlock(this.#blocks.block(block), this.file.number, block));
+    return this.decoding(() => openBlock(this.block(block), this.file.number, block));
   }
 
   /** Reads and checks a block, and returns the checksum at its end. */
   checksumOf(block: number): Bytes {
-    const bytes = this.#blocks.block(block);
+    const bytes = this.block(block);
     this.decoding(() => openBlock(bytes, this.file.number, block));
     return bytes.subarray(bytes.length - 4);
   }
@@ -105,8 +124,9 @@ export class Table {
     }
   }
 
+  /** Reports bytes that make no sense, and returns the error to throw. */
   damaged(what: string, cause?: unknown): Error {
-    return corruption(`read run "${this.path}"`, `the file is damaged (${what})`, cause);
+    return this.onDamage(damagedRun(this.path, what, cause));
   }
 
   /**
@@ -115,7 +135,7 @@ export class Table {
    */
   #readFooter(): TableFooter {
     const { blocks, checksum, rows, smallest, largest } = this.file;
-    const bytes = this.#blocks.block(blocks - 1);
+    const bytes = this.block(blocks - 1);
     const footer = this.decoding(() => decodeFooter(openBlock(bytes, this.file.number, blocks - 1)));
     const isKnown =
       readU32(bytes, bytes.length - 4) === checksum &&

@@ -30,6 +30,7 @@ export function checkedEnv(env: WorkerEnv, check: () => void): WorkerEnv {
     };
   return {
     monotonicMs: () => env.monotonicMs(),
+    sleep: (ms) => env.sleep(ms),
     disk: {
       createFolder: checked(disk.createFolder.bind(disk)),
       open: checked(disk.open.bind(disk)),

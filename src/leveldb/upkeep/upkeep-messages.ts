@@ -102,4 +102,9 @@ export type UpkeepReport =
   /** A line for the log of the server. */
   | { readonly kind: "line"; readonly text: string }
   /** The worker has failed. It does no further work, because it no longer knows what is on the disk. */
-  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string };
+  | {
+      readonly kind: "failed";
+      readonly code: ErrorCode;
+      readonly message: string;
+      readonly isUnreadable: boolean;
+    };

@@ -1,5 +1,8 @@
+import type { Timer } from "../../env/clock.ts";
+import { lacksDescriptor } from "../../env/error-code.ts";
 import type { WorkerThread } from "../../env/workers.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
+import { UnreadableFile } from "../../lib/damage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { lockPath } from "../folder-names.ts";
 import { Install, type InstallHooks } from "../install/install.ts";
@@ -8,6 +11,7 @@ import type { Applied, TableFile } from "../manifest.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import type { RunFolder, StoreEnv } from "../run/run-folder.ts";
 import { type CompactedRange, touchesRange } from "./compacted-range.ts";
+import { descriptorRetryMs, waitingLine } from "./patient-env.ts";
 import {
   noWork,
   type UpkeepOptions,
@@ -62,6 +66,9 @@ export class UpkeepThread {
   #isHanging = false;
   /** Number of reports from the worker so far. If it rises, the worker is making progress. */
   #reports = 0;
+  /** The reports that wait, because the first one names a file for which no descriptor is free. */
+  readonly #unhandled: UpkeepReport[] = [];
+  #retry: Timer | undefined;
   /** Queue of pending `compactRange` requests. Only the first one has been sent to the worker. */
   readonly #compacted: CompactedRange[] = [];
   #isResting = false;
@@ -204,6 +211,7 @@ export class UpkeepThread {
   /** Blocks the thread until the worker sends a report, for at most `ms`. */
   pause(ms: number): void {
     this.#thread?.wait(ms);
+    this.#handleAll();
     this.#checkFailure();
   }
 
@@ -212,6 +220,8 @@ export class UpkeepThread {
    * Returns false if the worker thread could not be stopped, because it is stuck in a disk operation.
    */
   close(): boolean {
+    this.#retry?.cancel();
+    this.#unhandled.length = 0;
     this.#install?.close();
     this.#dropSealed();
     this.runs.close();
@@ -222,8 +232,7 @@ export class UpkeepThread {
 
   #wait(): void {
     assert(this.#thread !== undefined, "there is a worker to wait for");
-    this.#thread.wait(waitMs);
-    this.#checkFailure();
+    this.pause(waitMs);
   }
 
   #send(order: UpkeepOrder): void {
@@ -243,6 +252,33 @@ export class UpkeepThread {
 
   #receive(report: UpkeepReport): void {
     this.#reports++;
+    this.#unhandled.push(report);
+    this.#handleAll();
+  }
+
+  #handleAll(): void {
+    const wasWaiting = this.#retry !== undefined;
+    this.#retry?.cancel();
+    this.#retry = undefined;
+    while (this.#unhandled.length > 0) {
+      const report = this.#unhandled.shift()!;
+      try {
+        this.#handle(report);
+      } catch (error) {
+        if (!this.#mayRetry(error)) throw error;
+        if (!wasWaiting) this.#options.report(waitingLine(error));
+        this.#unhandled.unshift(report);
+        this.#retry = this.#env.clock!.after(descriptorRetryMs, () => this.#handleAll());
+        return;
+      }
+    }
+  }
+
+  #mayRetry(error: unknown): boolean {
+    return lacksDescriptor(error) && this.#env.clock !== undefined;
+  }
+
+  #handle(report: UpkeepReport): void {
     switch (report.kind) {
       case "installed":
         return this.#installed(report);
@@ -257,7 +293,11 @@ export class UpkeepThread {
       case "line":
         return this.#options.report(report.text);
       case "failed":
-        return this.#fail(new KvraftError(report.code, report.message));
+        return this.#fail(
+          report.isUnreadable
+            ? new UnreadableFile(report.message)
+            : new KvraftError(report.code, report.message),
+        );
       default:
         unreachable(report);
     }
@@ -305,13 +345,13 @@ export class UpkeepThread {
     if (this.#failure === undefined) this.#reading(() => this.runs.prepare(file));
   }
 
-  /** Runs `open`, a callback that opens new table files. On a KvraftError, marks the store as failed and returns false. */
+  /** Runs `open`, which opens new table files. After a lasting error, marks the store as failed and returns false. */
   #reading(open: () => void): boolean {
     try {
       open();
       return true;
     } catch (error) {
-      if (!(error instanceof KvraftError)) throw error;
+      if (!(error instanceof KvraftError) || this.#mayRetry(error)) throw error;
       this.#fail(error);
       return false;
     }

@@ -2,6 +2,7 @@ import type { WorkerEnv, WorkerPace, WorkerService } from "../../env/workers.ts"
 import { assert, unreachable } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import { UnreadableFile } from "../../lib/damage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { runPath } from "../folder-names.ts";
 import { InstallBuild } from "../install/install-build.ts";
@@ -34,6 +35,7 @@ import {
 } from "./compacted-range.ts";
 import type { MergeRules } from "./merge.ts";
 import { type MergeRange, pickMerge } from "./merge-policy.ts";
+import { patientEnv } from "./patient-env.ts";
 import { RunBuild } from "./run-build.ts";
 import { bytesOf, bytesOfRun, estimateSpace } from "./space-estimate.ts";
 import { noWork, type UpkeepOptions, type UpkeepOrder, type UpkeepReport } from "./upkeep-messages.ts";
@@ -107,7 +109,8 @@ export class Upkeep implements WorkerService {
   readonly #work = { ...noWork };
 
   constructor(env: WorkerEnv, send: (report: UpkeepReport) => void) {
-    this.#env = checkedEnv(env, () => checkOwnFolder(env.disk, this.#folder, this.#lockId));
+    const checked = checkedEnv(env, () => checkOwnFolder(env.disk, this.#folder, this.#lockId));
+    this.#env = patientEnv(checked, (text) => send({ kind: "line", text }));
     this.#send = send;
   }
 
@@ -565,7 +568,8 @@ export class Upkeep implements WorkerService {
       if (!(error instanceof KvraftError)) throw error;
       this.#hasFailed = true;
       this.end();
-      this.#send({ kind: "failed", code: error.code, message: error.message });
+      const { code, message } = error;
+      this.#send({ kind: "failed", code, message, isUnreadable: error instanceof UnreadableFile });
     }
   }
 }

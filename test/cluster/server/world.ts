@@ -147,6 +147,8 @@ export class Machine {
   server: KVServer | undefined;
   clock: ProcessClock | undefined;
   tables: MemoryTables | undefined;
+  spoil: MemoryTables["spoil"];
+  freeBytes: (() => number) | undefined;
   #net: ProcessNet | undefined;
   /** The error with which the last process ended by itself. Undefined while it runs. */
   failure: KvraftError | undefined;
@@ -197,15 +199,17 @@ export class Machine {
     clock.skewMs = this.skewMs;
     const net = new ProcessNet(this.world.net);
     const { disk } = this;
-    const tables = new MemoryTables(disk);
+    const [tables, workerTables] = [new MemoryTables(disk), new MemoryTables(disk)];
+    tables.spoil = workerTables.spoil = (...read) => this.spoil?.(...read);
     this.tables = tables;
     const env: Env = {
       clock,
       net,
       disk,
       tables,
-      workers: new MemoryWorkers({ disk, tables: new MemoryTables(disk) }, (run) => clock.soon(run)),
+      workers: new MemoryWorkers({ disk, tables: workerTables }, (run) => clock.soon(run)),
       passwords: quickPasswords(clock),
+      ...(this.freeBytes && { measureFreeDiskBytes: (_, done) => done(this.freeBytes!()) }),
       random32: () => this.world.prng.u32(),
     };
     this.lines = [];

@@ -1,6 +1,7 @@
 import type { Workers, WorkerThread } from "../../../src/env/workers.ts";
 import { Upkeep } from "../../../src/leveldb/upkeep/upkeep.ts";
 import type { UpkeepOrder, UpkeepReport } from "../../../src/leveldb/upkeep/upkeep-messages.ts";
+import { assert } from "../../../src/lib/assert.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import type { SimDisk } from "./sim-disk.ts";
 import type { SimProcess } from "./sim-process.ts";
@@ -85,6 +86,7 @@ class SimThread implements WorkerThread {
       disk: own,
       tables: new MemoryTables(own),
       monotonicMs: () => this.#thread.monotonicMs(),
+      sleep: () => assert(false, "a simulated disk never lacks a descriptor"),
     };
     this.#service = new Upkeep(env, (report) => this.#send(report));
   }

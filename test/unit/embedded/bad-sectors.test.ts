@@ -1,7 +1,10 @@
 // Goal: a repair saves everything around a sector that the disk cannot read. Only the failing system calls are imitated.
+
 import { afterAll, afterEach, expect, mock, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
 import { LevelDB } from "../../../src/embedded/embedded-level-db.ts";
+import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
+import { UnreadableFile } from "../../../src/lib/damage.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 import { entriesOf } from "./machine.ts";
 
@@ -68,6 +71,7 @@ test("a bad sector in the log costs only its writes", () => {
   const { folder, path } = filled(".wal");
   spoil(path, 20_000);
   expect(() => LevelDB.open(folder)).toThrow("EIO");
+  expect(() => new BunDisk().read(path)).toThrow(UnreadableFile);
   expect(LevelDB.repair(folder).lostWrites).toEqual([{ first: 16, last: 20 }]);
   expect(missingKeys(folder)).toEqual(keys.slice(15, 20));
 });

@@ -6,6 +6,7 @@ import { cachedRead } from "../../../src/env/tables/cached-read.ts";
 import { systemCalls } from "../../../src/env/tables/page-reads.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { ColdRead } from "../../../src/lib/cold-read.ts";
+import { isDamage } from "../../../src/lib/damage.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kvraft-page-reads-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -72,7 +73,8 @@ test("a fetch that fails is repeated on this thread, which reports the error", a
     readLater: (_, __, ___, done) => setImmediate(done, 0),
   });
   isBroken = true;
-  expect(await whenWarm(() => table.block(3)).catch(({ code }) => code)).toBe("IO_ERROR");
+  const error = await whenWarm(() => table.block(3)).catch((thrown) => thrown);
+  expect([error.code, isDamage(error)]).toEqual(["IO_ERROR", true]);
   table.close();
 });
 

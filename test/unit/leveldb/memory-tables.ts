@@ -19,6 +19,8 @@ export class MemoryTables implements Tables {
   readonly cold = { mayWait: true };
   /** Makes blocks cold: it gets the fetch of each block that was not fetched lately, and returns whether it will run it. */
   fetchLater: ((fetch: () => void) => boolean) | undefined;
+  /** Stands for a bad device: it gets each block that is read, and returns other bytes or throws. */
+  spoil: ((path: string, number: number, block: Bytes) => Bytes | undefined) | undefined;
   readonly #fetched = new Set<Bytes>();
 
   constructor(disk: Disk, fetchLater = undefined) {
@@ -57,7 +59,7 @@ export class MemoryTables implements Tables {
       this.#checkWarm(block);
       if (!isOpening && this.fetchLater !== undefined && !this.#fetched.has(block)) this.blockedReads++;
       this.bytesRead += block.length;
-      return block.slice();
+      return (this.spoil?.(path, number, block) ?? block).slice();
     };
     return {
       block: read,

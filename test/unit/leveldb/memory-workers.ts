@@ -76,7 +76,7 @@ class MemoryThread implements WorkerThread {
   ) {
     this.#receive = receive;
     this.#later = later;
-    const clock = { ...env, monotonicMs: () => (this.#nowMs += lookMs) };
+    const clock = { ...env, monotonicMs: () => (this.#nowMs += lookMs), sleep: () => {} };
     // Copies the message, as real threads do.
     this.#service = new Upkeep(clock, (report) => this.#outbox.push(copyOf(report)));
   }

@@ -1,5 +1,5 @@
 /** Drops the oldest segments of a log. The rest must not change. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { KvraftError } from "../../../src/lib/error.ts";
 import type { Index } from "../../../src/raft/types.ts";
 import type { Keep } from "../../../src/raftlog/compaction.ts";
@@ -45,6 +45,28 @@ function compactAll(log: Persister, keep: Keep): number {
   while (log.compact(keep)) calls++;
   return calls;
 }
+
+test("a removal whose sync finds no free descriptor is repeated before the next segment is dropped", () => {
+  const disk = new CrashDisk();
+  const log = longLog(disk);
+  const [before, keep] = [firstIndexes(disk), { ...nothing, upTo: 150 }];
+  const sync = spyOn(disk, "syncFolder").mockImplementation(() => {
+    throw new KvraftError("IO_ERROR", "too many open files", { cause: { code: "EMFILE" } });
+  });
+  for (let round = 0; round < 3; round++) log.compact(keep);
+  expect(firstIndexes(disk)).toEqual(before.slice(1));
+  sync.mockRestore();
+  compactAll(log, keep);
+  expect(log.firstIndex).toBeGreaterThan(before[1]!);
+});
+
+test("a segment that has gone counts as damage when it is read", () => {
+  const disk = new CrashDisk();
+  const log = longLog(disk);
+  log.evict(199);
+  disk.remove(`${folder}/${disk.list(folder)[0]}`);
+  expect(errorOf(() => log.slice(1, 2, 0)).code).toBe("CORRUPTION");
+});
 
 test("one call drops the oldest segment, and returns whether another call would drop the next one", () => {
   const disk = new CrashDisk();

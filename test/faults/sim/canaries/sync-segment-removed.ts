@@ -5,17 +5,17 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/raftlog/log-writer.ts",
-      from: `      file.writeDurably(0, bytes, (error) => {
-        file.close();
-        if (this.#isClosed) return;
-        if (error === undefined) this.#publish(header, bytes.length, done);
-        else done(error, undefined);
-      });`,
-      to: `      file.write(0, bytes);
-      queueMicrotask(() => {
-        file.close();
-        if (!this.#isClosed) this.#publish(header, bytes.length, done);
-      });`,
+      from: `    file.writeDurably(0, bytes, (error) => {
+      file.close();
+      if (this.#isClosed) return;
+      if (error === undefined) this.#publish(header, bytes.length, done);
+      else done(error, undefined);
+    });`,
+      to: `    file.write(0, bytes);
+    queueMicrotask(() => {
+      file.close();
+      if (!this.#isClosed) this.#publish(header, bytes.length, done);
+    });`,
     },
   ],
   runsMax: 200,
