@@ -1,0 +1,180 @@
+import { afterEach, expect, test } from "bun:test";
+import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
+import { isReady } from "./scrape.ts";
+import { World } from "./world.ts";
+
+// Goal: each step of a rejoin waits for its condition, and no longer. Method: whole servers in virtual time; each test
+// withholds one condition.
+
+const settings = { rejoin: { perDay: 5 } };
+let world;
+
+afterEach(() => {
+  for (const machine of world.machines) machine.crash();
+});
+
+const said = ({ lines }, text) => lines.some((line) => line.includes(text));
+const says = (machine, text) => world.until(() => said(machine, text), text);
+const allReady = () => world.until(() => world.machines.every(isReady), "all are ready");
+const [setAside, replaces, learner] = ["Setting the files", "replaces the silent member", "is a learner"];
+
+/** Returns the followers. */
+async function formed(count, own = () => settings) {
+  world = new World(count, 1, { memtableBytes: 2000 });
+  const client = world.client();
+  for (const machine of world.machines) machine.start(own(machine));
+  await world.wait(client.allowFormation());
+  await allReady();
+  for (let at = 0; at < 10; at++) await world.wait(client.put(`key${at}`, "v".repeat(500)));
+  await world.wait(client.close());
+  await world.run(300);
+  return world.machines.filter((machine) => machine !== world.leader);
+}
+
+/** Lets a running server read bad bytes once. */
+async function retire(machine) {
+  machine.spoil = (_path, _number, block) => block.map((byte) => byte ^ 1);
+  machine.server.scrub();
+  await says(machine, "asks the cluster");
+  machine.spoil = undefined;
+}
+
+function wipe(machine, own = settings) {
+  machine.crash();
+  machine.disk = new CrashDisk();
+  machine.start(own);
+}
+
+const spoilManifest = ({ disk }) =>
+  disk.replace("data/store/MANIFEST", disk.read("data/store/MANIFEST").slice(0, -1));
+
+test("files that are set aside while a voter is away are not marked as spare", async () => {
+  const [damaged, away] = await formed(5);
+  await away.stop();
+  await retire(damaged);
+  await says(damaged, setAside);
+  expect(["identity", "spare"].map((name) => damaged.disk.exists(`data/set-aside/${name}`))).toEqual([
+    true,
+    false,
+  ]);
+});
+
+test("a second permit waits for the end of the first repair, even if a majority would remain", async () => {
+  const [first, second] = await formed(5);
+  await retire(first);
+  await says(first, setAside);
+  first.crash();
+  await retire(second);
+  await world.run(3000);
+  expect(said(second, setAside)).toBe(false);
+  first.start(settings);
+  await says(second, setAside);
+});
+
+test("a permit waits until a majority without the asker holds the log", async () => {
+  const [damaged, slow] = await formed(3);
+  slow.isDiskHung = true;
+  await retire(damaged);
+  await world.run(3000);
+  expect(said(damaged, setAside)).toBe(false);
+  slow.isDiskHung = false;
+  await says(damaged, setAside);
+});
+
+test("a permit that its holder does not use goes to the next member", async () => {
+  const [holder, next] = await formed(3);
+  next.isDiskHung = true;
+  await retire(holder);
+  await says(world.leader, "may set it aside");
+  holder.crash();
+  holder.start();
+  next.isDiskHung = false;
+  await allReady();
+  await retire(next);
+  await says(next, setAside);
+});
+
+test("a damaged copy gets no permit while its original answers", async () => {
+  const [original] = await formed(3);
+  const copy = world.add();
+  copy.disk = original.disk.copy();
+  spoilManifest(copy);
+  copy.start({
+    ...settings,
+    me: original.place,
+    servers: world.addresses.with(original.place, copy.address),
+  });
+  await says(copy, "asks the cluster");
+  await world.run(3000);
+  expect(said(copy, setAside)).toBe(false);
+  original.crash();
+  await says(copy, setAside);
+});
+
+test("a member that has found damage stays retired after a restart", async () => {
+  const [damaged, away] = await formed(3);
+  await away.stop();
+  await retire(damaged);
+  damaged.crash();
+  damaged.start(settings);
+  await world.run(2000);
+  expect(isReady(damaged)).toBe(false);
+  away.start(settings);
+  await says(damaged, setAside);
+});
+
+test("a learner replaces nobody before it has caught up", async () => {
+  const [machine] = await formed(3);
+  wipe(machine);
+  await says(machine, learner);
+  machine.isDiskHung = true;
+  await world.run(4000);
+  expect(said(world.leader, replaces)).toBe(false);
+  machine.isDiskHung = false;
+  await says(world.leader, replaces);
+});
+
+test("a learner that has caught up gives its predecessor two election timeouts to answer", async () => {
+  const [machine] = await formed(3);
+  wipe(machine);
+  await says(machine, learner);
+  await world.run(2 * world.timings.electionMaxMs - 100);
+  expect(said(world.leader, replaces)).toBe(false);
+  await says(world.leader, replaces);
+});
+
+test("the files of a damaged learner do not replace those of the voter before it", async () => {
+  const [machine] = await formed(3);
+  const identity = machine.disk.read("data/identity");
+  await retire(machine);
+  await says(machine, learner);
+  await world.run(300);
+  machine.crash();
+  spoilManifest(machine);
+  machine.start(settings);
+  await says(machine, setAside);
+  expect(machine.disk.read("data/set-aside/identity")).toEqual(identity);
+  await allReady();
+});
+
+test("the rejoins of yesterday do not count", async () => {
+  const own = { rejoin: { perDay: 1 } };
+  const [machine] = await formed(3, () => own);
+  for (let day = 0; day < 2; day++) {
+    for (const each of world.machines) each.skewMs = each.clock.skewMs = day * 25 * 3_600_000;
+    wipe(machine, own);
+    await world.until(() => !machine.isRunning || isReady(machine), "it has ended or is ready");
+    expect(machine.failure).toBeUndefined();
+  }
+});
+
+test("an empty server at another address takes the place of the member with its name", async () => {
+  const named = () => world.addresses.map((address, place) => ({ ...address, name: `db${place}` }));
+  const [lost] = await formed(3, () => ({ ...settings, servers: named() }));
+  const { nodeId } = lost.server.gateway.member;
+  lost.crash();
+  const moved = world.add();
+  const servers = named().with(lost.place, { ...moved.address, name: `db${lost.place}` });
+  moved.start({ ...settings, me: lost.place, servers });
+  await says(world.leader, `${replaces} ${nodeId}`);
+});
