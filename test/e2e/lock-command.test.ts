@@ -320,3 +320,12 @@ test.each([
   );
   expect(await ended).toEqual({ code: 0, stdout, stderr: "" });
 });
+
+test("the script of the npm package overwrites no variable of the caller", async () => {
+  const own = { root: "1", script: "2", bun: "3" };
+  const command = ["ops/package/kvraft", "lock", "package", "--", "printenv", ...Object.keys(own)];
+  const child = track(
+    Bun.spawn(command, { env: cleanEnvironment({ ...own, KVRAFT_ENDPOINTS: cluster.endpoints }) }),
+  );
+  expect(await child.stdout.text()).toBe("1\n2\n3\n");
+});
