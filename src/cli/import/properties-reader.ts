@@ -24,18 +24,20 @@ export async function* propertiesEntries(
       for (let at = text.length - 1; text[at] === "\\"; at--) goesOn = !goesOn;
       joined.add(goesOn ? text.slice(0, -1) : text);
       if (goesOn) continue;
-      yield entryOf(joined, line);
+      yield entryOf(joined, line, reading);
       joined = new LongText();
     }
-  if (joined.length > 0) yield entryOf(joined, line);
+  if (joined.length > 0) yield entryOf(joined, line, reading);
 }
 
-function entryOf(joined: LongText, line: number): Entry {
+function entryOf(joined: LongText, line: number, reading: Reading): Entry {
   const read = (): ImportedPut => {
     const text = joined.text();
     let end = 0;
     while (end < text.length && !"=: \t\f".includes(text[end]!)) end += text[end] === "\\" ? 2 : 1;
     const [key, value] = [text.slice(0, end), text.slice(end).replace(/^[ \t\f]*[=:]?[ \t\f]*/, "")];
+    if (/^(["']).*\1$/.test(value))
+      reading.warn(line, "the quotes are stored, as Java reads them; --format env removes them");
     return {
       type: "put",
       key: textBytes(unescaped(key), "key"),

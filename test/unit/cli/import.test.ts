@@ -260,6 +260,11 @@ test.each(["A=1", "A: 1", "key,value\nA,1", '{"A":1}'])(
   },
 );
 
+test("quotes around a property are data, and give a warning", async () => {
+  const err = expect.stringContaining("line 1: the quotes are stored");
+  expect(await imported('a="b"', "--format", "properties")).toMatchObject({ err, stored: { a: '"b"' } });
+});
+
 test("another encoding is read when it is named", async () => {
   const { stored } = await imported(
     Buffer.from("key;value\na;Möwe \x80\n", "latin1"),
