@@ -28,7 +28,7 @@ import { Overdue } from "./expiry/overdue.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import { headsLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
 import type { HistoryListener } from "./history/event-log.ts";
-import type { Event } from "./history/event-reader.ts";
+import { type Event, MissingEvents } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
 import type { KeyRecord } from "./key-record.ts";
 import {
@@ -528,7 +528,8 @@ export class StateMachine {
       return events.next().done !== true;
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
-      return false;
+      // A damaged file is no compaction. The read of the events will report it.
+      return !(error instanceof MissingEvents);
     } finally {
       events.return();
     }

@@ -123,7 +123,7 @@ async function startOn(machines: RoutedNetwork): Promise<{ report: Report; leade
     const dataDir = join(folder, `data${me}`);
     mkdirSync(dataDir);
     const path = join(folder, `server${me}`);
-    writeFileSync(`${path}.yml`, JSON.stringify({ me, servers, dataDir }));
+    writeFileSync(`${path}.yml`, JSON.stringify({ me, servers, dataDir, timings: { electionMax: "600ms" } }));
     return new ServerProcess(`${path}.yml`, `${path}.txt`, machines.on(me));
   });
   for (const server of processes) server.start();

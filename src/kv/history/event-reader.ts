@@ -61,6 +61,9 @@ export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & Ro
   return found && { ...found.place, ...readRowHead(new ByteReader(found.row)) };
 }
 
+/** The files could be read, but their rows lack the wanted events. */
+export class MissingEvents extends KvraftError {}
+
 /**
  * Yields all events from `place` up to the revision `to`, and closes `iterator`. Throws a KvraftError (CORRUPTION) if the
  * events have a gap, or end before the revision `to`.
@@ -88,7 +91,7 @@ export function* eventsFrom(
     if (wanted <= to) throw missing(wanted);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    throw new KvraftError("CORRUPTION", `Cannot read the events: ${error.message}; ${replaceNodeAdvice}`);
+    throw new MissingEvents("CORRUPTION", `Cannot read the events: ${error.message}; ${replaceNodeAdvice}`);
   } finally {
     iterator.close();
   }

@@ -101,6 +101,17 @@ const readers = [
   ["a count", ["heads"], () => gives(client.count(), 60)],
   ["a list of versions", ["rows"], () => gives(lengthOf(client.versions("key20")), 1)],
   ["a watch", ["rows"], () => gives(firstEvent(12), 12)],
+  [
+    "a watch from the oldest revision",
+    ["rows"],
+    async (leader) => {
+      const { spoil } = leader;
+      leader.spoil = undefined;
+      await world.wait(client.compact(30));
+      leader.spoil = spoil;
+      await gives(firstEvent(30), 30);
+    },
+  ],
   ["a rollback", ["rows"], () => world.wait(client.revisionBefore(world.clock.monotonicMs() - pausedAtMs))],
   ["a command", ["rows"], () => gives(client.compareAndSet("key20", valueFor("key20"), "new"), true)],
   ["the time of a version", ["rows"], ({ server }) => expect(server.gateway.wallTimeOf(30)).toBeUndefined()],

@@ -5,7 +5,7 @@ import { withSlowDisks } from "./draw-slow-disks.ts";
 import type { Incident } from "./plan.ts";
 import { Simulation } from "./simulation.ts";
 
-// Goal: a cluster with slow disks elects a leader within a few terms, and keeps it. Method: worlds with the default
+// Goal: a cluster with slow disks elects a leader within a few terms, and keeps it. Method: worlds with the short
 // timeouts and a single incident. The test looks at the leader ten times in each virtual second.
 
 const incidentAtMs = 20_000;
