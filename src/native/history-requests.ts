@@ -18,9 +18,11 @@ export function answerRevisionBefore(
   if (replyTo.method !== method.revisionBefore) return false;
   const ageMs = reader.varint();
   reader.end();
+  // After a downtime, the state has the wall time of the stop until the leader has corrected it.
+  const wallMs = time.prepare() ? time.preparedWallMs : time.wallMs;
   let revision: number | undefined;
   try {
-    revision = machine.revisionAtWallTime(time.wallMs - ageMs);
+    revision = machine.revisionAtWallTime(wallMs - ageMs);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
     replies.refuse(replyTo, driver.isRetired ? "ErrWrongLeader" : "ErrLevelDB", error.message);

@@ -17,6 +17,18 @@ test.each([1, 3])("the first write after a downtime of %d servers has its own ti
   await world.stop();
 });
 
+test("a leader that has just started counts an age from the present, and not from the time of its stop", async () => {
+  const world = new World(1);
+  world.start();
+  const good = await world.wait(world.client().put("a", "good"));
+  await world.stop();
+  world.machines[0].skewMs = 15_000;
+  world.start();
+  await world.until(() => world.leader !== undefined, "a leader");
+  expect(await world.wait(world.client().revisionBefore(8_000))).toBe(good);
+  await world.stop();
+});
+
 test.each([
   [5, 15_000, 1],
   [6, 15_000, 2],
