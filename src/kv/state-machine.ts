@@ -353,11 +353,6 @@ export class StateMachine {
     return new Deadline(this.#state, { lastSerial, isWhole: this.areLeasesWhole }, leaseMs);
   }
 
-  /** The index of the entry whose command has paused; undefined between two commands. */
-  get pausedIndex(): number | undefined {
-    return (this.#running ?? this.#unbegun)?.index;
-  }
-
   get sessionCount(): number {
     return this.#sessions.size;
   }

@@ -42,6 +42,8 @@ export class DriverMeter {
    * progress. Normally 0.
    */
   storeHeldUpMs = 0;
+  /** When the command that is being applied has paused first (monotonic clock, in ms). Infinity between two commands. */
+  commandBeganMs = Number.POSITIVE_INFINITY;
   readonly logSync = new Histogram();
   /** Commit latency on the leader: the time from the start of a log write until its entries are committed. */
   readonly commit = new Histogram();
@@ -110,6 +112,14 @@ export class DriverMeter {
       write.committedMs = nowMs;
       this.commit.add(nowMs - write.beganMs);
     }
+  }
+
+  commandPaused(): void {
+    this.commandBeganMs = Math.min(this.commandBeganMs, this.#applyBeganMs);
+  }
+
+  commandEnded(): void {
+    this.commandBeganMs = Number.POSITIVE_INFINITY;
   }
 
   /** When `applyBegins` was last called (monotonic clock, in ms). */

@@ -315,6 +315,7 @@ export class Driver {
       this.#taken = [];
       this.#next = 0;
       this.#isUnfinished = false;
+      this.meter.commandEnded();
       this.#isInstalling = false;
       this.#appliedIndex = index;
       this.#appliedTerm = term;
@@ -351,6 +352,7 @@ export class Driver {
    */
   retire(): void {
     this.#isRetired = true;
+    this.meter.commandEnded();
   }
 
   get isRetired(): boolean {
@@ -615,6 +617,8 @@ export class Driver {
     if (kind === "command") {
       result = this.#isUnfinished ? machine.continueCommand() : machine.applyCommand(index, data);
       this.#isUnfinished = result === undefined;
+      if (this.#isUnfinished) this.meter.commandPaused();
+      else this.meter.commandEnded();
       if (result === undefined) return false;
     } else if (kind === "config") machine.applyConfiguration(index, data);
     else machine.applyNoop(index);

@@ -1,11 +1,14 @@
+import { defaultTimeoutMs } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { DriverMeter } from "../../replica/driver-meter.ts";
 
-export const stallParts = ["loop", "log", "store"] as const;
+export const stallParts = ["loop", "log", "store", "apply"] as const;
 export type StallPart = (typeof stallParts)[number];
 
 /** The event loop, the log or the store is reported as stalled after this many ms without progress. */
 const stallMsMin = 1_000;
+/** A large deletion takes seconds, on all members at once. It counts as a stall when the requests behind it time out. */
+const commandMsMin = defaultTimeoutMs;
 /**
  * After a stall of the event loop has ended, health probes still report it for this many ms. Otherwise no probe would see
  * the stall, because the server cannot answer during it.
@@ -14,23 +17,23 @@ const loopStallShownMs = 3_000;
 
 export interface StallDetectorOptions {
   readonly clock: Clock;
-  readonly meter: Pick<DriverMeter, "writeBeganMs" | "storeHeldUpMs">;
+  readonly meter: Pick<DriverMeter, "writeBeganMs" | "storeHeldUpMs" | "commandBeganMs">;
   readonly dataDir: string;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
 
 /**
- * Detects when the event loop, the Raft log or the store makes no progress. This class only reports such stalls. The Raft
+ * Detects when the event loop, the Raft log, the store or a command is held up. This class only reports that. The Raft
  * core decides separately whether a stalled leader steps down (raft/stalls.ts and `Raft.overslept`).
  */
 export class StallDetector {
   /**
-   * How long the event loop, the log and the store have each been stalled, in ms, as of the last `check`. 0 for no stall.
+   * How long each part has been stalled, in ms, as of the last `check`. 0 for no stall.
    */
-  readonly stalledMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
-  readonly counts: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
-  /** The total time, in ms, that the event loop, the log and the store have each spent in stalls (without progress). */
-  readonly sumsMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
+  readonly stalledMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0, apply: 0 };
+  readonly counts: Record<StallPart, number> = { loop: 0, log: 0, store: 0, apply: 0 };
+  /** The total time, in ms, that each part has spent in stalls (without progress). */
+  readonly sumsMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0, apply: 0 };
   readonly #options: StallDetectorOptions;
   #checkedMs: number;
   /** When the last stall of the event loop ended. */
@@ -62,6 +65,7 @@ export class StallDetector {
       this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
     this.#update("log", nowMs - sinceMs);
     this.#update("store", meter.storeHeldUpMs);
+    this.#update("apply", nowMs - meter.commandBeganMs);
   }
 
   /** Returns a message that describes the current stall of `part`, or "" if it is not stalled. */
@@ -70,22 +74,28 @@ export class StallDetector {
     if (ms === 0) return "";
     if (part === "loop") return `The event loop stood still for ${ms} ms`;
     if (part === "log") return `A write of the log has not finished for ${ms} ms`;
+    if (part === "apply") return `One command has been running for ${ms} ms, and all later ones wait for it`;
     return `The store has done nothing for ${ms} ms, and committed entries wait for it`;
   }
 
   #update(part: StallPart, measuredMs: number): void {
     const { log, dataDir } = this.#options;
     const beforeMs = this.stalledMs[part];
-    const ms = measuredMs >= stallMsMin ? Math.round(measuredMs) : 0;
+    const ms = measuredMs >= (part === "apply" ? commandMsMin : stallMsMin) ? Math.round(measuredMs) : 0;
     this.stalledMs[part] = ms;
     this.sumsMs[part] += Math.max(0, ms - beforeMs);
-    if (beforeMs > 0 && ms === 0) log("info", `The ${part} works again after ${beforeMs} ms`);
+    if (beforeMs > 0 && ms === 0)
+      log("info", `The ${part === "apply" ? "state machine" : part} works again after ${beforeMs} ms`);
     if (beforeMs > 0 || ms === 0) return;
     this.counts[part]++;
-    const advice =
-      part === "loop"
-        ? "check whether the machine is overloaded, swaps or was suspended"
-        : `check the disk of "${dataDir}". If there are other voters, this node does not lead until the ${part} works again`;
-    log("warn", `${this.problemOf(part)}: ${advice}`);
+    const disk = `check the disk of "${dataDir}"`;
+    const ofDisk = `${disk}. If there are other voters, this node does not lead until the ${part} works again`;
+    const advice = {
+      loop: "check whether the machine is overloaded, swaps or was suspended",
+      log: ofDisk,
+      store: ofDisk,
+      apply: `a restart would only repeat it; divide large transactions and deletions, and ${disk}`,
+    };
+    log("warn", `${this.problemOf(part)}: ${advice[part]}`);
   }
 }

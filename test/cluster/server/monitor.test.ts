@@ -1,4 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
+import { TransactionExecution } from "../../../src/kv/commands/transaction.ts";
+import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { failing, isReady, metric, sumOf } from "./scrape.ts";
 import { World } from "./world.ts";
@@ -142,6 +144,34 @@ test("a stalled log shows in metrics, checks, log and status, and ends the leade
   await world.until(() => isReady(leader), "it is ready again");
   expect(metric(leader, 'stalls_total{part="log"}')).toBe(1);
   expect(await problems()).toEqual([]);
+});
+
+test("a member that cannot finish a command is not ready, also as the leader, and stays live", async () => {
+  const { world, leader, client } = await cluster(1);
+  const { applyCommand } = StateMachine.prototype;
+  const endMs = world.clock.monotonicMs() + 6_000;
+  // The command gets on, a step in each millisecond, so the store does not count as stalled.
+  let waits;
+  using _apply = spyOn(StateMachine.prototype, "applyCommand").mockImplementation(function (index, data) {
+    waits = this.waits;
+    return applyCommand.call(this, index, data);
+  });
+  const { step } = TransactionExecution.prototype;
+  using _step = spyOn(TransactionExecution.prototype, "step").mockImplementation(function () {
+    if (world.clock.monotonicMs() >= endMs) return step.call(this);
+    waits.isWaiting = true;
+    world.clock.after(1, () => Object.assign(waits, { isWaiting: false, count: waits.count + 1 }).resume());
+    return false;
+  });
+  client.increment("n").catch(() => {});
+  await world.run(4_500);
+  expect(failing(leader)).toEqual({});
+  await world.run(1_000);
+  const text = /One command has been running for 5\d\d\d ms/;
+  expect([failing(leader), failing(leader, "live")]).toEqual([{ apply: expect.stringMatching(text) }, {}]);
+  expect(leader.warnings.filter((line) => text.test(line))).toHaveLength(1);
+  await world.until(() => isReady(leader), "it is ready again");
+  expect(metric(leader, 'stalls_total{part="apply"}')).toBe(1);
 });
 
 test("a node is not live after its log has stalled for a minute", async () => {
