@@ -1,9 +1,12 @@
 import { expect, spyOn, test } from "bun:test";
 import { operations } from "../../../src/client/kv-client.ts";
 import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
+import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteReader } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { isStale } from "../../../src/rpc/request.ts";
 import { commandOf } from "../../unit/kv/timed-replica.ts";
 import { World } from "../server/world.ts";
 import { RawClient } from "../service/raw-client.ts";
@@ -121,4 +124,27 @@ test.each(["clear", "expiry"])(
       Array(3).fill([running[0].hash, 0]),
     );
   },
+);
+
+test(
+  "a lease is not read while a large deletion has taken a part of its keys",
+  onStage(async ({ world, client, sleep }) => {
+    const lease = await client.leases.grant({ ttlMs: 600_000 });
+    await client.batch(
+      Array.from({ length: 9_000 }, (_, at) => ({ type: "put", key: `k${at}`, value: "", lease })),
+    );
+    const { continueCommand } = StateMachine.prototype;
+    let slices = 0;
+    using _ = spyOn(StateMachine.prototype, "continueCommand").mockImplementation(function () {
+      if (!this.isWriting || ++slices !== 10) return continueCommand.call(this);
+      this.waits.isWaiting = true;
+      world.clock.after(100, () => (this.waits.isWaiting = false));
+    });
+    const raw = new RawClient(world, world.leader);
+    raw.propose(commandOf([{ type: "clear", range: rangeOfPrefix(toUtf8("k")), returnsPrevious: false }]));
+    while (slices < 10) await sleep(1);
+    const reply = raw.range(leasesRead(), isStale);
+    while (reply.status === undefined) await sleep(1);
+    expect(decodeLeasePage(new ByteReader(reply.payload)).leases).toMatchObject([{ keyCount: 0 }]);
+  }),
 );

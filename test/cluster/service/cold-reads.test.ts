@@ -1,5 +1,10 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { operations } from "../../../src/client/kv-client.ts";
 import { defaultHistory } from "../../../src/config/config.ts";
+import { Store } from "../../../src/leveldb/store.ts";
+import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { ColdRead } from "../../../src/lib/cold-read.ts";
+import { ownSource } from "../../../src/service/caller.ts";
 import { metric } from "../server/scrape.ts";
 import { World } from "../server/world.ts";
 
@@ -8,8 +13,11 @@ import { World } from "../server/world.ts";
 
 const textOf = (at) => `${at}`.repeat(3000).slice(0, 3000);
 
-async function started() {
-  const world = new World(3);
+const names = Array.from({ length: 20 }, (_, at) => `cold/${at}`).sort();
+const namesOf = (records) => records.map((record) => record?.keyText);
+
+async function started(limits) {
+  const world = new World(3, 1, limits);
   world.start();
   const client = world.client(60_000);
   for (let at = 0; at < 20; at++) await world.wait(client.put(`cold/${at}`, textOf(at)));
@@ -41,6 +49,17 @@ test.each([
   ["get", (client) => client.get("cold/7"), textOf(7)],
   ["count", (client) => client.count({ prefix: "cold/" }), 20],
   ["scan", async (client) => (await Array.fromAsync(client.scan({ prefix: "cold/" }))).length, 20],
+  [
+    "reverse scan",
+    (client) => client.scan({ prefix: "cold/", reverse: true }).toArray().then(namesOf),
+    names.toReversed(),
+  ],
+  ["list of keys", (client) => client.getMany(names).then(namesOf), names],
+  [
+    "transaction that only reads",
+    async (client) => (await client.transaction().then(operations.count({ prefix: "cold/" }))).results,
+    [20],
+  ],
   ["watch", (client) => firstEvents(client.watch({ prefix: "cold/", from: 2 }), 20), Array(20).fill(3000)],
 ])("a cold %s waits alone", async (_, ask, wanted) => {
   const { world, client, fetches, withDisks } = await started();
@@ -112,5 +131,36 @@ test("over the quota, a sweep that waits for the disk gives the space of deleted
   await world.until(() => metric(machine, "quota_exceeded") === 0, "the space returns", 60_000);
   expect(fetchCount).toBeGreaterThan(fetchesOfDeletes);
   await world.wait(client.put("new", "v"));
+  await world.stop();
+});
+
+test("a cold read counts as a request and as memory while it waits, and no longer", async () => {
+  const { world, fetches, withDisks } = await started({ requestsInFlight: 4 });
+  let heldBytes = 0;
+  const requester = {
+    source: { ...ownSource, hold: (bytes) => (heldBytes += bytes) },
+    timeoutMs: 100,
+    isGone: false,
+  };
+  for (const name of [11, 14, 17, 2, 5].map((at) => `cold/${at}`)) {
+    const read = world.leader.server.gateway.member.db.get(requester, toUtf8(name));
+    await world.until(() => fetches.length > 0, "the read is cold", 50);
+    expect(heldBytes).toBeGreaterThan(0);
+    await withDisks(read);
+    expect(heldBytes).toBe(0);
+  }
+  await world.stop();
+});
+
+test("a read and a command end although their fetched bytes are always gone again", async () => {
+  const { world } = await started();
+  const client = world.client(1_000);
+  using _ = spyOn(Store.prototype, "atOnce").mockImplementation(() => {
+    const cold = new ColdRead();
+    world.clock.after(1, () => cold.fetched());
+    return cold;
+  });
+  expect(await world.wait(client.get("cold/7"))).toBe(textOf(7));
+  expect(await world.wait(client.delete("cold/7"))).toBe(true);
   await world.stop();
 });

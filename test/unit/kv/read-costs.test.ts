@@ -185,3 +185,17 @@ test("paging with an exact count on each page visits each row a few times, also 
   expect([found, again < 500]).toEqual([total, true]);
   replica.db.close();
 });
+
+test("remembered counts and gaps do not survive the install of another state", () => {
+  const [replica, other] = [new TimedReplica(5), new TimedReplica(5)];
+  for (const each of [replica, other]) {
+    runForAll(each, 0, 1000, put);
+    runForAll(each, 0, 500, remove);
+  }
+  const counts = () => ["count", "keys"].map((reads) => read(replica, { reads }).count);
+  expect(counts()).toEqual([500, 500]);
+  other.run(put(nameOf(250)));
+  other.flush();
+  replica.takeStateOf(other);
+  expect(counts()).toEqual([501, 501]);
+});

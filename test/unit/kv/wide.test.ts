@@ -4,10 +4,11 @@ import { nobody, writeHead } from "../../../src/kv/command-head.ts";
 import { wideLevel } from "../../../src/kv/feature-level.ts";
 import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { queryOf } from "../../../src/kv/query.ts";
+import { decodePage } from "../../../src/kv/range-read.ts";
 import { wideLeaseKeysMax } from "../../../src/kv/state-limits.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
-import { ByteReader } from "../../../src/lib/codec.ts";
+import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import {
   bytesOf,
   commandOf,
@@ -57,6 +58,15 @@ for (const [name, commandFor] of Object.entries(largeCommands))
       result = machine.continueCommand()
     ) {
       writingSlices += Number(machine.isWriting);
+      const page = new ByteWriter();
+      const first = { reads: "keys", isReverse: false, revision: 0, limit: 1, bytesMax: 0, keys: range };
+      machine.writePage(page, first, { bytesMax: 100, hasTime: () => true });
+      expect(decodePage(new ByteReader(page.view()), "keys")).toMatchObject({
+        revision,
+        rows: [{ key: toUtf8("k100000") }],
+      });
+      expect(machine.getRecord(toUtf8("k100070"))).toMatchObject({ lease });
+      expect(machine.countKeys(range.start, 5)).toEqual({ count: 5, next: toUtf8("k100005") });
       expect([
         machine.revision,
         fromUtf8(machine.get(toUtf8("k100070"))),
@@ -118,6 +128,12 @@ for (const [name, commandFor] of Object.entries(largeCommands))
     const command = commandFor();
     writeHead(command, other.nowMs + (["clear", "revoke"].includes(name) ? 0 : 1_000), nobody);
     const { machine } = replica;
+    const heard = [];
+    machine.listen({
+      changed: () => heard.push("changed"),
+      compacting() {},
+      replaced: (old) => heard.push(old),
+    });
     machine.applyCommand(replica.applied + 1, command);
     while (!machine.isWriting) machine.continueCommand();
     for (let slice = 0; slice < 10; slice++) expect(machine.continueCommand()).toBeUndefined();
@@ -132,4 +148,5 @@ for (const [name, commandFor] of Object.entries(largeCommands))
       each.eventsAfter(each.machine.revision - 2),
     ];
     expect(stateOf(replica)).toEqual(stateOf(other));
+    expect(heard).toEqual([2, "changed"]);
   });

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { encodeCommand } from "../../../src/kv/command.ts";
+import { encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { Operation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -136,4 +136,45 @@ test("a node that stops during a long transaction stores the state before it, an
   again.run(1_000);
   expect(again.machine.get(toUtf8("k0"))).toBeUndefined();
   expect(again.machine.get(toUtf8("after"))).toBeDefined();
+});
+
+/** A single node that deletes 9,000 keys in one revision. It calls `meanwhile` once, when it has written a part of that. */
+function benchWithLargeDeletion(meanwhile: (bench: Bench) => void): Bench {
+  const bench = new Bench(1, undefined, 16 << 20);
+  bench.lead();
+  bench.run(5);
+  for (const command of [featureLevelCommand(5), manyPuts(9_000)]) bench.driver.start(command);
+  bench.run(20);
+  bench.clock.costMs = 4;
+  let turns = 0;
+  bench.turnEnded = () => {
+    if (bench.machine.isWriting && ++turns === 3) meanwhile(bench);
+  };
+  bench.driver.start(
+    transaction({ type: "clear", range: { start: emptyBytes, end: undefined }, returnsPrevious: false }),
+  );
+  bench.run(1_000);
+  expect(turns).toBeGreaterThanOrEqual(3);
+  return bench;
+}
+
+test("a stop during a large deletion flushes no part of it, and the next start applies all of it", () => {
+  const bench = benchWithLargeDeletion(({ driver }) => driver.stop());
+  bench.driver.flushStore();
+  expect(bench.store.applied.index).toBe(0);
+  const again = new Bench(1, bench.disk.kill(), 16 << 20);
+  again.run(1_000);
+  expect([again.machine.revision, [...again.machine.eventsFrom(3)].length]).toEqual([3, 9_000]);
+});
+
+test("a flush that becomes due during a large deletion comes after it", () => {
+  const { store, driver, machine } = benchWithLargeDeletion((bench) => bench.driver.sealUpTo(1));
+  expect([machine.revision, store.applied]).toEqual([3, driver.applied]);
+});
+
+test("a large deletion ends under full back-pressure, which only the flush after it can lower", () => {
+  const { machine } = benchWithLargeDeletion(({ store }) =>
+    Object.defineProperty(store, "pressure", { value: 1 }),
+  );
+  expect(machine.revision).toBe(3);
 });
