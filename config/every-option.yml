@@ -87,9 +87,10 @@ servers:
 # - listen: 127.0.0.1:2379
 # - advertise: https://db1:2379   the URL in the list of members; by default this server's ip with the port above
 # - progressInterval: 10m         for watches that ask for notices of progress
-# - requestBytes: 1536KiB         the largest write
+# - requestBytes: 1536KiB         the largest write; limits.valueBytes grows with it, unless that is set
 # - transactionOperations: 128
 # - connections: 4096
+# - tokenTtl: 1h                  a token ends so long after its last use
 # etcd: {}
 
 # Backups that the cluster makes by itself (docs/backup.md). Give all servers the same. By default there are none. Its keys:

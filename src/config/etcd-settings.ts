@@ -14,9 +14,12 @@ export interface EtcdSettings {
   readonly requestBytes: number;
   readonly transactionOperations: number;
   readonly connections: number;
+  /** A token of this port ends so long after its last use. */
+  readonly tokenTtlMs?: number;
 }
 
 const mebibyte = 1024 * 1024;
+export const defaultTokenTtlMs = 3_600_000;
 
 export const defaultEtcd: Omit<EtcdSettings, "listen"> = {
   progressIntervalMs: 600_000,
@@ -35,6 +38,7 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     "requestBytes",
     "transactionOperations",
     "connections",
+    "tokenTtl",
   ];
   from.allowOnly(keys, { port: "listen" });
   const listen = readListen(from, "listen", "127.0.0.1:2379");
@@ -72,6 +76,7 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     { min: httpConnectionsMin, max: 65_536 },
     defaultEtcd.connections,
   );
+  const tokenTtlMs = readDuration(from, "tokenTtl", { min: 1000, max: 86_400_000 }, defaultTokenTtlMs);
   if (listen === undefined || progressIntervalMs === undefined || requestBytes === undefined)
     return undefined;
   if (transactionOperations === undefined || connections === undefined) return undefined;
@@ -82,6 +87,7 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     requestBytes,
     transactionOperations,
     connections,
+    ...(from.has("tokenTtl") && tokenTtlMs !== undefined && { tokenTtlMs }),
   };
 }
 

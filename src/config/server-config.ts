@@ -67,7 +67,7 @@ export function parseServerConfig(
   const auditLog = readPath(file, "auditLog", "none");
   const backup = readBackup(file);
   const timings = readTimings(file.mapping("timings"));
-  const limits = readLimits(file.mapping("limits"));
+  const limits = readLimits(file.mapping("limits"), etcd?.requestBytes ?? 0);
   const history = readHistory(file.mapping("history"));
   const logLevel = readWord<LogLevel>(file, "logLevel", ["error", "warn", "info", "debug"], defaultLogLevel, {
     warning: "warn",
@@ -252,7 +252,8 @@ function readHistory(from: Mapping): History | undefined {
   return readBoolean(from, "automatic", true) === false ? { ...history, automatic: false } : history;
 }
 
-function readLimits(from: Mapping): Limits | undefined {
+/** Unless `valueBytes` is given, it grows with `requestBytes` of the etcd port, as far as the other limits hold a put. */
+function readLimits(from: Mapping, requestBytes: number): Limits | undefined {
   from.allowOnly(Object.keys(defaultLimits));
   const size = (key: keyof Limits) => readSize(from, key, sizeRanges[key]!, defaultLimits[key]);
   const limits = {
@@ -286,8 +287,11 @@ function readLimits(from: Mapping): Limits | undefined {
     quotaBytes: size("quotaBytes"),
   };
   if (!isComplete<Limits>(limits)) return undefined;
+  const holders = ["clientOutputBytes", "clientBytes", "segmentBytes", "uncommittedBytes"] as const;
+  const room = Math.min(...holders.map((key) => limits[key])) - limits.keyBytes - putOverheadBytes;
+  const valueBytes = Math.max(limits.valueBytes, from.has("valueBytes") ? 0 : Math.min(requestBytes, room));
   const least = limits.keyBytes + limits.valueBytes + putOverheadBytes;
-  for (const key of ["clientOutputBytes", "clientBytes", "segmentBytes", "uncommittedBytes"] as const) {
+  for (const key of holders) {
     if (limits[key] >= least) continue;
     const line = from.has(key) ? from.lineOf(key) : from.lineOf("valueBytes");
     const found = formatSize(limits[key]) + (from.has(key) ? "" : " (the default)");
@@ -306,7 +310,7 @@ function readLimits(from: Mapping): Limits | undefined {
       wanted,
     );
   }
-  return limits;
+  return { ...limits, valueBytes };
 }
 
 function warningsOf(config: ServerConfig, file: Mapping): string[] {

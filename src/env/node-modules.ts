@@ -17,3 +17,4 @@ export const nodeOs = atFirstUse<typeof import("node:os")>("node:os");
 export const nodePath = atFirstUse<typeof import("node:path")>("node:path");
 export const nodeTls = atFirstUse<typeof import("node:tls")>("node:tls");
 export const nodeUtil = atFirstUse<typeof import("node:util")>("node:util");
+export const nodeZlib = atFirstUse<typeof import("node:zlib")>("node:zlib");

@@ -6,14 +6,8 @@ import type { KeyValues } from "../service/key-values.ts";
 import type { RequestKind } from "../service/request-meter.ts";
 import type { EtcdHost } from "./etcd-host.ts";
 import type { Client } from "./logins.ts";
+import type { OutputBudget } from "./output-budget.ts";
 import type { Draft, Message, MessageName } from "./wire/messages.ts";
-
-/** Some items of a response's list, encoded already. So a large response is built over many turns of the event loop. */
-export interface Part {
-  /** Protobuf, or the JSON text of each field. */
-  readonly content: Bytes | Readonly<Record<string, string>>;
-  readonly bytes: number;
-}
 
 /** One call of a client, by gRPC or through the JSON gateway. `Output` names the message of its responses. */
 export interface Call<Output extends MessageName = MessageName> extends Requester {
@@ -22,25 +16,29 @@ export interface Call<Output extends MessageName = MessageName> extends Requeste
   readonly client: Client;
   readonly clock: Clock;
   readonly settings: EtcdSettings;
+  readonly budget: OutputBudget;
   /** The size of the encoded request. */
   readonly requestBytes: number;
-  /** Calls with the same format can share a `Part`. */
-  readonly format: "protobuf" | "json";
   header(revision: number): Draft<"ResponseHeader">;
-  /** The part counts as memory of the connection once it is kept or sent. */
-  encode(draft: Draft<Output>): Part;
-  /** Keeps a part for the next response. Throws an EtcdError if that response grows beyond what a connection may hold. */
-  keep(part: Part): void;
-  /** Sends one response of a stream, after the kept parts. */
-  send(draft: Draft<Output>): void;
+  /** Encodes a part of a response. Parts that follow each other are one message, whose list has the items of all. */
+  encode(draft: Draft<Output>): Bytes;
+  /** Sends one response. The parts hold the items of its list. */
+  send(draft: Draft<Output>, parts?: readonly Bytes[]): void;
+  /** Begins a response of this size, whose parts follow by `write`. */
+  begin(bytes: number): void;
+  /** A pooled part goes back to its pool when it is sent. */
+  write(part: Bytes): void;
   /** Resolves when the client has read enough for the next response. Rejects when the call has ended. */
   room(): Promise<void>;
-  /** Resolves in a later turn of the event loop. Rejects when the call has ended. */
-  pause(): Promise<void>;
+  /** Resolves after that time, or in a later turn of the event loop. Rejects when the call has ended. */
+  pause(ms?: number): Promise<void>;
   /** Ends the call with an error of any kind. */
   fail(error: unknown): void;
-  /** Runs `cleanup` when the call ends, for whatever reason. Returns a function that takes this back. */
-  atEnd(cleanup: () => void): () => void;
+  /**
+   * Runs `cleanup` when the call ends, for whatever reason. The client learns of a failure only after the promise of a
+   * cleanup has resolved. Returns a function that takes this back.
+   */
+  atEnd(cleanup: () => void | Promise<void>): () => void;
 }
 
 /** Takes the requests of a stream. The next request waits until the promise of the last one has resolved. */
@@ -61,10 +59,13 @@ interface Described<Input, Output> {
   readonly kind?: RequestKind;
   /** Whether a member also answers it below feature level 5, and ignores the caller's token. */
   readonly isPublic?: boolean;
+  /** Whether its single answer may take any time, as that of a lock does. */
+  readonly mayWait?: boolean;
 }
 
 type Handler<Input extends MessageName, Output extends MessageName> =
-  | { answer(call: Call<Output>, request: Message<Input>): Promise<Draft<Output>> }
+  /** Resolves with the response, or with undefined after sending it. */
+  | { answer(call: Call<Output>, request: Message<Input>): Promise<Draft<Output> | undefined> }
   /** Sends any number of responses. */
   | { stream(call: Call<Output>, request: Message<Input>): Promise<void> }
   /** Takes any number of requests, too. */
@@ -77,4 +78,9 @@ export function method<Input extends MessageName, Output extends MessageName>(
   described: Described<Input, Output> & Handler<Input, Output>,
 ): Method {
   return described as Method;
+}
+
+/** Whether calls of the method stay open as long as their client wants. */
+export function isLongLived(method: Method): boolean {
+  return !("answer" in method) || method.mayWait === true;
 }

@@ -4,60 +4,75 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
 import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
-import type { Method } from "./call.ts";
+import { isLongLived, type Method } from "./call.ts";
 import { code, type EtcdError, errors, ownError } from "./errors.ts";
 import type { EtcdHost } from "./etcd-host.ts";
 import { CallLogins } from "./logins.ts";
-import { type CallOwner, type Carrier, RunningCall } from "./running-call.ts";
+import { OutputBudget } from "./output-budget.ts";
+import { Readiness } from "./readiness.ts";
+import { RunningCall, type Transport } from "./running-call.ts";
 
-/** Calls that need a leader end when the member has known none for this many election timeouts. */
-const leaderlessTimeouts = 3;
+/** Open streams that ask for a leader end when the member has had none for this many election timeouts. */
+const leaderlessTimeouts = 2;
 const levelMsMax = 5_000;
 
 /**
  * Begins the calls of all connections. Ends those that need a leader when there is none, and all when their node is gone.
  */
-export class Calls implements CallOwner {
+export class Calls {
   readonly host: EtcdHost;
+  readonly budget: OutputBudget;
+  readonly readiness: Readiness;
   ids = { clusterId: 0n, memberId: 0n };
   /** The node of `ids`. A rejoin gives the server another one. */
   #nodeId = "";
   readonly #logins: CallLogins;
   readonly #bugs: RateLimitedLog;
   readonly #open = new Set<RunningCall>();
-  readonly #needLeader = new Set<RunningCall>();
-  #leaderless = 0;
+  #isStopping = false;
   #timer: Timer | undefined;
 
   constructor(host: EtcdHost) {
     this.host = host;
-    this.#logins = new CallLogins(host.gateway);
+    this.#logins = new CallLogins(host);
+    this.budget = new OutputBudget(host.env.clock, host.limits);
+    this.readiness = new Readiness(host);
     this.#bugs = new RateLimitedLog(host.env.clock, (line) => host.log("error", line));
     host.gateway.atChange(() => {
       for (const call of this.#open) call.fail(errors.stopped);
     });
   }
 
-  /** Returns undefined if the call is refused. The carrier has the error then. */
-  begin(method: Method, carrier: Carrier): RunningCall | undefined {
+  get count(): number {
+    return this.#open.size;
+  }
+
+  /** Returns undefined if the call is refused. The transport has the error then. */
+  begin(method: Method, transport: Transport): RunningCall | undefined {
     const { member } = this.host.gateway;
-    if (member === undefined || (carrier.needsLeader && !member.db.knowsLeader))
-      return this.#refuse(carrier, errors.noLeader);
+    const { needsLeader } = transport.metadata;
+    if (member === undefined || (this.#isStopping && isLongLived(method)))
+      return this.#refuse(transport, errors.stopped);
+    if (needsLeader && this.#isLeaderless(1)) return this.#refuse(transport, errors.noLeader);
     if (this.#nodeId !== member.nodeId) {
       this.#nodeId = member.nodeId;
       this.ids = { clusterId: BigInt(`0x${member.clusterId}`), memberId: BigInt(`0x${member.nodeId}`) };
     }
-    const call = new RunningCall(this, member.db, method, carrier);
+    const call = new RunningCall(this, member.db, method, transport);
     this.#open.add(call);
-    if (!carrier.needsLeader || ("answer" in method && method.kind !== undefined)) return call;
-    this.#needLeader.add(call);
-    this.#timer ??= this.#checkLater();
+    if (needsLeader && isLongLived(method)) this.#timer ??= this.#checkLater();
     return call;
   }
 
   loginOf(
     method: Method,
-    { db, carrier: { token, client } }: RunningCall,
+    {
+      db,
+      client,
+      transport: {
+        metadata: { token },
+      },
+    }: RunningCall,
   ): Login | undefined | Promise<Login | undefined> {
     if (method.isPublic === true) return undefined;
     if (db.featureLevel >= wideLevel) return this.#logins.loginOf(token, client);
@@ -71,11 +86,15 @@ export class Calls implements CallOwner {
 
   ended(call: RunningCall, status: number): void {
     this.#open.delete(call);
-    if (call.carrier.needsLeader) this.#needLeader.delete(call);
     this.host.monitor.portAnswered("etcd", status);
   }
 
+  /** Ends the long-lived calls so that their clients resume them elsewhere. The others go on. */
   stop(): void {
+    this.#isStopping = true;
+    this.readiness.stop();
+    this.budget.stop();
+    for (const call of this.#open) if (isLongLived(call.method)) call.fail(errors.stopped);
     this.#timer?.cancel();
   }
 
@@ -87,18 +106,30 @@ export class Calls implements CallOwner {
     throw ownError(code.unavailable, `${text}; upgrade all members, and check the setting levelMax`);
   }
 
-  #refuse(carrier: Carrier, error: EtcdError): undefined {
+  #refuse(transport: Transport, error: EtcdError): undefined {
     this.host.monitor.portAnswered("etcd", error.code);
-    carrier.end(error);
+    transport.end(error);
+  }
+
+  /**
+   * A member forgets a crashed leader at once, where etcd believes in it for an election timeout. So the time counts from
+   * the last contact, and a watch that is resumed during the election is not refused.
+   */
+  #isLeaderless(timeouts: number): boolean {
+    const { gateway, timings } = this.host;
+    return (
+      gateway.member?.db.knowsLeader !== true &&
+      (gateway.ageMs ?? Infinity) >= timeouts * timings.electionMaxMs
+    );
   }
 
   #checkLater(): Timer {
-    const { env, timings, gateway } = this.host;
+    const { env, timings } = this.host;
     return env.clock.after(timings.electionMaxMs, () => {
-      this.#leaderless = gateway.member?.db.knowsLeader === true ? 0 : this.#leaderless + 1;
-      if (this.#leaderless >= leaderlessTimeouts)
-        for (const call of this.#needLeader) call.fail(errors.noLeader);
-      this.#timer = this.#needLeader.size === 0 ? undefined : this.#checkLater();
+      if (this.#isLeaderless(leaderlessTimeouts))
+        for (const call of this.#open)
+          if (call.transport.metadata.needsLeader && isLongLived(call.method)) call.fail(errors.noLeader);
+      this.#timer = this.#open.size === 0 ? undefined : this.#checkLater();
     });
   }
 }

@@ -7,6 +7,7 @@ import {
   scannedKeysMax,
   wideLeaseKeysMax,
 } from "../kv/state-limits.ts";
+import { TooManyToSort } from "../service/query-reader.ts";
 import { ServiceError } from "../service/service-error.ts";
 
 /** The status codes of gRPC. */
@@ -15,6 +16,7 @@ export const code = {
   canceled: 1,
   unknown: 2,
   invalidArgument: 3,
+  deadlineExceeded: 4,
   notFound: 5,
   permissionDenied: 7,
   resourceExhausted: 8,
@@ -84,9 +86,11 @@ export const errors = {
   unhealthy: etcd(code.unavailable, "unhealthy cluster"),
   notLeader: etcd(code.failedPrecondition, "not leader"),
   badTransferee: etcd(code.failedPrecondition, "bad leader transferee"),
+  /** Only for calls that ask for a leader: etcd's Go client ends a watch for good when it gets this. */
   noLeader: etcd(code.unavailable, "no leader"),
   stopped: etcd(code.unavailable, "server stopped"),
   timedOut: etcd(code.unavailable, "request timed out"),
+  deadline: new EtcdError(code.deadlineExceeded, "context deadline exceeded"),
   canceled: etcd(code.canceled, "request canceled"),
 } as const;
 
@@ -97,7 +101,7 @@ export function ownError(number: number, text: string): EtcdError {
 
 const byStatus: Partial<Record<string, EtcdError>> = {
   ErrNoKey: errors.keyNotFound,
-  ErrWrongLeader: errors.noLeader,
+  ErrWrongLeader: errors.timedOut,
   CommitTimeout: errors.timedOut,
   ErrBusy: errors.tooManyRequests,
   ErrCompacted: errors.compacted,
@@ -129,10 +133,18 @@ const codesByStatus: Partial<Record<string, number>> = {
 /** Translates a failure of the service or of the client library. Returns undefined for any other error, which is a bug. */
 export function etcdErrorOf(error: unknown, hasLogin: boolean): EtcdError | undefined {
   if (error instanceof EtcdError) return error;
+  if (error instanceof TooManyToSort) return ownError(code.resourceExhausted, error.message);
   if (!(error instanceof ServiceError || error instanceof KVError)) return undefined;
   const status = error instanceof ServiceError ? error.status : error.code;
   if (status === "ErrUnauthenticated") return hasLogin ? errors.invalidToken : errors.userEmpty;
   if (error instanceof KVError && (error.outcome === "unknown" || error.outcome === "not-done"))
     return errors.timedOut;
   return byStatus[status] ?? ownError(codesByStatus[status] ?? code.failedPrecondition, error.message);
+}
+
+/** Whether a read that has failed with this error may succeed a little later. */
+export function isTransient(error: unknown): boolean {
+  return (
+    error instanceof ServiceError && ["ErrWrongLeader", "ErrBusy", "CommitTimeout"].includes(error.status)
+  );
 }

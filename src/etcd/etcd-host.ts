@@ -44,8 +44,13 @@ interface HostParts {
   readonly members: { readonly inForce: { readonly list: readonly HostMember[] } };
   readonly raft: { readonly leader: string | undefined; getState(): { readonly commit: number } };
   readonly driver: { readonly applied: { readonly index: number } };
-  readonly quota: { readonly usedBytes: number; readonly bytesMax: number; readonly isExceeded: boolean };
-  readonly gate: Pick<Gate, "refusalOf" | "isJoining">;
+  readonly quota: {
+    readonly usedBytes: number;
+    readonly bytesMax: number;
+    readonly isExceeded: boolean;
+    reclaim(done: () => void): void;
+  };
+  readonly gate: Pick<Gate, "refusalOf" | "rightsOf" | "isJoining" | "wallMs">;
   readonly logins: Pick<Logins, "hash">;
 }
 
@@ -59,6 +64,8 @@ export interface HostGateway {
   readonly parts: HostParts;
   /** Calls `run` whenever another node, or none, answers the clients from now on. */
   atChange(run: () => void): void;
+  /** By how many ms the state of this member may be out of date. */
+  readonly ageMs: number | undefined;
   readonly usersAreOn: boolean;
   /** Takes a connection within this process, as that of a client who has logged in. */
   accept(socket: Socket, login: Login | undefined): SocketHandler;

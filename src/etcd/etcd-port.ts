@@ -5,8 +5,15 @@ import type { SocketStream } from "../port/socket-stream.ts";
 import { TurnBudget } from "../port/turn-budget.ts";
 import { Calls } from "./calls.ts";
 import type { EtcdHost } from "./etcd-host.ts";
-import { answerPlain, type PlainRequest } from "./plain-routes.ts";
-import { Http2Connection } from "./wire/http2-connection.ts";
+import { Http2Connection } from "./transport/http2-connection.ts";
+import type { PlainRequest } from "./transport/plain-request.ts";
+import { answerPlain } from "./transport/plain-routes.ts";
+
+/** At a stop, the calls under way get this many ms. */
+const drainMsMax = 2_000;
+/** A client without calls gets this many ms to confirm that it sends no more. */
+const goAwayMsMax = 200;
+const drainCheckMs = 5;
 
 /** The port on which a server speaks etcd's API. The constructor throws the same errors as `Net.listen`. */
 export class EtcdPort {
@@ -17,6 +24,8 @@ export class EtcdPort {
 
   constructor(host: EtcdHost) {
     const { env, settings, tls, limits, gateway, monitor, log } = host;
+    // GOAWAY must precede the errors of the calls, so that no client repeats one here.
+    gateway.atChange(() => this.#goAway());
     const calls = new Calls(host);
     this.#calls = calls;
     this.#turns = new TurnBudget(env.clock);
@@ -30,8 +39,11 @@ export class EtcdPort {
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
       answered: () => {},
       serveHttp2: (stream) => this.#serve(stream),
+      // Probes offer both protocols, and must get an answer while HTTP/2 waits.
+      protocols: () => (calls.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"]),
       log,
     });
+    calls.readiness.start();
     monitor.portOpened("etcd", this.#listener);
   }
 
@@ -39,13 +51,33 @@ export class EtcdPort {
     return this.#listener.port;
   }
 
+  /** Sends the clients to other members, and finishes their calls. The member must still be running. */
+  async drain(): Promise<void> {
+    const { clock } = this.#calls.host.env;
+    const startMs = clock.monotonicMs();
+    this.#listener.stopAccepting();
+    this.#goAway();
+    this.#calls.stop();
+    for (let waitedMs = 0; waitedMs < drainMsMax; waitedMs = clock.monotonicMs() - startMs) {
+      const isOpen = ({ session }: Http2Connection): boolean =>
+        waitedMs < goAwayMsMax || session.streamCount > 0;
+      if (this.#calls.count === 0 && !this.#connections.values().some(isOpen)) return;
+      await new Promise<void>((resume) => clock.after(drainCheckMs, resume));
+    }
+  }
+
   async close(): Promise<void> {
     this.#calls.stop();
-    for (const connection of this.#connections) connection.goAway();
+    for (const connection of this.#connections) connection.close();
     await this.#listener.close();
   }
 
+  #goAway(): void {
+    for (const { session } of this.#connections) session.goAway();
+  }
+
   async #serve(stream: SocketStream): Promise<void> {
+    if (!(await this.#calls.readiness.wait(stream.signal))) return;
     const connection = new Http2Connection(this.#calls, stream);
     this.#connections.add(connection);
     await connection.run(this.#turns).finally(() => this.#connections.delete(connection));

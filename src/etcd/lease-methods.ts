@@ -1,8 +1,9 @@
 import { leaseKeysRead } from "../kv/lease/lease-read.ts";
 import { ttlMsMax } from "../kv/state-limits.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { asServer, permit } from "./admin/access.ts";
 import { type Call, type Method, method, type Receiver } from "./call.ts";
 import { errors } from "./errors.ts";
-import { pagesFrom } from "./kv/range.ts";
 import { idOf, leaseOf } from "./kv/translation.ts";
 import { always } from "./kv/txn-request.ts";
 import type { Draft } from "./wire/messages.ts";
@@ -49,18 +50,19 @@ export const leaseMethods: readonly Method[] = [
       const {
         revision,
         leases: [lease],
-      } = await call.db.leases(call, leaseOf(ID));
+      } = await call.db.leases(asServer(call), leaseOf(ID));
+      // In etcd, only the keys need a permission.
+      await permit(call, { type: "status" });
       const header = call.header(revision);
       if (lease === undefined) return { header, ID, TTL: -1n };
-      if (keys)
-        for await (const { rows } of pagesFrom(call, await call.db.range(call, leaseKeysRead(lease.id))))
-          call.keep(call.encode({ keys: rows.map(({ key }) => key) }));
-      return {
-        header,
-        ID,
-        TTL: BigInt(Math.floor(lease.remainingMs / 1000)),
-        grantedTTL: secondsOf(lease.ttlMs),
-      };
+      const parts: Bytes[] = [];
+      for (let read = keys ? leaseKeysRead(lease.id) : undefined; read !== undefined && !call.isGone; ) {
+        const { rows, next } = await call.db.range(call, read);
+        parts.push(call.encode({ keys: rows.map(({ key }) => key) }));
+        read = next;
+      }
+      const TTL = Math.floor(lease.remainingMs / 1000);
+      return void call.send({ header, ID, TTL, grantedTTL: secondsOf(lease.ttlMs) }, parts);
     },
   }),
   method({
@@ -69,14 +71,20 @@ export const leaseMethods: readonly Method[] = [
     input: "Nothing",
     output: "LeaseLeasesResponse",
     async answer(call) {
-      const { revision, leases } = await call.db.leases(call);
-      for (let at = 0; at < leases.length; at += listedPerTurn) {
-        call.keep(
-          call.encode({ leases: leases.slice(at, at + listedPerTurn).map(({ id }) => ({ ID: idOf(id) })) }),
-        );
+      await call.db.catchUp(call);
+      const { revision, leases } = await call.db.leases(asServer(call));
+      const parts: Bytes[] = [];
+      for (let at = 0, keyCount = 0; at < leases.length; keyCount = 0) {
+        const some: Draft<"LeaseStatus">[] = [];
+        // In etcd, a user may list the leases who may read all their keys.
+        for (; at < leases.length && keyCount < listedPerTurn; keyCount += 1 + leases[at++]!.keyCount) {
+          await permit(call, { type: "page", range: leaseKeysRead(leases[at]!.id) });
+          some.push({ ID: idOf(leases[at]!.id) });
+        }
+        parts.push(call.encode({ leases: some }));
         await call.pause();
       }
-      return { header: call.header(revision) };
+      return void call.send({ header: call.header(revision) }, parts);
     },
   }),
 ];

@@ -2,23 +2,27 @@
  * etcd's Lock and Election services. They keep no state: a queue is the keys `NAME/LEASE`, and the oldest key holds the
  * lock. etcd's Go client and kvraft's own client use the same keys directly.
  */
+
 import { eventKinds } from "../kv/history/event-row.ts";
 import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../kv/key-range.ts";
 import { type Query, queryOf, type SelectedRow } from "../kv/query.ts";
+import { copyOfRow, type QueryRow } from "../kv/query-cursor.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
+import { clusterLogin } from "../kv/users/login.ts";
 import { type Bytes, concatBytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import { ownSource } from "../service/caller.ts";
 import { ServiceError } from "../service/service-error.ts";
 import { type Call, type Method, method } from "./call.ts";
-import { code, EtcdError, errors } from "./errors.ts";
-import { runQuery } from "./kv/range.ts";
+import { code, EtcdError, errors, isTransient } from "./errors.ts";
 import { keyValueOf, leaseOf, numberOf } from "./kv/translation.ts";
 import { always } from "./kv/txn-request.ts";
 import { grant } from "./lease-methods.ts";
+import { timeoutMsMax } from "./running-call.ts";
 import type { Message } from "./wire/messages.ts";
 
 /** A call without a lease gets one of this many seconds, which nobody renews. */
 const defaultTtl = 60n;
+const retryMs = 100;
 
 export const lockMethods: readonly Method[] = [
   method({
@@ -26,6 +30,7 @@ export const lockMethods: readonly Method[] = [
     routes: ["lock/lock"],
     input: "LockRequest",
     output: "LockResponse",
+    mayWait: true,
     async answer(call, { name, lease }) {
       const { key, revision } = await acquire(call, name, lease, undefined);
       return { header: call.header(revision), key };
@@ -50,6 +55,7 @@ export const lockMethods: readonly Method[] = [
     routes: ["election/campaign"],
     input: "CampaignRequest",
     output: "CampaignResponse",
+    mayWait: true,
     async answer(call, { name, lease: wanted, value }) {
       const { key, created, lease, revision } = await acquire(call, name, wanted, value);
       return { header: call.header(revision), leader: { name, key, rev: BigInt(created), lease } };
@@ -67,7 +73,7 @@ export const lockMethods: readonly Method[] = [
         key,
         value,
         returnsPrevious: false,
-        lease: lease === 0n ? undefined : leaseOf(lease),
+        lease: lease === 0n ? "keep" : leaseOf(lease),
       } as const;
       const { revision, isTrue } = await call.db.transact(call, ifCreated(key, numberOf(rev), always(put)));
       if (!isTrue) throw new EtcdError(code.unknown, "election: not leader");
@@ -92,7 +98,7 @@ export const lockMethods: readonly Method[] = [
     output: "LeaderResponse",
     async stream(call, { name }) {
       for (let [at, told] = [0, 0]; ; await call.room()) {
-        const { revision, row } = await firstOf(call, name, { revision: at });
+        const { revision, row } = await untilAnswered(call, () => firstOf(call, name, { revision: at }));
         if (row !== undefined && row.record.modified !== told)
           call.send({ header: call.header(at || revision), kv: keyValueOf(row.key, row.record) });
         told = row?.record.modified ?? 0;
@@ -153,28 +159,35 @@ async function acquire(call: Call, name: Bytes, wanted: bigint, value: Bytes | u
   } as const;
   const get = { type: "get", key } as const;
   const join = { ...ifCreated(key, 0, always(put, get)), ifFalse: value === undefined ? [get] : [put, get] };
-  const { created } = (await call.db.transact(call, join)).results.at(-1)!.record!;
-  const giveUp = (): void => {
-    const requester = { source: ownSource, login: call.login, timeoutMs: call.timeoutMs, isGone: false };
-    // If this fails, the key ends with its lease.
-    call.db.transact(requester, leave(key, created)).catch(() => {});
-  };
-  const stay = call.atEnd(giveUp);
+  const joined = call.db.transact(call, join).then(({ results }) => results.at(-1)!.record!.created);
+  const stay = call.atEnd(async () => {
+    // The caller may have lost its login or its time. If this fails too, the key ends with its lease.
+    const server = { source: ownSource, login: clusterLogin, timeoutMs: timeoutMsMax, isGone: false };
+    await joined.then((created) => call.db.transact(server, leave(key, created))).catch(() => {});
+  });
+  const created = await joined;
+  const before = { reads: "heads", isDescending: true, createdMax: created - 1 } as const;
   for (;;) {
-    const { revision, row } = await firstOf(call, name, {
-      reads: "heads",
-      isDescending: true,
-      createdMax: created - 1,
-    });
+    const { revision, row } = await untilAnswered(call, () => firstOf(call, name, before));
     if (row !== undefined) {
       await nextChange(call, rangeOfKey(row.key), revision);
       continue;
     }
-    const own = await call.db.get(call, key);
+    const own = await untilAnswered(call, () => call.db.get(call, key));
     if (own.record?.created !== created) throw new EtcdError(code.unknown, "mutex: session is expired");
     stay();
     return { key, created, lease, revision: own.revision };
   }
+}
+
+/** A waiter keeps its place through an outage of any length. */
+async function untilAnswered<Answer>(call: Call, read: () => Promise<Answer>): Promise<Answer> {
+  for (; ; await call.pause(retryMs))
+    try {
+      return await read();
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+    }
 }
 
 /** Returns the oldest key of a queue, or what `fields` selects instead. */
@@ -184,16 +197,18 @@ async function firstOf(
   fields: Partial<Query>,
 ): Promise<{ revision: number; row: SelectedRow | undefined }> {
   let row: SelectedRow | undefined;
-  const { revision } = await runQuery(
-    call,
-    queryOf(queueOf(name), { sortBy: "created", limit: 1, ...fields }),
-    false,
-    (rows) => {
-      [row] = rows;
-      return undefined;
-    },
-  );
-  return { revision, row };
+  const reader = call.db.query(call, queryOf(queueOf(name), { sortBy: "created", limit: 1, ...fields }));
+  const forget = call.atEnd(() => reader.close());
+  const add = (stored: QueryRow): void => {
+    row = copyOfRow(stored);
+  };
+  try {
+    await reader.read({ isFull: false, needsValues: true, add });
+    return { revision: reader.revision, row };
+  } finally {
+    forget();
+    reader.close();
+  }
 }
 
 /** Resolves with the first revision after `revision` that changes the range, or with 0 if the history does not tell. */
@@ -204,10 +219,12 @@ function nextChange(call: Call, range: KeyRange, revision: number): Promise<numb
     {
       source: call.source,
       login: call.login,
-      page: ({ events }) => events.length > 0 && resolve(events[0]!.revision),
+      page: ({ events }) => void (events.length > 0 && resolve(events[0]!.revision)),
       progress: () => {},
       ended: (status, text) =>
-        status === "ErrCompacted" ? resolve(0) : reject(new ServiceError(status, text)),
+        status === "ErrCompacted" || status === "ErrWrongLeader"
+          ? resolve(0)
+          : reject(new ServiceError(status, text)),
     },
     { range, kinds: eventKinds, withPrevious: false },
     revision + 1,

@@ -1,59 +1,87 @@
+import { defaultTokenTtlMs } from "../config/etcd-settings.ts";
 import type { Socket } from "../env/net/net.ts";
 import type { Login } from "../kv/users/login.ts";
 import { type Credential, tokenBytesMax } from "../kv/users/user-messages.ts";
+import type { Users } from "../kv/users/user-table.ts";
 import type { Admitted } from "../service/access/logins.ts";
 import { ServiceError } from "../service/service-error.ts";
-import { errors } from "./errors.ts";
-import type { HostGateway } from "./etcd-host.ts";
+import { code, errors, ownError } from "./errors.ts";
+import type { EtcdHost } from "./etcd-host.ts";
 
-/** A token comes with each call. So many verified ones are remembered, to spare their signatures. */
-const tokensMax = 4096;
+/** So many tokens are remembered. A forgotten one stays valid for the life that it was signed with. */
+const tokensMax = 32_768;
 
 export type Client = Pick<Socket, "remote" | "certificate">;
 
-/** Finds the user of a call: that of its token, or else that of its connection's certificate. */
-export class CallLogins {
-  readonly #gateway: HostGateway;
-  readonly #byToken = new Map<string, Login>();
-  readonly #byCertificate = new WeakMap<Client, Login>();
+interface SeenToken {
+  /** Without an expiry, so that a call outlives the token with which it began. */
+  readonly login: Login;
+  usedAtMs: number;
+}
 
-  constructor(gateway: HostGateway) {
-    this.#gateway = gateway;
+/** Finds the user of a call: that of its token, or else that of its connection's certificate. Use keeps a token valid. */
+export class CallLogins {
+  readonly #host: EtcdHost;
+  /** The least recently used token is the first. */
+  readonly #byToken = new Map<string, SeenToken>();
+  readonly #byCertificate = new WeakMap<Client, Login>();
+  #epoch: Users["tokenEpoch"] | undefined;
+
+  constructor(host: EtcdHost) {
+    this.#host = host;
   }
 
   /** Returns a promise only if it must ask. That rejects with an EtcdError or a ServiceError. */
   loginOf(token: string | undefined, client: Client): Login | undefined | Promise<Login | undefined> {
-    const gateway = this.#gateway;
+    const { gateway } = this.#host;
     if (token === undefined && (client.certificate?.name === undefined || !gateway.usersAreOn))
       return undefined;
-    const known = token === undefined ? this.#byCertificate.get(client) : this.#byToken.get(token);
+    const known = token === undefined ? this.#byCertificate.get(client) : this.#use(token);
     return known !== undefined && gateway.isValid(known) ? known : this.#ask(token, client);
+  }
+
+  #use(token: string): Login | undefined {
+    const { gate, machine } = this.#host.gateway.parts;
+    if (this.#epoch !== machine.users.tokenEpoch) this.#byToken.clear();
+    this.#epoch = machine.users.tokenEpoch;
+    const seen = this.#byToken.get(token);
+    if (seen === undefined || seen.usedAtMs === gate.wallMs) return seen?.login;
+    this.#byToken.delete(token);
+    if (gate.wallMs - seen.usedAtMs >= (this.#host.settings.tokenTtlMs ?? defaultTokenTtlMs))
+      return undefined;
+    seen.usedAtMs = gate.wallMs;
+    this.#byToken.set(token, seen);
+    return seen.login;
   }
 
   async #ask(token: string | undefined, client: Client): Promise<Login | undefined> {
     const credential: Credential =
       token === undefined ? { type: "certificate" } : { type: "token", token: token.slice(0, tokenBytesMax) };
-    const { login } = await logIn(this.#gateway, credential, client).catch((error: unknown) => {
+    const admitted = await logIn(this.#host, credential, client).catch((error: unknown) => {
       if (!(error instanceof ServiceError) || error.status !== "ErrUnauthenticated") throw error;
       throw token === undefined ? errors.permissionDenied : errors.invalidToken;
     });
-    if (login === undefined) return undefined;
-    if (this.#byToken.size >= tokensMax) this.#byToken.delete(this.#byToken.keys().next().value!);
+    if (admitted.login === undefined) return undefined;
+    const login = { ...admitted.login, expiresMs: undefined };
     if (token === undefined) this.#byCertificate.set(client, login);
-    else this.#byToken.set(token, login);
+    else this.#byToken.set(token, { login, usedAtMs: this.#host.gateway.parts.gate.wallMs });
+    if (this.#byToken.size > tokensMax) this.#byToken.delete(this.#byToken.keys().next().value!);
     return login;
   }
 }
 
-/** Checks a credential, with the throttling and the audit log of all ports. Rejects with a ServiceError. */
+/** Checks a credential, with the throttling and the audit log of all ports. Rejects with a ServiceError or an EtcdError. */
 export function logIn(
-  gateway: HostGateway,
+  { gateway, settings }: EtcdHost,
   credential: Credential,
   { remote, certificate }: Client,
 ): Promise<Admitted> {
+  const origin = { remote, certificateName: certificate?.name, tokenLifeMs: settings.tokenTtlMs };
   return new Promise((resolve, reject) =>
-    gateway.logIn(credential, { remote, certificateName: certificate?.name }, (verdict) =>
-      "status" in verdict ? reject(new ServiceError(verdict.status, verdict.text)) : resolve(verdict),
-    ),
+    gateway.logIn(credential, origin, (verdict) => {
+      if (!("status" in verdict)) resolve(verdict);
+      else if ("isThrottled" in verdict) reject(ownError(code.resourceExhausted, verdict.text));
+      else reject(new ServiceError(verdict.status, verdict.text));
+    }),
   );
 }

@@ -2,49 +2,39 @@ import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { Clock } from "../env/clock.ts";
 import { isDecided } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import { ServiceError } from "../service/service-error.ts";
-import type { Call, Method, Part, Receiver } from "./call.ts";
+import { type Call, isLongLived, type Method, type Receiver } from "./call.ts";
+import type { Calls } from "./calls.ts";
 import { code, type EtcdError, errors, etcdErrorOf, ownError } from "./errors.ts";
 import type { EtcdHost } from "./etcd-host.ts";
 import type { Client } from "./logins.ts";
+import type { Metadata } from "./metadata.ts";
+import type { OutputBudget } from "./output-budget.ts";
+import { encode } from "./wire/encode.ts";
 import type { Draft, Message, MessageName } from "./wire/messages.ts";
 
-/** Carries one call: a stream of HTTP/2, a request to the JSON gateway, or a test's stand-in. */
-export interface Carrier {
-  readonly format: Call["format"];
+/** Carries one call: a stream of HTTP/2, or a request to the JSON gateway. */
+export interface Transport {
   readonly client: Client;
   /** The connection. Single answers wait while it is backlogged. */
   readonly source: Source;
-  readonly token: string | undefined;
-  readonly timeoutMs: number | undefined;
-  /** Whether the client wants an error rather than a member that is cut off from the leader. */
-  readonly needsLeader: boolean;
-  /** The bytes of this call that the client has not read yet. */
-  readonly unsentBytes: number;
-  encode(name: MessageName, draft: Draft<MessageName>): Part;
-  /** Sends the parts as one response. With `isLast`, `end` follows at once. */
-  send(parts: readonly Part[], isLast: boolean): void;
+  readonly metadata: Metadata;
+  /** Whether this call should send nothing more. `RunningCall.drained` follows when that may have changed. */
+  isBacklogged(): boolean;
+  /** Begins a response of this size. */
+  begin(bytes: number): void;
+  write(part: Bytes): void;
   end(error: EtcdError | undefined): void;
   /** Stops and resumes the reading of requests. */
   throttle(isThrottled: boolean): void;
 }
 
-export interface CallOwner {
-  readonly host: EtcdHost;
-  readonly ids: { readonly clusterId: bigint; readonly memberId: bigint };
-  loginOf(method: Method, call: RunningCall): Login | undefined | Promise<Login | undefined>;
-  /** Logs an unexpected error, and returns what the client is told. */
-  bug(error: unknown): EtcdError;
-  ended(call: RunningCall, code: number): void;
-}
-
 /** etcd gives up on a request after this many ms, whatever its client allows. */
-const timeoutMsMax = 7_000;
-/** A stream gets no further response while this many bytes of it are unsent. */
-const streamBytesMax = 256 * 1024;
+export const timeoutMsMax = 7_000;
 /** About how many bytes of memory a call takes besides its messages. */
 const callBytes = 2048;
 
@@ -59,33 +49,35 @@ export class RunningCall implements Call {
   readonly db: KeyValues;
   readonly source: Source;
   readonly timeoutMs: number;
-  readonly carrier: Carrier;
+  readonly transport: Transport;
   login: Login | undefined;
   requestBytes = 0;
   isGone = false;
-  readonly #calls: CallOwner;
-  readonly #method: Method;
+  readonly #calls: Calls;
+  readonly method: Method;
   readonly #arrivedMs: number;
   #requests: Queue<Request> | undefined;
   #receiver: Receiver<MessageName> | undefined;
   #isBusy = false;
   #hasAllRequests = false;
-  #parts: Part[] = [];
-  #keptBytes = 0;
   #heldBytes = 0;
-  #cleanups: Set<() => void> | undefined;
+  #cleanups: Set<() => void | Promise<void>> | undefined;
   #wakeAtRoom: (() => void) | undefined;
 
-  constructor(calls: CallOwner, db: KeyValues, method: Method, carrier: Carrier) {
+  constructor(calls: Calls, db: KeyValues, method: Method, transport: Transport) {
     this.#calls = calls;
     this.host = calls.host;
     this.db = db;
-    this.#method = method;
-    this.carrier = carrier;
-    this.timeoutMs = Math.min(carrier.timeoutMs ?? timeoutMsMax, timeoutMsMax);
+    this.method = method;
+    this.transport = transport;
+    const { timeoutMs } = transport.metadata;
+    this.timeoutMs = Math.min(timeoutMs ?? timeoutMsMax, timeoutMsMax);
     this.#arrivedMs = this.clock.monotonicMs();
-    this.source = "answer" in method ? carrier.source : new StreamSource(this);
+    this.source = "answer" in method ? transport.source : new StreamSource(this);
     this.hold(callBytes);
+    if (timeoutMs === undefined || !isLongLived(method)) return;
+    const deadline = this.clock.after(timeoutMs, () => this.fail(errors.deadline));
+    this.atEnd(() => deadline.cancel());
   }
 
   get clock(): Clock {
@@ -96,20 +88,20 @@ export class RunningCall implements Call {
     return this.host.settings;
   }
 
-  get format(): Call["format"] {
-    return this.carrier.format;
+  get budget(): OutputBudget {
+    return this.#calls.budget;
   }
 
   get client(): Client {
-    return this.carrier.client;
+    return this.transport.client;
   }
 
-  // ---- What the carrier calls ----
+  // ---- What the transport calls ----
 
   received(message: Message<MessageName>, bytes: number): void {
     if (this.isGone) return;
     this.hold(bytes);
-    if (!("open" in this.#method)) {
+    if (!("open" in this.method)) {
       if (this.#isBusy)
         return this.fail(ownError(code.internal, "the call has more than one request; send one"));
       this.#isBusy = true;
@@ -119,72 +111,69 @@ export class RunningCall implements Call {
     this.#requests ??= new Queue();
     this.#requests.push({ message, bytes: bytes + callBytes });
     this.hold(callBytes);
-    if (this.#isBusy) this.carrier.throttle(true);
+    if (this.#isBusy) this.transport.throttle(true);
     else void this.#drain();
   }
 
   receivedAll(): void {
     this.#hasAllRequests = true;
     if (this.#isBusy) return;
-    if ("open" in this.#method) void this.#drain();
+    if ("open" in this.method) void this.#drain();
     else this.fail(ownError(code.internal, "the call has no request; send one"));
   }
 
   /** The client has read some bytes. */
   drained(): void {
-    if (this.source === this.carrier.source || this.source.isBacklogged()) return;
-    this.db.hasRoomAgain(this.source);
+    if (this.isGone || this.transport.isBacklogged()) return;
+    if (this.source !== this.transport.source) this.db.hasRoomAgain(this.source);
     this.#wakeAtRoom?.();
   }
 
   /** The client has cancelled the call, or its connection is closed. */
   cancelled(): void {
-    if (!this.isGone) this.#close(code.canceled);
+    if (!this.isGone) this.#close(errors.canceled);
   }
 
   // ---- What the method calls ----
 
   header(revision: number): Draft<"ResponseHeader"> {
     const { clusterId, memberId } = this.#calls.ids;
-    return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(this.db.term) };
+    return { clusterId, memberId, revision, raftTerm: this.db.term };
   }
 
-  encode(draft: Draft<MessageName>): Part {
-    return this.carrier.encode(this.#method.output, draft);
+  encode(draft: Draft<MessageName>): Bytes {
+    return encode(this.method.output, draft);
   }
 
-  keep(part: Part): void {
-    const bytesMax = this.host.limits.clientBytes / 2;
-    if (this.#keptBytes + part.bytes > bytesMax)
-      throw ownError(
-        code.resourceExhausted,
-        `the response has more than ${bytesMax} bytes; ask for less, or raise limits.clientBytes`,
-      );
-    this.#parts.push(part);
-    this.#keptBytes += part.bytes;
-    this.hold(part.bytes);
+  send(draft: Draft<MessageName>, parts: readonly Bytes[] = []): void {
+    const head = this.encode(draft);
+    let bytes = head.length;
+    for (const part of parts) bytes += part.length;
+    this.begin(bytes);
+    this.write(head);
+    for (const part of parts) this.write(part);
   }
 
-  send(draft: Draft<MessageName>, isLast = false): void {
-    if (this.isGone) return;
-    const parts = this.#parts;
-    this.#parts = [];
-    this.hold(-this.#keptBytes);
-    this.#keptBytes = 0;
-    parts.push(this.encode(draft));
-    this.carrier.send(parts, isLast);
+  begin(bytes: number): void {
+    if (!this.isGone) this.transport.begin(bytes);
+  }
+
+  write(part: Bytes): void {
+    if (!this.isGone && part.length > 0) this.transport.write(part);
   }
 
   async room(): Promise<void> {
-    while (!this.isGone && this.source.isBacklogged())
+    while (!this.isGone && this.transport.isBacklogged())
       await new Promise<void>((resolve) => {
         this.#wakeAtRoom = resolve;
       });
     if (this.isGone) throw errors.canceled;
   }
 
-  async pause(): Promise<void> {
-    await new Promise<void>((resolve) => this.clock.soon(resolve));
+  async pause(ms?: number): Promise<void> {
+    await new Promise<void>((resolve) =>
+      ms === undefined ? this.clock.soon(resolve) : this.clock.after(ms, resolve),
+    );
     if (this.isGone) throw errors.canceled;
   }
 
@@ -192,13 +181,14 @@ export class RunningCall implements Call {
     const known = etcdErrorOf(error, this.login !== undefined) ?? this.#calls.bug(error);
     if (this.isGone) return;
     this.#measure(error instanceof ServiceError ? error : undefined);
-    this.#close(known.code);
-    this.carrier.end(known);
+    const lacksLeader =
+      error instanceof ServiceError && error.status === "ErrWrongLeader" && !this.db.knowsLeader;
+    this.#close(lacksLeader && this.transport.metadata.needsLeader ? errors.noLeader : known);
   }
 
-  atEnd(cleanup: () => void): () => void {
+  atEnd(cleanup: () => void | Promise<void>): () => void {
     if (this.isGone) {
-      cleanup();
+      void cleanup();
       return () => {};
     }
     this.#cleanups ??= new Set();
@@ -207,12 +197,14 @@ export class RunningCall implements Call {
   }
 
   async #run(request: Message<MessageName>): Promise<void> {
-    const method = this.#method;
+    const method = this.method;
     try {
       const login = this.#calls.loginOf(method, this);
       this.login = login instanceof Promise ? await login : login;
-      if ("answer" in method) this.send(await method.answer(this, request), true);
-      else if ("stream" in method) await method.stream(this, request);
+      if ("answer" in method) {
+        const response = await method.answer(this, request);
+        if (response !== undefined) this.send(response);
+      } else if ("stream" in method) await method.stream(this, request);
       this.#succeed();
     } catch (error) {
       this.fail(error);
@@ -220,24 +212,26 @@ export class RunningCall implements Call {
   }
 
   async #drain(): Promise<void> {
-    const method = this.#method;
+    const method = this.method;
     if (!("open" in method)) return;
     this.#isBusy = true;
     try {
       while (!this.isGone && (this.#receiver === undefined || this.#requests?.length)) {
-        // Users may be turned on while the stream is open.
-        this.login ??= await this.#calls.loginOf(method, this);
+        // Users may be turned on, and a token may expire, while the stream is open.
+        const login = this.#calls.loginOf(method, this);
+        this.login = login instanceof Promise ? await login.catch(asExpired) : login;
         if (this.isGone) return;
         this.#receiver ??= method.open(this);
         if (!this.#requests?.length) break;
         const { message, bytes } = this.#requests.shift();
         this.hold(-bytes);
-        await this.#receiver.receive(message);
+        // Without a needless wait, no later call of the connection overtakes this request.
+        const received = this.#receiver.receive(message);
+        if (received !== undefined) await received;
       }
       if (this.isGone) return;
-      this.carrier.throttle(false);
       this.#isBusy = this.#hasAllRequests;
-      if (!this.#hasAllRequests) return;
+      if (!this.#hasAllRequests) return this.transport.throttle(false);
       await this.#receiver!.ended();
       this.#succeed();
     } catch (error) {
@@ -248,12 +242,11 @@ export class RunningCall implements Call {
   #succeed(): void {
     if (this.isGone) return;
     this.#measure(undefined);
-    this.#close(code.ok);
-    this.carrier.end(undefined);
+    this.#close(undefined);
   }
 
   #measure(error: ServiceError | undefined): void {
-    const { kind } = this.#method;
+    const { kind } = this.method;
     const refusal = error === undefined || isDecided(error.status) ? undefined : error.status;
     if (kind !== undefined)
       this.host.gateway.requestEnded("etcd", kind, this.#arrivedMs, this.client.remote, refusal);
@@ -263,17 +256,29 @@ export class RunningCall implements Call {
   hold(bytes: number): void {
     if (this.isGone) return;
     this.#heldBytes += bytes;
-    this.carrier.source.hold(bytes);
+    this.transport.source.hold(bytes);
   }
 
-  #close(status: number): void {
+  #close(error: EtcdError | undefined): void {
     this.hold(-this.#heldBytes);
     this.isGone = true;
-    this.#calls.ended(this, status);
-    if (this.#cleanups !== undefined) for (const cleanup of this.#cleanups) cleanup();
-    if (this.source !== this.carrier.source) this.db.left(this.source);
+    const pending = this.#cleanups && [...this.#cleanups].flatMap((cleanup) => cleanup() ?? []);
+    if (this.source !== this.transport.source) this.db.left(this.source);
     this.#wakeAtRoom?.();
+    if (pending?.length) void Promise.allSettled(pending).then(() => this.#end(error));
+    else this.#end(error);
   }
+
+  #end(error: EtcdError | undefined): void {
+    this.#calls.ended(this, error?.code ?? code.ok);
+    this.transport.end(error);
+  }
+}
+
+/** An invalid token does not end a stream. The service refuses each request of it that needs a user. */
+function asExpired(error: unknown): Login {
+  if (error !== errors.invalidToken) throw error;
+  return { principal: 0, userGeneration: 0, expiresMs: 0 };
 }
 
 /** A stream is a source of its own, so that a client that reads only some of its streams holds up only the others. */
@@ -291,7 +296,7 @@ class StreamSource implements Source {
   }
 
   isBacklogged(): boolean {
-    return this.#call.carrier.unsentBytes > streamBytesMax;
+    return this.#call.transport.isBacklogged();
   }
 
   hold(bytes: number): void {

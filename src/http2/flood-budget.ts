@@ -18,7 +18,8 @@ export class FloodBudget {
   spend(nowMs: number): void {
     this.#left = Math.min(this.#burst, this.#left + (nowMs - this.#atMs) * this.#perMs) - 1;
     this.#atMs = nowMs;
-    if (this.#left < 0) throw new ConnectionError(errorCode.enhanceYourCalm, `the client sends too many ${this.#what}`);
+    if (this.#left < 0)
+      throw new ConnectionError(errorCode.enhanceYourCalm, `the client sends too many ${this.#what}`);
   }
 
   earn(count: number): void {

@@ -1,5 +1,15 @@
 import { type Bytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
-import { ConnectionError, errorCode, frameFlag, frameHeaderBytes, frameType, int31Max, payloadBytesMax, protocolError, readBigEndian } from "./frames.ts";
+import {
+  ConnectionError,
+  errorCode,
+  frameFlag,
+  frameHeaderBytes,
+  frameType,
+  int31Max,
+  payloadBytesMax,
+  protocolError,
+  readBigEndian,
+} from "./frames.ts";
 
 const preface = toUtf8("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
@@ -27,7 +37,10 @@ export class FrameReader {
       if (input[this.offset++] !== preface[this.#prefaceBytes++]) throw protocolError("the preface is wrong");
     const at = this.offset;
     if (at === input.length) return false;
-    const isWhole = this.#partial === undefined && input.length - at >= frameHeaderBytes && input.length - at >= sizeAt(input, at);
+    const isWhole =
+      this.#partial === undefined &&
+      input.length - at >= frameHeaderBytes &&
+      input.length - at >= sizeAt(input, at);
     if (!isWhole) return this.#collect(input);
     this.#show(input, at);
     this.offset += frameHeaderBytes + this.length;
@@ -70,18 +83,23 @@ export class FrameReader {
     this.bytes = bytes;
     this.start = at + frameHeaderBytes;
     this.end = this.start + this.length;
-    if (!this.#hasRightStream) throw protocolError(`a frame of type ${this.type} names stream ${this.streamId}`);
+    if (!this.#hasRightStream)
+      throw protocolError(`a frame of type ${this.type} names stream ${this.streamId}`);
     if (!this.#hasRightLength)
       throw new ConnectionError(errorCode.frameSize, `a frame of type ${this.type} has ${this.length} bytes`);
     if (this.type > frameType.headers || !this.has(frameFlag.padded)) return;
-    if (this.length === 0 || bytes[this.start]! >= this.length) throw protocolError("a frame has too much padding");
+    if (this.length === 0 || bytes[this.start]! >= this.length)
+      throw protocolError("a frame has too much padding");
     this.end -= bytes[this.start++]!;
   }
 
   get #hasRightStream(): boolean {
     const { type } = this;
     if (type === frameType.windowUpdate || type > frameType.continuation) return true;
-    return (this.streamId === 0) === (type === frameType.settings || type === frameType.ping || type === frameType.goAway);
+    return (
+      (this.streamId === 0) ===
+      (type === frameType.settings || type === frameType.ping || type === frameType.goAway)
+    );
   }
 
   get #hasRightLength(): boolean {
@@ -106,5 +124,8 @@ export class FrameReader {
 function sizeAt(bytes: Bytes, at: number): number {
   const length = readBigEndian(bytes, at) >>> 8;
   if (length <= payloadBytesMax) return frameHeaderBytes + length;
-  throw new ConnectionError(errorCode.frameSize, `a frame has ${length} bytes, at most ${payloadBytesMax} are allowed`);
+  throw new ConnectionError(
+    errorCode.frameSize,
+    `a frame has ${length} bytes, at most ${payloadBytesMax} are allowed`,
+  );
 }

@@ -1,7 +1,17 @@
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { LinkedList } from "../lib/linked-list.ts";
-import { ConnectionError, defaultWindowBytes, errorCode, frameFlag, frameType, int31Max, payloadBytesMax, writeFrameHeader, writeShortFrame } from "./frames.ts";
+import {
+  ConnectionError,
+  defaultWindowBytes,
+  errorCode,
+  frameFlag,
+  frameType,
+  int31Max,
+  payloadBytesMax,
+  writeFrameHeader,
+  writeShortFrame,
+} from "./frames.ts";
 import { emptyTableUpdate } from "./hpack.ts";
 import type { Http2Stream } from "./stream.ts";
 
@@ -67,7 +77,8 @@ export class Multiplexer {
 
   reset(id: number, code: number): void {
     writeShortFrame(this.control(), frameType.reset, id, code);
-    if (this.#wasReset.add(id).size > resetStreamsMax) this.#wasReset.delete(this.#wasReset.values().next().value!);
+    if (this.#wasReset.add(id).size > resetStreamsMax)
+      this.#wasReset.delete(this.#wasReset.values().next().value!);
     this.close(id);
   }
 
@@ -112,7 +123,9 @@ export class Multiplexer {
   }
 
   get #next(): Http2Stream | undefined {
-    return this.#starved.size > 0 && this.sendWindow > 0 ? this.#starved.values().next().value : this.#ready.first;
+    return this.#starved.size > 0 && this.sendWindow > 0
+      ? this.#starved.values().next().value
+      : this.#ready.first;
   }
 
   /** Returns whether the stream can send now. */

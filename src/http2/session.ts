@@ -2,14 +2,33 @@ import { type Bytes, concatBytes, copyBetween, emptyBytes, equalBytes, toUtf8 } 
 import type { ByteWriter } from "../lib/codec.ts";
 import { FloodBudget } from "./flood-budget.ts";
 import { FrameReader } from "./frame-reader.ts";
-import { ConnectionError, defaultWindowBytes, errorCode, frameFlag, frameType, int31Max, payloadBytesMax, protocolError, readBigEndian, settingId, writeBigEndian, writeFrameHeader } from "./frames.ts";
-import { areValidTrailers, type HeaderField, type RequestHeaders, requestHeadersOf } from "./header-fields.ts";
+import {
+  ConnectionError,
+  defaultWindowBytes,
+  errorCode,
+  frameFlag,
+  frameType,
+  int31Max,
+  payloadBytesMax,
+  protocolError,
+  readBigEndian,
+  settingId,
+  writeBigEndian,
+  writeFrameHeader,
+} from "./frames.ts";
+import {
+  areValidTrailers,
+  type HeaderField,
+  type RequestHeaders,
+  requestHeadersOf,
+} from "./header-fields.ts";
 import { encodeHeaders, HpackDecoder, headerListBytesMax } from "./hpack.ts";
 import { Multiplexer } from "./multiplexer.ts";
 import { Http2Stream, type StreamHandler, streamWindowBytes } from "./stream.ts";
 
 export interface SessionHandler {
-  opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler;
+  /** Returns undefined after it has reset the stream. */
+  opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined;
   /** `produce` has something. Call it later, so that the frames of one turn leave in one write. */
   hasOutput(): void;
 }
@@ -82,6 +101,10 @@ export class Http2Session {
     return this.#multiplexer.controlBytes;
   }
 
+  get streams(): Iterable<Http2Stream> {
+    return this.#multiplexer.streams.values();
+  }
+
   get streamCount(): number {
     return this.#multiplexer.streams.size;
   }
@@ -97,7 +120,8 @@ export class Http2Session {
     frame.offset = 0;
     this.#nowMs = nowMs;
     try {
-      for (let count = 0; count < stepFramesMax && !this.#isClosed && frame.next(input); count++) this.#dispatch(frame);
+      for (let count = 0; count < stepFramesMax && !this.#isClosed && frame.next(input); count++)
+        this.#dispatch(frame);
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
       this.problem = error.message;
@@ -132,7 +156,8 @@ export class Http2Session {
   }
 
   #dispatch(frame: FrameReader): void {
-    if (!this.isGreeted && frame.type !== frameType.settings) throw protocolError("the first frame is not SETTINGS");
+    if (!this.isGreeted && frame.type !== frameType.settings)
+      throw protocolError("the first frame is not SETTINGS");
     if (this.#block !== undefined || frame.type === frameType.continuation) return this.#continuation(frame);
     switch (frame.type) {
       case frameType.data:
@@ -175,8 +200,12 @@ export class Http2Session {
       this.#uncreditedBytes = 0;
     }
     if (stream !== undefined)
-      this.#refuse(stream.id, stream.receive(frame.bytes.subarray(frame.start, frame.end), frame.length, isLast));
-    else if (!this.#multiplexer.wasReset(frame.streamId)) this.#refuse(frame.streamId, errorCode.streamClosed);
+      this.#refuse(
+        stream.id,
+        stream.receive(frame.bytes.subarray(frame.start, frame.end), frame.length, isLast),
+      );
+    else if (!this.#multiplexer.wasReset(frame.streamId))
+      this.#refuse(frame.streamId, errorCode.streamClosed);
   }
 
   #headers(frame: FrameReader): void {
@@ -195,7 +224,10 @@ export class Http2Session {
     if (frame.type !== frameType.continuation || frame.streamId !== block?.id)
       throw protocolError("the frames of a header block do not follow each other");
     block.bytes += frame.length;
-    if (block.pieces.push(copyBetween(frame.bytes, frame.start, frame.end)) > blockFramesMax || block.bytes > blockBytesMax)
+    if (
+      block.pieces.push(copyBetween(frame.bytes, frame.start, frame.end)) > blockFramesMax ||
+      block.bytes > blockBytesMax
+    )
       throw new ConnectionError(errorCode.enhanceYourCalm, "a header block has too many frames or bytes");
     if (!frame.has(frameFlag.endHeaders)) return;
     this.#block = undefined;
@@ -214,7 +246,8 @@ export class Http2Session {
 
   #open(id: number, fields: readonly HeaderField[] | undefined, isLast: boolean): void {
     this.#lastId = id;
-    if (this.#finalId !== undefined || this.streamCount >= streamsMax) return this.#refuse(id, errorCode.refusedStream);
+    if (this.#finalId !== undefined || this.streamCount >= streamsMax)
+      return this.#refuse(id, errorCode.refusedStream);
     const headers = fields && requestHeadersOf(fields);
     if (fields !== undefined && headers === undefined) return this.#refuse(id, errorCode.protocol);
     const length = headers?.get("content-length");
@@ -241,7 +274,8 @@ export class Http2Session {
     for (let at = frame.start; at < frame.end; at += 6) {
       const [id, value] = [readBigEndian(frame.bytes, at) >>> 16, readBigEndian(frame.bytes, at + 2)];
       const isWrongSize = id === settingId.maxFrameSize && (value < payloadBytesMax || value >= 2 ** 24);
-      if (isWrongSize || (id === settingId.enablePush && value > 1)) throw protocolError(`the setting ${id} is ${value}`);
+      if (isWrongSize || (id === settingId.enablePush && value > 1))
+        throw protocolError(`the setting ${id} is ${value}`);
       if (id === settingId.headerTableSize) multiplexer.owesTableSize = true;
       if (id === settingId.initialWindowSize) window = value;
     }

@@ -116,7 +116,8 @@ export class Http2Stream implements Linked<Http2Stream> {
     const length = Math.min(this.unsentBytes, this.sendWindow, multiplexer.sendWindow, payloadBytesMax);
     if (length > 0) this.#writeData(output, length);
     if (!this.#isEnded || this.unsentBytes > 0 || this.isClosed) return false;
-    if (this.#trailers === undefined) writeFrameHeader(output, frameType.data, frameFlag.endStream, this.id, 0);
+    if (this.#trailers === undefined)
+      writeFrameHeader(output, frameType.data, frameFlag.endStream, this.id, 0);
     else multiplexer.writeHeaders(output, this.id, this.#trailers, frameFlag.endStream);
     return true;
   }
@@ -148,7 +149,13 @@ export class Http2Stream implements Linked<Http2Stream> {
   }
 
   #giveCredit(): void {
-    if (this.#receiveWindow > streamWindowBytes / 2 || this.#isPaused || this.hasWholeRequest || this.isClosed) return;
+    if (
+      this.#receiveWindow > streamWindowBytes / 2 ||
+      this.#isPaused ||
+      this.hasWholeRequest ||
+      this.isClosed
+    )
+      return;
     this.#multiplexer.giveCredit(this.id, streamWindowBytes - this.#receiveWindow);
     this.#receiveWindow = streamWindowBytes;
   }

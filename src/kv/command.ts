@@ -67,7 +67,7 @@ export type Command =
  * operations, so that the type byte alone shows which level a server needs to apply the command. An older server does not
  * know the type, and reports that it must be upgraded.
  */
-type EncodedType = Command["type"] | "timed-transaction" | "wide-transaction" | "wide-users";
+type EncodedType = Command["type"] | "timed-transaction" | "wide-transaction" | "wide-users" | "root-role";
 
 /**
  * The number of each type in an encoded command. Logs contain these numbers: a number never changes, and is never used for
@@ -89,6 +89,7 @@ const typeNumbers: Record<EncodedType, number> = {
   "wide-transaction": 12,
   sweep: 13,
   "wide-users": 14,
+  "root-role": 15,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -112,6 +113,7 @@ const typeLevels: Record<EncodedType, number> = {
   "wide-transaction": 5,
   sweep: 5,
   "wide-users": 5,
+  "root-role": 6,
 };
 
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
@@ -301,6 +303,7 @@ function decodeBody(type: EncodedType, reader: ByteReader): Command {
     case "expire":
       return new ExpireCommand(reader);
     case "users":
+    case "root-role":
     case "wide-users": {
       const command = new UsersCommand(reader);
       checkType(type, levelOfUserChange(command.change));
@@ -339,6 +342,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
     case "expire":
       return checkExpire(reader);
     case "users":
+    case "root-role":
     case "wide-users":
       return checkType(type, levelOfUserChange(decodeUserChange(reader)));
     case "sweep":
@@ -351,8 +355,14 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
   }
 }
 
+function typeOfUserChange(change: UserChange): EncodedType {
+  return (["users", "wide-users", "root-role"] as const).find(
+    (type) => typeLevels[type] === levelOfUserChange(change),
+  )!;
+}
+
 function encodedTypeOf(command: Command): EncodedType {
-  if (command.type === "users" && levelOfUserChange(command.change) > typeLevels.users) return "wide-users";
+  if (command.type === "users") return typeOfUserChange(command.change);
   if (command.type !== "transaction") return command.type;
   const level = levelOfTransaction(command.transaction);
   return level > leaseLevel ? "wide-transaction" : level === leaseLevel ? "timed-transaction" : "transaction";

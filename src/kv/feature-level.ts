@@ -39,6 +39,9 @@ export const wallRowsLevel = 6;
 /** From this feature level on, a transaction fails beyond `effortMax`. */
 export const effortLevel = 6;
 
+/** From this feature level on, the state knows whether a client of etcd has added the role `root`. */
+export const rootRoleLevel = 6;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

@@ -23,7 +23,7 @@ const visitsMax = 4096;
 /** A range read calls `PageLimits.hasTime` once per this many scanned keys. */
 const visitsPerCheck = 32;
 /** One call of `countSome` is as much work as this many visits. */
-const visitsPerCount = 256;
+export const visitsPerCount = 256;
 /** About how many bytes a row has besides its key and its value. */
 const rowOverheadBytes = 24;
 

@@ -132,13 +132,9 @@ export class Selector {
   }
 
   add(key: Bytes, record: KeyRecord): void {
-    const { reads, sortBy, limit, createdMin, createdMax, modifiedMin, modifiedMax } = this.#query;
+    const { reads, sortBy, limit } = this.#query;
     this.count++;
-    if (
-      !isWithin(record.created, createdMin, createdMax) ||
-      !isWithin(record.modified, modifiedMin, modifiedMax)
-    )
-      return;
+    if (!isWithinBounds(this.#query, record)) return;
     this.#matchCount++;
     const row = { key, record: reads === "heads" && sortBy !== "value" ? headOf(record) : record };
     this.#rows.push(row);
@@ -169,6 +165,16 @@ function orderOf(sortBy: Query["sortBy"], one: SelectedRow, other: SelectedRow):
   if (sortBy === "key") return compareBytes(one.key, other.key);
   if (sortBy === "value") return compareBytes(one.record.value, other.record.value);
   return one.record[sortBy] - other.record[sortBy];
+}
+
+export function isWithinBounds(
+  query: Query,
+  { created, modified }: Pick<KeyRecord, "created" | "modified">,
+): boolean {
+  return (
+    isWithin(created, query.createdMin, query.createdMax) &&
+    isWithin(modified, query.modifiedMin, query.modifiedMax)
+  );
 }
 
 function isWithin(number: number, min: number, max: number): boolean {

@@ -72,6 +72,8 @@ export interface StoredRow extends Omit<KeyRecord, "value"> {
   readonly isDeleted: boolean;
   readonly valueStart: number;
   readonly valueEnd: number;
+  /** The length of the value, also in a read of heads. */
+  readonly valueBytes: number;
   /** Compares this row's key with `key`, as `compareBytes` does. */
   compareKey(key: Bytes): number;
 }

@@ -146,8 +146,11 @@ export class Snapshot {
   readonly view: View;
   /** The value of `Gaps.changes` when the snapshot was made. */
   readonly changes: number;
+  /** The snapshot keeps the history from here on, whatever the store discards later. */
+  readonly historyFloor: number;
 
-  constructor(view: View, changes: number) {
+  constructor(view: View, changes: number, historyFloor: number) {
+    this.historyFloor = historyFloor;
     this.changes = changes;
     this.sequence = view.sequence;
     this.view = view;

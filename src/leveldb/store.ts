@@ -370,7 +370,7 @@ export class Store {
     this.#checkOpen();
     const view = this.#takeView();
     this.#views.add(view);
-    return new Snapshot(view, this.#gaps.changes);
+    return new Snapshot(view, this.#gaps.changes, this.historyFloor);
   }
 
   /**
@@ -664,7 +664,10 @@ export class Store {
     const sequence = options?.sequence;
     if (sequence === undefined) return Infinity;
     const present = options?.snapshot?.sequence ?? this.#sequence;
-    const floor = key === undefined || isVersioned(this.#retention, key) ? this.historyFloor : present;
+    const floor =
+      key === undefined || isVersioned(this.#retention, key)
+        ? (options?.snapshot ?? this).historyFloor
+        : present;
     checkReadable(sequence, floor, present);
     return sequence;
   }

@@ -64,7 +64,10 @@ export class Forwarder implements Forwarding {
    * leader.
    */
   read(read: Read): void {
-    if (read.type === "transaction") return this.propose(read, read.bytes, read.bytes);
+    if (read.type === "transaction" || read.type === "query") {
+      const { bytes } = read;
+      return this.propose(read, bytes, bytes);
+    }
     if (read.type === "index") return read.refused("ErrWrongLeader", "This node is behind");
     const leader = this.#options.leader();
     if (leader === undefined)

@@ -27,6 +27,8 @@ export interface HttpListenerOptions {
   readonly answered: (status: number) => void;
   /** Serves a connection that begins with the preface of HTTP/2. Without it, the port speaks only HTTP/1.1. */
   readonly serveHttp2?: (stream: SocketStream) => Promise<void>;
+  /** The protocols to offer in a TLS handshake, the preferred one first. */
+  readonly protocols?: () => readonly string[];
   readonly log: (level: "error" | "warn", line: string) => void;
 }
 
@@ -42,6 +44,8 @@ export class HttpListener implements StreamOwner {
   readonly #options: HttpListenerOptions;
   readonly #acceptor: Acceptor;
   readonly #streams = new Set<SocketStream>();
+  /** The connections that wait for their next request. */
+  readonly #idle = new Set<SocketStream>();
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
   /**
@@ -50,6 +54,7 @@ export class HttpListener implements StreamOwner {
    */
   #collections = 0;
   #isClosing = false;
+  #allGone: (() => void) | undefined;
   #sweep: Timer | undefined;
 
   constructor(options: HttpListenerOptions) {
@@ -74,21 +79,29 @@ export class HttpListener implements StreamOwner {
     return this.#streams.size;
   }
 
-  /**
-   * Stops accepting connections. Open ones get `stopMsMax` to finish their responses, and are then terminated. Resolves when
-   * none is open.
-   */
-  async close(): Promise<void> {
+  /** Each connection of HTTP/1.1 ends after its present request. */
+  stopAccepting(): void {
+    if (!this.#isClosing) this.#acceptor.close();
     this.#isClosing = true;
-    this.#acceptor.close();
+    for (const stream of this.#idle) stream.ended();
+  }
+
+  /** Open connections get `stopMsMax` to finish their responses, and are then terminated. Resolves when none is open. */
+  async close(): Promise<void> {
+    this.stopAccepting();
     this.#sweep?.cancel();
     if (this.#streams.size === 0) return;
-    await new Promise<void>((resolve) => this.clock.after(stopMsMax, resolve));
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.clock.after(stopMsMax, resolve);
+    this.#allGone = resolve;
+    await promise;
+    timer.cancel();
     for (const stream of this.#streams) stream.terminate();
   }
 
   gone(stream: SocketStream, problem: string | undefined): void {
     this.#streams.delete(stream);
+    if (this.#streams.size === 0) this.#allGone?.();
     if (problem !== undefined)
       this.#warnings.tell(`Closed the HTTP connection from ${stream.socket.remote}: ${problem}`, problem);
   }
@@ -101,12 +114,13 @@ export class HttpListener implements StreamOwner {
       socket.acceptTls?.(
         tls.context,
         (problem) => stream.refuse(this.#refusal(socket, 403, problem)),
-        this.#options.serveHttp2 && ["h2", "http/1.1"],
+        this.#options.protocols?.(),
       );
-    this.#serve(stream).catch((error: unknown) => {
-      if (!(error instanceof ClientGone)) this.#logBug(error);
-      stream.terminate();
-    });
+    // A reset could take the last response from the client, and many clients report it as a failure.
+    this.#serve(stream)
+      .catch((error: unknown) => error instanceof ClientGone || this.#logBug(error))
+      .then(() => stream.finish())
+      .catch(() => stream.terminate());
     if (this.#streams.size > this.#options.connectionsMax) this.#makeRoom(stream);
     return stream;
   }
@@ -126,11 +140,9 @@ export class HttpListener implements StreamOwner {
     if (serveHttp2 !== undefined && (await this.#isHttp2(stream))) return serveHttp2(stream);
     while (await this.#exchange(stream)) {
       if (stream.input.length > 0) continue;
-      // Wait for the next request. If the client closes its side of the connection instead, close gracefully, so that the
-      // client still receives the last response.
-      await stream.more(this.clock.monotonicMs() + idleMsMax).catch(() => stream.finish());
+      this.#idle.add(stream);
+      await stream.more(this.clock.monotonicMs() + idleMsMax).finally(() => this.#idle.delete(stream));
     }
-    await stream.finish();
   }
 
   /** A connection that must be refused counts as HTTP/1.1, whose answer says why. */
@@ -204,7 +216,11 @@ export class HttpListener implements StreamOwner {
 
   #closeOverdue(): void {
     const nowMs = this.clock.monotonicMs();
-    for (const stream of this.#streams) if (stream.deadlineMs <= nowMs) stream.terminate();
+    for (const stream of this.#streams) {
+      if (stream.deadlineMs > nowMs) continue;
+      if (this.#idle.has(stream)) stream.ended();
+      else stream.terminate();
+    }
     for (const log of [this.#warnings, this.#bugs]) log.check();
     if (this.#collections-- > 0) this.#options.env.collect?.();
     this.#sweep = this.clock.after(sweepEveryMs, () => this.#closeOverdue());

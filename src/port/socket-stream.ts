@@ -30,6 +30,8 @@ export class SocketStream implements SocketHandler, Holder {
   deadlineMs = Number.POSITIVE_INFINITY;
   /** When this stream began to wait for the client to send or read data. Infinity while it is not waiting. */
   waitsSinceMs = Number.POSITIVE_INFINITY;
+  /** What the client has done wrong, if the connection is closed in order because of that. */
+  problem: string | undefined;
   /** Called when the socket has taken bytes. */
   onSent: (() => void) | undefined;
   readonly #owner: StreamOwner;
@@ -83,6 +85,17 @@ export class SocketStream implements SocketHandler, Holder {
     if (hadRoom && this.#output.length >= earlyBytes)
       this.#output.take(Math.max(0, this.socket.write(this.#output.view)));
     if (!this.#isDrainDue) this.#owner.clock.soon(() => this.drain());
+    this.#isDrainDue = true;
+    this.#count();
+  }
+
+  /** Sends at once, and copies what the socket does not take. So the caller may reuse the bytes. */
+  writeNow(bytes: Bytes): void {
+    if (this.#isClosed) return;
+    const count = this.#output.length > 0 ? 0 : this.socket.write(bytes);
+    if (count < 0) return this.terminate();
+    if (count === bytes.length) return;
+    this.#output.push(bytes.slice(count));
     this.#isDrainDue = true;
     this.#count();
   }
@@ -173,7 +186,7 @@ export class SocketStream implements SocketHandler, Holder {
     this.#owner.held.delete(this);
     this.#count();
     this.ended();
-    this.#owner.gone(this, problem);
+    this.#owner.gone(this, problem ?? this.problem);
   }
 
   async #wait(deadlineMs: number): Promise<void> {

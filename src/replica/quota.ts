@@ -5,6 +5,7 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import { fileBytesOf } from "../leveldb/properties.ts";
 import type { Store } from "../leveldb/store.ts";
 import type { Persister } from "../raftlog/persister.ts";
+import { Defragmentation } from "./defragmentation.ts";
 import type { Driver } from "./driver.ts";
 import type { RetiredLogs } from "./retired-logs.ts";
 
@@ -44,6 +45,7 @@ export class Quota {
   /** The same, as far as this node's own disk usage is the cause. */
   #ownProblem = "";
   readonly #options: QuotaOptions;
+  readonly #defragmentation: Defragmentation;
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
@@ -67,6 +69,7 @@ export class Quota {
 
   constructor(options: QuotaOptions) {
     this.#options = options;
+    this.#defragmentation = new Defragmentation(options.store, options.persister, options.driver);
   }
 
   get isExceeded(): boolean {
@@ -94,6 +97,12 @@ export class Quota {
     if (this.isExceeded && !wasExceeded)
       log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
     if (wasExceeded && !this.isExceeded) log("info", "The data folder is within its quota again");
+    this.#defragmentation.check(this.isTight);
+  }
+
+  /** Frees all space that can be freed. Calls `done` when `isExceeded` shows the effect. */
+  reclaim(done: () => void): void {
+    this.#defragmentation.request(done);
   }
 
   #checkOwn(): void {

@@ -73,6 +73,7 @@ export class KVServer {
   readonly #ports: ServerPorts;
   readonly #portsClosed = Promise.withResolvers<void>();
   readonly #otherPortsClosed: Promise<void>[] = [];
+  readonly #drains: (() => Promise<void>)[] = [];
   readonly #audit: AuditLog | undefined;
   #isStopping = false;
   #folderWatch: Timer | undefined;
@@ -182,6 +183,7 @@ export class KVServer {
     if (!this.#isStopping) {
       this.#isStopping = true;
       this.#tenure.stop();
+      if (this.#drains.length > 0) await Promise.all(this.#drains.map((drain) => drain()));
       await this.#node?.replica.handOver();
       // Close the server, unless a fatal error during `handOver` (the leadership transfer) has already closed it.
       if (!this.#reception.ignoresFrames) {
@@ -195,8 +197,12 @@ export class KVServer {
     await this.stopped;
   }
 
-  /** Registers a port that uses this server. At a stop, `close` runs after the native ports have closed. */
-  closeAtStop(close: () => Promise<void>): void {
+  /**
+   * Registers a port that uses this server. At a stop, `drain` runs while the server still answers, and `close` after the
+   * native ports have closed.
+   */
+  closeAtStop(close: () => Promise<void>, drain?: () => Promise<void>): void {
+    if (drain !== undefined) this.#drains.push(drain);
     this.#otherPortsClosed.push(this.#portsClosed.promise.then(close));
   }
 

@@ -69,7 +69,7 @@ export class Node implements Answerer {
       heldIndex: () => this.native.snapshots.heldIndex,
     });
     this.replica = replica;
-    const { driver, machine, raft, members } = replica;
+    const { driver, raft, members } = replica;
     const { env, config, identity, level } = options;
     const { clock } = env;
     this.requestMeter = this.#makeRequestMeter();
@@ -85,7 +85,7 @@ export class Node implements Answerer {
     const leader = () => (raft.leader === identity.nodeId ? undefined : raft.leader);
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
     this.service = this.#makeService(forwarder);
-    this.db = new KeyValues(clock, this.service, machine, raft);
+    this.db = new KeyValues(clock, this.service, replica);
     this.users = new NodeUsers(options, replica, this.service);
     this.native = new NativeRequests({
       clock,
@@ -241,6 +241,7 @@ export class Node implements Answerer {
     this.users.tick(this.native.strangers);
     this.service.watches.sweep();
     this.native.expire();
+    this.#ownAddress.publish(this.replica);
     this.replica.boots.tick();
     this.#expiry = this.#options.env.clock.after(expireEveryMs, () => this.#expire());
   }

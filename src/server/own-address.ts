@@ -1,13 +1,21 @@
 import type { ListedServer } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Net } from "../env/net/net.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
+import { type FeatureLevel, wideLevel } from "../kv/feature-level.ts";
+import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
+import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Member } from "../replica/members/members.ts";
 import { isSameProfile, type OwnServer, type Profile, profileOf } from "../replica/members/profile.ts";
+import type { Replica } from "../replica/replica.ts";
+import { encodeJoin } from "../rpc/member-messages.ts";
+import { method } from "../rpc/method.ts";
+import { encodeRequestHead } from "../rpc/request.ts";
 import { Joining } from "./joining.ts";
+
+const publishMsMax = 5_000;
 
 export interface OwnAddressOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
@@ -43,6 +51,8 @@ export class OwnAddress {
    * warning from being logged twice.
    */
   #loggedMembers = "";
+  #publishAtMs = 0;
+  #publishCount = 0;
 
   constructor(options: OwnAddressOptions) {
     this.#options = options;
@@ -62,6 +72,29 @@ export class OwnAddress {
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     this.#compareLists(members);
+  }
+
+  /**
+   * Sends a new URL of the etcd port over the link to the leader, which is quick and needs no other port. Called several
+   * times a second.
+   */
+  publish({ members, raft, machine, peers }: Replica): void {
+    const { nodeId, env } = this.#options;
+    const known = members.inForce.list.find((member) => member.nodeId === nodeId);
+    if (known === undefined || known.etcdUrl === this.#own.etcdUrl || placeOf(known) !== placeOf(this.#own))
+      return;
+    if (raft.leader === undefined || raft.leader === nodeId || machine.featureLevel < wideLevel) return;
+    if (env.clock.monotonicMs() < this.#publishAtMs) return;
+    this.#publishAtMs = env.clock.monotonicMs() + Math.min(publishMsMax, 10 * 2 ** this.#publishCount++);
+    const write = (body: ByteWriter): void => {
+      encodeRequestHead(body, publishMsMax);
+      encodeJoin(body, { nodeId, ...this.#own });
+    };
+    void peers.call(raft.leader, method.join, write, publishMsMax).then((result) => {
+      if (!result.ok || statusOf(result.body[0]!) !== "OK") return;
+      this.#asking?.stop();
+      this.#asking = undefined;
+    });
   }
 
   stop(): void {

@@ -18,7 +18,7 @@ export interface Requester extends Asker {
 }
 
 /** About how many bytes of memory a waiting read takes, besides its keys. */
-const readBytes = 400;
+export const readBytes = 400;
 
 export abstract class Attempt<Answer> implements Caller {
   readonly answer: Promise<Answer>;
@@ -63,7 +63,7 @@ export class CommandAttempt extends Attempt<Result> {
   }
 }
 
-abstract class ReadAttempt<Answer> extends Attempt<Answer> {
+export abstract class ReadAttempt<Answer> extends Attempt<Answer> {
   readonly isStale: boolean;
   leaseMs = 0;
 
@@ -75,6 +75,7 @@ abstract class ReadAttempt<Answer> extends Attempt<Answer> {
 
 export class IndexAttempt extends ReadAttempt<{ readonly revision: number }> implements IndexRead {
   readonly type = "index";
+  readonly isLocal = true;
   readonly waitingBytes = readBytes;
 
   index(_: number, revision: number): void {

@@ -1,4 +1,5 @@
 import type { KeyRecord } from "../kv/key-record.ts";
+import type { PageLimits } from "../kv/page-writer.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
@@ -76,7 +77,7 @@ export interface RefusalFacts {
  * A read request. The service answers by calling one of the request's methods: `value`, `record`, `page`, `index`,
  * `done` or `refused`.
  */
-export type Read = KeyRead | PageRead | IndexRead | TransactionRead;
+export type Read = KeyRead | PageRead | IndexRead | TransactionRead | QueryRead;
 
 /** Describes the state that has answered a read. For a forwarded read, that is the leader's. */
 export interface ReadHead {
@@ -95,6 +96,8 @@ interface AnyRead extends Caller {
    * such check. The service sets it.
    */
   leaseMs: number;
+  /** Whether the read waits for this member however far it is behind, because the leader cannot answer it. */
+  readonly isLocal?: boolean;
   /** How often the read has had to wait for the disk. The service sets it. */
   coldReads?: number;
 }
@@ -125,6 +128,15 @@ export interface PageRead extends AnyRead {
   deadlineMs: number;
   /** Replies with one page. The callback `write` encodes the page into the reply. If `write` throws, no reply is sent. */
   page(head: ReadHead, write: (answer: ByteWriter) => void): void;
+}
+
+/** One slice of a query. The first one is checked as a page of its `range` is, and pins the state. */
+export interface QueryRead extends Omit<PageRead, "type" | "page"> {
+  readonly type: "query";
+  readonly isPinned: boolean;
+  /** The query as a transaction, for the leader, if this member is too far behind. `done` then answers it. */
+  readonly bytes: Bytes;
+  advance(revision: number, limits: PageLimits): void;
 }
 
 /** A transaction that cannot write. `done` answers it. */

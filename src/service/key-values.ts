@@ -12,6 +12,8 @@ import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { Selection } from "../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { decodeLeasePage, type ListedLease, leasesRead } from "../kv/lease/lease-read.ts";
+import type { Query } from "../kv/query.ts";
+import type { QueryStore } from "../kv/query-cursor.ts";
 import { decodePage, decodeRangeRead, type PageRow, type RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
@@ -21,6 +23,7 @@ import type { UserChange } from "../kv/users/user-change.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import type { Raft } from "../raft/raft.ts";
+import type { Replica } from "../replica/replica.ts";
 import {
   type Attempt,
   CommandAttempt,
@@ -31,6 +34,7 @@ import {
 } from "./attempts.ts";
 import type { Source } from "./caller.ts";
 import type { KvService } from "./kv-service.ts";
+import { QueryAttempt, QueryReader } from "./query-reader.ts";
 import { ServiceError } from "./service-error.ts";
 import type { Watcher, WatchSink } from "./watch/watcher.ts";
 import type { Watches } from "./watch/watches.ts";
@@ -53,12 +57,14 @@ export interface Rows extends Answer {
 /** The first pause before a request is repeated, in ms. It doubles up to `pauseMsMax`. */
 const pauseMsMin = 2;
 const pauseMsMax = 50;
+/** A stale read waits at most this many ms for a write that was answered here. */
+const ownWriteMsMax = 500;
 
 /**
  * The database as a protocol adapter sees it, on any member. Its calls are typed, and wait for a leader.
  *
- * - A read is linearizable unless `isStale` is set. Then it may be old, but not older than a write that this object has
- *   answered.
+ * - A read is linearizable unless `isStale` is set. Then it may be old, but while the leader can be reached, not older than
+ *   a write that this object has answered.
  * - A write has no session. It is repeated as long as it is certainly not done, and never when its outcome is unknown.
  * - A call rejects with a ServiceError. It may never settle after `left` was called for its source.
  */
@@ -66,11 +72,13 @@ export class KeyValues {
   readonly #clock: Clock;
   readonly #service: KvService;
   readonly #machine: StateMachine;
+  readonly #store: QueryStore;
   readonly #raft: Pick<Raft, "term" | "leader">;
   /** A forwarded write is answered before this member has applied it. */
   #answeredRevision = 0;
 
-  constructor(clock: Clock, service: KvService, machine: StateMachine, raft: Pick<Raft, "term" | "leader">) {
+  constructor(clock: Clock, service: KvService, { machine, raft, store }: Replica) {
+    this.#store = store;
     this.#clock = clock;
     this.#service = service;
     this.#machine = machine;
@@ -115,21 +123,23 @@ export class KeyValues {
     key: Bytes,
     isStale = false,
   ): Promise<Answer & { readonly record: KeyRecord | undefined }> {
-    return this.#repeat(requester, (remainingMs) =>
-      this.#read(new KeyAttempt(requester, remainingMs, this.#mayBeStale(isStale), key)),
+    return this.#readAs(requester, isStale, (remainingMs, asStale) =>
+      this.#read(new KeyAttempt(requester, remainingMs, asStale, key)),
     );
   }
 
-  /** Reads the first page of a range, of the versions of a key, or of the keys of a lease. */
-  async range(requester: Requester, read: RangeRead, isStale = false): Promise<Rows> {
-    // The rows of an old revision are the same everywhere, but the revision of the answer must be the present one.
-    if (read.revision !== 0 && !this.#mayBeStale(isStale)) await this.catchUp(requester);
-    return this.nextPage(requester, read, isStale);
+  /** Selects, sorts and counts the keys of a range, at one revision and in any number. The caller must close the reader. */
+  query(requester: Requester, query: Query, isStale = false): QueryReader {
+    return new QueryReader(this.#store, query, requester.source, (reader) => {
+      const begin = (remainingMs: number, asStale = true): QueryAttempt =>
+        this.#read(new QueryAttempt(requester, remainingMs, asStale, reader));
+      return reader.isPinned ? this.#repeat(requester, begin) : this.#readAs(requester, isStale, begin);
+    });
   }
 
-  /** Reads `Rows.next`, or another read at a `shownRevision`. That needs no leader. */
-  async nextPage(requester: Requester, read: RangeRead, isStale = read.revision !== 0): Promise<Rows> {
-    const { revision, page } = await this.#page(requester, read, isStale);
+  /** Reads one page of a range, of the versions of a key, or of the keys of a lease. */
+  async range(requester: Requester, read: RangeRead): Promise<Rows> {
+    const { revision, page } = await this.#page(requester, read);
     const {
       rows,
       count,
@@ -146,7 +156,7 @@ export class KeyValues {
   ): Promise<Answer & { readonly leases: readonly ListedLease[] }> {
     const leases: ListedLease[] = [];
     for (let read = leasesRead(id); ; ) {
-      const { revision, page } = await this.#page(requester, read, false);
+      const { revision, page } = await this.#page(requester, read);
       const { next, leases: some } = decodeLeasePage(page);
       leases.push(...some);
       if (next === undefined) return { revision, leases };
@@ -217,17 +227,30 @@ export class KeyValues {
     this.#service.left(source);
   }
 
-  #mayBeStale(isStale: boolean): boolean {
-    return isStale && this.#machine.revision >= this.#answeredRevision;
+  #readAs<Given extends Answer>(
+    requester: Requester,
+    isStale: boolean,
+    begin: (remainingMs: number, isStale: boolean) => Attempt<Given>,
+  ): Promise<Given> {
+    const asAsked = (): Promise<Given> =>
+      this.#repeat(requester, (remainingMs) => begin(remainingMs, isStale));
+    if (!isStale || this.#machine.revision >= this.#answeredRevision) return asAsked();
+    const timeoutMs = Math.min(ownWriteMsMax, requester.timeoutMs / 2);
+    const { promise, resolve } = Promise.withResolvers<Given | undefined>();
+    const timer = this.#clock.after(timeoutMs, () => resolve(undefined));
+    this.#repeat({ timeoutMs, isGone: false }, (remainingMs) => begin(remainingMs, false)).then(resolve, () =>
+      resolve(undefined),
+    );
+    return promise.finally(() => timer.cancel()).then((answer) => answer ?? asAsked());
   }
 
-  #page(requester: Requester, read: RangeRead, isStale: boolean): PageAttempt["answer"] {
+  #page(requester: Requester, read: RangeRead): PageAttempt["answer"] {
     return this.#repeat(requester, (remainingMs) =>
-      this.#read(new PageAttempt(requester, remainingMs, this.#mayBeStale(isStale), read)),
+      this.#read(new PageAttempt(requester, remainingMs, false, read)),
     );
   }
 
-  #read<Read extends IndexAttempt | KeyAttempt | PageAttempt>(read: Read): Read {
+  #read<Read extends IndexAttempt | KeyAttempt | PageAttempt | QueryAttempt>(read: Read): Read {
     this.#service.read(read);
     return read;
   }
@@ -246,7 +269,7 @@ export class KeyValues {
   }
 
   async #repeat<Given extends Answer>(
-    requester: Requester,
+    requester: Pick<Requester, "timeoutMs" | "isGone">,
     begin: (remainingMs: number) => Attempt<Given>,
     isHarmlessTwice = false,
   ): Promise<Given> {

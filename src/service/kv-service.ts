@@ -62,7 +62,7 @@ export interface KvServiceOptions {
 /** A batch of reads that wait until this node has applied `index`. */
 interface Behind {
   readonly index: number;
-  readonly reads: readonly Read[];
+  reads: readonly Read[];
   readonly sinceMs: number;
 }
 
@@ -151,8 +151,11 @@ export class KvService {
     if (session !== undefined && this.#waiters.join(session, caller, deadlineMs, login?.principal)) return;
     const problem = this.gate.refusalOf(caller, command) ?? this.#problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
-    if (command.type === "renew") this.#renew(caller, command);
-    else this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
+    if (command.type === "renew") return this.#renew(caller, command);
+    // A revocation must not overtake the renewals that have arrived before it.
+    if (command.type === "transaction" && command.transaction.ifTrue[0]?.type === "revoke")
+      this.#startRenewals();
+    this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
   }
 
   /** One with a session number stays in the log, or its session would have a gap. The leader refuses one with a problem. */
@@ -239,7 +242,7 @@ export class KvService {
   /** Queues a read, which is answered once this node's state is recent enough. May instead refuse the read at once. */
   read(read: Read): void {
     const { driver, limits, clock } = this.#options;
-    if (read.type === "page" || read.type === "transaction")
+    if (read.type !== "key" && read.type !== "index")
       read.deadlineMs = clock.monotonicMs() + read.remainingMs;
     const problem =
       this.gate.earlyRefusalOf(read, read) ??
@@ -414,11 +417,8 @@ export class KvService {
     const nowMs = this.#options.clock.monotonicMs();
     for (const caller of this.#waiters.takeExpired(nowMs))
       caller.unknown("The command was proposed, and its outcome was not known in time");
-    while (this.#behind.length > 0 && nowMs - this.#behind[0]!.sinceMs > behindMsMax)
-      for (const read of this.#countAsReady(this.#behind.shift()!.reads)) {
-        read.source.hold(-read.waitingBytes);
-        this.#options.forwarder.read(read);
-      }
+    for (const behind of this.#behind) if (nowMs - behind.sinceMs > behindMsMax) this.#passOn(behind, nowMs);
+    if (this.#behind.length > 0) this.#behind = this.#behind.filter(({ reads }) => reads.length > 0);
     if (this.#postponed.count === 0) return;
     // The keys for which a read was postponed may have ended between its pin and its last slice.
     this.#triedIndex = 0;
@@ -428,6 +428,17 @@ export class KvService {
       if (isReady)
         read.refused("ErrBusy", "Many keys have expired, and are being deleted; try again in a moment");
       else this.#options.forwarder.read(read);
+    }
+  }
+
+  /** A read that began anew instead would never be answered by a member that is always a little behind. */
+  #passOn(behind: Behind, nowMs: number): void {
+    const stays = (read: Read): boolean => read.isLocal === true && nowMs - behind.sinceMs < read.remainingMs;
+    const late = behind.reads.filter((read) => !stays(read));
+    behind.reads = behind.reads.filter(stays);
+    for (const read of this.#countAsReady(late)) {
+      read.source.hold(-read.waitingBytes);
+      this.#options.forwarder.read(read);
     }
   }
 
@@ -483,10 +494,12 @@ export class KvService {
    * stale read of the current state, or for a read at a given revision that this node has already applied.
    */
   #hasStateFor(read: Read): boolean {
+    // The answer to a query names the present revision, also if its rows are those of an old one.
+    if (read.type === "query" && !read.isStale) return false;
     // With authentication enabled, only a stale read may skip ReadIndex. Other reads need up-to-date permissions: the user
     // may have just lost one, and this node may not have applied that change yet.
     if (this.gate.isEnabled && !read.isStale) return false;
-    const revision = read.type === "page" ? read.range.revision : 0;
+    const revision = read.type === "page" || read.type === "query" ? read.range.revision : 0;
     const hasState = revision === 0 ? read.isStale : revision <= this.#options.machine.revision;
     return hasState && !this.gate.isJoining;
   }

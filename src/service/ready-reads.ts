@@ -14,7 +14,16 @@ import type { Driver } from "../replica/driver.ts";
 import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { Gate } from "./access/gate.ts";
-import type { IndexRead, KeyRead, PageRead, Read, ReadHead, Source, TransactionRead } from "./caller.ts";
+import type {
+  IndexRead,
+  KeyRead,
+  PageRead,
+  QueryRead,
+  Read,
+  ReadHead,
+  Source,
+  TransactionRead,
+} from "./caller.ts";
 import { ReadRotation } from "./read-rotation.ts";
 import { listBytesMax, listMs, pageBytesMax, pageMs, readTurnMs } from "./service-limits.ts";
 import { type LongRead, SlicedReads } from "./sliced-reads.ts";
@@ -183,15 +192,17 @@ export class ReadyReads {
    */
   #answerLong(read: LongRead): number {
     read.source.hold(-read.waitingBytes);
-    // A transaction shows only the revision at which it was checked.
+    // A transaction or a query shows only the revision at which it was checked. A pinned query takes as long as its client.
     const isChecked = read.type === "transaction" && this.#sliced.workOf(read) !== undefined;
-    if ((!isChecked && this.#isRefused(read)) || this.#isLate(read)) {
+    const isPinned = read.type === "query" && read.isPinned;
+    if (!isPinned && ((!isChecked && this.#isRefused(read)) || this.#isLate(read))) {
       this.#sliced.end(read);
       return 0;
     }
     try {
-      if (read.type === "page") this.#answerPage(read);
-      else this.#answerTransaction(read);
+      if (isPinned) this.#advanceQuery(read, 0);
+      else if (read.type === "transaction") this.#answerTransaction(read);
+      else this.#answerPage(read);
     } catch (error) {
       this.#sliced.end(read);
       // After a compaction past its pin, the read begins anew.
@@ -204,7 +215,7 @@ export class ReadyReads {
 
   #isLate(read: LongRead): boolean {
     if (this.#options.clock.monotonicMs() < read.deadlineMs && read.isGone !== true) return false;
-    read.refused("ErrBusy", lateTexts[read.type]);
+    read.refused("ErrBusy", lateTexts[read.type === "query" ? "page" : read.type]);
     return true;
   }
 
@@ -244,7 +255,12 @@ export class ReadyReads {
     return { bytesMax, hasTime: () => clock.monotonicMs() < untilMs };
   }
 
-  #answerPage(read: PageRead): void {
+  #advanceQuery(read: QueryRead, present: number): void {
+    const limits = this.#limitsOf(read.isPinned ? pageMs : listMs, listBytesMax);
+    this.#atOnce(() => read.advance(present, limits), read);
+  }
+
+  #answerPage(read: PageRead | QueryRead): void {
     const { machine, revisionsInUse, time } = this.#options;
     const { revision, bytesMax, limit } = read.range;
     const oldestRevision = machine.compactRevision;
@@ -258,6 +274,8 @@ export class ReadyReads {
     }
     const present = revision === 0 ? this.#revisionWithoutOverdue(read) : machine.revision;
     if (present === undefined) return;
+    revisionsInUse.note(revision === 0 ? present : revision);
+    if (read.type === "query") return this.#advanceQuery(read, present);
     const range = present === machine.revision ? read.range : { ...read.range, revision: present };
     const ownBytesMax = limit === 0 ? pageBytesMax : listBytesMax;
     const limits = this.#limitsOf(
@@ -265,14 +283,13 @@ export class ReadyReads {
       bytesMax === 0 ? ownBytesMax : Math.min(bytesMax, ownBytesMax),
     );
     const leaseMs = isAboutLeases(range) ? time.leaseMs : undefined;
-    revisionsInUse.note(revision === 0 ? present : revision);
     read.page(this.#headFor(read, present), (answer) =>
       this.#atOnce(() => machine.writePage(answer, range, limits, leaseMs), read),
     );
   }
 
   /** Returns a revision since the read's index at which it shows nothing overdue; undefined if it is paused or postponed. */
-  #revisionWithoutOverdue(read: PageRead): number | undefined {
+  #revisionWithoutOverdue(read: PageRead | QueryRead): number | undefined {
     const { machine } = this.#options;
     const { range, leaseMs, searchedRevision = 0 } = read;
     const needsLeases = isAboutLeases(range);

@@ -1,8 +1,8 @@
 import type { PinnedRead } from "../kv/pinned/pinned-read.ts";
-import type { PageRead, TransactionRead } from "./caller.ts";
+import type { PageRead, QueryRead, TransactionRead } from "./caller.ts";
 import { slicedBytesMax } from "./service-limits.ts";
 
-export type LongRead = PageRead | TransactionRead;
+export type LongRead = QueryRead | PageRead | TransactionRead;
 
 /** The reads that have begun at a pinned revision, and need further turns of the event loop. */
 export class SlicedReads {

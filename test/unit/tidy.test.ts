@@ -10,7 +10,7 @@ const rows = [
   ["cli"],
   ["server"],
   ["native", "http", "etcd"],
-  ["service", "port", "json", "backup", "cluster-level"],
+  ["service", "port", "http2", "json", "backup", "cluster-level"],
   ["client", "replica"],
   ["kv", "embedded"],
   ["rpc", "leveldb", "raftlog"],
@@ -32,8 +32,9 @@ const layers: Record<string, readonly string[]> = {
   replica: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config"],
   service: ["lib", "env", "raft", "kv", "config", "replica"],
   native: ["lib", "env", "raft", "leveldb", "kv", "rpc", "replica", "service"],
+  http2: ["lib"],
   port: ["lib", "env", "rpc", "client"],
-  etcd: ["backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port"],
+  etcd: ["backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port", "http2"],
   server: [
     "lib",
     "env",
@@ -74,7 +75,7 @@ const layers: Record<string, readonly string[]> = {
 const typesOnly: Record<string, readonly string[]> = { raftlog: ["raft"], port: ["client"] };
 
 /** The rooms that a simulator runs unchanged: the same calls give the same answers. */
-const pure = ["lib", "raft", "kv", "leveldb"];
+const pure = ["lib", "raft", "kv", "leveldb", "http2"];
 const impure =
   /\b(Date\.now|new Date\b|Math\.random|performance\.|setTimeout|setInterval|setImmediate|queueMicrotask|crypto\.|process\.|async |await |Promise\b|Bun\.)|from "(node|bun):/;
 /** The one exception: the checksum is Bun's native one. */

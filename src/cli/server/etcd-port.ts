@@ -29,7 +29,10 @@ export function openEtcdPort(
     monitor,
     address,
   });
-  server.closeAtStop(() => port.close());
+  server.closeAtStop(
+    () => port.close(),
+    () => port.drain(),
+  );
   const how = tls === undefined ? "" : " with TLS";
   log(
     "info",

@@ -101,7 +101,7 @@ export class TlsFiles implements ReloadableTls {
       const content =
         path === undefined ? source : this.#attempt(part, () => readGivenFile(path, pemBytesMax));
       if (content === undefined) throw this.#unusable(part, "there is no such file");
-      texts[part] = typeof content === "string" ? content : fromUtf8(content);
+      texts[part] = typeof content === "string" ? content : textOf(part, content);
     }
     return texts;
   }
@@ -188,4 +188,13 @@ export class TlsFiles implements ReloadableTls {
  */
 function pathOf(source: string | Bytes | undefined): string | undefined {
   return typeof source === "string" && !/-----|\n|^[\w+/=]{150,}$/.test(source) ? source : undefined;
+}
+
+/** etcd reads its revocation list in DER, which begins with a sequence of more than 127 bytes. */
+function textOf(part: Part, content: Bytes): string {
+  if (part !== "crl" || content[0] !== 0x30 || !(content[1]! > 0x80)) return fromUtf8(content);
+  const lines = Buffer.from(content)
+    .toString("base64")
+    .match(/.{1,64}/g)!;
+  return ["-----BEGIN X509 CRL-----", ...lines, "-----END X509 CRL-----\n"].join("\n");
 }

@@ -1,7 +1,10 @@
 /** How administrative calls reach what `KeyValues` does not offer. */
+
 import { clientEndsOf, KVClient } from "../../client/kv-client.ts";
+import { clusterLogin } from "../../kv/users/login.ts";
 import type { Request } from "../../kv/users/permissions.ts";
 import { localDialer } from "../../port/local-dialer.ts";
+import type { Requester } from "../../service/attempts.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import type { Call } from "../call.ts";
 
@@ -24,3 +27,28 @@ export function clientOf(call: Call): KVClient {
   call.atEnd(() => void client.close());
   return client;
 }
+
+/** The call with all rights, for what the method has permitted by a rule of its own. */
+export function asServer(call: Call): Requester {
+  return {
+    source: call.source,
+    login: clusterLogin,
+    timeoutMs: call.timeoutMs,
+    get isGone() {
+      return call.isGone;
+    },
+  };
+}
+
+/**
+ * The leader answers a change before this member has applied it, and the client's next call may depend on it here.
+ * The change is done also if this wait fails.
+ */
+export async function awaitApplied(call: Call): Promise<void> {
+  const requester = { ...asServer(call), timeoutMs: Math.min(call.timeoutMs / 2, appliedMsMax) };
+  await call.db.catchUp(requester).catch((error: unknown) => {
+    if (!(error instanceof ServiceError)) throw error;
+  });
+}
+
+const appliedMsMax = 2_000;

@@ -1,11 +1,12 @@
 /** What the methods about users and roles share. */
+import { type UserRefusal, userRefusalOf } from "../../kv/users/refusals.ts";
 import { adminRole, type UserChange } from "../../kv/users/user-change.ts";
 import type { Users } from "../../kv/users/user-table.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import type { Call } from "../call.ts";
 import { code, type EtcdError, errors, ownError } from "../errors.ts";
 import type { Draft } from "../wire/messages.ts";
-import { permit } from "./access.ts";
+import { awaitApplied, permit } from "./access.ts";
 
 /** etcd's name for the role that may do everything, and for its first user. */
 export const root = "root";
@@ -52,30 +53,32 @@ export function byUtf8(one: string, other: string): number {
   return Buffer.compare(Buffer.from(one), Buffer.from(other));
 }
 
-/** The texts of kv/users/change-users.ts are part of the replicated state, so they never change. */
-const refusals: readonly (readonly [RegExp, EtcdError])[] = [
-  [/^the user .* exists already$/s, errors.userExists],
-  [/^the role .* exists already$/s, errors.roleExists],
-  [/"kvraft user list"$/, errors.userNotFound],
-  [/"kvraft role list"$/, errors.roleNotFound],
-  [/"kvraft role show"$/, errors.permissionNotGranted],
-  [/^the user .* does not have the role /s, errors.roleNotGranted],
-  [/^".* is the last administrator;/s, errors.invalidAuthManagement],
-  [/^no user has the role admin/, errors.noRootRole],
-];
+const refusals: Partial<Record<UserRefusal, EtcdError>> = {
+  userExists: errors.userExists,
+  roleExists: errors.roleExists,
+  noUser: errors.userNotFound,
+  noRole: errors.roleNotFound,
+  permissionNotGranted: errors.permissionNotGranted,
+  roleNotGranted: errors.roleNotGranted,
+  lastAdmin: errors.invalidAuthManagement,
+  noAdmin: errors.noRootRole,
+};
 
 export async function change(call: Call, wanted: UserChange): Promise<Draft<"Done">> {
   try {
-    return { header: call.header((await call.db.changeUsers(call, wanted)).revision) };
+    const { revision } = await call.db.changeUsers(call, wanted);
+    await awaitApplied(call);
+    return { header: call.header(revision) };
   } catch (error) {
     if (!(error instanceof ServiceError) || error.status !== "ErrUsers") throw error;
-    if (error.message.startsWith("a name must")) {
+    const refusal = userRefusalOf(wanted, error.message);
+    if (refusal === "badName") {
       // Nothing can exist under such a name.
       if ("user" in wanted && wanted.type !== "add-user" && !usersOf(call).byName.has(wanted.user))
         throw errors.userNotFound;
       if (wanted.type === "revoke-role") throw errors.roleNotGranted;
       if ("role" in wanted && wanted.type !== "add-role") throw errors.roleNotFound;
     }
-    throw refusals.find(([text]) => text.test(error.message))?.[1] ?? error;
+    throw (refusal && refusals[refusal]) ?? error;
   }
 }

@@ -1,11 +1,12 @@
-import { clusterLogin } from "../../kv/users/login.ts";
 import { adminRole, nameBytesMax } from "../../kv/users/user-change.ts";
 import { passwordBytesMax } from "../../kv/users/user-messages.ts";
+import { messageOf } from "../../lib/error.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { type Call, type Method, method } from "../call.ts";
-import { code, errors, ownError } from "../errors.ts";
+import { code, errors, isTransient, ownError } from "../errors.ts";
 import { logIn } from "../logins.ts";
 import type { Draft, Message } from "../wire/messages.ts";
+import { asServer } from "./access.ts";
 import { change, done, newestUsers, root, usersOf } from "./accounts.ts";
 
 /** The leader makes the key for tokens a moment after the first user. A login waits this often for it. */
@@ -19,7 +20,13 @@ export const authMethods: readonly Method[] = [
     input: "AuthenticateRequest",
     output: "AuthenticateResponse",
     isPublic: true,
-    answer: authenticate,
+    // etcd's Go client logs in before it resumes a watch. It gives up after any error with a text of etcd.
+    answer: (call, request) =>
+      authenticate(call, request).catch((error: unknown) => {
+        throw isTransient(error)
+          ? ownError(code.unavailable, `cannot log in now: ${messageOf(error)}`)
+          : error;
+      }),
   }),
   method({
     name: "etcdserverpb.Auth/AuthStatus",
@@ -28,7 +35,7 @@ export const authMethods: readonly Method[] = [
     output: "AuthStatusResponse",
     isPublic: true,
     async answer(call) {
-      await catchUpAsServer(call);
+      await call.db.catchUp(asServer(call));
       const { isEnabled, revision } = usersOf(call).meta;
       return { ...done(call), enabled: isEnabled, authRevision: BigInt(revision + 1) };
     },
@@ -64,33 +71,19 @@ async function authenticate(
   { name, password }: Message<"AuthenticateRequest">,
 ): Promise<Draft<"AuthenticateResponse">> {
   const users = usersOf(call);
-  if (!users.meta.isEnabled) await catchUpAsServer(call);
+  if (!users.meta.isEnabled) await call.db.catchUp(asServer(call));
   if (!users.meta.isEnabled) throw errors.authNotEnabled;
   if (Buffer.byteLength(name) > nameBytesMax || Buffer.byteLength(password) > passwordBytesMax)
     throw errors.authFailed;
-  for (let waits = 0; users.signingKeys.length === 0 && waits < keyWaitsMax && !call.isGone; waits++)
-    await new Promise<void>((resume) => call.clock.after(keyWaitMs, resume));
-  const { token } = await logIn(
-    call.host.gateway,
-    { type: "password", user: name, password },
-    call.client,
-  ).catch((error: unknown) => {
-    if (!(error instanceof ServiceError)) throw error;
-    if (error.status === "ErrUnauthenticated") throw errors.authFailed;
-    throw error.status === "ErrBusy" ? ownError(code.resourceExhausted, error.message) : error;
-  });
+  for (let waits = 0; users.signingKeys.length === 0 && waits < keyWaitsMax; waits++)
+    await call.pause(keyWaitMs);
+  const { token } = await logIn(call.host, { type: "password", user: name, password }, call.client).catch(
+    (error: unknown) => {
+      throw error instanceof ServiceError && error.status === "ErrUnauthenticated"
+        ? errors.authFailed
+        : error;
+    },
+  );
   if (token === "") throw errors.authNotEnabled;
   return { ...done(call), token };
-}
-
-/** For calls that anybody may make. */
-async function catchUpAsServer(call: Call): Promise<void> {
-  await call.db.catchUp({
-    source: call.source,
-    login: clusterLogin,
-    timeoutMs: call.timeoutMs,
-    get isGone() {
-      return call.isGone;
-    },
-  });
 }

@@ -4,7 +4,7 @@ import { type Call, type Method, method } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import type { HostMember } from "../etcd-host.ts";
 import type { Draft } from "../wire/messages.ts";
-import { clientOf, permit } from "./access.ts";
+import { awaitApplied, clientOf, permit } from "./access.ts";
 
 export const clusterMethods: readonly Method[] = [
   method({
@@ -94,6 +94,7 @@ async function memberToChange(call: Call, id: bigint): Promise<HostMember> {
 async function change(call: Call, wanted: MemberChange): Promise<void> {
   try {
     await clientOf(call).changeMembers(wanted);
+    if (!wanted.remove?.includes(call.host.gateway.member!.nodeId)) await awaitApplied(call);
   } catch (error) {
     if (!(error instanceof KVError)) throw error;
     if (error.code === "ErrBehind") throw errors.learnerNotReady;

@@ -1,6 +1,7 @@
 import { saveInThread } from "../../backup/download.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { Sha256 } from "../../env/crypto/sha-256.ts";
+import { queryOf } from "../../kv/query.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
 import { fromHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
@@ -8,11 +9,12 @@ import { ByteWriter } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { type Call, type Method, method } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
-import { pagesFrom } from "../kv/range.ts";
+import type { EtcdHost } from "../etcd-host.ts";
+import { openQuery } from "../kv/range.ts";
 import { numberOf } from "../kv/translation.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
 import type { Draft, Message } from "../wire/messages.ts";
-import { clientOf, permit } from "./access.ts";
+import { awaitApplied, clientOf, permit } from "./access.ts";
 import { findMember, memberIdOf } from "./cluster-methods.ts";
 
 const [anyAlarm, noSpace] = [0, 1];
@@ -38,9 +40,11 @@ export const maintenanceMethods: readonly Method[] = [
     routes: ["maintenance/defragment"],
     input: "Nothing",
     output: "Done",
-    // The store gives free space back by itself.
+    mayWait: true,
     async answer(call) {
       await permit(call, { type: "compact" });
+      if (call.db.knowsLeader) await awaitApplied(call);
+      await new Promise<void>((done) => call.host.gateway.parts.quota.reclaim(done));
       return {};
     },
   }),
@@ -130,7 +134,7 @@ async function alarm(
       code.unimplemented,
       "an alarm cannot be raised by hand; to stop writes, lower limits.quotaBytes",
     );
-  const full = kind === anyAlarm || kind === noSpace ? await membersOverQuota(call) : [];
+  const full = kind === anyAlarm || kind === noSpace ? await membersOverQuota(call.host) : [];
   const header = call.header(call.db.appliedRevision);
   if (action === getAlarms) return { header, alarms: full.map((id) => ({ memberID: id, alarm: noSpace })) };
   if (kind !== noSpace || !full.includes(memberID)) return { header };
@@ -141,7 +145,7 @@ async function alarm(
   );
 }
 
-async function membersOverQuota({ host: { gateway } }: Call): Promise<bigint[]> {
+export async function membersOverQuota({ gateway }: EtcdHost): Promise<bigint[]> {
   const peers = (await gateway.askPeersForStatus())
     .filter(({ member, result }) => statusOfReply(member.address, result).isOverQuota)
     .map(({ member }) => member.nodeId);
@@ -157,27 +161,21 @@ async function membersOverQuota({ host: { gateway } }: Call): Promise<bigint[]> 
 async function hashKeys(call: Call, wanted: number): Promise<Draft<"HashKVResponse">> {
   await permit(call, { type: "snapshot" });
   const revision = wanted || call.db.appliedRevision;
-  const read = {
-    reads: "records",
-    isReverse: false,
-    revision,
-    limit: 0,
-    bytesMax: 0,
-    keys: allKeys,
-  } as const;
+  const bytes = new ByteWriter();
   let hash = 0;
-  for await (const { rows } of pagesFrom(call, await call.db.nextPage(call, read))) {
-    const bytes = new ByteWriter();
-    for (const { key, record } of rows) {
-      const { value, created, modified, count, lease = "" } = record!;
-      bytes.bytes(key);
-      bytes.bytes(value);
-      for (const number of [created, modified, count]) bytes.varint(number);
-      bytes.text(lease);
-    }
-    if (rows.length > 0) hash = crc32(bytes.view(), hash);
-    await call.pause();
-  }
+  const reader = openQuery(call, queryOf(allKeys, { revision }), true);
+  await reader.read({
+    isFull: false,
+    needsValues: true,
+    add(row) {
+      bytes.clear();
+      bytes.bytesBetween(row.bytes, row.keyStart + 1, row.keyEnd);
+      bytes.bytesBetween(row.bytes, row.valueStart, row.valueEnd);
+      for (const number of [row.created, row.modified, row.count]) bytes.varint(number);
+      bytes.text(row.lease ?? "");
+      hash = crc32(bytes.view(), hash);
+    },
+  });
   const { compactRevision } = call.host.gateway.parts.machine;
   return {
     header: call.header(call.db.appliedRevision),

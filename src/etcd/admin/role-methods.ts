@@ -1,6 +1,8 @@
+import { rootRoleLevel } from "../../kv/feature-level.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
 import { adminRole } from "../../kv/users/user-change.ts";
-import { type Method, method } from "../call.ts";
+import type { Users } from "../../kv/users/user-table.ts";
+import { type Call, type Method, method } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import { change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
 import { etcdPermissionOf, permissionOf, permittedRange } from "./permission-forms.ts";
@@ -20,8 +22,8 @@ export const roleMethods: readonly Method[] = [
       const users = await newestUsers(call);
       if (name === "") throw errors.roleEmpty;
       const role = storedRole(users, name);
-      // The role exists from the start. But "etcdctl auth enable" adds it, and gives up if that fails.
-      return name === root ? done(call) : change(call, { type: "add-role", role });
+      if (name !== root) return change(call, { type: "add-role", role });
+      return call.db.featureLevel < rootRoleLevel ? done(call) : change(call, { type: "add-root" });
     },
   }),
   method({
@@ -32,8 +34,10 @@ export const roleMethods: readonly Method[] = [
     async answer(call, { role: name }) {
       const users = await newestUsers(call);
       const role = storedRole(users, name);
-      if (role === adminRole) throw users.meta.isEnabled ? errors.invalidAuthManagement : builtIn;
-      return change(call, { type: "delete-role", role });
+      if (role !== adminRole) return change(call, { type: "delete-role", role });
+      if (users.meta.isEnabled) throw errors.invalidAuthManagement;
+      if (call.db.featureLevel < rootRoleLevel) throw builtIn;
+      return change(call, { type: "delete-root" });
     },
   }),
   method({
@@ -44,7 +48,7 @@ export const roleMethods: readonly Method[] = [
     async answer(call, { role: name }) {
       const users = await newestUsers(call, (all) => all.userOf(call.login)?.roles.includes(name) === true);
       const role = storedRole(users, name);
-      if (role === adminRole)
+      if (role === adminRole && hasRoot(call, users))
         return {
           ...done(call),
           perm: [{ ...etcdPermissionOf({ access: "readwrite", range: allKeys }), key: undefined }],
@@ -61,7 +65,10 @@ export const roleMethods: readonly Method[] = [
     output: "AuthRoleListResponse",
     async answer(call) {
       const users = await newestUsers(call);
-      return { ...done(call), roles: shownRoles(users, [adminRole, ...users.roles.keys()]) };
+      return {
+        ...done(call),
+        roles: shownRoles(users, [...(hasRoot(call, users) ? [adminRole] : []), ...users.roles.keys()]),
+      };
     },
   }),
   method({
@@ -75,6 +82,7 @@ export const roleMethods: readonly Method[] = [
       const permission = permissionOf(perm);
       if (permission === undefined || perm.key.length === 0) throw errors.invalidAuthManagement;
       const role = storedRole(users, name);
+      if (role === adminRole && !hasRoot(call, users)) throw errors.roleNotFound;
       return role === adminRole ? done(call) : change(call, { type: "set-permission", role, ...permission });
     },
   }),
@@ -86,7 +94,7 @@ export const roleMethods: readonly Method[] = [
     async answer(call, request) {
       const users = await newestUsers(call);
       const role = storedRole(users, request.role);
-      if (role === adminRole) throw builtIn;
+      if (role === adminRole && hasRoot(call, users)) throw builtIn;
       const found = users.roles.get(role);
       if (found === undefined) throw errors.roleNotFound;
       const range = permittedRange(request);
@@ -95,3 +103,12 @@ export const roleMethods: readonly Method[] = [
     },
   }),
 ];
+
+/** The built-in role shows once it was added, or while a user has it. */
+function hasRoot({ db }: Call, { meta, byName }: Users): boolean {
+  return (
+    meta.hasRoot === true ||
+    db.featureLevel < rootRoleLevel ||
+    byName.values().some(({ roles }) => roles.includes(adminRole))
+  );
+}

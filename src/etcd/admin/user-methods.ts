@@ -27,7 +27,7 @@ export const userMethods: readonly Method[] = [
     async answer(call, { name, password, hashedPassword }) {
       const { byName } = await newestUsers(call);
       if (!byName.has(name)) throw errors.userNotFound;
-      const hash = password + hashedPassword === "" ? "" : await hashOf(call, password, hashedPassword);
+      const hash = await hashOf(call, password, hashedPassword);
       return change(call, { type: "set-password", user: name, hash });
     },
   }),
@@ -87,7 +87,7 @@ export const userMethods: readonly Method[] = [
   }),
 ];
 
-/** `hashed` is a bcrypt hash in base64. It counts if both are given. */
+/** `hashed` is a bcrypt hash in base64. It counts if both are given. Without either, no password logs in. */
 async function hashOf(call: Call, password: string, hashed: string): Promise<string> {
   if (hashed !== "") {
     const hash = Buffer.from(hashed, "base64").toString();
@@ -97,10 +97,11 @@ async function hashOf(call: Call, password: string, hashed: string): Promise<str
       "hashedPassword must be the base64 of a bcrypt hash with a cost of 4 to 14",
     );
   }
-  if (password === "" || Buffer.byteLength(password) > passwordBytesMax)
+  if (password === "") return "";
+  if (Buffer.byteLength(password) > passwordBytesMax)
     throw ownError(
       code.invalidArgument,
-      `a password must have 1 to ${passwordBytesMax} bytes; for a user without one, set no_password`,
+      `a password may have at most ${passwordBytesMax} bytes; choose a shorter one`,
     );
   return new Promise((resolve, reject) =>
     call.host.gateway.parts.logins.hash(call, password, (hash) =>

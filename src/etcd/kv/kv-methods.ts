@@ -1,12 +1,11 @@
-import type { Query, SelectedRow } from "../../kv/query.ts";
 import type { Transaction } from "../../kv/transaction/transaction.ts";
 import type { KeyValues } from "../../service/key-values.ts";
 import { ServiceError } from "../../service/service-error.ts";
+import { awaitApplied } from "../admin/access.ts";
 import { type Call, type Method, method } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";
-import type { Draft } from "../wire/messages.ts";
-import { type Found, runQuery } from "./range.ts";
-import { keyValueOf, numberOf, queryOfRange, showsLease } from "./translation.ts";
+import { answerRange, streamRange } from "./range.ts";
+import { numberOf, queryOfRange } from "./translation.ts";
 import {
   always,
   negativeRevision,
@@ -23,17 +22,7 @@ export const kvMethods: readonly Method[] = [
     input: "RangeRequest",
     output: "RangeResponse",
     kind: "range",
-    async answer(call, request) {
-      const query = queryOfRange(request);
-      // The last rows are encoded with the header, so that a small answer has one part.
-      let last: readonly SelectedRow[] = [];
-      const found = await runQuery(call, query, request.serializable, (rows) => {
-        if (last.length > 0) call.keep(call.encode({ kvs: keyValuesOf(last, query) }));
-        last = rows;
-        return undefined;
-      });
-      return endOfRange(call, found, keyValuesOf(last, query));
-    },
+    answer: (call, request) => answerRange(call, queryOfRange(request), request.serializable),
   }),
   method({
     name: "etcdserverpb.KV/RangeStream",
@@ -52,14 +41,7 @@ export const kvMethods: readonly Method[] = [
         0n
       )
         throw new EtcdError(code.unimplemented, "RangeStream does not support revision filters");
-      // Kubernetes stops reading at its limit, so the last rows must come with the revision and the count.
-      let last: readonly SelectedRow[] = [];
-      const found = await runQuery(call, query, request.serializable, (rows) => {
-        if (last.length > 0) call.send({ rangeResponse: { kvs: keyValuesOf(last, query) } });
-        last = rows;
-        return call.room();
-      });
-      call.send({ rangeResponse: endOfRange(call, found, keyValuesOf(last, query)) });
+      await streamRange(call, query, request.serializable);
     },
   }),
   method({
@@ -118,6 +100,7 @@ export const kvMethods: readonly Method[] = [
       const { revision, isRepeated } = await call.db.compact(call, numberOf(request.revision));
       // The history of a new database begins at revision 1, although nobody has compacted it.
       if (isRepeated && request.revision > 1n) throw errors.compacted;
+      await awaitApplied(call);
       return { header: call.header(revision) };
     },
   }),
@@ -130,17 +113,4 @@ function checkSize(call: Call): void {
 function write(call: Call, transaction: Transaction): ReturnType<KeyValues["transact"]> {
   checkSize(call);
   return call.db.transact(call, transaction);
-}
-
-function keyValuesOf(rows: readonly SelectedRow[], query: Query): Draft<"KeyValue">[] {
-  const withLease = showsLease(query);
-  return rows.map(({ key, record }) => keyValueOf(key, record, withLease));
-}
-
-function endOfRange(
-  call: Call,
-  { revision, count, hasMore }: Found,
-  kvs: readonly Draft<"KeyValue">[],
-): Draft<"RangeResponse"> {
-  return { header: call.header(revision), kvs, more: hasMore, count: BigInt(count) };
 }

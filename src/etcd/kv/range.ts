@@ -1,108 +1,112 @@
-import { rangeOfKey } from "../../kv/key-range.ts";
-import { isPlain, type Query, type SelectedRow, Selector } from "../../kv/query.ts";
-import type { RangeRead } from "../../kv/range-read.ts";
-import { type Bytes, copyBytes, equalBytes } from "../../lib/bytes.ts";
-import type { Rows } from "../../service/key-values.ts";
+import { type Query, Selector } from "../../kv/query.ts";
+import { assert } from "../../lib/assert.ts";
+import { type Bytes, compareRange } from "../../lib/bytes.ts";
+import { ByteWriter } from "../../lib/codec.ts";
+import type { QueryReader } from "../../service/query-reader.ts";
 import type { Call } from "../call.ts";
-import { code, errors, ownError } from "../errors.ts";
+import { code, ownError } from "../errors.ts";
+import { tightConsumerBytes } from "../output-budget.ts";
+import { encode } from "../wire/encode.ts";
+import type { Draft } from "../wire/messages.ts";
+import { RowEncoder } from "./row-encoder.ts";
+import { keyValueOf, showsLease } from "./translation.ts";
 
-/** What a query has found, besides its rows. */
-export interface Found {
-  readonly revision: number;
-  readonly count: number;
-  readonly hasMore: boolean;
+/** A list up to this size is read once. */
+const collectedBytesMax = 4 * 1024 * 1024;
+/** A larger one leaves in steps of this size. */
+const stepBytes = 512 * 1024;
+const responseBytesMax = 2 ** 31 - 1;
+
+/** Returns a reader that closes when the call ends. */
+export function openQuery(call: Call, query: Query, isStale: boolean): QueryReader {
+  const reader = call.db.query(call, query, isStale);
+  call.atEnd(() => reader.close());
+  return reader;
 }
 
-/** Takes some rows of a query. The read goes on when the promise has resolved. */
-type Take = (rows: readonly SelectedRow[]) => Promise<void> | undefined;
-
-/** Sorted rows are handed on in slices of this many, one slice in a turn of the event loop. */
-const sliceRows = 500;
-
-/** Answers a query from the pages of one revision, and hands the selected rows to `take` in their order. */
-export async function runQuery(call: Call, query: Query, isStale: boolean, take: Take): Promise<Found> {
-  const { range, revision } = query;
-  if (revision === 0 && range.end !== undefined && equalBytes(range.end, rangeOfKey(range.start).end!))
-    return ofOneKey(call, query, isStale, take);
-  return isPlain(query) ? inKeyOrder(call, query, isStale, take) : sorted(call, query, isStale, take);
+export function answerRange(
+  call: Call<"RangeResponse">,
+  query: Query,
+  isStale: boolean,
+): Promise<Draft<"RangeResponse"> | undefined> {
+  const { start, end } = query.range;
+  const isOneKey =
+    end?.length === start.length + 1 &&
+    end[start.length] === 0 &&
+    compareRange(end, 0, start.length, start) === 0;
+  return isOneKey && query.revision === 0 ? ofOneKey(call, query, isStale) : sendList(call, query, isStale);
 }
 
-async function ofOneKey(call: Call, query: Query, isStale: boolean, take: Take): Promise<Found> {
+async function ofOneKey(
+  call: Call,
+  query: Query,
+  isStale: boolean,
+): Promise<Draft<"RangeResponse"> | undefined> {
   const key = query.range.start;
   const { revision, record } = await call.db.get(call, key, isStale);
-  if (record === undefined) return { revision, count: 0, hasMore: false };
+  const header = call.header(revision);
+  if (record === undefined) return { header };
+  // The service answers many gets in one turn, before any of them counts as memory.
+  if (record.value.length > tightConsumerBytes && call.budget.isTight) return sendList(call, query, isStale);
   const selector = new Selector(query);
   if (selector.wantsRecord) selector.add(key, record);
-  await take(selector.finish().rows);
-  return { revision, count: 1, hasMore: false };
+  const kvs = selector.finish().rows.map((row) => keyValueOf(key, row.record, showsLease(query)));
+  return void call.send({ header, kvs, count: 1 });
 }
 
-async function inKeyOrder(call: Call, query: Query, isStale: boolean, take: Take): Promise<Found> {
-  const { range, reads } = query;
-  const limit = reads === "count" ? 0 : query.limit;
-  const first = await call.db.range(call, { ...readOf(query, reads), limit }, isStale);
-  let [count, last]: [number, Bytes | undefined] = [0, undefined];
-  for await (const page of pagesFrom(call, first)) {
-    count += page.count;
-    last = page.rows.at(-1)?.key ?? last;
-    if (page.rows.length > 0) await take(page.rows as readonly SelectedRow[]);
+/**
+ * A message of gRPC begins with its length. So a large list is measured first, without its values, and is then read again
+ * from the same state, as fast as its client takes it.
+ */
+async function sendList(call: Call<"RangeResponse">, query: Query, isStale: boolean): Promise<undefined> {
+  const reader = openQuery(call, query, isStale);
+  const rows = new RowEncoder(query, call.budget, collectedBytesMax);
+  call.atEnd(() => rows.drop());
+  const isCollected = await reader.read(rows);
+  if (!isCollected) {
+    rows.drop();
+    rows.needsValues = false;
+    await reader.read(rows);
   }
-  const { revision, shownRevision } = first;
-  if (limit === 0 || count < limit) return { revision, count, hasMore: false };
-  const rest = {
-    ...query,
-    revision: shownRevision,
-    range: { start: rangeOfKey(last!).end!, end: range.end },
-  };
-  for await (const page of pagesFrom(call, await call.db.nextPage(call, readOf(rest, "count"))))
-    count += page.count;
-  return { revision, count, hasMore: count > limit };
-}
-
-async function sorted(call: Call, query: Query, isStale: boolean, take: Take): Promise<Found> {
-  const reads = query.reads === "heads" && query.sortBy === "value" ? "records" : query.reads;
-  const first = await call.db.range(call, readOf(query, reads), isStale);
-  const selector = new Selector(query);
-  let heldBytes = 0;
-  try {
-    for await (const { rows, count } of pagesFrom(call, first)) {
-      if (reads === "count") selector.pass(count);
-      // The rows are copied, because a view of one would keep its whole page.
-      for (const { key, record } of rows)
-        if (selector.wantsRecord)
-          selector.add(copyBytes(key), { ...record!, value: copyBytes(record!.value) });
-        else selector.pass(1);
-      if (selector.rowCount > sortedRowsMax || selector.bytes > call.host.limits.clientBytes / 4)
-        throw tooManyToSort;
-      call.source.hold(selector.bytes - heldBytes);
-      heldBytes = selector.bytes;
-    }
-    const { rows, hasMore } = selector.finish();
-    for (let at = 0; at < rows.length; at += sliceRows) {
-      if (at > 0) await call.pause();
-      await take(rows.slice(at, at + sliceRows));
-    }
-    return { revision: first.revision, count: selector.count, hasMore };
-  } finally {
-    call.source.hold(-heldBytes);
+  const head = call.encode({ header: call.header(reader.revision) });
+  const tail = call.encode({ more: reader.hasMore, count: reader.count });
+  const rowBytes = rows.totalBytes;
+  const bytes = head.length + rowBytes + tail.length;
+  if (bytes > responseBytesMax)
+    throw ownError(
+      code.resourceExhausted,
+      `the response has ${bytes} bytes, and gRPC carries 2 GiB; give a limit`,
+    );
+  call.begin(bytes);
+  call.write(head);
+  if (!isCollected) {
+    reader.rewind();
+    Object.assign(rows, { needsValues: true, totalBytes: 0, bytesMax: stepBytes });
+    for (; !(await reader.read(rows)); await call.room()) for (const part of rows.take()) call.write(part);
+    assert(rows.totalBytes === rowBytes, "a pinned state gives the same rows twice");
   }
+  for (const part of rows.take()) call.write(part);
+  call.write(tail);
 }
 
-/** Sorting is one step of the event loop, and this many rows take about 100 ms. */
-const sortedRowsMax = 200_000;
-const tooManyToSort = ownError(
-  code.resourceExhausted,
-  `the range has too many keys or bytes to sort them (at most ${sortedRowsMax} keys); give a limit, or read in key order`,
-);
-
-function readOf({ range, revision }: Query, reads: RangeRead["reads"]): RangeRead {
-  return { reads, keys: range, revision, limit: 0, isReverse: false, bytesMax: 0 };
+export async function streamRange(
+  call: Call<"RangeStreamResponse">,
+  query: Query,
+  isStale: boolean,
+): Promise<void> {
+  const reader = openQuery(call, query, isStale);
+  const rows = new RowEncoder(query, call.budget, stepBytes);
+  call.atEnd(() => rows.drop());
+  for (; !(await reader.read(rows)); await call.room()) sendNested(call, rows.take());
+  // Kubernetes stops reading at its limit, so the last rows must come with the revision and the count.
+  const { revision, hasMore: more, count } = reader;
+  sendNested(call, [...rows.take(), encode("RangeResponse", { header: call.header(revision), more, count })]);
 }
 
-export async function* pagesFrom(call: Call, first: Rows): AsyncGenerator<Rows> {
-  for (let page = first; ; page = await call.db.nextPage(call, page.next)) {
-    yield page;
-    if (page.next === undefined) return;
-    if (call.isGone) throw errors.canceled;
-  }
+/** Sends the parts of a RangeResponse as field 1 of a response. */
+function sendNested(call: Call, parts: readonly Bytes[]): void {
+  const start = new ByteWriter(16);
+  start.u8(0x0a);
+  start.varint(parts.reduce((sum, { length }) => sum + length, 0));
+  call.send({}, [start.view(), ...parts]);
 }

@@ -34,10 +34,10 @@ export function keyValueOf(
   return {
     key,
     value,
-    createRevision: BigInt(created),
-    modRevision: BigInt(modified),
-    version: BigInt(count),
-    lease: lease === undefined || !showsLease ? 0n : idOf(lease),
+    createRevision: created,
+    modRevision: modified,
+    version: count,
+    lease: lease === undefined || !showsLease ? 0 : idOf(lease),
   };
 }
 

@@ -25,7 +25,8 @@ import type { Progress } from "../../lib/examination.ts";
 import { frameBodyBytesMax } from "../../rpc/wire-limits.ts";
 import { permissionOf } from "../admin/permission-forms.ts";
 import { leaseOf } from "../kv/translation.ts";
-import { decode, type Message, type MessageName } from "../wire/messages.ts";
+import { decode } from "../wire/decode.ts";
+import type { Message, MessageName } from "../wire/messages.ts";
 import { BoltFile, type Place, type ReadFile } from "./bolt-file.ts";
 
 const stepBytes = 1024 * 1024;

@@ -1,10 +1,12 @@
 import type { EventPage, PageEvent } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { Login } from "../../kv/users/login.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import type { RefusalFacts, Source } from "../../service/caller.ts";
 import type { Watcher, WatchSink } from "../../service/watch/watcher.ts";
-import type { Call, Part } from "../call.ts";
+import type { Call } from "../call.ts";
 import { keyValueOf } from "../kv/translation.ts";
+import { encode } from "../wire/encode.ts";
 import type { Draft, Message } from "../wire/messages.ts";
 
 /** The stream to which a watch belongs. */
@@ -16,8 +18,17 @@ export interface WatchOwner {
   failed(watch: EtcdWatch, status: Status, text: string, facts?: RefusalFacts): void;
 }
 
+/** Encoded events. Unless `isWhole`, their last revision has more. */
+interface Batch {
+  readonly part: Bytes;
+  readonly revision: number;
+  readonly isWhole: boolean;
+}
+
 /** Watches with the same selection get the same page, which is encoded once. */
-const encodedPages = { protobuf: new WeakMap<EventPage, Part>(), json: new WeakMap<EventPage, Part>() };
+const encodedPages = new WeakMap<EventPage, readonly Batch[]>();
+/** Most clients of gRPC take messages of up to 4 MiB, and one event may have 3. */
+const batchBytes = 512 * 1024;
 
 /** Turns the pages of one watcher into responses. Unless it allows fragments, a response ends where a revision ends. */
 export class EtcdWatch implements WatchSink {
@@ -25,6 +36,8 @@ export class EtcdWatch implements WatchSink {
   readonly request: Message<"WatchCreateRequest">;
   readonly source: Source;
   readonly login: Login | undefined;
+  /** Flow control is that of the stream. */
+  readonly neverPauses = true;
   watcher: Watcher | undefined;
   hasBegun = false;
   /** Whether no event was sent since this was last set. */
@@ -34,7 +47,7 @@ export class EtcdWatch implements WatchSink {
   /** Whether the client has got a part of a revision as a fragment, or `#unsent` has one. */
   #isInRevision = false;
   #openRevision = 0;
-  readonly #unsent: Part[] = [];
+  readonly #unsent: Bytes[] = [];
   #unsentBytes = 0;
 
   constructor(owner: WatchOwner, id: bigint, request: Message<"WatchCreateRequest">) {
@@ -43,8 +56,7 @@ export class EtcdWatch implements WatchSink {
     this.id = id;
     this.request = request;
     this.source = source;
-    // An open watch of etcd outlives its token.
-    this.login = login && { ...login, expiresMs: undefined };
+    this.login = login;
   }
 
   /** Whether the client has all events up to the revision that this member has applied. */
@@ -56,16 +68,12 @@ export class EtcdWatch implements WatchSink {
   }
 
   page(page: EventPage): void {
-    const { call } = this.#owner;
     this.#upTo = page.upTo;
     if (!this.hasBegun) {
       this.hasBegun = true;
       return this.#owner.began(this);
     }
     if (page.events.length > 0 || this.#isInRevision) this.#send(this.#withoutCompacted(page));
-    // A sink must not call the service while it takes a page.
-    if (page.events.length > 0)
-      void Promise.resolve().then(() => this.watcher && call.db.watches.resume(this.watcher));
     this.#owner.moved();
   }
 
@@ -91,58 +99,66 @@ export class EtcdWatch implements WatchSink {
   }
 
   #send(page: EventPage): void {
-    const { call } = this.#owner;
-    const { events, upTo } = page;
-    const wholeCount = events.findLastIndex(({ revision }) => revision <= upTo) + 1;
-    const endsRevision = this.#isInRevision && upTo >= this.#openRevision;
+    const batches = encodedPages.get(page) ?? batchesOf(page);
+    encodedPages.set(page, batches);
     this.isQuiet = false;
-    if (wholeCount > 0 || endsRevision) {
-      const whole =
-        wholeCount === events.length ? this.#shared(page) : this.#encode(events.slice(0, wholeCount));
-      this.#respond([...this.#takeUnsent(), whole], upTo, false);
-      this.#isInRevision = false;
-    }
-    if (wholeCount === events.length) return;
-    this.#isInRevision = true;
-    this.#openRevision = upTo + 1;
-    const part = this.#encode(events.slice(wholeCount));
-    if (this.request.fragment) return this.#respond([part], upTo + 1, true);
-    this.#unsent.push(part);
-    this.#unsentBytes += part.bytes;
-    call.source.hold(part.bytes);
+    const next = page.events[0]?.revision ?? page.upTo + 1;
+    if (this.#isInRevision && next > this.#openRevision)
+      this.#respond({ part: emptyBytes, revision: this.#openRevision, isWhole: true });
+    for (const batch of batches) if (this.watcher !== undefined) this.#respond(batch);
   }
 
-  #respond(parts: readonly Part[], revision: number, fragment: boolean): void {
+  #respond({ part, revision, isWhole }: Batch): void {
     const { call } = this.#owner;
-    try {
-      for (const part of parts) call.keep(part);
-      call.send({ header: call.header(revision), watchId: this.id, fragment });
-    } catch (error) {
-      void Promise.resolve().then(() => call.fail(error));
-    }
+    this.#isInRevision = !isWhole;
+    this.#openRevision = revision;
+    if (isWhole || this.request.fragment)
+      return call.send({ header: call.header(revision), watchId: this.id, fragment: !isWhole }, [
+        ...this.#takeUnsent(),
+        part,
+      ]);
+    this.#unsent.push(part);
+    this.#unsentBytes += part.length;
+    call.source.hold(part.length);
+    const bytesMax = call.host.limits.clientBytes / 2;
+    if (this.#unsentBytes > bytesMax)
+      this.ended(
+        "ErrTooLarge",
+        `revision ${revision} has more than ${bytesMax} bytes; allow fragments, or raise limits.clientBytes`,
+      );
   }
 
-  #takeUnsent(): Part[] {
+  #takeUnsent(): Bytes[] {
     this.source.hold(-this.#unsentBytes);
     this.#unsentBytes = 0;
     return this.#unsent.splice(0);
   }
+}
 
-  #shared(page: EventPage): Part {
-    const pages = encodedPages[this.#owner.call.format];
-    const part = pages.get(page) ?? this.#encode(page.events);
-    pages.set(page, part);
-    return part;
+function batchesOf({ events, upTo }: EventPage): Batch[] {
+  const batches: Batch[] = [];
+  let [start, bytes] = [0, 0];
+  for (const [at, { key, revision, record, previous }] of events.entries()) {
+    bytes += 2 * key.length + (record?.value.length ?? 0) + (previous?.value.length ?? 0);
+    const next = events[at + 1]?.revision;
+    const isLastWhole = revision <= upTo && (next === undefined || next > upTo);
+    // A revision is divided only if it is large by itself.
+    const isFull = bytes >= batchBytes && (next !== revision || events[start]!.revision === revision);
+    if (next !== undefined && !isLastWhole && !isFull) continue;
+    const part = encode("WatchResponse", { events: events.slice(start, at + 1).map(eventOf) });
+    batches.push({
+      part,
+      revision: isLastWhole ? upTo : revision,
+      isWhole: revision <= upTo && next !== revision,
+    });
+    [start, bytes] = [at + 1, 0];
   }
-
-  #encode(events: readonly PageEvent[]): Part {
-    return this.#owner.call.encode({ events: events.map(eventOf) });
-  }
+  return batches;
 }
 
 function eventOf({ key, revision, record, previous }: PageEvent): Draft<"Event"> {
   const prevKv = previous && keyValueOf(key, previous);
   return record === undefined
-    ? { type: 1, kv: { key, modRevision: BigInt(revision) }, prevKv }
+    ? { type: 1, kv: { key, modRevision: revision }, prevKv }
     : { kv: keyValueOf(key, record), prevKv };
 }

@@ -23,6 +23,7 @@ const noWatch = -1n;
 const [noPuts, noDeletions] = [0, 1];
 /** While a request for progress waits, the stream asks its watchers again at this interval, in ms. */
 const askAgainMs = 20;
+const createAgainMs = 100;
 
 /** One stream of etcd's Watch service, with any number of watches. */
 class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
@@ -30,7 +31,7 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
   readonly #watches = new Map<bigint, EtcdWatch>();
   #nextId = 0n;
   /** The watch whose creation is not answered yet. Later requests wait for it, so that the answers keep their order. */
-  #creation: { readonly revision: number; readonly answered: () => void } | undefined;
+  #creation: { readonly revision: number; readonly answered: (isAnswered: boolean) => void } | undefined;
   /** Runs while a request for progress waits. */
   #progress: Timer | undefined;
   #notices: Timer | undefined;
@@ -45,8 +46,11 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
   }
 
   async receive({ createRequest, cancelRequest, progressRequest }: Message<"WatchRequest">): Promise<void> {
-    if (createRequest !== undefined) await this.#create(createRequest);
-    else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
+    if (createRequest !== undefined) {
+      // With users on, a new watch needs a leader. Failing instead would end the open watches of the stream.
+      const revision = this.call.db.knownRevision;
+      while ((await this.#create(createRequest, revision)) === false) await this.call.pause(createAgainMs);
+    } else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
     else if (progressRequest !== undefined) this.#askProgress();
     await this.call.room();
   }
@@ -61,7 +65,7 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
     if (watch.request.watchId === 0n) this.#nextId = watch.id + 1n;
     this.call.send({ header: this.call.header(revision), watchId: watch.id, created: true });
     if (watch.request.progressNotify) this.#notices ??= this.#noticeLater();
-    answered();
+    answered(true);
   }
 
   moved(): void {
@@ -85,17 +89,19 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
         compactRevision: BigInt(facts!.oldestRevision! - 1),
       });
     }
+    if (status === "ErrWrongLeader" && !watch.hasBegun) return this.#creation!.answered(false);
     // The client opens the stream again, perhaps on another member, and resumes its watches.
-    if (status === "ErrWrongLeader" || status === "ErrLevelDB")
-      return void Promise.resolve().then(() => call.fail(new ServiceError(status, text)));
+    if (status === "ErrWrongLeader") return call.fail(errors.stopped);
+    if (status === "ErrLevelDB") return call.fail(new ServiceError(status, text));
     const cancelReason = this.#reasonOf(status, text);
     if (watch.hasBegun)
       return call.send({ header: this.#header(), watchId: watch.id, canceled: true, cancelReason });
     this.#refuse(cancelReason);
-    this.#creation!.answered();
+    this.#creation!.answered(true);
   }
 
-  #create(request: Message<"WatchCreateRequest">): Promise<void> | void {
+  /** Resolves with false if the request must be repeated. */
+  #create(request: Message<"WatchCreateRequest">, revision: number): Promise<boolean> | undefined {
     const { db } = this.call;
     const { startRevision, filters, prevKv, rangeEnd } = request;
     const range = rangeOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd });
@@ -109,8 +115,7 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
     if (!filters.includes(noPuts)) kinds.push("put");
     // The request is kept without its keys, which are views of a larger buffer, and its filters, which may be many.
     const watch = new EtcdWatch(this, id, { ...request, key: emptyBytes, rangeEnd: emptyBytes, filters: [] });
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const revision = db.knownRevision;
+    const { promise, resolve } = Promise.withResolvers<boolean>();
     this.#creation = { revision, answered: resolve };
     this.#watches.set(id, watch);
     const selection = { range, kinds, withPrevious: prevKv, mayLackPrevious: true };
@@ -118,7 +123,7 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
     return promise;
   }
 
-  #refuse(cancelReason: string): void {
+  #refuse(cancelReason: string): undefined {
     this.call.send({ header: this.#header(), watchId: noWatch, created: true, canceled: true, cancelReason });
   }
 

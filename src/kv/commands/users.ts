@@ -2,12 +2,14 @@
  * The `users` command changes users or roles. ../users/user-change.ts describes its encoded body. If the result has the
  * status ErrUsers, its payload is the error message, in UTF-8.
  */
+
 import { toUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { changeUsers } from "../users/change-users.ts";
+import { refusalTextsOf } from "../users/refusals.ts";
 import { decodeUserChange, type UserChange } from "../users/user-change.ts";
 
 export class UsersCommand extends CommandHead {
@@ -29,7 +31,8 @@ export function executeUsers(state: State, command: UsersCommand): Result {
   // Look up the sender's name before applying the change, because the change may delete that user.
   const author = users.withPrincipal(command.principal)?.name;
   const reason = changeUsers(state, command.change);
-  if (reason !== undefined) return { status: "ErrUsers", revision, payload: toUtf8(reason) };
+  if (reason !== undefined)
+    return { status: "ErrUsers", revision, payload: toUtf8(refusalTextsOf(command.change)[reason]) };
   users.put({ ...users.meta, revision: users.meta.revision + 1 }, revision);
   state.usersListener?.changed(command, author);
   return plainResult("OK", revision);

@@ -12,38 +12,45 @@ import {
   usersMax,
 } from "../state-limits.ts";
 import { clusterLogin } from "./login.ts";
+import type { UserRefusal } from "./refusals.ts";
 import { accesses, adminRole, type UserChange } from "./user-change.ts";
 import type { Role, User } from "./user-rows.ts";
 import type { UserTable } from "./user-table.ts";
 
-/** The error message for a refused change of users or roles. Undefined if the change was made. */
-type Reason = string | undefined;
+/** Undefined if the change was made. */
+type Reason = UserRefusal | undefined;
 type ChangeWith<Field extends string> = Extract<UserChange, Record<Field, unknown>>;
 
-/**
- * Applies a change of users or roles, or returns an error message and changes nothing. All replicas must return the same
- * message, even if they run different releases. So a change to a message's text requires a new feature level.
- */
+/** Applies a change of users or roles, or says why not and changes nothing. */
 export function changeUsers(state: State, change: UserChange): Reason {
   const { users, revision, clockMs } = state;
   if (("user" in change && !isName(change.user)) || ("role" in change && !isName(change.role)))
-    return "a name must not be empty, begin or end with a space, or contain a colon or a control character";
-  if (users.bytes >= userBytesMax && growing.includes(change.type))
-    return `users and roles take ${userBytesMax} bytes, which is the limit; delete some`;
+    return "badName";
+  if (users.bytes >= userBytesMax && growing.includes(change.type)) return "tooLarge";
   if ("user" in change) return changeUser(state, change);
   if ("role" in change) return changeRole(state, change);
   switch (change.type) {
     case "enable":
     case "disable":
-      if (change.type === "enable" && holdersOf(users, adminRole).length === 0)
-        return 'no user has the role admin; run "kvraft user add NAME" and "kvraft user grant NAME admin" first';
+      if (change.type === "enable" && holdersOf(users, adminRole).length === 0) return "noAdmin";
       return void users.put({ ...users.meta, isEnabled: change.type === "enable" }, revision);
+    case "add-root":
+      return users.meta.hasRoot === true
+        ? "roleExists"
+        : void users.put({ ...users.meta, hasRoot: true }, revision);
+    case "delete-root": {
+      if (users.meta.isEnabled) return "builtIn";
+      const holders = holdersOf(users, adminRole);
+      if (users.meta.hasRoot !== true && holders.length === 0) return "noRole";
+      for (const user of holders) users.put(withoutRole(user, adminRole), revision);
+      return void users.put({ ...users.meta, hasRoot: false }, revision);
+    }
     case "add-signing-key": {
       const keys = [{ madeAtMs: clockMs, secret: change.secret }, ...users.signingKeys.slice(0, 1)];
       return void users.put({ kind: "keys", keys }, revision);
     }
     case "reset": {
-      if (users.meta.resets.includes(change.id)) return "this reset was done before";
+      if (users.meta.resets.includes(change.id)) return "resetDone";
       const resets = [...users.meta.resets, change.id].slice(-resetsKept);
       users.put({ kind: "keys", keys: [] }, revision);
       return void users.put({ ...users.meta, isEnabled: false, resets }, revision);
@@ -65,11 +72,11 @@ function changeUser(state: State, change: ChangeWith<"user">): Reason {
   const { users, revision } = state;
   if (change.type === "add-user") return addUser(state, change.user, change.hash);
   const user = users.byName.get(change.user);
-  if (user === undefined) return missing("user", change.user);
+  if (user === undefined) return "noUser";
   const dropsAdmin =
     change.type === "delete-user" || (change.type === "revoke-role" && change.role === adminRole);
   if (dropsAdmin && users.meta.isEnabled && holdersOf(users, adminRole).every((admin) => admin === user))
-    return `"${user.name}" is the last administrator; give the role admin to another user first`;
+    return "lastAdmin";
   switch (change.type) {
     case "set-password":
       return void users.put(
@@ -79,23 +86,21 @@ function changeUser(state: State, change: ChangeWith<"user">): Reason {
     case "delete-user":
       return void users.remove(user, revision);
     case "grant-role":
-      if (change.role !== adminRole && !users.roles.has(change.role)) return missing("role", change.role);
+      if (change.role !== adminRole && !users.roles.has(change.role)) return "noRole";
       if (user.roles.includes(change.role)) return undefined;
-      if (user.roles.length >= userRolesMax)
-        return `a user may have at most ${userRolesMax} roles; merge some roles`;
+      if (user.roles.length >= userRolesMax) return "tooManyRolesOfUser";
       return void users.put({ ...user, roles: [...user.roles, change.role].sort() }, revision);
     case "revoke-role":
-      if (!user.roles.includes(change.role))
-        return `the user "${user.name}" does not have the role "${change.role}"`;
+      if (!user.roles.includes(change.role)) return "roleNotGranted";
       return void users.put(withoutRole(user, change.role), revision);
   }
 }
 
 function addUser({ users, revision }: State, name: string, hash: string): Reason {
-  if (users.byName.has(name)) return `the user "${name}" exists already`;
-  if (users.byName.size >= usersMax) return `there may be at most ${usersMax} users; delete some`;
+  if (users.byName.has(name)) return "userExists";
+  if (users.byName.size >= usersMax) return "tooManyUsers";
   const principal = users.meta.lastPrincipal + 1;
-  if (principal >= clusterLogin.principal) return "all numbers for users are used up";
+  if (principal >= clusterLogin.principal) return "noNumber";
   users.put({ ...users.meta, lastPrincipal: principal }, revision);
   return void users.put({ kind: "user", name, principal, generation: 1, hash, roles: [] }, revision);
 }
@@ -103,14 +108,14 @@ function addUser({ users, revision }: State, name: string, hash: string): Reason
 function changeRole(state: State, change: Exclude<ChangeWith<"role">, ChangeWith<"user">>): Reason {
   const { users, revision } = state;
   const name = change.role;
-  if (name === adminRole) return "the role admin is built in, may do everything, and cannot be changed";
+  if (name === adminRole) return "builtIn";
   const role = users.roles.get(name);
   if (change.type === "add-role") {
-    if (role !== undefined) return `the role "${name}" exists already`;
-    if (users.roles.size >= rolesMax) return `there may be at most ${rolesMax} roles; delete some`;
+    if (role !== undefined) return "roleExists";
+    if (users.roles.size >= rolesMax) return "tooManyRoles";
     return void users.put({ kind: "role", name, permissions: [] }, revision);
   }
-  if (role === undefined) return missing("role", name);
+  if (role === undefined) return "noRole";
   if ("range" in change) return changePermission(state, role, change);
   // Revoke the role from all users that have it. Otherwise, if a role with the same name were created later, they would get
   // that role.
@@ -120,21 +125,17 @@ function changeRole(state: State, change: Exclude<ChangeWith<"role">, ChangeWith
 
 function changePermission({ users, revision }: State, role: Role, change: ChangeWith<"range">): Reason {
   const { range } = change;
-  if (range.end !== undefined && compareBytes(range.start, range.end) >= 0)
-    return "the range is empty, because its end does not come after its start; give the smaller key first";
-  if (Math.max(range.start.length, (range.end?.length ?? 0) - 1) > boundBytesMax)
-    return `a key in a permission may have at most ${boundBytesMax} bytes; use a prefix of the key`;
+  if (range.end !== undefined && compareBytes(range.start, range.end) >= 0) return "emptyRange";
+  if (Math.max(range.start.length, (range.end?.length ?? 0) - 1) > boundBytesMax) return "keyTooLong";
   const old = role.permissions.find((each) => isSameRange(each.range, range));
   const had = change.type === "set-permission" ? 0 : accesses.indexOf(old?.access);
   const named = accesses.indexOf(change.access);
   const isGrant = change.type !== "revoke-permission";
-  if (!isGrant && (had & named) === 0)
-    return `the role "${role.name}" has no such permission for exactly these keys; see "kvraft role show"`;
+  if (!isGrant && (had & named) === 0) return "permissionNotGranted";
   const access = accesses[isGrant ? had | named : had & ~named];
   const permissions = role.permissions.filter((each) => each !== old);
   if (access !== undefined) permissions.push({ access, range });
-  if (permissions.length > rolePermissionsMax)
-    return `a role may have at most ${rolePermissionsMax} permissions; grant a prefix instead of many keys`;
+  if (permissions.length > rolePermissionsMax) return "tooManyPermissions";
   permissions.sort((a, b) => compareBytes(a.range.start, b.range.start));
   return void users.put({ ...role, permissions }, revision);
 }
@@ -157,8 +158,4 @@ function holdersOf(users: UserTable, role: string): User[] {
 
 function withoutRole(user: User, role: string): User {
   return { ...user, roles: user.roles.filter((each) => each !== role) };
-}
-
-function missing(kind: "user" | "role", name: string): string {
-  return `the ${kind} "${name}" does not exist; see "kvraft ${kind} list"`;
 }

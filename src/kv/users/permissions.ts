@@ -30,7 +30,7 @@ export type Request =
   | { readonly type: "transaction"; readonly transaction: Transaction }
   | { readonly type: "users"; readonly change: UserChange }
   | { readonly type: "put" | "delete" | "key"; readonly key: Bytes }
-  | { readonly type: "page"; readonly range: RangeRead }
+  | { readonly type: "page" | "query"; readonly range: RangeRead }
   | { readonly type: "watch"; readonly range: KeyRange }
   /** The renewal of a single lease. Each lease in a `renew` command is checked separately. */
   | { readonly type: "renew-lease"; readonly lease: string }
@@ -65,6 +65,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
       return rights.mayUse("read", request.key);
     case "transaction":
       return rights.is("user") && mayRun(request.transaction, rights);
+    case "query":
     case "page":
       return rights.is("user") && mayReadPage(request.range, rights);
     case "watch":

@@ -7,7 +7,7 @@
  *                 | add-role 7, role text | delete-role 8, role text
  *                 | grant-permission 9, role text, permission | revoke-permission 10, role text, permission
  *                 | add-signing-key 11, secret (32 bytes) | reset 12, id
- *                 | set-permission 13, role text, permission
+ *                 | set-permission 13, role text, permission | add-root 14 | delete-root 15
  *     permission := access u8 (1 read, 2 write, 3 both), range (key-range.ts)
  *
  * Example, the role "r" may read the keys that begin with "a": 09 01 72 01 01 61 01 01 62.
@@ -15,7 +15,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { usersLevel, wideLevel } from "../feature-level.ts";
+import { rootRoleLevel, usersLevel, wideLevel } from "../feature-level.ts";
 import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 
 export type Access = "read" | "write" | "readwrite";
@@ -28,6 +28,8 @@ export interface Permission {
 
 export type UserChange =
   | { readonly type: "enable" | "disable" }
+  /** etcd's clients add and delete the built-in role. Deleting it revokes it from all users. */
+  | { readonly type: "add-root" | "delete-root" }
   /** `hash` is a password hash from the RPC method HashPassword. If it is empty, the user can log in only by certificate. */
   | { readonly type: "add-user" | "set-password"; readonly user: string; readonly hash: string }
   | { readonly type: "delete-user"; readonly user: string }
@@ -66,11 +68,14 @@ const types: readonly UserChange["type"][] = [
     "add-signing-key",
     "reset",
     "set-permission",
+    "add-root",
+    "delete-root",
   ] as const),
 ];
 
 /** Returns the feature level that a cluster needs for this change. */
 export function levelOfUserChange(change: UserChange): number {
+  if (change.type === "add-root" || change.type === "delete-root") return rootRoleLevel;
   return change.type === "set-permission" || ("hash" in change && isBcrypt(change.hash))
     ? wideLevel
     : usersLevel;
@@ -100,6 +105,8 @@ export function decodeUserChange(reader: ByteReader): UserChange {
       throw new DecodeError(`a change of the users has the unknown type ${number}`);
     case "enable":
     case "disable":
+    case "add-root":
+    case "delete-root":
       return { type };
     case "add-user":
     case "set-password":

@@ -1,11 +1,12 @@
 /**
  * The rows of the store that hold users, roles and signing keys. The key of a row is on the left, its value on the right:
  *
- *     "um"        := isEnabled u8, revision varint, lastPrincipal u32, id*      the metadata
+ *     "um"        := flags u8, revision varint, lastPrincipal u32, id*          the metadata
  *     "up" + name := principal u32, generation u32, hash text, (role text)*     a user
  *     "ur" + name := permission*                                                a role (user-change.ts)
  *     "us"        := (madeAtMs varint, secret)*                                 the signing keys, newest first
  *
+ * - `flags`: 1 users are on, 2 (from level 6 on) the role `root` was added.
  * - `principal` is a user's number. `lastPrincipal` is the highest number given out so far.
  * - `generation` is the version of the user's password.
  * - `id*` are the ids of the latest resets. A reset is an operator's command that disables authentication. Its id is stored
@@ -27,6 +28,8 @@ import {
 export interface UsersMeta {
   readonly kind: "meta";
   readonly isEnabled: boolean;
+  /** Whether a client of etcd has added `root`, which is its name for the built-in role. */
+  readonly hasRoot?: boolean;
   /** The version number of the users and roles. Each change to them adds 1. */
   readonly revision: number;
   readonly lastPrincipal: number;
@@ -71,7 +74,7 @@ export function keyOfUserRow(row: UserRow): Bytes {
 export function encodeUserRow(row: UserRow): Bytes {
   const writer = new ByteWriter();
   if (row.kind === "meta") {
-    writer.u8(Number(row.isEnabled));
+    writer.u8(Number(row.isEnabled) | (row.hasRoot === true ? 2 : 0));
     writer.varint(row.revision);
     writer.u32(row.lastPrincipal);
     for (const id of row.resets) writer.id(id);
@@ -100,8 +103,10 @@ export function decodeUserRow(key: Bytes, value: Bytes): UserRow {
   };
   switch (fromUtf8(key.subarray(0, 2))) {
     case prefixes.meta: {
+      const flags = reader.u8();
       const numbers = {
-        isEnabled: reader.u8() !== 0,
+        isEnabled: (flags & 1) !== 0,
+        ...((flags & 2) !== 0 && { hasRoot: true }),
         revision: reader.varint(),
         lastPrincipal: reader.u32(),
       };

@@ -32,6 +32,8 @@ export class UserTable {
   meta = emptyMeta;
   /** The keys that sign tokens, the newest first. */
   signingKeys: readonly SigningKey[] = [];
+  /** Replaced whenever users may have been turned off or reset. That ends the tokens which this member has prolonged. */
+  tokenEpoch: object = {};
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
   readonly #accounts = new Map<number, Account>();
@@ -81,11 +83,13 @@ export class UserTable {
 
   /** Rebuilds the table from the store. Throws DecodeError if a row is damaged. */
   load(): void {
+    const { meta, tokenEpoch } = this;
     for (const map of [this.#users, this.#roles, this.#accounts]) map.clear();
     this.meta = emptyMeta;
     this.signingKeys = [];
     this.#bytes = 0;
     for (const row of rowsOf(this.#store, usersPrefix)) this.#keep(decodeUserRow(row.key(), row.value()));
+    this.tokenEpoch = this.meta.revision === meta.revision ? tokenEpoch : {};
   }
 
   /** Saves `row`, such as a user or a role, in the store and in memory. `revision` is the database's current revision. */
@@ -109,6 +113,7 @@ export class UserTable {
   }
 
   #keep(row: UserRow): void {
+    if (row.kind === "meta" && !row.isEnabled) this.tokenEpoch = {};
     if (row.kind === "meta") this.meta = row;
     else if (row.kind === "keys") this.signingKeys = row.keys;
     else if (row.kind === "role") {

@@ -4,15 +4,17 @@ export const tokenLifeMs = 3_600_000;
  * The leader replaces the key that signs login tokens after this many ms. Tokens signed with the previous key stay valid.
  */
 export const signingKeyLifeMs = 24 * tokenLifeMs;
-/** The maximum number of passwords queued for hashing. They are hashed one at a time, so the last waits about 3 seconds. */
-export const hashesMax = 128;
-/** The maximum number of passwords that one IP address may queue for hashing, so that one attacker cannot fill the queue. */
+/** The maximum number of passwords queued for hashing: one for each user. They are hashed one at a time. */
+export const hashesMax = 4096;
+/** An IP address counts as guessing after this many wrong passwords, until it has sent none for `delayMsMax`. */
+export const addressFailuresMax = 8;
+/** The maximum number of passwords that a guessing IP address may queue, so that it cannot fill the queue. */
 export const addressHashesMax = 16;
 /**
  * While the server checks the password of a login, further logins with the same user name and IP address wait for that
- * check. At most this many may wait; more are refused.
+ * check. At most this many may wait for all checks together; more are refused.
  */
-export const followingLoginsMax = 64;
+export const followingLoginsMax = 16_384;
 /**
  * The number of consecutive wrong passwords that are allowed without a delay, because people make typing mistakes. After
  * more wrong passwords, the next login must wait.

@@ -106,7 +106,8 @@ export class Gate {
           text: `Permission denied: ${who} does not have ${missingRight(request, rights)}`,
         }
       : { status: "ErrUnauthenticated", text: this.#whyNoUser(login) };
-    this.#audit?.refused({ request: request.type, user, from: source.remote, reason: problem.text });
+    const type = request.type === "query" ? "page" : request.type;
+    this.#audit?.refused({ request: type, user, from: source.remote, reason: problem.text });
     return problem;
   }
 

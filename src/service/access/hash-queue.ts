@@ -1,4 +1,11 @@
-import { addressHashesMax, hashesMax } from "./access-limits.ts";
+import type { Clock } from "../../env/clock.ts";
+import {
+  addressFailuresMax,
+  addressHashesMax,
+  delayMsMax,
+  failurePairsMax,
+  hashesMax,
+} from "./access-limits.ts";
 
 export interface HashJob {
   /** Starts hashing the password. When the hash is finished, the code that added the job must call `HashQueue.next`. */
@@ -20,10 +27,29 @@ export class HashQueue {
   /** The number of waiting jobs. */
   #count = 0;
   #isRunning = false;
+  /** The recent wrong passwords of each address, the oldest first. */
+  readonly #failures = new Map<string, { readonly count: number; readonly atMs: number }>();
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Counts a wrong password. An address that guesses keeps only a few places. */
+  failed(host: string): void {
+    const count = this.#failuresOf(host) + 1;
+    this.#failures.delete(host);
+    this.#failures.set(host, { count, atMs: this.#clock.monotonicMs() });
+    if (this.#failures.size > failurePairsMax) this.#failures.delete(this.#failures.keys().next().value!);
+    if (count < addressFailuresMax) return;
+    const dropped = this.#waiting.get(host)?.splice(addressHashesMax) ?? [];
+    this.#count -= dropped.length;
+    for (const job of dropped) job.drop();
+  }
 
   add(host: string, job: HashJob): void {
     const jobs = this.#waiting.get(host) ?? [];
-    if (jobs.length >= addressHashesMax) return job.drop();
+    if (jobs.length >= addressHashesMax && this.#failuresOf(host) >= addressFailuresMax) return job.drop();
     this.#waiting.set(host, jobs);
     jobs.push(job);
     if (++this.#count > hashesMax) this.#dropFromLongest();
@@ -46,6 +72,11 @@ export class HashQueue {
   clear(): void {
     this.#waiting.clear();
     this.#count = 0;
+  }
+
+  #failuresOf(host: string): number {
+    const { count = 0, atMs = 0 } = this.#failures.get(host) ?? {};
+    return this.#clock.monotonicMs() - atMs < delayMsMax ? count : 0;
   }
 
   /**

@@ -29,6 +29,8 @@ export interface LoginsOptions {
 /** Where a login comes from. `certificateName` is the name in the client's certificate, if that was verified. */
 export interface Origin extends Pick<Source, "remote"> {
   readonly certificateName?: string | undefined;
+  /** The life of a new token, if the port has a setting for it. */
+  readonly tokenLifeMs?: number | undefined;
 }
 
 /** The result of a successful login. The server attaches `login` to the client's later requests. */
@@ -88,7 +90,11 @@ export class Logins {
           password: credential.password,
           host: hostOf(origin),
           done: (isRight) =>
-            settle(typeof isRight === "boolean" ? this.#byPassword(isRight ? user : undefined) : isRight),
+            settle(
+              typeof isRight === "boolean"
+                ? this.#byPassword(isRight ? user : undefined, origin.tokenLifeMs)
+                : isRight,
+            ),
         });
     });
   }
@@ -131,7 +137,7 @@ export class Logins {
    * Called after a password check. Returns a new token, or a refusal. `user` is undefined if the name or password was wrong.
    * The check takes time: if the user was deleted or got a new password meanwhile, the login is refused too.
    */
-  #byPassword(user: User | undefined): Verdict {
+  #byPassword(user: User | undefined, lifeMs = tokenLifeMs): Verdict {
     const { users, time } = this.#options;
     if (user === undefined || users.userOf(loginOf(user)) === undefined)
       return refusal("The name or the password is wrong");
@@ -139,8 +145,8 @@ export class Logins {
     if (key === undefined)
       return { status: "ErrBusy", text: "The cluster has no key for tokens yet; try again in a moment" };
     const login = loginOf(user);
-    const token = signToken(login, Math.floor(time.wallMs) + tokenLifeMs, key);
-    return { name: user.name, token, lifeMs: tokenLifeMs, login };
+    const token = signToken(login, Math.floor(time.wallMs) + lifeMs, key);
+    return { name: user.name, token, lifeMs, login };
   }
 
   #warnOfRefusal(user: User | undefined, { remote }: Origin, { text }: Problem): void {

@@ -16,7 +16,7 @@ export interface PasswordAttempt {
   /** The client's address without the port. */
   readonly host: string;
   /** Called with true or false for a right or wrong password, or with a `Problem` if the password was not checked. */
-  readonly done: (verdict: boolean | Problem) => void;
+  readonly done: (verdict: boolean | (Problem & { readonly isThrottled?: true })) => void;
 }
 
 const busy: Problem = {
@@ -36,13 +36,14 @@ const decoyHash = `$argon2id$v=19$m=19456,t=2,p=1$${"A".repeat(43)}$${"A".repeat
 export class PasswordChecks {
   readonly #clock: Clock;
   readonly #passwords: Passwords;
-  readonly #queue = new HashQueue();
+  readonly #queue: HashQueue;
   /**
    * The login attempts that wait for a running password check, by IP address and user name. Attempts with the same address
    * and name run one at a time. Otherwise an attacker could try many passwords in parallel, before the first failure starts
    * to delay further attempts.
    */
   readonly #following = new Map<string, PasswordAttempt[]>();
+  #followingCount = 0;
   /**
    * Counts failed logins, to delay further attempts. Existing users and unknown names have separate tables. With one table,
    * an attacker could fill it with invented names, and so erase the counts of existing users.
@@ -56,6 +57,7 @@ export class PasswordChecks {
 
   constructor(clock: Clock, passwords: Passwords) {
     this.#clock = clock;
+    this.#queue = new HashQueue(clock);
     this.#passwords = passwords;
   }
 
@@ -83,11 +85,14 @@ export class PasswordChecks {
     const waitMs = delays.waitMs(pair, this.#clock.monotonicMs());
     if (waitMs > 0) {
       const text = `Too many wrong passwords for this user from this address; try again in ${Math.ceil(waitMs / 1000)} s`;
-      return done({ status: "ErrBusy", text });
+      return done({ status: "ErrBusy", text, isThrottled: true });
     }
     const following = this.#following.get(pair);
-    if (following !== undefined)
-      return following.length < followingLoginsMax ? void following.push(attempt) : done(busy);
+    if (following !== undefined) {
+      if (this.#followingCount >= followingLoginsMax) return done(busy);
+      this.#followingCount++;
+      return void following.push(attempt);
+    }
     const known = user && this.#digests.get(user);
     if (known !== undefined && salt.hasSigned(toUtf8(password), known)) {
       delays.succeeded(pair);
@@ -100,6 +105,8 @@ export class PasswordChecks {
         this.#passwords.verify(password, hash, (isRight) => {
           this.#queue.next();
           this.#following.delete(pair);
+          this.#followingCount -= later.length;
+          if (isRight === false) this.#queue.failed(host);
           if (isRight === true && user !== undefined) {
             this.#digests.set(user, salt.sign(toUtf8(password)));
             delays.succeeded(pair);
@@ -113,6 +120,7 @@ export class PasswordChecks {
         // wrong one would get "busy". Nothing would slow the attacker down, because "busy" does not count as a failed login.
         if (user !== undefined) this.#digests.delete(user);
         this.#following.delete(pair);
+        this.#followingCount -= later.length;
         for (const each of [attempt, ...later]) each.done(busy);
       },
     });

@@ -8,7 +8,14 @@ import { ColdRead } from "../../lib/cold-read.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
 import { placeOf, type RecentEvents } from "./recent-events.ts";
 import { SharedPages, type Step } from "./shared-pages.ts";
-import { eventPageBytes, pageEventBytes, preserveMs, recentBytesMax, watchTurnMs } from "./watch-limits.ts";
+import {
+  eventPageBytes,
+  pageEventBytes,
+  preserveMs,
+  recentBytesMax,
+  timeScaleMax,
+  watchTurnMs,
+} from "./watch-limits.ts";
 import type { KeptEvent, Watcher } from "./watcher.ts";
 
 /** While a page of events is built, the time budget is checked once per this many events. */
@@ -51,7 +58,7 @@ export class EventPages {
     watcher: Watcher,
     events: readonly KeptEvent[],
     end: RowPlace,
-    pageBytes = eventPageBytes,
+    pageBytes = watcher.scale * eventPageBytes,
   ): Step | undefined {
     const { revision, passed, bucket } = watcher;
     const start = placeOf(events, revision) + passed;
@@ -103,13 +110,18 @@ export class EventPages {
     end: RowPlace,
     pageBytes: number,
   ): Step | undefined {
-    const untilMs = this.#clock.monotonicMs() + watchTurnMs;
+    const untilMs = this.#clock.monotonicMs() + Math.min(watcher.scale, timeScaleMax) * watchTurnMs;
     const { selection, bucket } = watcher;
     const chosen: PageEvent[] = [];
     let at = start;
     let bytes = 0;
     for (; at < events.length && bytes < pageBytes; at++) {
-      if (bytes >= pageBytes / 4 && blockOf(events[at]!) > blockOf(events[at - 1]!)) break;
+      if (
+        bytes >= pageBytes / 4 &&
+        bucket.watcherCount > 1 &&
+        blockOf(events[at]!) > blockOf(events[at - 1]!)
+      )
+        break;
       if ((at - start) % eventsPerLook === eventsPerLook - 1 && this.#clock.monotonicMs() >= untilMs) break;
       if (!isWanted(selection, events[at]!)) continue;
       let event: PageEvent | undefined;
@@ -120,12 +132,15 @@ export class EventPages {
         throw error;
       }
       if (event === undefined) return undefined;
-      chosen.push(event);
-      bytes +=
+      const eventBytes =
         pageEventBytes +
         event.key.length +
         (event.record?.value.length ?? 0) +
         (event.previous?.value.length ?? 0);
+      // A large event that fits a frame by itself must not overflow it.
+      if (bytes >= eventPageBytes && bytes + eventBytes > 2 * pageBytes) break;
+      chosen.push(event);
+      bytes += eventBytes;
     }
     const revision = events[at]?.revision ?? end.revision;
     const isAtEnd = at === events.length;

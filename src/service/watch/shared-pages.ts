@@ -16,13 +16,14 @@ export interface Step extends Position {
 export class SharedPages {
   readonly #steps = new Map<
     string,
-    { readonly selection: Selection; readonly step: Step; readonly atMs: number }
+    { readonly selection: Selection; readonly step: Step; readonly atMs: number; readonly scale: number }
   >();
   #bytes = 0;
 
   find(watcher: Watcher, nowMs: number): Step | undefined {
     const kept = this.#steps.get(nameOf(watcher));
     if (kept === undefined || !isSame(kept.selection, watcher.selection)) return undefined;
+    if (kept.scale < watcher.scale && !kept.step.isNewest) return undefined;
     // A page with `isNewest` ends at the event that was the newest when the page was built, so it is usually small. Reuse
     // such a page for only `sharedMs`. A watcher that asks for it later has fallen behind, and needs larger pages to catch
     // up.
@@ -33,7 +34,7 @@ export class SharedPages {
     if (watcher.bucket.watcherCount === 1) return;
     if (this.#bytes >= sharedBytesMax) this.clear();
     this.#bytes += step.bytes + objectBytes * (1 + step.page.events.length);
-    this.#steps.set(nameOf(watcher), { selection: watcher.selection, step, atMs });
+    this.#steps.set(nameOf(watcher), { selection: watcher.selection, step, atMs, scale: watcher.scale });
   }
 
   clear(): void {

@@ -2,7 +2,7 @@ import type { RowPlace } from "../../kv/history/event-row.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { BucketIndex } from "./bucket-index.ts";
 import { keptEvent } from "./recent-events.ts";
-import { objectBytes, stretchBytes } from "./watch-limits.ts";
+import { objectBytes, stretchBytes, timeScaleMax } from "./watch-limits.ts";
 import type { Bucket, KeptEvent, Watcher } from "./watcher.ts";
 
 /**
@@ -24,14 +24,15 @@ export class Stretch {
    * Loads about `stretchBytes` of events from the store, starting at `from`. The events of that revision must exist. Throws
    * a KvraftError if the store cannot be read.
    */
-  constructor(machine: StateMachine, index: BucketIndex, from: RowPlace) {
+  constructor(machine: StateMachine, index: BucketIndex, from: Watcher) {
+    const bytesMax = Math.min(from.scale, timeScaleMax) * stretchBytes;
     this.#from = { revision: from.revision, part: from.part };
     this.#lastBucket = index.lastNumber;
     let [revision, part, bytes] = [from.revision, from.part, 0];
     for (const event of machine.eventsFrom(revision, part)) {
       const isNewRow = event.part > part;
       part = event.part;
-      if (isNewRow && bytes >= stretchBytes) break;
+      if (isNewRow && bytes >= bytesMax) break;
       const buckets = index.find(event.key);
       if (buckets !== undefined)
         this.#add(keptEvent(revision, event.kind, event.key, buckets.length), buckets);
@@ -39,7 +40,7 @@ export class Stretch {
       if (!event.isLast) continue;
       revision++;
       part = 0;
-      if (bytes >= stretchBytes) break;
+      if (bytes >= bytesMax) break;
     }
     this.end = { revision, part };
   }

@@ -9,8 +9,13 @@ export const watcherBytes = 800;
  * each get one such budget. The rest of the turn is for heartbeats, reads and writes.
  */
 export const watchTurnMs = 1;
-/** The target size of one page of events sent to a watcher. Larger pages do not raise the throughput. */
+/** The usual size of one page of events. */
 export const eventPageBytes = 64 * 1024;
+/** The pages of a watcher that falls behind grow up to this factor, and those of one bucket together up to the next. */
+export const scaleMax = 128;
+export const bucketScaleMax = 256;
+/** The time for a page, and the size of a stretch, grow only up to this factor. */
+export const timeScaleMax = 16;
 /** About how many bytes an event takes in a page besides its key and its values. */
 export const pageEventBytes = 24;
 /** The memory limit, in bytes, for the event cache that all watchers share. Evicted events are read from the store. */

@@ -5,9 +5,12 @@ import type { Status } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
 import type { Asker, RefusalFacts } from "../caller.ts";
+import { bucketScaleMax, eventPageBytes, scaleMax } from "./watch-limits.ts";
 
-/** Receives the events of one watch, and passes them on to the client. Its methods must not call back into the service. */
+/** Receives the events of one watch, and passes them on to the client. Its methods may close watches. */
 export interface WatchSink extends Asker {
+  /** Whether only a backlogged source holds the watch back, so that it needs no `Watches.resume`. */
+  readonly neverPauses?: boolean;
   /**
    * Receives the next page (batch) of events. The first page has no events. After a page with events, the watch pauses until
    * `Watches.resume`. Several watches may get the same `page` object, so it needs to be encoded only once.
@@ -90,6 +93,10 @@ export class Watcher implements Linked<Watcher>, Position {
   hasBegun = false;
   /** True if the last page of events sent to this watcher brought it up to date, as of the time when the page was built. */
   isCaughtUp = false;
+  /** Its pages have this many times the usual bytes and time. See `adapt`. */
+  scale = 1;
+  /** By how many revisions it was behind after its last page. */
+  #lag = Number.POSITIVE_INFINITY;
   /** How often its next page has had to wait for the disk. */
   coldReads = 0;
   previous: Watcher | undefined = undefined;
@@ -106,6 +113,15 @@ export class Watcher implements Linked<Watcher>, Position {
 
   get isIdle(): boolean {
     return this.#queue === this.bucket.idle;
+  }
+
+  /** A watcher gets one page for each round trip, while any number of clients write. So its pages grow until it gains. */
+  adapt(newestRevision: number, pageBytes: number): void {
+    const lag = newestRevision + 1 - this.revision;
+    const mayGrow = this.scale < scaleMax && 2 * this.scale * this.bucket.watcherCount <= bucketScaleMax;
+    if (lag > this.#lag && mayGrow) this.scale *= 2;
+    else if (lag <= 0 && this.scale > 1 && pageBytes < (this.scale * eventPageBytes) / 8) this.scale /= 2;
+    this.#lag = lag;
   }
 
   /** Moves the watcher to the end of a queue. A watcher is in one queue, or in none while it is paused. */

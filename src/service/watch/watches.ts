@@ -80,6 +80,7 @@ export class Watches implements HistoryListener {
   #rest: Timer | undefined;
   #stretch: Stretch | undefined;
   #count = 0;
+  #isServing = false;
   /** The last periodic cleanup (`sweep`): its serial number, its monotonic time in ms, and the revision at that time. */
   #sweep = { number: 0, atMs: 0, revision: 0 };
   /** True if old revisions were discarded since the last `sweep`. The next `sweep` then runs even if it is not due. */
@@ -179,9 +180,9 @@ export class Watches implements HistoryListener {
     const { revision } = this.#options.machine;
     watcher.hasBegun = true;
     watcher.toldUpTo = Math.min(first - 1, revision);
-    sink.page(this.#pages.empty(watcher.toldUpTo));
     if (first <= revision) this.#options.revisionsInUse.note(first - 1);
     this.#enqueue(watcher);
+    sink.page(this.#pages.empty(watcher.toldUpTo));
   }
 
   /**
@@ -240,6 +241,7 @@ export class Watches implements HistoryListener {
     if (this.#checkedRevision !== this.#options.gate.revision) this.#checkPermissions();
     if (!this.#hasWork) return;
     const { clock, driver } = this.#options;
+    this.#isServing = true;
     const readyUntilMs = clock.monotonicMs() + watchTurnMs;
     while (this.#ready.first !== undefined && clock.monotonicMs() < readyUntilMs)
       this.#serve(this.#ready.first);
@@ -249,6 +251,7 @@ export class Watches implements HistoryListener {
       else if (this.#behind.first !== undefined) this.#readStretch(this.#behind.first);
       else break;
     }
+    this.#isServing = false;
     if (this.#hasWork) driver.schedule();
   }
 
@@ -349,7 +352,7 @@ export class Watches implements HistoryListener {
   #enqueue(watcher: Watcher): void {
     if (watcher.revision >= watcher.bucket.since) watcher.moveTo(this.#ready);
     else watcher.moveTo(this.#behind);
-    this.#options.driver.schedule();
+    if (!this.#isServing) this.#options.driver.schedule();
   }
 
   /**
@@ -407,6 +410,7 @@ export class Watches implements HistoryListener {
     watcher.passed = step.passed;
     watcher.isCaughtUp = step.isNewest;
     watcher.isPaused = page.events.length > 0;
+    watcher.adapt(this.#options.machine.revision, step.bytes);
     if (watcher.isPaused) watcher.moveTo(undefined);
     else if (step.revision > this.#options.machine.revision) watcher.moveTo(watcher.bucket.idle);
     else this.#enqueue(watcher);
@@ -415,6 +419,7 @@ export class Watches implements HistoryListener {
     watcher.sink.page(page);
     if (watcher.isProgressAsked) watcher.sink.progress();
     watcher.isPageDue = watcher.isProgressAsked = false;
+    if (watcher.sink.neverPauses === true) this.resume(watcher);
   }
 
   /**

@@ -1,4 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { Prng } from "../../../src/env/prng.ts";
+import { queryOf } from "../../../src/kv/query.ts";
+import { copyOfRow } from "../../../src/kv/query-cursor.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { World } from "../server/world.ts";
@@ -33,6 +36,23 @@ const transact = (db, ifTrue, more) =>
   world.wait(
     db.transact(me, { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [], ...more }),
   );
+
+/** Reads a query in steps of `step` rows, and runs `between` after each. */
+async function readAll(reader, step = Number.POSITIVE_INFINITY, between = () => {}) {
+  const rows = [];
+  for (let [isDone, goal] = [false, step]; !isDone; goal += step) {
+    const sink = {
+      needsValues: true,
+      isFull: false,
+      add: (row) => {
+        sink.isFull = rows.push(copyOfRow(row)) >= goal;
+      },
+    };
+    isDone = await world.wait(reader.read(sink));
+    await between();
+  }
+  return { rows, count: reader.count, hasMore: reader.hasMore };
+}
 
 describe.each([
   ["the leader", () => dbOf(world.leader)],
@@ -73,7 +93,7 @@ describe.each([
     const pages = [await world.wait(db.range(me, { ...scan, bytesMax: 300 }))];
     while (pages.at(-1).next !== undefined) {
       await put(db, "h", "newer");
-      pages.push(await world.wait(db.nextPage(me, pages.at(-1).next)));
+      pages.push(await world.wait(db.range(me, pages.at(-1).next)));
     }
     expect(pages.length).toBeGreaterThan(2);
     expect(new Set(pages.map((page) => page.shownRevision))).toEqual(new Set([revision]));
@@ -137,6 +157,75 @@ test("a read that a lagging follower forwards has the revision of the leader", a
   expect(await get(lagging, "a")).toMatchObject({ revision, record: { value: toUtf8("2") } });
   expect(await get(lagging, "missing")).toEqual({ revision, record: undefined });
   expect(await world.wait(lagging.range(me, scan))).toMatchObject({ revision, shownRevision: revision });
+  const reader = lagging.query(me, queryOf(all));
+  expect([(await readAll(reader)).rows.map(textOf), reader.revision]).toEqual([["2"], revision]);
   expect(lagging.appliedRevision).toBe(old.revision);
   slow.isDiskHung = false;
+});
+
+test("a stale read shows a forwarded write while there is a leader, and is answered without one", async () => {
+  const slow = follower();
+  const db = dbOf(slow);
+  await put(db, "a", "1");
+  await world.run(100);
+  slow.isDiskHung = true;
+  await put(db, "a", "2");
+  expect(textOf(await get(db, "a", true))).toBe("2");
+  for (const machine of world.machines) if (machine !== slow) machine.mute(true);
+  expect(textOf(await get(db, "a", true))).toBe("1");
+  expect((await readAll(db.query(me, queryOf(all), true))).rows.map(textOf)).toEqual(["1"]);
+  slow.isDiskHung = false;
+});
+
+test("a follower that stays behind under writes still catches up with a call", async () => {
+  const [leading, slow] = [dbOf(world.leader), follower()];
+  await put(leading, "a", "1");
+  slow.syncMs = 500;
+  for (let ms = 0; ms < 8000; ms += 20)
+    world.clock.after(ms, () => leading.put(me, toUtf8("a"), toUtf8("2")).catch(() => {}));
+  await world.run(1000);
+  const { revision } = await put(leading, "a", "3");
+  expect((await world.wait(dbOf(slow).catchUp(me))).revision).toBeGreaterThanOrEqual(revision);
+  slow.syncMs = 0;
+});
+
+const seed = Number(process.env["SEED"] ?? 20_261_227);
+
+test(`a query gives the rows of a transaction, twice, whatever is written and compacted meanwhile (seed ${seed})`, async () => {
+  const [prng, db] = [new Prng(seed), dbOf(world.leader)];
+  const key = () => `k${prng.int(10, 50)}`;
+  const write = () =>
+    transact(db, [
+      putOf(key(), key()),
+      prng.chance(1, 2) ? putOf(key(), "") : { type: "delete", key: toUtf8(key()), returnsPrevious: false },
+    ]);
+  const disturb = async () => {
+    const { revision } = await write();
+    if (prng.chance(1, 4)) await world.wait(db.compact(me, revision));
+  };
+  for (let count = 0; count < 40; count++) await write();
+  for (let round = 0; round < 100; round++) {
+    const bound = () => (prng.chance(1, 5) ? db.appliedRevision - prng.int(0, 30) : 0);
+    const sortBy = prng.pick(["key", "key", "count", "created", "modified", "value"]);
+    const query = queryOf(prng.pick([all, { start: toUtf8(key()), end: toUtf8(key()) }]), {
+      reads: prng.pick(["records", "records", "records", "count"]),
+      revision: prng.pick([0, prng.int(db.compactRevision, db.appliedRevision)]),
+      limit: prng.pick([0, prng.int(1, 30)]),
+      sortBy,
+      isDescending: prng.chance(1, 2),
+      candidates: sortBy === "key" ? 0 : prng.pick([0, 5]),
+      createdMax: bound(),
+      modifiedMin: bound(),
+    });
+    const { rows = [], count, hasMore } = (await transact(db, [{ type: "query", query }])).results[0];
+    const reader = db.query(me, query);
+    expect(await readAll(reader, prng.int(3, 20), disturb), `round ${round}`).toEqual({
+      rows,
+      count,
+      hasMore,
+    });
+    reader.rewind();
+    expect(await readAll(reader), `round ${round}`).toEqual({ rows, count, hasMore });
+    reader.close();
+  }
 });

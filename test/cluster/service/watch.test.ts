@@ -318,3 +318,22 @@ test("a closed watch delivers none of the updates that it has received", async (
   watch.close();
   expect(await Array.fromAsync(watch)).toEqual([]);
 });
+
+test("a watch with previous values keeps up with many writers of large values", async () => {
+  await start(1);
+  const updates = world.client().watch({ prefix: "k", previous: true });
+  let seen = 0;
+  (async () => {
+    for await (const { revision } of updates) seen = revision;
+  })().catch(() => {});
+  await world.run(100);
+  const value = "v".repeat(2048);
+  await world.wait(
+    Promise.all(
+      Array.from({ length: 128 }, async (_, index) => {
+        for (let round = 0; round < 60; round++) await client.put(`k${index}`, value);
+      }),
+    ),
+  );
+  expect(128 * 60 + 1 - seen).toBeLessThan(4 * 128);
+});

@@ -138,3 +138,13 @@ test("the dates and usages of the CAs in the file of a certificate count as its 
     'its CA "narrow" does not permit the usage clientAuth',
   );
 });
+
+test("a revocation list may be in DER, as etcd has it", async () => {
+  const [ann, bob] = [await root.client("der-ann"), await root.client("der-bob")];
+  await root.revoke(ann);
+  const crl = `${stage.folder}/list.der`;
+  writeFileSync(crl, Buffer.from(readFileSync(root.crl, "utf8").split("-----")[2], "base64"));
+  const { port } = stage.start({ tls: { cert, key, clientCa: root.ca, crl } });
+  expect(await stage.client(port, bob).get("key")).toBeUndefined();
+  expect(await stage.dial(port, ann)).toContain("is revoked");
+});

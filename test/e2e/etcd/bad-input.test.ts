@@ -3,9 +3,11 @@ import { connect, constants } from "node:http2";
 import { status } from "@grpc/grpc-js";
 import { Prng } from "../../../src/env/prng.ts";
 import { methodsByPath } from "../../../src/etcd/methods.ts";
-import { encode, encodeJson } from "../../../src/etcd/wire/messages.ts";
-import { enums, messages } from "../../../src/etcd/wire/schema.ts";
+import { encode } from "../../../src/etcd/wire/encode.ts";
+import { jsonOf } from "../../../src/etcd/wire/json.ts";
 import { sampleIn } from "../../cluster/server/scrape.ts";
+import { randomValue } from "../../unit/etcd/random-message.ts";
+import { frame, framed, greeting, requestBlock } from "../../unit/http2/frames.ts";
 import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
 import { cleanUp } from "../processes.ts";
@@ -49,12 +51,6 @@ afterAll(async () => {
 const watchCount = async () => sampleIn(await (await fetch(`${urls[leader]}/metrics`)).text(), "watches");
 const port = () => Number(cluster.etcdAddress(leader).split(":")[1]);
 const post = (route, body) => fetch(`${cluster.etcdUrls[leader]}/v3/${route}`, { method: "POST", body });
-
-function framed(message, flag = 0, length = message.length) {
-  const prefix = Buffer.of(flag, 0, 0, 0, 0);
-  prefix.writeUInt32BE(length, 1);
-  return Buffer.concat([prefix, message]);
-}
 
 /** A connection on which a test frames the messages itself. */
 function session() {
@@ -151,15 +147,7 @@ test("floods of streams and of cancellations leave nothing behind", async () => 
   await until("no watches", async () => (await watchCount()) === 0, 60_000);
 
   const stranger = await Stranger.connect(port());
-  const text = (value) => Buffer.concat([Buffer.of(value.length), Buffer.from(value)]);
-  const pairs = [
-    [":method", "POST"],
-    [":scheme", "http"],
-    [":authority", "a"],
-    [":path", watch],
-    ["content-type", "application/grpc"],
-  ];
-  const headers = Buffer.concat(pairs.flatMap((pair) => [Buffer.of(0), ...pair.map(text)]));
+  const headers = requestBlock(watch);
   const calls = Array.from({ length: 20_000 }, (_, index) => [
     frame(1, 4, index * 2 + 1, headers),
     frame(0, 0, index * 2 + 1, create),
@@ -169,19 +157,6 @@ test("floods of streams and of cancellations leave nothing behind", async () => 
   await sendAll(stranger, Buffer.concat([greeting, ...calls.flat(), frame(6, 0, 1, Buffer.alloc(8))]));
   await stranger.closedByServer(60_000);
 });
-
-const greeting = Buffer.concat([
-  Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
-  frame(4, 0, 0, Buffer.of()),
-]);
-
-/** A frame of HTTP/2 (RFC 9113, section 4.1). */
-function frame(type, flags, stream, payload) {
-  const head = Buffer.of(0, 0, 0, type, flags, 0, 0, 0, 0);
-  head.writeUIntBE(payload.length, 0, 3);
-  head.writeUInt32BE(stream, 5);
-  return Buffer.concat([head, payload]);
-}
 
 function sendAll(stranger, bytes) {
   let at = 0;
@@ -217,7 +192,7 @@ test("a client that asks for much and never reads is cut off", async () => {
   using link = session();
   for (let count = 0; count < 500; count++) link.open(range).end(framed(encode("RangeRequest", { key })));
   await until("the connection is closed", () => link.raw.destroyed, 60_000);
-  expect(cluster.logOf(leader)).toContain("hold more than 33554432 bytes");
+  expect(cluster.logOf(leader)).toContain("does not read its responses");
 });
 
 test("connections that never finish their greeting are closed", async () => {
@@ -274,28 +249,6 @@ function randomBytes(prng, length) {
   return Buffer.from(Array.from({ length }, () => prng.int(0, 255)));
 }
 
-const integers = [0n, 1n, 2n, 5n, 1000n, 2n ** 31n, 2n ** 32n, 2n ** 53n, 2n ** 63n - 1n];
-
-function randomValue(prng, type, depth) {
-  if (type.endsWith("[]"))
-    return Array.from({ length: prng.int(0, 3) }, () => randomValue(prng, type.slice(0, -2), depth));
-  if (type === "bool") return prng.chance(1, 2);
-  if (type === "string")
-    return prng.pick(["", "a", "b", "root", "admin", "\0", "é\n", "$2a$04$", "x".repeat(5000)]);
-  if (type === "bytes")
-    return prng.chance(1, 30)
-      ? Buffer.alloc(70_000, 255)
-      : Buffer.from(prng.pick(["", "\0", "a", "b", "a/", "\xff"]), "latin1");
-  if (type === "uint64") return prng.pick(integers);
-  if (type === "int64") return prng.pick(integers) * prng.pick([1n, 1n, 1n, -1n]);
-  if (type in enums) return prng.int(-1, enums[type].length);
-  const fields = Object.entries(messages[type]).filter(() => depth < 6 && prng.chance(1, 2));
-  const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-  return Object.fromEntries(
-    fields.map(([name, [, inner]]) => [camelCase(name), randomValue(prng, inner, depth + 1)]),
-  );
-}
-
 test(`every method takes random fields and random bytes (seed ${seed})`, async () => {
   const prng = new Prng(seed);
   using client = new BytesClient(cluster.etcdAddress(leader));
@@ -321,7 +274,10 @@ test(`every method takes random fields and random bytes (seed ${seed})`, async (
     });
     await Promise.all(calls);
     for (let round = 0; round < 4 && !mayWait && method.routes.length > 0; round++) {
-      const response = await post(method.routes[0], JSON.stringify(encodeJson(method.input, draft())));
+      const response = await post(
+        method.routes[0],
+        JSON.stringify(jsonOf(method.input, encode(method.input, draft()))),
+      );
       expect(await response.text(), path).not.toContain("bug");
     }
   }

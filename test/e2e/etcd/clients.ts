@@ -1,6 +1,11 @@
 /** Clients of the etcd port for tests. */
-import { Client, credentials } from "@grpc/grpc-js";
+
+import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
+import { methodsByPath } from "../../../src/etcd/methods.ts";
+import { decode } from "../../../src/etcd/wire/decode.ts";
+import { encode } from "../../../src/etcd/wire/encode.ts";
+import { until } from "../wait.ts";
 
 /** Each client has a connection of its own. */
 const direct = { "grpc.use_local_subchannel_pool": 1, "grpc.enable_http_proxy": 0 };
@@ -34,3 +39,92 @@ export class BytesClient {
     this.#client.close();
   }
 }
+
+export const pathOf = (name) => methodsByPath.keys().find((path) => path.endsWith(`/${name}`));
+export const prefix = (text) => ({ key: `${text}/`, rangeEnd: `${text}0` });
+export const textOf = (bytes) => Buffer.from(bytes).toString();
+
+/** A gRPC client of one member, without retries. Methods go by their last name, and bytes may be given as text. */
+export class GrpcClient {
+  /** The metadata of later calls. */
+  headers = {};
+  readonly #client: Client;
+
+  constructor(address, options = {}) {
+    const usual = {
+      "grpc.max_receive_message_length": -1,
+      "grpc.initial_reconnect_backoff_ms": 50,
+      "grpc.max_reconnect_backoff_ms": 100,
+    };
+    this.#client = new Client(address, credentials.createInsecure(), { ...direct, ...usual, ...options });
+  }
+
+  /** Begins a call. `status` is set when it has ended. */
+  open(name, ...requests) {
+    const { input, output } = methodsByPath.get(pathOf(name));
+    const metadata = new Metadata({ waitForReady: true });
+    for (const entry of Object.entries(this.headers)) metadata.set(...entry);
+    const stream = this.#client.makeBidiStreamRequest(
+      pathOf(name),
+      (draft) => Buffer.from(encode(input, draft)),
+      (bytes) => decode(output, bytes),
+      metadata,
+    );
+    const call = {
+      stream,
+      responses: [],
+      status: undefined,
+      events: () => call.responses.flatMap(({ events }) => events),
+      until: (what, holds) => until(what, holds, 60_000, () => JSON.stringify(call.status)),
+      response: (index) => call.until(`response ${index} of ${name}`, () => call.responses[index]),
+      ended: new Promise((resolve) => stream.on("status", resolve)).then(({ code, details }) => {
+        call.status = { code, details };
+        return call.status;
+      }),
+    };
+    stream.on("error", () => {}).on("data", (response) => call.responses.push(response));
+    for (const request of requests) stream.write(request);
+    return call;
+  }
+
+  async call(name, request = {}) {
+    const call = this.open(name, request);
+    call.stream.end();
+    const { code, details } = await call.ended;
+    if (code !== 0) throw Object.assign(new Error(details), { code });
+    return call.response(0);
+  }
+
+  async watch(createRequest) {
+    const call = this.open("Watch", { createRequest });
+    await call.response(0);
+    return call;
+  }
+
+  async logIn(name) {
+    this.headers = { token: (await this.call("Authenticate", { name, password: `pw-${name}` })).token };
+  }
+
+  /** Turns users on, and logs in as root. The other users may use the keys below `app/`. */
+  async enableUsers(...names) {
+    await this.call("RoleAdd", { name: "app" });
+    await this.call("RoleGrantPermission", { name: "app", perm: { permType: 2, ...prefix("app") } });
+    for (const name of ["root", ...names]) {
+      await this.call("UserAdd", { name, password: `pw-${name}` });
+      await this.call("UserGrantRole", { user: name, role: name === "root" ? "root" : "app" });
+    }
+    await this.call("AuthEnable");
+    await this.logIn("root");
+  }
+
+  [Symbol.dispose]() {
+    this.#client.close();
+  }
+}
+
+/** Resolves with the text of a call's error. */
+export const failureOf = (call) =>
+  call.then(
+    () => "no error",
+    ({ message }) => message,
+  );

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { Client, connectivityState, credentials, status } from "@grpc/grpc-js";
-import { decode, encode } from "../../../src/etcd/wire/messages.ts";
+import { decode } from "../../../src/etcd/wire/decode.ts";
+import { encode } from "../../../src/etcd/wire/encode.ts";
 
 /** An etcd client cannot tell whether a request that has ended with one of these codes took effect. */
 const unknownCodes = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];

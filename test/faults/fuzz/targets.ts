@@ -7,6 +7,7 @@ import { etcdSnapshotTarget } from "./etcd-snapshot.ts";
 import { framesTarget } from "./frames.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { httpHeadTarget } from "./http-head.ts";
+import { http2Target } from "./http2.ts";
 import { identityTarget } from "./identity.ts";
 import { impostorTarget } from "./impostor.ts";
 import { messagesTarget } from "./messages.ts";
@@ -32,6 +33,7 @@ export const targets: readonly FuzzTarget[] = [
   sqliteTarget,
   tableBlocksTarget,
   etcdSnapshotTarget,
+  http2Target,
   configTarget,
   httpHeadTarget,
   quotingTarget,

@@ -1,11 +1,15 @@
-import type { HeaderBlock, Http2Stream, StreamHandler } from "../../env/net/http2.ts";
+import { errorCode } from "../../http2/frames.ts";
+import type { RequestHeaders } from "../../http2/header-fields.ts";
+import { encodeHeaders } from "../../http2/hpack.ts";
+import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { ByteQueue } from "../../port/byte-queue.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { ClientGone } from "../../port/socket-stream.ts";
 import type { Client } from "../logins.ts";
-import { answerPlain, type PlainRequest } from "../plain-routes.ts";
-import type { GrpcConnection } from "./grpc-stream.ts";
+import type { Http2Connection } from "./http2-connection.ts";
+import type { PlainRequest } from "./plain-request.ts";
+import { answerPlain } from "./plain-routes.ts";
 
 /** A request on HTTP/2 that is not gRPC. Over TLS, curl and Go choose HTTP/2 also for the gateway and the health checks. */
 export class PlainStream implements StreamHandler, PlainRequest {
@@ -13,20 +17,20 @@ export class PlainStream implements StreamHandler, PlainRequest {
   readonly path: string;
   readonly query: string;
   readonly client: Client;
-  readonly #connection: GrpcConnection;
+  readonly #connection: Http2Connection;
   readonly #stream: Http2Stream;
-  readonly #headers: HeaderBlock;
+  readonly #headers: RequestHeaders;
   readonly #body = new ByteQueue();
   readonly #read = Promise.withResolvers<boolean>();
   readonly #abort = new AbortController();
-  #bodyBytesMax = 0;
+  #bodyBytesMax = Number.POSITIVE_INFINITY;
   #heldBytes = 0;
   #queuedBytes = 0;
   #wake: (() => void) | undefined;
 
-  constructor(connection: GrpcConnection, stream: Http2Stream, headers: HeaderBlock) {
-    const [, path = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(String(headers[":path"]))!;
-    this.method = String(headers[":method"]);
+  constructor(connection: Http2Connection, stream: Http2Stream, headers: RequestHeaders) {
+    const [, path = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(headers.get(":path")!)!;
+    this.method = headers.get(":method")!;
     this.path = path;
     this.query = query;
     this.client = connection.client;
@@ -34,7 +38,11 @@ export class PlainStream implements StreamHandler, PlainRequest {
     this.#stream = stream;
     this.#headers = headers;
     this.hold(streamBytes);
-    this.#answer().catch((error: unknown) => error instanceof ClientGone || connection.calls.bug(error));
+    stream.pause();
+    this.#answer().catch((error: unknown) => {
+      if (!(error instanceof ClientGone)) connection.calls.bug(error);
+      stream.reset(errorCode.internal);
+    });
   }
 
   get signal(): AbortSignal {
@@ -42,12 +50,13 @@ export class PlainStream implements StreamHandler, PlainRequest {
   }
 
   header(name: string): string | undefined {
-    return this.#headers[name]?.toString();
+    return this.#headers.get(name);
   }
 
   async readBody(bytesMax: number): Promise<Bytes> {
     this.#bodyBytesMax = bytesMax;
-    if (await this.#read.promise) return this.#body.view;
+    this.#stream.resume();
+    if (this.#body.length <= bytesMax && (await this.#read.promise)) return this.#body.view;
     if (this.signal.aborted) throw new ClientGone();
     throw new HttpError(
       413,
@@ -87,11 +96,12 @@ export class PlainStream implements StreamHandler, PlainRequest {
 
   async #answer(): Promise<void> {
     const { status, headers, body } = await answerPlain(this.#connection.calls, this);
-    this.#stream.respond({ ":status": status, ...headers }, this.method === "HEAD");
-    if (this.method === "HEAD") return;
+    const block = encodeHeaders({ ":status": status, ...headers });
+    if (this.method === "HEAD") return this.#stream.end(block);
+    this.#stream.respond(block);
     if (typeof body === "function") await body((bytes) => this.#write(bytes));
     else await this.#write(typeof body === "string" ? toUtf8(body) : body);
-    this.#stream.end(undefined, {});
+    this.#stream.end();
   }
 
   async #write(bytes: Bytes): Promise<void> {

@@ -1,0 +1,106 @@
+import type { Limits } from "../config/config.ts";
+import type { Clock, Timer } from "../env/clock.ts";
+
+/** A connection, or a request to the gateway. */
+export interface Consumer {
+  /** Its calls may have room again. */
+  resume(): void;
+  /** Called every few seconds. Ends the calls for which `Backlog.isStalled` holds. */
+  cutOffStalled(): void;
+}
+
+const checkEveryMs = 5_000;
+/** A call that pins a revision ends after so many checks without progress. */
+const idleChecksMax = 12;
+/** While memory is tight, a consumer with more unsent bytes waits. */
+export const tightConsumerBytes = 64 * 1024;
+/** A call sends nothing more while it has this many unsent bytes. */
+export const callBytesMax = 256 * 1024;
+
+/**
+ * The memory of all unsent responses of the port. Calls wait for it, long before `limits.clientBytes` would cost a
+ * connection: first those of consumers that have a backlog, then all.
+ */
+export class OutputBudget {
+  readonly consumers = new Set<Consumer>();
+  readonly #clock: Clock;
+  readonly #tightBytes: number;
+  readonly #waiting = new Set<Consumer>();
+  #bytes = 0;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(clock: Clock, { clientBytes }: Pick<Limits, "clientBytes">) {
+    this.#clock = clock;
+    this.#tightBytes = Math.floor(clientBytes / 4);
+  }
+
+  get isTight(): boolean {
+    return this.#bytes > this.#tightBytes;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes > 2 * this.#tightBytes;
+  }
+
+  get problem(): string {
+    return `the client does not read its responses, and those of all clients hold more than ${this.#tightBytes} bytes`;
+  }
+
+  /** Counts more bytes, or fewer. */
+  add(bytes: number): void {
+    const { isTight, isFull } = this;
+    this.#bytes += bytes;
+    if (bytes > 0) this.#timer ??= this.#checkLater();
+    else if (isTight !== this.isTight || isFull !== this.isFull)
+      for (const consumer of [...this.#waiting]) {
+        this.#waiting.delete(consumer);
+        consumer.resume();
+      }
+  }
+
+  /** If so, the consumer is resumed later. */
+  mustWait(consumer: Consumer, unsentBytes: number): boolean {
+    const mustWait = unsentBytes > tightConsumerBytes ? this.isTight : this.isFull;
+    if (mustWait) this.#waiting.add(consumer);
+    return mustWait;
+  }
+
+  leave(consumer: Consumer): void {
+    this.consumers.delete(consumer);
+    this.#waiting.delete(consumer);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #checkLater(): Timer | undefined {
+    if (this.#isStopped) return undefined;
+    return this.#clock.after(checkEveryMs, () => {
+      for (const consumer of this.consumers) consumer.cutOffStalled();
+      this.#timer = this.#bytes === 0 ? undefined : this.#checkLater();
+    });
+  }
+}
+
+/** The unsent bytes of one call, and how fast its client takes them. */
+export class Backlog {
+  bytes = 0;
+  sentBytes = 0;
+  #bytesAtCheck = 0;
+  #sentAtCheck = 0;
+  #idleChecks = 0;
+
+  /** `mayIdle` says that the call costs nothing but these bytes, as a watch does. */
+  isStalled(budget: OutputBudget, mayIdle: boolean): boolean {
+    const [due, sent] = [this.#bytesAtCheck, this.sentBytes - this.#sentAtCheck];
+    this.#bytesAtCheck = this.bytes;
+    this.#sentAtCheck = this.sentBytes;
+    this.#idleChecks = due > 0 && sent === 0 ? this.#idleChecks + 1 : 0;
+    // Everybody waits while the budget is full, so a trickle is not enough then.
+    if (budget.isFull) return sent < due / 8;
+    return budget.isTight ? this.#idleChecks > 0 : !mayIdle && this.#idleChecks >= idleChecksMax;
+  }
+}

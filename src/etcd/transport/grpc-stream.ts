@@ -1,0 +1,210 @@
+import { gunzip } from "../../env/gunzip.ts";
+import { errorCode } from "../../http2/frames.ts";
+import type { RequestHeaders } from "../../http2/header-fields.ts";
+import { encodeHeaders } from "../../http2/hpack.ts";
+import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { messageOf } from "../../lib/error.ts";
+import { code, EtcdError, ownError } from "../errors.ts";
+import type { Client } from "../logins.ts";
+import { type Metadata, metadataOf } from "../metadata.ts";
+import { methodsByPath } from "../methods.ts";
+import { Backlog, callBytesMax } from "../output-budget.ts";
+import type { RunningCall, Transport } from "../running-call.ts";
+import { isPooled, releaseChunk } from "../wire/chunk-pool.ts";
+import { decode, TooManyFields } from "../wire/decode.ts";
+import type { Http2Connection } from "./http2-connection.ts";
+import { MessageReader, prefixBytes, prefixOf } from "./message-reader.ts";
+import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts";
+
+const responseHeaders = { ":status": 200, "content-type": "application/grpc" };
+const responseBlock = encodeHeaders(responseHeaders);
+const successBlock = encodeHeaders({ "grpc-status": code.ok });
+
+/** One gRPC call on a stream of HTTP/2. */
+export class GrpcStream implements StreamHandler, Transport {
+  readonly source: Http2Connection;
+  readonly metadata: Metadata;
+  /** Whether the call has a single response. */
+  readonly isAnswer: boolean;
+  readonly #stream: Http2Stream;
+  readonly #encoding: string | undefined;
+  readonly #call: RunningCall | undefined;
+  readonly #input: MessageReader;
+  readonly #backlog = new Backlog();
+  /** The unsent parts from the pool, each with the value of `Backlog.sentBytes` at which it is free. */
+  #pooled: { readonly part: Bytes; readonly end: number }[] | undefined;
+  #inputBytes = 0;
+  /** How much of the present response is not written yet. */
+  #missingBytes = 0;
+  #isThrottled = false;
+  #hasAllInput = false;
+  #isWaiting = false;
+  #state: "new" | "responding" | "ended" = "new";
+
+  constructor(connection: Http2Connection, stream: Http2Stream, headers: RequestHeaders) {
+    const path = headers.get(":path")!;
+    const method = methodsByPath.get(path);
+    this.source = connection;
+    this.metadata = metadataOf(headers);
+    this.isAnswer = method !== undefined && "answer" in method;
+    this.#stream = stream;
+    this.#encoding = headers.get("grpc-encoding");
+    this.#input = new MessageReader(messageBytesMax(connection.calls.host.settings));
+    if (method === undefined)
+      this.end(new EtcdError(code.unimplemented, `unknown method ${path.slice(0, 200)}`));
+    else this.#call = connection.calls.begin(method, this);
+    // The client of a stream may wait for the headers before it sends.
+    if (this.#call !== undefined && "open" in method!) this.#respond();
+  }
+
+  get client(): Client {
+    return this.source.client;
+  }
+
+  // ---- What the connection calls ----
+
+  data(bytes: Bytes): void {
+    if (this.#call?.isGone !== false) return;
+    this.#input.push(bytes);
+    this.#deliver(this.#call);
+  }
+
+  ended(): void {
+    this.#hasAllInput = true;
+    if (this.#call !== undefined) this.#deliver(this.#call);
+  }
+
+  sent(bytes: number): void {
+    this.#backlog.sentBytes += bytes;
+    while (this.#pooled?.length && this.#pooled[0]!.end <= this.#backlog.sentBytes)
+      releaseChunk(this.#pooled.shift()!.part);
+    this.#queue(-bytes);
+    this.resume();
+  }
+
+  closed(): void {
+    this.#state = "ended";
+    this.#call?.cancelled();
+    if (this.#backlog.bytes > 0) this.sent(this.#backlog.bytes);
+  }
+
+  resume(): void {
+    if (!this.#isWaiting) return;
+    this.#isWaiting = false;
+    this.#call?.drained();
+  }
+
+  isStalled(): boolean {
+    return (
+      this.#call !== undefined &&
+      this.#backlog.isStalled(this.source.calls.budget, "open" in this.#call.method)
+    );
+  }
+
+  // ---- What the call calls ----
+
+  isBacklogged(): boolean {
+    const isBacklogged = this.#backlog.bytes > callBytesMax || this.source.lacksMemory();
+    this.#isWaiting ||= isBacklogged;
+    return isBacklogged;
+  }
+
+  begin(bytes: number): void {
+    this.#respond();
+    this.#missingBytes = prefixBytes + bytes;
+    this.write(prefixOf(bytes));
+  }
+
+  write(part: Bytes): void {
+    this.#missingBytes -= part.length;
+    this.#queue(part.length);
+    this.#stream.write(part);
+    if (!isPooled(part)) return;
+    this.#pooled ??= [];
+    this.#pooled.push({ part, end: this.#backlog.sentBytes + this.#backlog.bytes });
+  }
+
+  end(error: EtcdError | undefined): void {
+    if (error === undefined) this.#respond();
+    const state = this.#state;
+    this.#state = "ended";
+    if (state === "ended") return;
+    if (error === undefined) return this.#stream.end(successBlock);
+    // Only a read fails inside its response. A client takes this code for Unavailable, and reads again.
+    if (this.#missingBytes > 0) return this.#stream.reset(errorCode.refusedStream);
+    const status = { "grpc-status": error.code, "grpc-message": percentEncoded(error.message) };
+    this.#stream.end(encodeHeaders(state === "new" ? { ...responseHeaders, ...status } : status));
+  }
+
+  throttle(isThrottled: boolean): void {
+    if (isThrottled === this.#isThrottled) return;
+    this.#isThrottled = isThrottled;
+    if (isThrottled) this.#stream.pause();
+    // A later turn, so that a window full of tiny requests does not block the event loop.
+    else this.#call!.clock.soon(() => this.#deliver(this.#call!));
+  }
+
+  #deliver(call: RunningCall): void {
+    try {
+      while (!this.#isThrottled && !call.isGone) {
+        const message = this.#input.next();
+        if (message === undefined) break;
+        const bytes = this.#input.compression === 0 ? message : this.#decompress(call, message);
+        call.received(decode(call.method.input, bytes, fieldsMaxOf(call.settings)), bytes.length);
+      }
+    } catch (error) {
+      if (error instanceof TooManyFields) return call.fail(tooManyFields(call.method.input));
+      if (!(error instanceof DecodeError)) return call.fail(error);
+      return call.fail(new EtcdError(code.internal, `grpc: error unmarshalling request: ${error.message}`));
+    }
+    const { heldBytes } = this.#input;
+    if (heldBytes !== this.#inputBytes) call.hold(heldBytes - this.#inputBytes);
+    this.#inputBytes = heldBytes;
+    if (this.#isThrottled || call.isGone) return;
+    if (!this.#hasAllInput) this.#stream.resume();
+    else if (heldBytes === 0) call.receivedAll();
+    else call.fail(ownError(code.internal, "the request ends inside a message"));
+  }
+
+  #decompress({ settings }: RunningCall, message: Bytes): Bytes {
+    if (this.#encoding !== "gzip")
+      throw ownError(
+        code.unimplemented,
+        "the message is compressed, but not with gzip; use gzip, or no compression",
+      );
+    const bytesMax = messageBytesMax(settings);
+    try {
+      const bytes = gunzip(message, bytesMax);
+      if (bytes !== undefined) return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+    } catch (error) {
+      throw new EtcdError(
+        code.internal,
+        `grpc: failed to decompress the received message: ${messageOf(error)}`,
+      );
+    }
+    throw new EtcdError(
+      code.resourceExhausted,
+      `grpc: received message after decompression larger than max ${bytesMax}`,
+    );
+  }
+
+  #respond(): void {
+    if (this.#state !== "new") return;
+    this.#state = "responding";
+    this.#stream.respond(responseBlock);
+  }
+
+  #queue(bytes: number): void {
+    this.#backlog.bytes += bytes;
+    this.source.queue(bytes, this.isAnswer);
+  }
+}
+
+function percentEncoded(text: string): string {
+  return text
+    .slice(0, 2000)
+    .toWellFormed()
+    .replace(/[^ -$&-~]+/g, encodeURIComponent);
+}

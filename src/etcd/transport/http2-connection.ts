@@ -1,0 +1,164 @@
+import { errorCode } from "../../http2/frames.ts";
+import type { RequestHeaders } from "../../http2/header-fields.ts";
+import { Http2Session, type SessionHandler } from "../../http2/session.ts";
+import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
+import { ByteWriter } from "../../lib/codec.ts";
+import { receiveMsMax } from "../../port/http-limits.ts";
+import type { SocketStream } from "../../port/socket-stream.ts";
+import type { TurnBudget } from "../../port/turn-budget.ts";
+import type { Source } from "../../service/caller.ts";
+import type { Calls } from "../calls.ts";
+import type { Client } from "../logins.ts";
+import { type Consumer, tightConsumerBytes } from "../output-budget.ts";
+import { GrpcStream } from "./grpc-stream.ts";
+import { PlainStream } from "./plain-stream.ts";
+
+const writeBytesMax = 256 * 1024;
+/** A connection gets so many writes in one turn of the event loop. */
+const writesMax = 16;
+/** Nothing is read from a client that has not taken this many bytes of acknowledgements. */
+const controlBytesMax = 64 * 1024;
+/** All connections build their writes here. */
+const output = new ByteWriter();
+
+/** Connects a socket, its HTTP/2 session and its calls. It counts their memory, and holds them back for a slow client. */
+export class Http2Connection implements SessionHandler, Source, Consumer {
+  readonly calls: Calls;
+  readonly client: Client;
+  readonly remote: string;
+  readonly session: Http2Session;
+  isOpen = true;
+  readonly #socket: SocketStream;
+  #heldBytes = 0;
+  #unsentBytes = 0;
+  /** The unsent bytes of single answers. Those of a stream that nobody reads must not hold them up. */
+  #answerBytes = 0;
+  #isWaiting = false;
+  #isFlushDue = false;
+
+  constructor(calls: Calls, socket: SocketStream) {
+    this.calls = calls;
+    this.client = socket.socket;
+    this.remote = socket.socket.remote;
+    this.#socket = socket;
+    this.session = new Http2Session(this);
+    socket.onSent = () => this.hasOutput();
+  }
+
+  /** Feeds the session until the connection ends. May reject with ClientGone. */
+  async run(turns: TurnBudget): Promise<void> {
+    const { session, calls } = this;
+    const socket = this.#socket;
+    const { clock } = calls.host.env;
+    const greetingMs = clock.monotonicMs() + receiveMsMax;
+    const receive = (): unknown => socket.input.take(session.receive(socket.input.view, clock.monotonicMs()));
+    calls.budget.consumers.add(this);
+    try {
+      while (!session.isOver) {
+        // After its greeting, a client may be silent for ever.
+        if (socket.input.length === 0)
+          await socket.more(session.isGreeted ? Number.POSITIVE_INFINITY : greetingMs);
+        await turns.run(receive);
+        if (session.controlBytes < controlBytesMax) continue;
+        await socket.sent(0);
+        this.#write();
+      }
+    } finally {
+      this.close();
+    }
+  }
+
+  /** Cancels all calls, and sends GOAWAY. The listener then closes the socket in order. */
+  close(): void {
+    if (!this.isOpen) return;
+    this.isOpen = false;
+    this.session.close();
+    // A client that has closed the connection would answer further bytes with a reset.
+    if (!this.#socket.signal.aborted) this.#write();
+    this.#socket.problem = this.session.problem;
+    this.#socket.ended();
+    this.calls.budget.leave(this);
+    this.calls.host.gateway.member?.db.left(this);
+  }
+
+  opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined {
+    if (!headers.get("content-type")?.startsWith("application/grpc"))
+      return new PlainStream(this, stream, headers);
+    if (this.calls.readiness.isReady) return new GrpcStream(this, stream, headers);
+    // The member has begun a repair. gRPC repeats a refused call elsewhere, also a write.
+    return void stream.reset(errorCode.refusedStream);
+  }
+
+  hasOutput(): void {
+    if (!this.#isFlushDue) this.calls.host.env.clock.soon(this.#flush);
+    this.#isFlushDue = true;
+  }
+
+  isBacklogged(): boolean {
+    const hasTooMany = this.#answerBytes > this.calls.host.limits.clientOutputBytes;
+    this.#isWaiting ||= hasTooMany;
+    return hasTooMany || this.lacksMemory();
+  }
+
+  lacksMemory(): boolean {
+    const lacksMemory = this.calls.budget.mustWait(this, this.#unsentBytes);
+    this.#isWaiting ||= lacksMemory;
+    return lacksMemory;
+  }
+
+  hold(bytes: number): void {
+    this.#heldBytes += bytes;
+    this.#socket.count(this.#heldBytes);
+  }
+
+  /** Counts bytes that were written to a stream. Negative when they are sent. */
+  queue(bytes: number, isAnswer: boolean): void {
+    this.#unsentBytes += bytes;
+    if (isAnswer) this.#answerBytes += bytes;
+    this.hold(bytes);
+    this.calls.budget.add(bytes);
+    if (bytes > 0 || !this.#isWaiting) return;
+    const hasFewAnswers =
+      isAnswer && fellTo(this.calls.host.limits.clientOutputBytes, this.#answerBytes, bytes);
+    if (hasFewAnswers || fellTo(tightConsumerBytes, this.#unsentBytes, bytes)) this.resume();
+  }
+
+  resume(): void {
+    this.#isWaiting = false;
+    this.calls.host.gateway.member?.db.hasRoomAgain(this);
+    for (const { handler } of this.session.streams) if (handler instanceof GrpcStream) handler.resume();
+  }
+
+  cutOffStalled(): void {
+    const { budget } = this.calls;
+    if (this.#unsentBytes === 0) return;
+    for (const stream of this.session.streams) {
+      const { handler } = stream;
+      if (!(handler instanceof GrpcStream) || !handler.isStalled()) continue;
+      // Its next answers would take the memory again. A watch, however, is resumed without a loss.
+      if (handler.isAnswer && budget.isTight) return this.#socket.terminate({ text: budget.problem });
+      stream.reset(errorCode.internal);
+    }
+  }
+
+  readonly #flush = (): void => {
+    for (let count = 0; count < writesMax && this.#canWrite; count++) this.#write();
+    this.#isFlushDue = false;
+    if (this.#canWrite) this.hasOutput();
+    else if (this.session.isOver) this.close();
+  };
+
+  get #canWrite(): boolean {
+    return this.isOpen && this.session.hasOutput && this.#socket.unsentBytes === 0;
+  }
+
+  #write(): void {
+    output.clear();
+    this.session.produce(output, writeBytesMax);
+    if (output.length > 0) this.#socket.writeNow(output.view());
+  }
+}
+
+function fellTo(limit: number, bytes: number, change: number): boolean {
+  return bytes <= limit && bytes - change > limit;
+}

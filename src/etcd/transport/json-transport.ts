@@ -1,0 +1,155 @@
+import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
+import { Queue } from "../../lib/queue.ts";
+import { ClientGone } from "../../port/socket-stream.ts";
+import type { Source } from "../../service/caller.ts";
+import type { Method } from "../call.ts";
+import type { Calls } from "../calls.ts";
+import type { EtcdError } from "../errors.ts";
+import type { Client } from "../logins.ts";
+import { type Metadata, metadataOf } from "../metadata.ts";
+import { Backlog, type Consumer, callBytesMax } from "../output-budget.ts";
+import type { RunningCall, Transport } from "../running-call.ts";
+import { releaseChunk } from "../wire/chunk-pool.ts";
+import { jsonOf } from "../wire/json.ts";
+import type { PlainRequest } from "./plain-request.ts";
+
+/** A single answer is translated in pieces of about this many characters, one in a turn of the event loop. */
+const pieceLength = 256 * 1024;
+
+/** Carries a call of the gateway. It translates each part of a response to JSON when the client has room for it. */
+export class JsonTransport implements Transport, Source, Consumer {
+  readonly source = this;
+  readonly client: Client;
+  readonly remote: string;
+  readonly metadata: Metadata;
+  /** Undefined if the call was refused. */
+  readonly call: RunningCall | undefined;
+  isOpen = true;
+  /** Whether `next` has returned only the start of a response. */
+  isInMessage = false;
+  error: EtcdError | undefined;
+  readonly #calls: Calls;
+  readonly #method: Method;
+  readonly #request: PlainRequest;
+  readonly #backlog = new Backlog();
+  readonly #parts = new Queue<{ readonly bytes: Bytes; readonly isLast: boolean }>();
+  #missingBytes = 0;
+  /** The last field that was translated, and whether its list is still open. */
+  #field: { readonly name: string; readonly isList: boolean } | undefined;
+  #hasEnded = false;
+  #wake: (() => void) | undefined;
+
+  constructor(calls: Calls, method: Method, request: PlainRequest) {
+    this.#calls = calls;
+    this.#method = method;
+    this.#request = request;
+    this.client = request.client;
+    this.remote = request.client.remote;
+    this.metadata = metadataOf({
+      get: (name) =>
+        request.header(`grpc-metadata-${name}`) ?? (name === "token" ? undefined : request.header(name)),
+    });
+    this.call = calls.begin(method, this);
+    calls.budget.consumers.add(this);
+    request.signal.addEventListener("abort", this.close);
+    if (request.signal.aborted) this.close();
+  }
+
+  /** Resolves with more text, or with undefined after the last. Rejects with ClientGone if the text cannot be completed. */
+  async next(): Promise<Bytes | undefined> {
+    if (this.isInMessage) await new Promise<void>((resume) => this.#calls.host.env.clock.soon(resume));
+    while (this.#parts.length === 0 && this.isOpen && !this.#hasEnded)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    if (this.#parts.length === 0) {
+      const isComplete = this.isOpen && !this.isInMessage;
+      this.close();
+      if (isComplete) return undefined;
+      throw new ClientGone();
+    }
+    // Some clients take each chunk of a stream for one response.
+    const lengthMax = "answer" in this.#method ? pieceLength : Number.POSITIVE_INFINITY;
+    let text = this.#translate();
+    while (this.isInMessage && this.#parts.length > 0 && text.length < lengthMax) text += this.#translate();
+    this.resume();
+    return toUtf8(text);
+  }
+
+  readonly close = (): void => {
+    this.isOpen = false;
+    this.#request.signal.removeEventListener("abort", this.close);
+    this.call?.cancelled();
+    this.call?.db.left(this);
+    this.#calls.budget.leave(this);
+    this.#parts.clear();
+    if (this.#backlog.bytes > 0) this.#queue(-this.#backlog.bytes);
+    this.#wake?.();
+  };
+
+  isBacklogged(): boolean {
+    return this.#backlog.bytes > callBytesMax || this.#calls.budget.mustWait(this, this.#backlog.bytes);
+  }
+
+  resume(): void {
+    this.call?.db.hasRoomAgain(this);
+    this.call?.drained();
+  }
+
+  cutOffStalled(): void {
+    if (this.#backlog.isStalled(this.#calls.budget, "open" in this.#method)) this.close();
+  }
+
+  hold(bytes: number): void {
+    this.#request.hold(bytes);
+  }
+
+  begin(bytes: number): void {
+    this.#missingBytes = bytes;
+    if (bytes === 0) this.write(emptyBytes);
+  }
+
+  write(bytes: Bytes): void {
+    this.#missingBytes -= bytes.length;
+    this.#parts.push({ bytes, isLast: this.#missingBytes === 0 });
+    this.#queue(bytes.length);
+    this.#wake?.();
+  }
+
+  end(error: EtcdError | undefined): void {
+    this.#hasEnded = true;
+    this.error = error;
+    this.#wake?.();
+  }
+
+  throttle(): void {}
+
+  #queue(bytes: number): void {
+    this.#backlog.bytes += bytes;
+    this.#calls.budget.add(bytes);
+    this.hold(bytes);
+  }
+
+  /** Takes one part. A list that goes on in the next part stays open. */
+  #translate(): string {
+    const { bytes, isLast } = this.#parts.shift();
+    const [start, end] = "answer" in this.#method ? ["{", "}"] : ['{"result":{', "}}\n"];
+    let text = this.isInMessage ? "" : start;
+    for (const [name, value] of Object.entries(jsonOf(this.#method.output, bytes))) {
+      const [last, json, isList] = [this.#field, JSON.stringify(value), Array.isArray(value)];
+      if (last?.name === name) text += `,${json.slice(1, -1)}`;
+      else
+        text += `${last === undefined ? "" : last.isList ? "]," : ","}"${name}":${isList ? json.slice(0, -1) : json}`;
+      this.#field = { name, isList };
+    }
+    if (isLast) {
+      text += this.#field?.isList ? `]${end}` : end;
+      this.#field = undefined;
+    }
+    this.isInMessage = !isLast;
+    this.#backlog.sentBytes += bytes.length;
+    this.#queue(-bytes.length);
+    releaseChunk(bytes);
+    return text;
+  }
+}

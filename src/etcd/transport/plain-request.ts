@@ -1,0 +1,27 @@
+import type { Bytes } from "../../lib/bytes.ts";
+import { type HttpResponse, jsonResponse } from "../../port/response.ts";
+import type { EtcdError } from "../errors.ts";
+import type { Client } from "../logins.ts";
+
+/** A request of HTTP/1.1 or HTTP/2. */
+export interface PlainRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly query: string;
+  readonly client: Client;
+  /** Aborted when the client is gone. */
+  readonly signal: AbortSignal;
+  header(name: string): string | undefined;
+  /** Rejects with an HttpError or with ClientGone. */
+  readBody(bytesMax: number): Promise<Bytes>;
+  /** Adds to the memory that the request holds. */
+  hold(bytes: number): void;
+}
+
+/** The HTTP status for each code of gRPC. */
+const httpStatuses = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
+
+export function errorResponse({ code, message }: EtcdError): HttpResponse {
+  // Clients for etcd 3.4 and 3.5 read the text from `error`.
+  return jsonResponse({ error: message, code, message }, httpStatuses[code]);
+}

@@ -1,0 +1,79 @@
+import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { type Field, fieldKind, type Layout, layoutOf } from "./layouts.ts";
+import type { Draft, MessageName } from "./messages.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Encodes a message as protobuf. */
+export function encode<Name extends MessageName>(name: Name, draft: Draft<Name>): Bytes {
+  const layout = layoutOf(name);
+  const bytes = new Uint8Array(-new Encoder(undefined).message(layout, draft));
+  new Encoder(bytes).message(layout, draft);
+  return bytes;
+}
+
+const wide = new BigUint64Array(1);
+const halves = new Uint32Array(wide.buffer);
+
+/** The size of a number from 0 to 2^53. */
+export function varintBytes(value: number): number {
+  if (value < 0x80) return 1;
+  return value < 2 ** 32 ? sizeOf(value, 0) : sizeOf(0, Math.floor(value / 2 ** 32));
+}
+
+function sizeOf(low: number, high: number): number {
+  return (((high === 0 ? 32 - Math.clz32(low | 1) : 64 - Math.clz32(high)) + 6) / 7) | 0;
+}
+
+/** Writes from the end to the start, so that the length of a nested message is known. Without a buffer, it only measures. */
+class Encoder {
+  readonly #bytes: Bytes | undefined;
+  #at: number;
+
+  constructor(bytes: Bytes | undefined) {
+    this.#bytes = bytes;
+    this.#at = bytes?.length ?? 0;
+  }
+
+  /** Returns where the message starts. */
+  message({ fields }: Layout, draft: Fields): number {
+    for (let index = fields.length - 1; index >= 0; index--) {
+      const field = fields[index]!;
+      const value = draft[field.name];
+      if (!value) continue;
+      if (field.isList) {
+        const items = value as readonly unknown[];
+        for (let item = items.length - 1; item >= 0; item--) this.#field(field, items[item]);
+      } else if (field.kind !== fieldKind.bytes || (value as Bytes).length > 0) this.#field(field, value);
+    }
+    return this.#at;
+  }
+
+  #field({ kind, layout, tag }: Field, value: unknown): void {
+    const end = this.#at;
+    if (layout !== undefined) this.#varint(end - this.message(layout, value as Fields), 0);
+    else if (kind >= fieldKind.bytes) {
+      const bytes = typeof value === "string" ? toUtf8(value) : (value as Bytes);
+      this.#at -= bytes.length;
+      this.#bytes?.set(bytes, this.#at);
+      this.#varint(bytes.length, 0);
+    } else if (typeof value === "bigint") {
+      wide[0] = value;
+      this.#varint(halves[0]!, halves[1]!);
+    } else this.#varint(Number(value) >>> 0, Math.floor(Number(value) / 2 ** 32) >>> 0);
+    this.#varint(tag, 0);
+  }
+
+  #varint(lowBits: number, highBits: number): void {
+    const last = this.#at - 1;
+    const bytes = this.#bytes;
+    this.#at -= highBits === 0 && lowBits < 0x80 ? 1 : sizeOf(lowBits, highBits);
+    if (bytes === undefined) return;
+    let low = lowBits;
+    for (let at = this.#at, high = highBits; at < last; at++, high >>>= 7) {
+      bytes[at] = low | 0x80;
+      low = (low >>> 7) | (high << 25);
+    }
+    bytes[last] = low;
+  }
+}

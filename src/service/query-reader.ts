@@ -1,0 +1,221 @@
+import { transactionCommand } from "../kv/command.ts";
+import { userKey } from "../kv/keys.ts";
+import type { PageLimits } from "../kv/page-writer.ts";
+import type { Query } from "../kv/query.ts";
+import { QueryCursor, type QueryProgress, type QueryStore, type RowSink } from "../kv/query-cursor.ts";
+import type { RangeRead } from "../kv/range-read.ts";
+import type { Result } from "../kv/result.ts";
+import type { Transaction } from "../kv/transaction/transaction.ts";
+import {
+  decodeTransactionResult,
+  type OperationResult,
+  type Row,
+} from "../kv/transaction/transaction-result.ts";
+import { type Bytes, concatBytes } from "../lib/bytes.ts";
+import { ByteReader } from "../lib/codec.ts";
+import { ReadAttempt, type Requester, readBytes } from "./attempts.ts";
+import type { QueryRead, Source } from "./caller.ts";
+import { ServiceError } from "./service-error.ts";
+
+/** Sorting is one step of the event loop, and this many keys take about 100 ms. */
+const sortedRowsMax = 200_000;
+/** Values count only if the rows are sorted by them. */
+const sortedBytesMax = 64 * 1024 * 1024;
+
+/** The rows of one query. It keeps memory and files of the store from its first read until `close`. */
+export class QueryReader {
+  readonly query: Query;
+  /** The revision of the state that has answered. */
+  revision = 0;
+  /** Whether the rows were too many for the leader to send. */
+  isLocal = false;
+  readonly #store: QueryStore;
+  readonly #source: Source;
+  readonly #schedule: (reader: QueryReader) => Promise<unknown>;
+  #cursor: QueryCursor | ListCursor | undefined;
+  #sink: RowSink | undefined;
+  #progress: QueryProgress = "paused";
+  #heldBytes = 0;
+  #isClosed = false;
+
+  /** `schedule` has the service call `advance`, and resolves after that. */
+  constructor(
+    store: QueryStore,
+    query: Query,
+    source: Source,
+    schedule: (reader: QueryReader) => Promise<unknown>,
+  ) {
+    this.#store = store;
+    this.query = query;
+    this.#source = source;
+    this.#schedule = schedule;
+  }
+
+  /** The number of keys in the range. Like `hasMore`, it is known after the last row. */
+  get count(): number {
+    return this.#cursor!.count;
+  }
+
+  get hasMore(): boolean {
+    return this.#cursor!.hasMore;
+  }
+
+  get isPinned(): boolean {
+    return this.#cursor !== undefined;
+  }
+
+  /** Resolves with true after the last row, or with false if the sink is full before that. Rejects with a ServiceError. */
+  async read(sink: RowSink): Promise<boolean> {
+    this.#sink = sink;
+    this.#progress = "paused";
+    while (this.#progress === "paused") {
+      await this.#schedule(this);
+      if (this.#isClosed) throw new ServiceError("ErrBusy", "The query was closed");
+      const { rowCount = 0, bytes = 0 } = this.#cursor!.selector ?? {};
+      if (rowCount > sortedRowsMax || bytes > sortedBytesMax) throw new TooManyToSort();
+      this.#hold(bytes);
+    }
+    return this.#progress === "done";
+  }
+
+  /** The next `read` gives the same rows again. */
+  rewind(): void {
+    this.#cursor!.rewind();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cursor?.close();
+    this.#hold(0);
+  }
+
+  /** The first call pins the state of the revision `present`. */
+  advance(present: number, limits: PageLimits): void {
+    if (this.#isClosed || this.#progress !== "paused") return;
+    this.revision ||= present;
+    this.#cursor ??= new QueryCursor(this.#store, this.query, this.query.revision || present);
+    this.#progress = this.#cursor.advance(this.#sink!, limits);
+  }
+
+  /** Takes the whole answer from the leader. */
+  answered(revision: number, result: OperationResult): void {
+    this.revision = revision;
+    this.#cursor ??= new ListCursor(result);
+  }
+
+  #hold(bytes: number): void {
+    const change = bytes - this.#heldBytes;
+    this.#heldBytes = bytes;
+    if (change !== 0) this.#source.hold(change);
+  }
+}
+
+/** Gives the rows of a result as a `QueryCursor` does. */
+class ListCursor {
+  readonly count: number;
+  readonly hasMore: boolean;
+  readonly selector = undefined;
+  readonly #rows: readonly Row[];
+  #at = 0;
+
+  constructor({ rows = [], count = 0, hasMore = false }: OperationResult) {
+    [this.#rows, this.count, this.hasMore] = [rows, count, hasMore];
+  }
+
+  advance(sink: RowSink): QueryProgress {
+    for (; this.#at < this.#rows.length; this.#at++) {
+      if (sink.isFull) return "full";
+      const { key, record } = this.#rows[this.#at]!;
+      const bytes = concatBytes([userKey(key), record!.value]);
+      const keyEnd = 1 + key.length;
+      sink.add({
+        ...record!,
+        bytes,
+        keyStart: 0,
+        keyEnd,
+        valueStart: keyEnd,
+        valueEnd: bytes.length,
+        valueBytes: record!.value.length,
+      });
+    }
+    return "done";
+  }
+
+  rewind(): void {
+    this.#at = 0;
+  }
+
+  close(): void {}
+}
+
+export class QueryAttempt extends ReadAttempt<{ readonly revision: number }> implements QueryRead {
+  readonly type = "query";
+  readonly waitingBytes = readBytes;
+  readonly range: RangeRead;
+  readonly isLocal: boolean;
+  deadlineMs = Number.POSITIVE_INFINITY;
+  readonly #reader: QueryReader;
+
+  constructor(requester: Requester, remainingMs: number, isStale: boolean, reader: QueryReader) {
+    super(requester, remainingMs, isStale);
+    const { range: keys, reads, revision } = reader.query;
+    this.range = {
+      keys,
+      reads,
+      revision: reader.isPinned ? 0 : revision,
+      limit: 0,
+      isReverse: false,
+      bytesMax: 0,
+    };
+    this.isLocal = reader.isLocal;
+    this.#reader = reader;
+  }
+
+  get isPinned(): boolean {
+    return this.#reader.isPinned;
+  }
+
+  get bytes(): Bytes {
+    return transactionCommand(this.#transaction);
+  }
+
+  advance(revision: number, limits: PageLimits): void {
+    this.#reader.advance(revision, limits);
+    this.resolve(this.#reader);
+  }
+
+  override done({ status, revision, payload }: Result): void {
+    if (status !== "OK") {
+      this.#reader.isLocal = true;
+      return this.refused("ErrWrongLeader", "This node is behind");
+    }
+    if (!this.isPinned)
+      this.#reader.answered(
+        revision,
+        decodeTransactionResult(new ByteReader(payload), this.#transaction).results[0]!,
+      );
+    this.resolve(this.#reader);
+  }
+
+  override unknown(text: string): void {
+    this.refused("ErrWrongLeader", text);
+  }
+
+  get #transaction(): Transaction {
+    return {
+      continuesAfterFailure: false,
+      comparisons: [],
+      ifTrue: [{ type: "query", query: this.#reader.query }],
+      ifFalse: [],
+    };
+  }
+}
+
+export class TooManyToSort extends ServiceError {
+  constructor() {
+    super(
+      "ErrTooMuch",
+      `the range has too many keys or bytes to sort them (at most ${sortedRowsMax} keys); give a limit, or read in key order`,
+    );
+  }
+}

@@ -1,0 +1,149 @@
+import { afterAll, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { credit, dataOf } from "../../unit/http2/frames.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp } from "../processes.ts";
+import { until } from "../wait.ts";
+import { failureOf, GrpcClient, prefix, textOf } from "./clients.ts";
+import { RawConnection } from "./raw-connection.ts";
+
+// Goal: an answer of any size arrives, within the server's memory, and costs no other call anything.
+
+afterAll(cleanUp);
+
+const limits = { clientBytes: "32MiB" };
+const keyOf = (index) => `big/${String(index).padStart(5, "0")}`;
+const valueOfKey = (key) => Buffer.alloc(200_000, key);
+const isIntact = ({ key, value }) => valueOfKey(textOf(key)).equals(value);
+
+async function fill(cluster, count) {
+  const client = cluster.client({ timeoutMs: 60_000 });
+  for (let at = 0; at < count; at += 10)
+    await Promise.all(
+      Array.from({ length: 10 }, (_, more) => client.put(keyOf(at + more), valueOfKey(keyOf(at + more)))),
+    );
+}
+
+test("lists beyond the memory for all clients arrive together, in any order, beside a watch", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits });
+  await fill(cluster, 200);
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  const watch = await etcd.watch({ key: "small" });
+  const keys = Array.from({ length: 200 }, (_, index) => keyOf(index));
+  const list = async ([request, wanted]) => {
+    const { kvs, count, more } = await etcd.call("Range", { ...prefix("big"), ...request });
+    expect([kvs.map(({ key }) => textOf(key)), kvs.every(isIntact), count, more]).toEqual([
+      wanted,
+      true,
+      200n,
+      "limit" in request,
+    ]);
+  };
+  await Promise.all(
+    [
+      [{}, keys],
+      [{ limit: 150 }, keys.slice(0, 150)],
+      [{ sortOrder: 2 }, keys.toReversed()],
+      [{ sortOrder: 2, sortTarget: 3, limit: 190 }, keys.slice(10).reverse()],
+      [{ minModRevision: 12 }, keys.slice(10)],
+    ].map(list),
+  );
+  const gets = await Promise.all([...keys, ...keys].map((key) => etcd.call("Range", { key })));
+  expect(gets.every(({ kvs }) => isIntact(kvs[0]))).toBe(true);
+  const body = JSON.stringify({ key: btoa("big/"), range_end: btoa("big0") });
+  const json = await (await fetch(`${cluster.etcdUrls[0]}/v3/kv/range`, { method: "POST", body })).json();
+  expect([json.count, json.kvs.map(({ value }) => atob(value).slice(0, 9))]).toEqual(["200", keys]);
+  await etcd.call("Put", { key: "small" });
+  await watch.response(1);
+});
+
+test("a list that is under way outlives the deletion, compaction and defragmentation of its keys", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits });
+  await fill(cluster, 100);
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  using raw = new RawConnection(cluster.etcdAddress(0), credit(0, 1 << 30));
+  await etcd.call("Put", { key: keyOf(99) });
+  raw.send(raw.request(1, "Range", { ...prefix("big"), revision: 101, limit: 100 }));
+  await raw.awaitData(1, 65_535);
+  await etcd.call("Compact", (await etcd.call("DeleteRange", prefix("big"))).header);
+  await etcd.call("Defragment");
+  raw.send(credit(1, 1 << 30));
+  const { kvs } = await raw.response(1);
+  expect([kvs.length, kvs.every(isIntact)]).toEqual([100, true]);
+  const tables = () => new Bun.Glob("*").scanSync({ cwd: `${cluster.dataDir(0)}/store`, absolute: true });
+  await until(
+    "its files are gone",
+    () => [...tables()].reduce((sum, path) => sum + Bun.file(path).size, 0) < 1_000_000,
+  );
+});
+
+test("a large event reaches more streams than the memory holds at once, beside some that are not read", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits });
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  using raw = new RawConnection(cluster.etcdAddress(0), credit(0, 1 << 30));
+  for (let id = 1; id < 24; id += 2) raw.send(raw.request(id, "Watch", { createRequest: { key: "a" } }));
+  await raw.response(23);
+  const watches = await Promise.all(Array.from({ length: 60 }, () => etcd.watch({ key: "a" })));
+  await etcd.call("Put", { key: "a", value: Buffer.alloc(1_000_000) });
+  for (const watch of watches) expect((await watch.response(1)).events[0].kv.value).toHaveLength(1_000_000);
+  raw.send(raw.request(25, "Range", { key: "a", countOnly: true }));
+  await until("the answer", () => dataOf(raw.frames, 25).length > 0, 60_000);
+});
+
+test("etcd.requestBytes alone admits a value of 9 MB", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: { requestBytes: "10MiB" } });
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  const value = randomBytes(9_000_000);
+  await etcd.call("Put", { key: "a", value });
+  expect(value.equals((await etcd.call("Range", { key: "a" })).kvs[0].value)).toBe(true);
+});
+
+test("a full database is unhealthy, and takes a put right after compact, defrag and disarm", async () => {
+  const settings = { nodes: 1, etcd: {}, history: { automatic: false } };
+  await using cluster = await Cluster.start(settings);
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  for (let count = 0; count < 100; count++) await etcd.call("Put", { key: "a", value: randomBytes(500_000) });
+  await cluster.stop(0);
+  cluster.configure(0, undefined, { ...settings, limits: { quotaBytes: "40MiB" } });
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  const health = (query = "") =>
+    fetch(`${cluster.etcdUrls[0]}/health${query}`).then(async (page) => [
+      page.status,
+      (await page.json()).reason,
+    ]);
+  expect(await failureOf(etcd.call("Put", { key: "a" }))).toContain("database space exceeded");
+  expect([await health(), await health("?exclude=NOSPACE")]).toEqual([
+    [503, "ALARM NOSPACE"],
+    [200, ""],
+  ]);
+  const { header, alarms } = await etcd.call("Alarm");
+  await etcd.call("Compact", header);
+  await etcd.call("Defragment");
+  await etcd.call("Alarm", { action: 2, ...alarms[0] });
+  await etcd.call("Put", { key: "a" });
+  expect(await health()).toEqual([200, ""]);
+});
+
+test("a follower has applied a compaction and a change of the users when it answers them", async () => {
+  await using cluster = await Cluster.start({ etcd: {}, timings: {} });
+  using etcd = new GrpcClient(cluster.etcdAddress(((await cluster.awaitLeader()) + 1) % 3));
+  for (let round = 0; round < 20; round++) {
+    const { revision } = (await etcd.call("Put", { key: "a" })).header;
+    await etcd.call("Compact", { revision });
+    expect(
+      await failureOf(etcd.call("Range", { key: "a", revision: revision - 1n, serializable: true })),
+    ).toContain("compacted");
+  }
+  await etcd.enableUsers();
+  const { headers } = etcd;
+  for (let round = 0; round < 10; round++) {
+    etcd.headers = headers;
+    await etcd.call("AuthDisable");
+    etcd.headers = {};
+    await etcd.call("AuthEnable");
+    expect(await failureOf(etcd.call("Range", { key: "a", serializable: true }))).toContain(
+      "user name is empty",
+    );
+  }
+});
