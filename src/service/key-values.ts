@@ -30,6 +30,7 @@ import {
   IndexAttempt,
   KeyAttempt,
   PageAttempt,
+  ReadAttempt,
   type Requester,
 } from "./attempts.ts";
 import type { Source } from "./caller.ts";
@@ -279,8 +280,9 @@ export class KeyValues {
       ;
       pauseMs = Math.min(2 * pauseMs, pauseMsMax)
     ) {
+      const attempt = begin(remainingMs);
       try {
-        const answer = await begin(remainingMs).answer;
+        const answer = await attempt.answer;
         this.#answeredRevision = Math.max(this.#answeredRevision, answer.revision);
         return answer;
       } catch (error) {
@@ -291,7 +293,12 @@ export class KeyValues {
           status === "ErrBusy" ||
           (isHarmlessTwice && status === "CommitTimeout");
         remainingMs = deadlineMs - this.#clock.monotonicMs() - pauseMs;
-        if (!mayRepeat || remainingMs <= 0) throw error;
+        if (!mayRepeat) throw error;
+        // etcd's clients repeat a read that has timed out, but give up when the server calls itself busy.
+        if (remainingMs <= 0)
+          throw status === "ErrBusy" && attempt instanceof ReadAttempt
+            ? new ServiceError("CommitTimeout", error.message)
+            : error;
         await new Promise<void>((resume) => this.#clock.after(pauseMs, resume));
         if (requester.isGone) throw error;
       }
