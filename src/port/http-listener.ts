@@ -25,7 +25,7 @@ export interface HttpListenerOptions {
   readonly answer: (head: RequestHead, exchange: Exchange) => Promise<HttpResponse>;
   /** Called with the HTTP status of every response, including responses to malformed requests. */
   readonly answered: (status: number) => void;
-  /** Serves a connection that begins with the preface of HTTP/2. Without it, the port speaks only HTTP/1.1. */
+  /** Serves a connection that chooses HTTP/2, by ALPN or by its preface. Without it, the port speaks only HTTP/1.1. */
   readonly serveHttp2?: (stream: SocketStream) => Promise<void>;
   /** The protocols to offer in a TLS handshake, the preferred one first. */
   readonly protocols?: () => readonly string[];
@@ -158,7 +158,10 @@ export class HttpListener implements StreamOwner {
     const isAllowed =
       this.#options.tls === undefined ||
       (socket.isEncrypted === true && this.#problemOfTrust(socket) === undefined);
-    return isAllowed && input.view.toString("latin1", 0, http2Start.length) === http2Start;
+    return (
+      isAllowed &&
+      (socket.protocol === "h2" || input.view.toString("latin1", 0, http2Start.length) === http2Start)
+    );
   }
 
   /** Answers one request. Returns whether another one may follow. */

@@ -40,6 +40,7 @@ export const events: RawHandler<SocketEvents> = {
 export class BunSocket implements Socket {
   readonly remote: string;
   isEncrypted = false;
+  protocol: string | undefined = undefined;
   certificate: Certificate | undefined = undefined;
   #raw: RawSocket<SocketEvents>;
   /** While TLS is being detected or negotiated, received bytes go to this function instead of `#handler`. */
@@ -205,6 +206,7 @@ export class BunSocket implements Socket {
     const x509 = this.#raw.authorized ? this.#raw.getPeerX509Certificate() : undefined;
     this.certificate = x509 ? new ParsedCertificate(x509, context) : undefined;
     this.isEncrypted = true;
+    this.protocol = this.#raw.alpnProtocol || undefined;
     this.#intercept = undefined;
   }
 

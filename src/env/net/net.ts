@@ -56,6 +56,8 @@ export interface Socket {
   readonly isInProcess?: boolean;
   /** Whether a TLS handshake has succeeded. */
   readonly isEncrypted?: boolean;
+  /** The protocol that the TLS handshake has chosen by ALPN. */
+  readonly protocol?: string | undefined;
   /** The certificate of the other side, only if it was verified. */
   readonly certificate?: Certificate | undefined;
 }
