@@ -119,7 +119,7 @@ export class Watcher implements Linked<Watcher>, Position {
   adapt(newestRevision: number, pageBytes: number): void {
     const lag = newestRevision + 1 - this.revision;
     const mayGrow = this.scale < scaleMax && 2 * this.scale * this.bucket.watcherCount <= bucketScaleMax;
-    if (lag > this.#lag && mayGrow) this.scale *= 2;
+    if (lag > 0 && lag >= this.#lag && mayGrow) this.scale *= 2;
     else if (lag <= 0 && this.scale > 1 && pageBytes < (this.scale * eventPageBytes) / 8) this.scale /= 2;
     this.#lag = lag;
   }

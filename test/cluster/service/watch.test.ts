@@ -4,6 +4,7 @@ import { defaultHistory, type Limits, type ServerConfig } from "../../../src/con
 import { encodeOrder } from "../../../src/kv/history/watch-messages.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { method } from "../../../src/rpc/method.ts";
+import { ownSource } from "../../../src/service/caller.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { Program } from "../coordination/stage.ts";
 import { type Machine, World } from "../server/world.ts";
@@ -319,21 +320,18 @@ test("a closed watch delivers none of the updates that it has received", async (
   expect(await Array.fromAsync(watch)).toEqual([]);
 });
 
-test("a watch with previous values keeps up with many writers of large values", async () => {
+test("a watch with previous values keeps up with 64 puts of 2 KB in each of its round trips", async () => {
   await start(1);
-  const updates = world.client().watch({ prefix: "k", previous: true });
+  const { db } = world.leader!.server!.gateway.member!;
   let seen = 0;
-  (async () => {
-    for await (const { revision } of updates) seen = revision;
-  })().catch(() => {});
-  await world.run(100);
-  const value = "v".repeat(2048);
-  await world.wait(
-    Promise.all(
-      Array.from({ length: 128 }, async (_, index) => {
-        for (let round = 0; round < 60; round++) await client.put(`k${index}`, value);
-      }),
-    ),
-  );
-  expect(128 * 60 + 1 - seen).toBeLessThan(4 * 128);
+  const sink = { source: ownSource, page: ({ upTo }) => (seen = upTo), progress() {}, ended() {} };
+  const range = { start: toUtf8("k"), end: toUtf8("l") };
+  const watcher = db.watch(sink, { range, kinds: ["put"], withPrevious: true }, 2)!;
+  for (let round = 0; round < 30; round++) {
+    await world.wait(
+      Promise.all(Array.from({ length: 64 }, (_, index) => client.put(`k${index}`, "v".repeat(2048)))),
+    );
+    db.watches.resume(watcher);
+  }
+  expect(db.appliedRevision - seen).toBeLessThanOrEqual(2 * 64);
 });
