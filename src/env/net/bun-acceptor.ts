@@ -121,7 +121,8 @@ function problemOf(error: unknown): [ErrorCode, string] {
   if (code === "ERR_OUT_OF_RANGE")
     return ["IO_ERROR", "the port is out of range; choose one from 0 to 65535"];
   const advice = "check that the host is an address of this machine";
-  return code === undefined
+  // Bun 1.4.5 gives no code for a failed lookup.
+  return code === undefined || /^(ENOTFOUND|ENODATA|ETIMEOUT|ESERVFAIL|EAI_\w+)$/.test(String(code))
     ? ["NO_ADDRESS", `the host is unknown; ${advice}`]
     : ["IO_ERROR", `${code}; ${advice}`];
 }

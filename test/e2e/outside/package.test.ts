@@ -129,6 +129,24 @@ test.each([
   expect(await machine.run(runtime, "program.js", url)).toBe("1\n");
 });
 
+test("the library and the embedded database work on the oldest Bun that the package names", async () => {
+  const version = (await Bun.file(join(root, "package.json")).json()).engines.bun.replace(">=", "");
+  const runtime = `@oven/bun-linux-${process.arch === "arm64" ? "aarch64" : "x64"}@${version}`;
+  const machine = machineWith("npm");
+  await machine.run("npm", "install", sources.tarball, `oldest@npm:${runtime}`);
+  const program = `import { makeKVClient } from "kvraft";
+    import { LevelDB } from "kvraft/leveldb";
+    const [client, db] = [makeKVClient(process.argv[2]), LevelDB.open("embedded", { createIfMissing: true })];
+    await db.put("copy", await client.get("a"));
+    await Promise.all([client.close(), db.close()]);
+    const again = LevelDB.open("embedded");
+    console.log(Bun.version, Buffer.from(await again.get("copy")).toString());
+    await again.close();`;
+  writeFileSync(join(machine.folder, "program.js"), program);
+  const url = await useCommand(machine, "npx", "--no", "--", "kvraft");
+  expect(await machine.run("node_modules/oldest/bin/bun", "program.js", url)).toBe(`${version} 1\n`);
+});
+
 test.each(["npm", "bun"] as const)("%s installs the tarball with -g", async (manager) => {
   const machine = machineWith(manager);
   await machine.run(manager, "install", "-g", sources.tarball);
