@@ -18,7 +18,7 @@ export function namedTestsOf(cell: string): NamedTest[] {
     found.push({ file: `test/faults/sim/canaries/${name}.ts`, title: undefined });
   for (const [, name] of cell.matchAll(/script `([\w-]+)`/g))
     found.push({ file: `test/unit/raft/scripts/${name}.txt`, title: undefined });
-  for (const [, file, title] of cell.matchAll(/`(test\/[\w/.-]+\.test\.ts)` "(.+?)"(?=;|$)/g))
+  for (const [, file, title] of cell.matchAll(/`(test\/[\w/.-]+\.ts)` "(.+?)"(?=;|$)/g))
     found.push({ file: file!, title: title! });
   return found;
 }

@@ -37,10 +37,6 @@ function etcdctl(version, endpoints) {
   });
 }
 
-/** For its maintenance calls, etcdctl 3.4 sends the whole endpoint as `:authority`, where a URL is not valid. */
-const endpointsOf = (version, cluster) =>
-  version === "3.4" ? cluster.ports.map((_, index) => cluster.etcdAddress(index)) : cluster.etcdUrls;
-
 const printed = (program, text) =>
   until(`the output ${text}`, () => program.log().includes(text), 30_000, program.log);
 
@@ -65,7 +61,7 @@ async function startCluster(nodes = 3) {
 describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
   test("put, get, del, txn, watch and compaction", async () => {
     await using cluster = await startCluster();
-    const ctl = etcdctl(version, endpointsOf(version, cluster));
+    const ctl = etcdctl(version, cluster.etcdUrls);
     const first = (await ctl.json("put k/a 3")).header.revision;
     expect(await ctl("put k/b 2")).toBe("OK");
     expect(await ctl("put k/a --prev-kv", "1")).toBe("OK\nk/a\n3");
@@ -90,7 +86,7 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
 
   test("lease, lock and elect, together with kvraft's own", async () => {
     await using cluster = await startCluster();
-    const [ctl, client] = [etcdctl(version, endpointsOf(version, cluster)), cluster.client()];
+    const [ctl, client] = [etcdctl(version, cluster.etcdUrls), cluster.client()];
     const [, id] = /^lease (\w+) granted with TTL\(600s\)$/.exec(await ctl("lease grant 600"))!;
     await ctl(`put leased 1 --lease=${id}`);
     expect(await ctl("lease list")).toBe(`found 1 leases\n${id}`);
@@ -139,7 +135,7 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
 
   test("user, role and auth", async () => {
     await using cluster = await startCluster();
-    const ctl = etcdctl(version, endpointsOf(version, cluster));
+    const ctl = etcdctl(version, cluster.etcdUrls);
     const [root, alice] = ["root", "alice"].map((name) => `--user=${name}:${password}`);
     expect(await ctl.refusal("auth enable")).toContain("root user does not exist");
     expect(await ctl(`user add root:${password}`)).toBe("User root created");
@@ -181,7 +177,7 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
 
   test("endpoint, member, move-leader, alarm, defrag and downgrade", async () => {
     await using cluster = await startCluster();
-    const ctl = etcdctl(version, endpointsOf(version, cluster));
+    const ctl = etcdctl(version, cluster.etcdUrls);
     // Each member answers from its own list, which may be a moment behind.
     const listed = (count) =>
       until(`${count} URLs`, async () => {
@@ -202,7 +198,8 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
     expect((await ctl.json("endpoint status")).map(({ Status }) => Status.version)).toEqual(
       Array(3).fill("3.7.0"),
     );
-    if (version === "3.4") expect(await ctl.refusal("endpoint status --cluster")).toContain("PROTOCOL_ERROR");
+    // etcdctl 3.4 sends the whole URL as `:authority`.
+    expect(await ctl.json("endpoint status --cluster")).toHaveLength(3);
     const hashes = (await ctl.json("endpoint hashkv")).map(({ HashKV }) => HashKV.hash);
     expect(hashes).toEqual(Array(3).fill(hashes[0]));
     expect((await ctl("defrag")).match(/Finished defragmenting/g)).toHaveLength(3);
