@@ -64,7 +64,7 @@ build: dist/kvraft library dist/program/main.js ## Build the one binary, dist/kv
 library: dist/.library ## Compile the library to JavaScript with declarations, which `npm pack` makes a package of
 
 run: dist/kvraft ## Build, start a three-node cluster on this machine, and open a prompt on it
-	@dist/kvraft dev
+	@dist/kvraft dev --etcd
 
 PREFIX ?= /usr/local
 # The shell, sed or systemd would interpret these characters.
