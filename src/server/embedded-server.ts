@@ -29,11 +29,13 @@ export async function startKVServer(
 ): Promise<KVServer> {
   const given = new GivenSettings({}, new Map(), "", homeFolder());
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path, given);
-  const { http, ...withoutHttp } = config;
+  const { http, etcd, backup, ...obeyed } = config;
   if (http !== undefined) warnings.push(`${path}: http is ignored; only "kvraft server" serves HTTP`);
+  if (etcd !== undefined) warnings.push(`${path}: etcd is ignored; only "kvraft server" serves etcd's API`);
+  if (backup !== undefined) warnings.push(`${path}: backup is ignored; only "kvraft server" makes backups`);
   for (const warning of warnings) options.log?.("warn", warning);
   // Replace the worker threads of `realEnv` with those of the embedded database (`envOf`), which do the same work. The
   // threads of `realEnv` cannot be used here: they run main.ts, which is not in the npm package.
   const { workers } = envOf({});
-  return KVServer.start(withoutHttp, { ...options, env: { ...realEnv(), workers } });
+  return KVServer.start(obeyed, { ...options, env: { ...realEnv(), workers } });
 }
