@@ -53,7 +53,7 @@ export class Calls {
     const { needsLeader } = transport.metadata;
     if (member === undefined || (this.#isStopping && isLongLived(method)))
       return this.#refuse(transport, errors.stopped);
-    if (needsLeader && this.#isLeaderless(1)) return this.#refuse(transport, errors.noLeader);
+    if (needsLeader && this.isLeaderless(1)) return this.#refuse(transport, errors.noLeader);
     if (this.#nodeId !== member.nodeId) {
       this.#nodeId = member.nodeId;
       this.ids = { clusterId: BigInt(`0x${member.clusterId}`), memberId: BigInt(`0x${member.nodeId}`) };
@@ -115,7 +115,7 @@ export class Calls {
    * A member forgets a crashed leader at once, where etcd believes in it for an election timeout. So the time counts from
    * the last contact, and a watch that is resumed during the election is not refused.
    */
-  #isLeaderless(timeouts: number): boolean {
+  isLeaderless(timeouts: number): boolean {
     const { gateway, timings } = this.host;
     return (
       gateway.member?.db.knowsLeader !== true &&
@@ -126,7 +126,7 @@ export class Calls {
   #checkLater(): Timer {
     const { env, timings } = this.host;
     return env.clock.after(timings.electionMaxMs, () => {
-      if (this.#isLeaderless(leaderlessTimeouts))
+      if (this.isLeaderless(leaderlessTimeouts))
         for (const call of this.#open)
           if (call.transport.metadata.needsLeader && isLongLived(call.method)) call.fail(errors.noLeader);
       this.#timer = this.#open.size === 0 ? undefined : this.#checkLater();

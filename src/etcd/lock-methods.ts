@@ -163,7 +163,17 @@ async function acquire(call: Call, name: Bytes, wanted: bigint, value: Bytes | u
   const stay = call.atEnd(async () => {
     // The caller may have lost its login or its time. If this fails too, the key ends with its lease.
     const server = { source: ownSource, login: clusterLogin, timeoutMs: timeoutMsMax, isGone: false };
-    await joined.then((created) => call.db.transact(server, leave(key, created))).catch(() => {});
+    // A join whose outcome is unknown has not proved the caller's right to the key.
+    const undoUnknown = (error: unknown): unknown =>
+      error instanceof ServiceError &&
+      error.status === "CommitTimeout" &&
+      call.db.transact(
+        { ...server, login: call.login },
+        always({ type: "delete", key, returnsPrevious: false }),
+      );
+    await joined
+      .then((created) => call.db.transact(server, leave(key, created)), undoUnknown)
+      .catch(() => {});
   });
   const created = await joined;
   const before = { reads: "heads", isDescending: true, createdMax: created - 1 } as const;

@@ -9,7 +9,7 @@ import type { KeyValues } from "../service/key-values.ts";
 import { ServiceError } from "../service/service-error.ts";
 import { type Call, isLongLived, type Method, type Receiver } from "./call.ts";
 import type { Calls } from "./calls.ts";
-import { code, type EtcdError, errors, etcdErrorOf, ownError } from "./errors.ts";
+import { code, type EtcdError, errors, etcdErrorOf, isTransient, ownError } from "./errors.ts";
 import type { EtcdHost } from "./etcd-host.ts";
 import type { Client } from "./logins.ts";
 import type { Metadata } from "./metadata.ts";
@@ -182,7 +182,7 @@ export class RunningCall implements Call {
     if (this.isGone) return;
     this.#measure(error instanceof ServiceError ? error : undefined);
     const lacksLeader =
-      error instanceof ServiceError && error.status === "ErrWrongLeader" && !this.db.knowsLeader;
+      error instanceof ServiceError && error.status === "ErrWrongLeader" && this.#calls.isLeaderless(1);
     this.#close(lacksLeader && this.transport.metadata.needsLeader ? errors.noLeader : known);
   }
 
@@ -219,7 +219,10 @@ export class RunningCall implements Call {
       while (!this.isGone && (this.#receiver === undefined || this.#requests?.length)) {
         // Users may be turned on, and a token may expire, while the stream is open.
         const login = this.#calls.loginOf(method, this);
-        this.login = login instanceof Promise ? await login.catch(asExpired) : login;
+        this.login =
+          login instanceof Promise
+            ? await login.catch((error: unknown) => asExpired(error, this.#receiver !== undefined))
+            : login;
         if (this.isGone) return;
         this.#receiver ??= method.open(this);
         if (!this.#requests?.length) break;
@@ -276,8 +279,9 @@ export class RunningCall implements Call {
 }
 
 /** An invalid token does not end a stream. The service refuses each request of it that needs a user. */
-function asExpired(error: unknown): Login {
-  if (error !== errors.invalidToken) throw error;
+function asExpired(error: unknown, isOpen: boolean): Login {
+  // Without a leader, the refusal of a token counts as transient.
+  if (error !== errors.invalidToken && !(isOpen && isTransient(error))) throw error;
   return { principal: 0, userGeneration: 0, expiresMs: 0 };
 }
 

@@ -260,6 +260,6 @@ class PageWriter {
 }
 
 /** A read that would wait for the disk ends a page that has got somewhere. Any other error is thrown again. */
-function endsPage(error: unknown, hasGotSomewhere: boolean): void {
+export function endsPage(error: unknown, hasGotSomewhere: boolean): void {
   if (!(error instanceof ColdRead && hasGotSomewhere)) throw error;
 }

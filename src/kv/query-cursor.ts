@@ -2,7 +2,7 @@ import type { Snapshot } from "../leveldb/options.ts";
 import type { Store } from "../leveldb/store.ts";
 import { compareBytes, copyBetween, emptyBytes, successorOf } from "../lib/bytes.ts";
 import { userKey, userKeysEnd } from "./keys.ts";
-import { mayVisit, type PageLimits, visitsPerCount } from "./page-writer.ts";
+import { endsPage, mayVisit, type PageLimits, visitsPerCount } from "./page-writer.ts";
 import { isWithinBounds, type Query, type SelectedRow, Selector } from "./query.ts";
 import type { StoredRow, StoreIterator } from "./state-store.ts";
 
@@ -67,8 +67,18 @@ export class QueryCursor {
     this.#end = range.end === undefined ? userKeysEnd : userKey(range.end);
   }
 
-  /** Throws as the store does. After a ColdRead, the next call goes on where this one ended. */
+  /** Throws as the store does. A ColdRead is thrown only before the first row of a slice, and the next call goes on there. */
   advance(sink: RowSink, limits: PageLimits): QueryProgress {
+    const shownBefore = this.#shownCount;
+    try {
+      return this.#advance(sink, limits);
+    } catch (error) {
+      endsPage(error, this.#shownCount > shownBefore);
+      return "paused";
+    }
+  }
+
+  #advance(sink: RowSink, limits: PageLimits): QueryProgress {
     while (compareBytes(this.#start, this.#end) < 0) {
       const stop = this.#mayCountFast ? this.#countSome(limits) : this.#scan(sink, limits);
       if (stop !== undefined) return stop;

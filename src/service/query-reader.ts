@@ -14,7 +14,7 @@ import {
 import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
 import { ReadAttempt, type Requester, readBytes } from "./attempts.ts";
-import type { QueryRead, Source } from "./caller.ts";
+import { ownSource, type QueryRead, type Source } from "./caller.ts";
 import { ServiceError } from "./service-error.ts";
 
 /** Sorting is one step of the event loop, and this many keys take about 100 ms. */
@@ -58,6 +58,11 @@ export class QueryReader {
 
   get hasMore(): boolean {
     return this.#cursor!.hasMore;
+  }
+
+  /** A full sink takes no further row, and holds memory until its slice has run. So that slice waits for no backlog. */
+  get source(): Source {
+    return this.#sink?.isFull === true ? ownSource : this.#source;
   }
 
   get isPinned(): boolean {
@@ -151,6 +156,7 @@ class ListCursor {
 export class QueryAttempt extends ReadAttempt<{ readonly revision: number }> implements QueryRead {
   readonly type = "query";
   readonly waitingBytes = readBytes;
+  override readonly source: Source;
   readonly range: RangeRead;
   readonly isLocal: boolean;
   deadlineMs = Number.POSITIVE_INFINITY;
@@ -167,6 +173,7 @@ export class QueryAttempt extends ReadAttempt<{ readonly revision: number }> imp
       isReverse: false,
       bytesMax: 0,
     };
+    this.source = reader.source;
     this.isLocal = reader.isLocal;
     this.#reader = reader;
   }

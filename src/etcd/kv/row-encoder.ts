@@ -36,6 +36,7 @@ export class RowEncoder implements RowSink {
 
   /** Held rows must not use up the budget for which their own call would then wait. */
   get isFull(): boolean {
+    if (this.#budget.isFull) return this.#heldBytes > 0;
     return this.#heldBytes >= (this.#budget.isTight ? chunkBytes / 8 : this.bytesMax);
   }
 

@@ -137,13 +137,15 @@ export class EtcdWatch implements WatchSink {
 
 function batchesOf({ events, upTo }: EventPage): Batch[] {
   const batches: Batch[] = [];
-  let [start, bytes] = [0, 0];
+  let [start, bytes, revisionBytes] = [0, 0, 0];
   for (const [at, { key, revision, record, previous }] of events.entries()) {
-    bytes += 2 * key.length + (record?.value.length ?? 0) + (previous?.value.length ?? 0);
+    const eventBytes = 2 * key.length + (record?.value.length ?? 0) + (previous?.value.length ?? 0);
+    bytes += eventBytes;
+    revisionBytes = eventBytes + (events[at - 1]?.revision === revision ? revisionBytes : 0);
     const next = events[at + 1]?.revision;
     const isLastWhole = revision <= upTo && (next === undefined || next > upTo);
     // A revision is divided only if it is large by itself.
-    const isFull = bytes >= batchBytes && (next !== revision || events[start]!.revision === revision);
+    const isFull = bytes >= batchBytes && (next !== revision || revisionBytes >= batchBytes);
     if (next !== undefined && !isLastWhole && !isFull) continue;
     const part = encode("WatchResponse", { events: events.slice(start, at + 1).map(eventOf) });
     batches.push({

@@ -12,7 +12,7 @@ export const addressFailuresMax = 8;
 export const addressHashesMax = 16;
 /**
  * While the server checks the password of a login, further logins with the same user name and IP address wait for that
- * check. At most this many may wait for all checks together; more are refused.
+ * check. While this many wait for all checks together, each check takes only `addressHashesMax`.
  */
 export const followingLoginsMax = 16_384;
 /**

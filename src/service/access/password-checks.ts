@@ -4,7 +4,7 @@ import type { Passwords } from "../../env/crypto/passwords.ts";
 import type { User } from "../../kv/users/user-rows.ts";
 import { type Bytes, toHex, toUtf8 } from "../../lib/bytes.ts";
 import type { Problem } from "../command-limits.ts";
-import { followingLoginsMax } from "./access-limits.ts";
+import { addressHashesMax, followingLoginsMax } from "./access-limits.ts";
 import { HashQueue } from "./hash-queue.ts";
 import { LoginDelays } from "./login-delays.ts";
 
@@ -89,7 +89,8 @@ export class PasswordChecks {
     }
     const following = this.#following.get(pair);
     if (following !== undefined) {
-      if (this.#followingCount >= followingLoginsMax) return done(busy);
+      if (this.#followingCount >= followingLoginsMax && following.length >= addressHashesMax)
+        return done(busy);
       this.#followingCount++;
       return void following.push(attempt);
     }

@@ -11,9 +11,9 @@ export const watcherBytes = 800;
 export const watchTurnMs = 1;
 /** The usual size of one page of events. */
 export const eventPageBytes = 64 * 1024;
-/** The pages of a watcher that falls behind grow up to this factor, and those of one bucket together up to the next. */
+/** The pages of a watcher that falls behind grow up to this factor, and all such watchers share the next. */
 export const scaleMax = 128;
-export const bucketScaleMax = 256;
+export const totalScaleMax = 256;
 /** The time for a page, and the size of a stretch, grow only up to this factor. */
 export const timeScaleMax = 16;
 /** About how many bytes an event takes in a page besides its key and its values. */

@@ -5,7 +5,7 @@ import type { Status } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
 import type { Asker, RefusalFacts } from "../caller.ts";
-import { bucketScaleMax, eventPageBytes, scaleMax } from "./watch-limits.ts";
+import { eventPageBytes, scaleMax, totalScaleMax } from "./watch-limits.ts";
 
 /** Receives the events of one watch, and passes them on to the client. Its methods may close watches. */
 export interface WatchSink extends Asker {
@@ -116,11 +116,12 @@ export class Watcher implements Linked<Watcher>, Position {
   }
 
   /** A watcher gets one page for each round trip, while any number of clients write. So its pages grow until it gains. */
-  adapt(newestRevision: number, pageBytes: number): void {
+  adapt(newestRevision: number, pageBytes: number, grownCount: number): void {
     const lag = newestRevision + 1 - this.revision;
-    const mayGrow = this.scale < scaleMax && 2 * this.scale * this.bucket.watcherCount <= bucketScaleMax;
-    if (lag > 0 && lag >= this.#lag && mayGrow) this.scale *= 2;
-    else if (lag <= 0 && this.scale > 1 && pageBytes < (this.scale * eventPageBytes) / 8) this.scale /= 2;
+    const most = Math.min(scaleMax, totalScaleMax / Math.max(grownCount, this.bucket.watcherCount));
+    const isNeedless = lag <= 0 && pageBytes < (this.scale * eventPageBytes) / 8;
+    if (lag > 0 && lag >= this.#lag && 2 * this.scale <= most) this.scale *= 2;
+    else if (this.scale > 1 && (isNeedless || this.scale > most)) this.scale /= 2;
     this.#lag = lag;
   }
 

@@ -77,6 +77,8 @@ export class Watches implements HistoryListener {
   readonly #behind = new LinkedList<Watcher>();
   readonly #catchingUp = new LinkedList<Watcher>();
   readonly #resting = new LinkedList<Watcher>();
+  /** The watchers whose pages are larger than usual. */
+  readonly #grown = new Set<Watcher>();
   #rest: Timer | undefined;
   #stretch: Stretch | undefined;
   #count = 0;
@@ -212,6 +214,7 @@ export class Watches implements HistoryListener {
     if (all?.delete(watcher) !== true) return;
     if (all.size === 0) this.#sources.delete(source);
     this.#count--;
+    this.#grown.delete(watcher);
     watcher.isPaused = false;
     watcher.moveTo(undefined);
     this.#index.leave(watcher.selection.range, watcher.bucket);
@@ -410,7 +413,9 @@ export class Watches implements HistoryListener {
     watcher.passed = step.passed;
     watcher.isCaughtUp = step.isNewest;
     watcher.isPaused = page.events.length > 0;
-    watcher.adapt(this.#options.machine.revision, step.bytes);
+    watcher.adapt(this.#options.machine.revision, step.bytes, this.#grown.size);
+    if (watcher.scale > 1) this.#grown.add(watcher);
+    else this.#grown.delete(watcher);
     if (watcher.isPaused) watcher.moveTo(undefined);
     else if (step.revision > this.#options.machine.revision) watcher.moveTo(watcher.bucket.idle);
     else this.#enqueue(watcher);

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
-import { GOAWAY, SETTINGS } from "../../unit/http2/frames.ts";
+import { GOAWAY, HEADERS, SETTINGS } from "../../unit/http2/frames.ts";
 import { Cluster } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
@@ -120,6 +120,33 @@ test("without a quorum, only calls that ask for a leader are told that there is 
   await watch.until("both watches have the event", () => watch.events().length === 2);
   await etcd.call("Unlock", held);
   expect((await waiter.ended).code).toBe(status.OK);
+});
+
+test("a request with an expired token does not end the open watches of a member without a leader", async () => {
+  await using cluster = await Cluster.start({ etcd: { tokenTtl: "4s" } });
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  await etcd.enableUsers();
+  const watch = await etcd.watch({ key: "a" });
+  await Bun.sleep(4500);
+  await Promise.all([1, 2].map((index) => cluster.kill9(index)));
+  watch.stream.write({ progressRequest: {} });
+  expect((await watch.response(1)).watchId).toBe(-1n);
+});
+
+test("a Campaign whose join commits after its time leaves no key", async () => {
+  await using cluster = await Cluster.start({ etcd: {}, timings: { electionMin: "5s", electionMax: "6s" } });
+  const leader = await cluster.awaitLeader();
+  const followers = [0, 1, 2].filter((index) => index !== leader);
+  using etcd = new GrpcClient(cluster.etcdAddress(leader));
+  using raw = new RawConnection(cluster.etcdAddress(leader));
+  const { ID: lease } = await etcd.call("LeaseGrant", { TTL: 600 });
+  for (const index of followers) cluster.pause(index);
+  raw.send(raw.request(1, "Campaign", { name: "election", lease }, { "grpc-timeout": "200m" }));
+  await Bun.sleep(800);
+  for (const index of followers) cluster.resume(index);
+  await raw.frame(HEADERS, 1);
+  await etcd.call("Put", { key: "later" });
+  expect((await etcd.call("Range", prefix("election"))).count).toBe(0n);
 });
 
 test("a member that rejoins answers no call before it has the data", async () => {

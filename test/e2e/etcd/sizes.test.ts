@@ -57,6 +57,16 @@ test("lists beyond the memory for all clients arrive together, in any order, bes
   await watch.response(1);
 });
 
+test("lists whose first rows fill the memory do not wait for each other", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits });
+  for (const key of ["big/1", "big/2"])
+    await cluster.client({ timeoutMs: 60_000 }).put(key, Buffer.alloc(2_200_000));
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  await etcd.call("Status");
+  const lists = Array.from({ length: 20 }, () => etcd.open("Range", prefix("big")));
+  for (const list of lists) expect((await list.response(0)).kvs).toHaveLength(2);
+});
+
 test("a list that is under way outlives the deletion, compaction and defragmentation of its keys", async () => {
   await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits });
   await fill(cluster, 100);
