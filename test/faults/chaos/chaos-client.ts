@@ -1,7 +1,7 @@
 import { type KVClient, KVError } from "../../../src/client/kv-client.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import type { Operation } from "../history/operation.ts";
-import { EtcdCallError, type EtcdClient } from "./etcd-client.ts";
+import { EtcdCallError, EtcdClient } from "./etcd-client.ts";
 import type { Asked, KeySpace } from "./key-space.ts";
 import type { Recorder } from "./recorder.ts";
 import { sleep } from "./sleep.ts";
@@ -15,6 +15,8 @@ export interface ChaosClientOptions {
   /** The number of requests at the same time, over one session. */
   readonly lanes: number;
   readonly thinkMsMax: number;
+  /** The largest value on the etcd port. */
+  readonly valueBytesMax: number;
   /** Makes a client with a new session, or with new connections to the etcd port. */
   readonly connect: () => Connected;
   readonly keySpace: KeySpace;
@@ -48,11 +50,15 @@ export class ChaosClient {
     this.#requestsLeft = options.prng.int(clientLifeMin, clientLifeMax);
   }
 
+  /** The present client. It stays open after `run`. */
+  get connected(): Connected {
+    return this.#client;
+  }
+
   /** Sends requests until the signal, and waits for the last ones. Rejects when a server refuses a request. */
   async run(signal: AbortSignal): Promise<void> {
     const { lanes, prng } = this.#options;
     await Promise.all(Array.from({ length: lanes }, (_, lane) => this.#lane(lane, prng.fork(), signal)));
-    await this.#client.close();
   }
 
   async #lane(lane: number, prng: Prng, signal: AbortSignal): Promise<void> {
@@ -79,8 +85,15 @@ export class ChaosClient {
 
   /** Returns a unique value. A number makes it unique, and the rest gives it a random size. */
   #newValue(prng: Prng): string {
-    const bytes = prng.int(0, prng.chance(1, 20) ? valueBytesRare : valueBytesMost);
-    return `${this.#name}-${++this.#values}`.padEnd(bytes, ".");
+    return `${this.#name}-${++this.#values}`.padEnd(this.#drawSize(prng), ".");
+  }
+
+  #drawSize(prng: Prng): number {
+    if (this.#client instanceof EtcdClient && prng.chance(1, 30)) {
+      const most = this.#options.valueBytesMax;
+      return Math.min(most, prng.int(most >> 1, 2 * most) >> prng.int(0, 9));
+    }
+    return prng.int(0, prng.chance(1, 20) ? valueBytesRare : valueBytesMost);
   }
 }
 

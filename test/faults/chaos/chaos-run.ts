@@ -21,6 +21,7 @@ import { ChaosPrograms } from "./chaos-program.ts";
 import { ChaosWatchers } from "./chaos-watchers.ts";
 import { DirectReader } from "./direct-reader.ts";
 import { EtcdClient } from "./etcd-client.ts";
+import { EtcdReaders } from "./etcd-readers.ts";
 import type { Fault } from "./fault.ts";
 import { FaultStatistics } from "./fault-statistics.ts";
 import { FaultTrack } from "./fault-track.ts";
@@ -42,14 +43,7 @@ import { fetchesBegun, fetchesDone } from "./snapshots.ts";
 import { clientConnectionsMax, strangerFaults } from "./stranger-faults.ts";
 import { cutTransferShort } from "./transfer-faults.ts";
 import { VersionLedger } from "./version-ledger.ts";
-import {
-  type ClientPlan,
-  describeWorld,
-  drawWorld,
-  keyBytesMax,
-  valueBytesMax,
-  type World,
-} from "./world.ts";
+import { type ClientPlan, describeWorld, drawWorld, keyBytesMax, type World } from "./world.ts";
 
 export interface ChaosOptions {
   readonly seed: number;
@@ -91,6 +85,9 @@ export interface ChaosEvents extends WatchCounts {
   /** Acknowledged operations of the programs that work on many keys, and those that have read an earlier revision. */
   readonly programOperations: number;
   readonly pastReads: number;
+  /** Lists that arrived on the etcd port, and revisions that its watches got. */
+  readonly etcdLists: number;
+  readonly etcdRevisions: number;
   /** Frames that partitions and bad links have dropped. */
   readonly framesLost: number;
 }
@@ -107,6 +104,8 @@ const rejoinSettings = { rejoin: true, rejoinsPerDay: 1000, scrub: { every: "1s"
 
 /** Data that is written at the start, so that the transfer of a snapshot takes some time. */
 const ballast = { name: "ballast", count: 800, keys: 800, valueBytes: 2_400 };
+/** The last writes, in bytes. They fill the windows of a watch that is not read. */
+const lastWritesBytes = 1_000_000;
 
 /** The longest time without an acknowledged write. */
 const silenceMsMax = 30_000;
@@ -155,6 +154,8 @@ class ChaosRun {
   readonly #clients: ChaosClient[];
   readonly #programs: ChaosPrograms;
   readonly #watchers = new ChaosWatchers();
+  readonly #etcdReaders: EtcdReaders[] = [];
+  readonly #clientsClosed = new AbortController();
   /** For each client, a second one behind the same proxies, for watchers. */
   readonly #watchingClients: KVClient[] = [];
   /** For each client, the ports of its proxies by the ports of the servers. */
@@ -222,6 +223,7 @@ class ChaosRun {
   async finish(): Promise<ChaosReport> {
     const recording = this.#cluster.client({ timeoutMs: 20_000 });
     await this.#watchers.start(recording, this.#watchingClients, new Prng(this.#options.seed));
+    for (const client of this.#clients) if (client.connected instanceof EtcdClient) this.#readBeside(client);
     const over = new AbortController();
     const { durationMs, isEnough = () => true } = this.#options;
     const endMs = performance.now() + durationMs;
@@ -259,6 +261,7 @@ class ChaosRun {
 
   async end(): Promise<void> {
     this.#watchers.stop();
+    await this.#closeClients();
     await this.#cluster[Symbol.asyncDispose]();
   }
 
@@ -303,6 +306,18 @@ class ChaosRun {
     this.#reading.push(reader.run(this.#signal));
   }
 
+  #readBeside(client: ChaosClient): void {
+    const prng = new Prng(this.#options.seed + 1 + this.#etcdReaders.length);
+    const readers = new EtcdReaders(() => client.connected as EtcdClient, prng, this.#watchers.revision);
+    this.#etcdReaders.push(readers);
+    readers.run(this.#clientsClosed.signal).catch((error: unknown) => this.#problems.push(messageOf(error)));
+  }
+
+  async #closeClients(): Promise<void> {
+    this.#clientsClosed.abort();
+    await Promise.all(this.#clients.map(({ connected }) => connected.close()));
+  }
+
   #makeClient(plan: ClientPlan, index: number): ChaosClient {
     const prng = this.#prng.fork();
     const routes = new Map<number, number>();
@@ -316,12 +331,13 @@ class ChaosRun {
     const ledger = this.#ledger;
     const keySpace = this.#keySpace;
     const etcdAddresses = () => this.#nodes.members.map((place) => this.#cluster.etcdAddress(place));
-    const connectToEtcd = () => new EtcdClient(etcdAddresses(), this.#cluster.tls, timeoutMs, prng.int(0, 9));
+    const connectToEtcd = () => new EtcdClient(etcdAddresses, this.#cluster.tls, timeoutMs, prng.int(0, 9));
     return new ChaosClient({
       index,
       prng,
       lanes,
       thinkMsMax,
+      valueBytesMax: this.#world.valueBytes,
       connect: plan.speaksEtcd ? connectToEtcd : connect,
       keySpace,
       recorder,
@@ -376,16 +392,39 @@ class ChaosRun {
     }
   }
 
+  /** This comes before the last restart, because a new connection would wake a watch that has gone silent. */
+  async #awaitEtcdReaders(): Promise<void> {
+    for (const readers of this.#etcdReaders) readers.holdSlowWatch();
+    const client = this.#cluster.client({ timeoutMs: 40_000 });
+    const valueBytes = Math.min(this.#world.valueBytes, 20_000);
+    await putMany([client], {
+      name: "last",
+      count: Math.ceil(lastWritesBytes / valueBytes),
+      keys: 10,
+      valueBytes,
+    });
+    await client.put("last/largest", ".".repeat(this.#world.valueBytes));
+    const revision = await client.put("last/empty", "");
+    await client.close();
+    await Promise.all(this.#etcdReaders.map((readers) => readers.catchUp(revision)));
+  }
+
   async #settle(): Promise<void> {
-    this.#print("the faults are over: all nodes are killed and started once more");
+    this.#print("the faults are over");
     this.#watchers.hurry();
     try {
+      await this.#awaitEtcdReaders();
+      await this.#closeClients();
+      this.#print("all nodes are killed and started once more");
       this.#problems.push(
         ...(await settle(this.#nodes, this.#recorder, this.#ledger, this.#options.rejoins === true)),
       );
       const client = this.#cluster.client({ timeoutMs: 20_000 });
       const problem = (await this.#programs.problem(client)) ?? (await this.#leases.problem(client));
       this.#problems.push(...(await this.#watchers.problems(client, this.#recorder.history)));
+      this.#problems.push(
+        ...this.#etcdReaders.flatMap((readers) => readers.problems(this.#watchers.versions)),
+      );
       await client.close();
       if (problem !== undefined) this.#problems.push(problem);
     } catch (error) {
@@ -476,13 +515,16 @@ class ChaosRun {
       transfers: this.#nodes.handedOver,
       programOperations: this.#programs.counts.done,
       pastReads: this.#programs.counts.past,
+      etcdLists: this.#etcdReaders.reduce((total, { lists }) => total + lists, 0),
+      etcdRevisions: this.#etcdReaders.reduce((total, { revisions }) => total + revisions, 0),
       framesLost: this.#links.framesLost,
     };
   }
 
   #describeEvents(): string {
-    const { snapshots, snapshotsBegun, replacements, transfers } = this.#events();
+    const { snapshots, snapshotsBegun, replacements, transfers, etcdLists, etcdRevisions } = this.#events();
     return (
+      `etcd port: ${etcdLists} lists, ${etcdRevisions} watched revisions compared; ` +
       `${snapshots} states fetched, ${snapshotsBegun} begun, ${this.#nodes.transfersHit} met harm on purpose; ` +
       `${replacements} machines replaced, ${this.#nodes.goneCount} ended; ${transfers} leaderships handed over`
     );
@@ -517,7 +559,7 @@ class ChaosRun {
 function overridesOf({ timings, ...world }: World, place: number): Overrides {
   const { memtableBytes, segmentBytes, logTailEntries, logTailBytes } = world;
   const limits = {
-    ...{ keyBytes: keyBytesMax, valueBytes: valueBytesMax },
+    ...{ keyBytes: keyBytesMax, valueBytes: world.valueBytes },
     ...{ memtableBytes, segmentBytes, logTailEntries, logTailBytes },
     connections: clientConnectionsMax,
   };

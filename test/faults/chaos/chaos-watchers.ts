@@ -18,7 +18,7 @@ const catchUpMsMax = 40_000;
  */
 export class ChaosWatchers {
   readonly counts: WatchCounts = { watchedEvents: 0, resumedWatches: 0, compactedWatches: 0 };
-  readonly #versions = new Versions(0);
+  readonly versions = new Versions(0);
   readonly #expiredRevisions = new Set<number>();
   readonly #watchers: Watcher[] = [];
   readonly #problems: string[] = [];
@@ -29,7 +29,7 @@ export class ChaosWatchers {
 
   /** The last revision of the recorded history. */
   get revision(): number {
-    return this.#versions.revision;
+    return this.versions.revision;
   }
 
   /** Begins to record with the client `recording`, and to watch with the other clients. */
@@ -38,7 +38,7 @@ export class ChaosWatchers {
     await Promise.race([this.#record(recording).catch(failed), this.#grown.promise]);
     this.#base = this.revision;
     const options = {
-      ...{ versions: this.#versions, base: this.#base, counts: this.counts },
+      ...{ versions: this.versions, base: this.#base, counts: this.counts },
       expiredRevisions: this.#expiredRevisions,
       known: async (revision: number) => {
         while (this.revision < revision) await this.#grown.promise;
@@ -70,7 +70,7 @@ export class ChaosWatchers {
       catchUpMsMax,
     );
     if (this.#problems.length > 0) return [...this.#problems];
-    const content = this.#versions.at(revision);
+    const content = this.versions.at(revision);
     const recorded = content.keysIn({ start: "" }).map((key) => [key, content.get(key)]);
     if (
       !Bun.deepEquals(
@@ -94,7 +94,7 @@ export class ChaosWatchers {
       for (const { keyText, record } of update.events) changes.set(keyText, record && modelOfRecord(record));
       if (update.events[0]?.type === "expired") this.#expiredRevisions.add(update.revision);
       if (!update.isComplete) continue;
-      this.#versions.commit(update.revision, changes);
+      this.versions.commit(update.revision, changes);
       changes = new Map();
       this.#grown.resolve();
       this.#grown = Promise.withResolvers();
@@ -107,7 +107,7 @@ export class ChaosWatchers {
       revision === this.revision + 1,
       `the watch of all keys gets revision ${revision} after ${this.revision}`,
     );
-    const before = this.#versions.at(this.revision);
+    const before = this.versions.at(this.revision);
     for (const { keyText, previous } of events)
       assert(
         Bun.deepEquals(previous && modelOfRecord(previous), before.get(keyText)),
@@ -118,7 +118,7 @@ export class ChaosWatchers {
   #wrongPuts(operations: readonly Operation[]): string[] {
     const counts = new Map<string | undefined, number>();
     for (let revision = this.#base + 1; revision <= this.revision; revision++)
-      for (const record of this.#versions.changesAt(revision)!.values())
+      for (const record of this.versions.changesAt(revision)!.values())
         counts.set(record?.value, (counts.get(record?.value) ?? 0) + 1);
     return operations.flatMap(({ operation, key, value, outcome }) => {
       const count = counts.get(value) ?? 0;

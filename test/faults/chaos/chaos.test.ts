@@ -34,6 +34,7 @@ test("20 s of faults: what the clients saw is linearizable, and nothing was lost
   expect(report.events.programOperations).toBeGreaterThan(20);
   expect(report.events.pastReads).toBeGreaterThan(2);
   expect(report.events.watchedEvents).toBeGreaterThan(20);
+  expect(report.events.etcdRevisions).toBeGreaterThan(100);
   // If servers bypassed the proxies, partitions would have no effect.
   expect(report.events.framesLost).toBeGreaterThan(0);
 }, 180_000);

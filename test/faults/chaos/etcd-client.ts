@@ -4,11 +4,12 @@ import { decode } from "../../../src/etcd/wire/decode.ts";
 import { encode } from "../../../src/etcd/wire/encode.ts";
 
 /** An etcd client cannot tell whether a request that has ended with one of these codes took effect. */
-const unknownCodes = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
+export const unknownCodes = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
 const channelOptions = {
   "grpc.use_local_subchannel_pool": 1,
   "grpc.enable_http_proxy": 0,
   "grpc.enable_retries": 0,
+  "grpc.max_receive_message_length": -1,
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 500,
 };
@@ -24,7 +25,11 @@ export class EtcdCallError extends Error {
 
 /** Puts, gets and deletes through the etcd port. It stays with one member, leader or not, until a request fails. */
 export class EtcdClient {
-  readonly #clients: Client[];
+  readonly #clients = new Map<string, Client>();
+  readonly #addresses: () => string[];
+  readonly #dial: (address: string) => Client;
+  readonly #closing = new AbortController();
+  readonly closed = this.#closing.signal;
   readonly #timeoutMs: number;
   #turn: number;
 
@@ -35,9 +40,21 @@ export class EtcdClient {
         : credentials.createSsl(...[tls.ca, tls.key, tls.cert].map((path) => readFileSync(path)));
     const options =
       tls === undefined ? channelOptions : { ...channelOptions, "grpc.ssl_target_name_override": "root" };
-    this.#clients = addresses.map((address) => new Client(address, security, options));
+    this.#addresses = addresses;
+    this.#dial = (address) => new Client(address, security, options);
     this.#timeoutMs = timeoutMs;
     this.#turn = first;
+  }
+
+  /** The connection for the next request, if there is any. */
+  get member(): Client | undefined {
+    if (this.closed.aborted) return undefined;
+    for (const address of this.#addresses())
+      if (!this.#clients.has(address)) this.#clients.set(address, this.#dial(address));
+    const ready = [...this.#clients.values()].filter(
+      (client) => client.getChannel().getConnectivityState(true) === connectivityState.READY,
+    );
+    return ready[this.#turn % ready.length];
   }
 
   async get(key) {
@@ -54,28 +71,33 @@ export class EtcdClient {
   }
 
   async close() {
-    for (const client of this.#clients) client.close();
+    this.#closing.abort();
+    for (const client of this.#clients.values()) client.close();
   }
 
   #call(method, request) {
-    const ready = this.#clients.filter(
-      (client) => client.getChannel().getConnectivityState(true) === connectivityState.READY,
-    );
-    if (ready.length === 0) return Promise.reject(new EtcdCallError("not-done", "no member is connected"));
+    const { member } = this;
+    if (member === undefined) return Promise.reject(new EtcdCallError("not-done", "no member is connected"));
     const turn = this.#turn;
-    return new Promise((resolve, reject) =>
-      ready[turn % ready.length].makeUnaryRequest(
-        `/etcdserverpb.KV/${method}`,
-        (draft) => Buffer.from(encode(`${method}Request`, draft)),
-        (bytes) => decode(`${method}Response`, bytes),
-        request,
-        { deadline: Date.now() + this.#timeoutMs },
-        (error, response) => {
-          if (error === null) return resolve(response);
-          this.#turn = turn + 1;
-          reject(new EtcdCallError(unknownCodes.includes(error.code) ? "unknown" : "refused", error.message));
-        },
-      ),
-    );
+    return callMember(member, method, request, this.#timeoutMs).catch((error) => {
+      this.#turn = turn + 1;
+      throw error;
+    });
   }
+}
+
+export function callMember(member: Client, method, request, timeoutMs: number) {
+  return new Promise((resolve, reject) =>
+    member.makeUnaryRequest(
+      `/etcdserverpb.KV/${method}`,
+      (draft) => Buffer.from(encode(`${method}Request`, draft)),
+      (bytes) => decode(`${method}Response`, bytes),
+      request,
+      { deadline: Date.now() + timeoutMs },
+      (error, response) => {
+        if (error === null) return resolve(response);
+        reject(new EtcdCallError(unknownCodes.includes(error.code) ? "unknown" : "refused", error.message));
+      },
+    ),
+  );
 }

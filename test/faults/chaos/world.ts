@@ -1,3 +1,4 @@
+import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 
 /** The settings of a run that follow from its seed. */
@@ -6,6 +7,8 @@ export interface World {
   readonly memtableBytes: number;
   /** The log segments are small, so that the log often begins a new file. */
   readonly segmentBytes: number;
+  /** The largest value: what a log segment holds, or what a request to the etcd port holds. */
+  readonly valueBytes: number;
   /** The log keeps few old entries, so that a node that was down needs a snapshot. */
   readonly logTailEntries: number;
   readonly logTailBytes: number;
@@ -28,9 +31,9 @@ export interface ClientPlan {
   readonly timeoutMs: number;
 }
 
-/** The limits accept the longest value of the clients. A log segment must be 4 KiB larger than that. */
 export const keyBytesMax = 128;
-export const valueBytesMax = 2_560;
+/** A log segment must be this much larger than a value. */
+const segmentSlackBytes = 4_096 + keyBytesMax;
 
 /**
  * The guarantees do not depend on time, so the nodes may have different timings. An isolated leader steps down after one
@@ -48,7 +51,7 @@ const hastyClients = 2;
 
 export function drawWorld(prng: Prng, nodes: number): World {
   const clientCount = prng.int(5, 8);
-  return {
+  const world = {
     memtableBytes: prng.pick([4_096, 16_384, 65_536]),
     segmentBytes: prng.pick([8_192, 8_192, 32_768, 131_072]),
     logTailEntries: prng.pick([0, 20, 100]),
@@ -61,6 +64,11 @@ export function drawWorld(prng: Prng, nodes: number): World {
       timeoutMs: index < hastyClients ? hastyTimeoutMs : prng.pick([700, 1_500, 5_000, 10_000]),
     })),
   };
+  // Tiny segments and the largest requests exclude each other, so each gets half of the seeds.
+  const valueBytes = prng.chance(1, 2)
+    ? defaultEtcd.requestBytes - keyBytesMax
+    : world.segmentBytes - segmentSlackBytes;
+  return { ...world, valueBytes, segmentBytes: valueBytes + segmentSlackBytes };
 }
 
 /** Draws the timings of all nodes. Mostly they are equal. */
@@ -73,7 +81,7 @@ export function describeWorld(world: World): string {
   const { memtableBytes, segmentBytes, logTailEntries, logTailBytes, timings, clients } = world;
   const lanes = clients.reduce((sum, client) => sum + client.lanes, 0);
   return (
-    `memtables of ${memtableBytes} bytes, segments of ${segmentBytes}, ` +
+    `memtables of ${memtableBytes} bytes, segments of ${segmentBytes}, values up to ${world.valueBytes}, ` +
     `a tail of ${logTailEntries} entries or ${logTailBytes} bytes, ` +
     `elections from ${timings.map(({ electionMin }) => electionMin).join(", ")} on; ` +
     `${clients.length} clients with ${lanes} requests at a time, giving up after ` +
