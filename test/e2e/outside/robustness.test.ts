@@ -8,6 +8,7 @@ import { until } from "../wait.ts";
 import { background, goProgram } from "./programs.ts";
 
 // Goal: etcd's own robustness traffic and validators find no fault, while leaders are killed, paused and cut off.
+// Values of all sizes, lists and stalled watches run beside it, and each watch must reach the last revision.
 
 afterAll(cleanUp);
 
@@ -18,9 +19,8 @@ for (const traffic of ["etcd", "kubernetes"])
       await using cluster = new Cluster({ etcd: {}, history: { automatic: false } });
       const proxies = await startProxied(cluster, new Prng(round));
       await cluster.awaitEqual();
-      await using judge = background([program, `-endpoints=${cluster.etcdUrls}`, `-traffic=${traffic}`], {
-        stdin: "pipe",
-      });
+      const flags = [`-endpoints=${cluster.etcdUrls}`, `-traffic=${traffic}`, `-seed=${round}`];
+      await using judge = background([program, ...flags], { stdin: "pipe" });
       await until("the traffic runs", () => judge.log().includes("running"), 60_000, judge.log);
       const faults = [
         [(index) => cluster.kill9(index), (index) => cluster.restart(index)],

@@ -29,11 +29,13 @@ var kinds = map[string]traffic.Traffic{"etcd": traffic.EtcdPutDeleteLease, "kube
 func main() {
 	endpoints := flag.String("endpoints", "", "")
 	name := flag.String("traffic", "etcd", "etcd or kubernetes")
+	seed := flag.Int64("seed", 1, "of the sizes of values")
 	flag.Parse()
+	fmt.Println("seed", *seed)
 	// Writes should outlast an election, so that few outcomes are unknown.
 	traffic.RequestTimeout = 2 * time.Second
 	kind := kinds[*name]
-	reports := run(strings.Split(*endpoints, ","), kind)
+	reports := run(strings.Split(*endpoints, ","), kind, *seed)
 	config := validate.Config{ExpectRevisionUnique: kind.ExpectUniqueRevision()}
 	logger := zap.NewNop()
 	linearization := validate.ValidateAndReturnVisualize(logger, config, settled(reports), nil, 5*time.Minute)
@@ -56,7 +58,7 @@ func main() {
 	fmt.Printf("valid: %d operations, %d of them failed, %d revisions, %d events\n", operations, failed, len(history), events)
 }
 
-func run(endpoints []string, kind traffic.Traffic) []report.ClientReport {
+func run(endpoints []string, kind traffic.Traffic, seed int64) []report.ClientReport {
 	ctx, logger := context.Background(), zap.NewNop()
 	ids, began := identity.NewIDProvider(), time.Now()
 	clients, watchers := client.NewSet(ids, began), client.NewSet(ids, began)
@@ -81,14 +83,23 @@ func run(endpoints []string, kind traffic.Traffic) []report.ClientReport {
 	}))
 	must(traffic.SimulateCompactionTraffic(ctx, &running, &traffic.Compaction{Period: time.Second}, endpoints, clients, kind,
 		traffic.RunCompactLoopParam{Period: time.Second, Finish: finish}))
+	writer, err := clients.NewClient(endpoints)
+	must(err)
+	running.Go(func() { writeAllSizes(writer, seed, finish) })
+	var reading sync.WaitGroup
+	for _, endpoint := range endpoints {
+		reading.Go(func() { readBesideStalledWatch(endpoint, finish) })
+	}
 	fmt.Println("running")
 	io.Copy(io.Discard, os.Stdin)
 	close(finish)
 	running.Wait()
 	last, err := clients.NewClient(endpoints)
 	must(err)
-	_, err = last.Put(ctx, "tombstone", "true")
+	_, err = last.Put(ctx, lastKey, "true")
 	must(err)
+	defer time.AfterFunc(time.Minute, func() { must(fmt.Errorf("a watch has not reached the last revision")) }).Stop()
+	reading.Wait()
 	reports := clients.Reports()
 	lastRevision <- report.OperationsMaxRevision(reports)
 	must(<-watched)

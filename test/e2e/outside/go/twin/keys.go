@@ -24,7 +24,15 @@ func (t *twin) rangeEnd() []byte {
 	return []byte(pick(t, "", "", "", "\x00", "a0", "b", "c", "d", pick(t, keys...)))
 }
 
+// The request limit, less room for the key and for etcd's own header.
+const valueBytesMax = 1536<<10 - 256
+
 func (t *twin) value() []byte {
+	if t.chance(12) {
+		value := make([]byte, t.Intn(valueBytesMax>>t.Intn(12)))
+		t.Read(value)
+		return value
+	}
 	return []byte(pick(t, "", "1", "2", "3", "\x00\xff", "a longer value"))
 }
 
@@ -57,8 +65,8 @@ func (t *twin) keyRequest() {
 		t.rangeStream()
 	case dice < 125:
 		request := t.putRequest()
-		if t.chance(300) {
-			request.Value = bytes.Repeat([]byte("x"), pick(t, 1600<<10, 2100<<10))
+		if t.chance(150) {
+			request.Value = bytes.Repeat([]byte("x"), pick(t, valueBytesMax, 1600<<10, 2100<<10))
 		}
 		t.call("KV/Put", request, &pb.PutResponse{})
 	case dice < 135:
@@ -241,9 +249,9 @@ func (t *twin) leaseRequest() {
 		t.call("Lease/LeaseRevoke", &pb.LeaseRevokeRequest{ID: pick(t, 0, t.leaseId(), t.leaseId())}, &pb.LeaseRevokeResponse{})
 	case dice < 16:
 		request := &pb.LeaseTimeToLiveRequest{ID: pick(t, 0, t.leaseId(), t.leaseId()), Keys: t.chance(2)}
-		t.as("root", func() { t.call("Lease/LeaseTimeToLive", request, &pb.LeaseTimeToLiveResponse{}) })
+		t.call("Lease/LeaseTimeToLive", request, &pb.LeaseTimeToLiveResponse{})
 	case dice < 17:
-		t.as("root", func() { t.call("Lease/LeaseLeases", &pb.LeaseLeasesRequest{}, &pb.LeaseLeasesResponse{}) })
+		t.call("Lease/LeaseLeases", &pb.LeaseLeasesRequest{}, &pb.LeaseLeasesResponse{})
 	default:
 		t.as("root", t.keepAlive)
 	}

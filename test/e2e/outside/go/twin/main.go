@@ -6,6 +6,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"hash/crc32"
+	"math"
 	"math/rand"
 	"os"
 	"slices"
@@ -22,12 +24,17 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
+// The run fails if one request takes longer.
+const patience = time.Minute
+
 // A side is one of the two databases.
 type side struct {
 	members []*grpc.ClientConn
 	member  *grpc.ClientConn
 	tokens  map[string]string
 	watches *watchStream
+	// Watches all keys on the same connection, and is read only after the other stream has got everything.
+	slow *watchStream
 }
 
 type twin struct {
@@ -42,6 +49,7 @@ type twin struct {
 	recent      []string
 	planted     string
 	differences int
+	watchdog    *time.Timer
 }
 
 func main() {
@@ -55,8 +63,10 @@ func main() {
 	fmt.Println("seed", *seed)
 	t := &twin{Rand: rand.New(rand.NewSource(*seed)), revision: 1, user: "root", outcomes: map[string]int{}, planted: *planted}
 	t.sides = [2]*side{dial(*etcd), dial(*kvraft)}
-	// kvraft always has this role.
-	t.call("Auth/RoleAdd", &pb.AuthRoleAddRequest{Name: "root"}, &pb.AuthRoleAddResponse{})
+	t.watchdog = time.AfterFunc(patience, func() {
+		fmt.Printf("%s\nNo answer at request %d\n", strings.Join(t.recent, "\n"), t.count)
+		os.Exit(1)
+	})
 	t.openStreams()
 	for t.count < *requests {
 		switch dice := t.Intn(100); {
@@ -88,7 +98,15 @@ func main() {
 func dial(addresses string) *side {
 	s := &side{tokens: map[string]string{}}
 	for address := range strings.SplitSeq(addresses, ",") {
-		s.members = append(s.members, must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))))
+		options := []grpc.DialOption{
+			grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+		}
+		// By default the window grows, and soon hides a slow reader from the server.
+		if len(s.members) > 0 {
+			options = append(options, grpc.WithStaticStreamWindowSize(64<<10))
+		}
+		s.members = append(s.members, must(grpc.NewClient(address, options...)))
 	}
 	s.member = s.members[0]
 	return s
@@ -143,6 +161,7 @@ func (t *twin) both(method string, request, response proto.Message, send func(*s
 		return false
 	}
 	t.count++
+	t.watchdog.Reset(patience)
 	t.recent = append(t.recent[max(0, len(t.recent)-7):], fmt.Sprintf("%s as %q (users on: %v): %.600s", method, t.user, t.usersOn, text(request)))
 	responses := [2]proto.Message{response, response.ProtoReflect().New().Interface()}
 	var answers [2]string
@@ -252,7 +271,18 @@ func eachPart(message protoreflect.Message, visit func(protoreflect.Message)) {
 }
 
 func text(message proto.Message) string {
+	message = proto.Clone(message)
+	shortenValues(message.ProtoReflect())
 	return prototext.MarshalOptions{}.Format(message)
+}
+
+func shortenValues(message protoreflect.Message) {
+	if field := message.Descriptor().Fields().ByName("value"); field != nil {
+		if value := message.Get(field).Bytes(); len(value) > 40 {
+			message.Set(field, protoreflect.ValueOfBytes(fmt.Appendf(nil, "%d bytes with CRC %x", len(value), crc32.ChecksumIEEE(value))))
+		}
+	}
+	eachPart(message, shortenValues)
 }
 
 func must[T any](value T, err error) T {

@@ -11,6 +11,7 @@ func (t *twin) userRequest() {
 	if t.chance(30) {
 		user, role = "", ""
 	}
+	password := pick(t, "secret", "secret", "secret", "")
 	caller := t.user
 	if !t.chance(5) {
 		t.user = "root"
@@ -19,11 +20,11 @@ func (t *twin) userRequest() {
 	case dice < 2:
 		t.switchUsers()
 	case dice < 5 && user != "nobody":
-		t.call("Auth/UserAdd", &pb.AuthUserAddRequest{Name: user, Password: "secret"}, &pb.AuthUserAddResponse{})
+		t.call("Auth/UserAdd", &pb.AuthUserAddRequest{Name: user, Password: password}, &pb.AuthUserAddResponse{})
 	case dice < 6:
 		t.call("Auth/UserDelete", &pb.AuthUserDeleteRequest{Name: user}, &pb.AuthUserDeleteResponse{})
 	case dice < 7:
-		t.call("Auth/UserChangePassword", &pb.AuthUserChangePasswordRequest{Name: user, Password: "secret"}, &pb.AuthUserChangePasswordResponse{})
+		t.call("Auth/UserChangePassword", &pb.AuthUserChangePasswordRequest{Name: user, Password: password}, &pb.AuthUserChangePasswordResponse{})
 	case dice < 9:
 		t.call("Auth/UserGet", &pb.AuthUserGetRequest{Name: user}, &pb.AuthUserGetResponse{})
 	case dice < 10:
@@ -33,11 +34,11 @@ func (t *twin) userRequest() {
 	case dice < 15:
 		t.call("Auth/UserRevokeRole", &pb.AuthUserRevokeRoleRequest{Name: user, Role: role}, &pb.AuthUserRevokeRoleResponse{})
 	case dice < 18:
-		t.call("Auth/RoleAdd", &pb.AuthRoleAddRequest{Name: role}, &pb.AuthRoleAddResponse{})
+		t.call("Auth/RoleAdd", &pb.AuthRoleAddRequest{Name: pick(t, role, role, role, "root")}, &pb.AuthRoleAddResponse{})
 	case dice < 19:
-		t.call("Auth/RoleDelete", &pb.AuthRoleDeleteRequest{Role: role}, &pb.AuthRoleDeleteResponse{})
+		t.call("Auth/RoleDelete", &pb.AuthRoleDeleteRequest{Role: pick(t, role, role, role, "root")}, &pb.AuthRoleDeleteResponse{})
 	case dice < 22:
-		t.call("Auth/RoleGet", &pb.AuthRoleGetRequest{Role: role}, &pb.AuthRoleGetResponse{})
+		t.call("Auth/RoleGet", &pb.AuthRoleGetRequest{Role: pick(t, role, role, role, "root")}, &pb.AuthRoleGetResponse{})
 	case dice < 23:
 		t.call("Auth/RoleList", &pb.AuthRoleListRequest{}, &pb.AuthRoleListResponse{})
 	case dice < 29:
@@ -89,6 +90,8 @@ func (t *twin) switchUsers() {
 	} else if t.usersOn = t.call("Auth/AuthEnable", &pb.AuthEnableRequest{}, &pb.AuthEnableResponse{}); t.usersOn {
 		t.logIn("root", "secret")
 	} else if !t.call("Auth/UserAdd", &pb.AuthUserAddRequest{Name: "root", Password: "secret"}, &pb.AuthUserAddResponse{}) {
+		// etcd can grant this role without having it. kvraft shows it while a user has it.
+		t.call("Auth/RoleAdd", &pb.AuthRoleAddRequest{Name: "root"}, &pb.AuthRoleAddResponse{})
 		t.call("Auth/UserGrantRole", &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"}, &pb.AuthUserGrantRoleResponse{})
 	}
 	t.openStreams()

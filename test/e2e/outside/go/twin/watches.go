@@ -26,17 +26,26 @@ func (t *twin) openStreams() {
 		for _, s := range t.sides {
 			if s.watches != nil {
 				s.watches.cancel()
+				s.slow.cancel()
 			}
-			ctx, cancel := context.WithCancel(t.contextOf(s))
-			w := &watchStream{must(pb.NewWatchClient(s.member).Watch(ctx)), cancel, make(chan *pb.WatchResponse, 100_000), map[int64][]string{}, map[int64]bool{}}
-			s.watches = w
-			go func() {
-				for response, err := w.stream.Recv(); err == nil; response, err = w.stream.Recv() {
-					w.responses <- response
-				}
-			}()
+			s.watches, s.slow = t.openStream(s, 100_000), t.openStream(s, 0)
+			all := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, PrevKv: true, StartRevision: t.revision + 1}
+			s.slow.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: all}})
+			s.slow.await(patience, func(r *pb.WatchResponse) bool { return r.Created })
 		}
 	})
+}
+
+// The stream is not read while more than `readAhead` responses wait.
+func (t *twin) openStream(s *side, readAhead int) *watchStream {
+	ctx, cancel := context.WithCancel(t.contextOf(s))
+	w := &watchStream{must(pb.NewWatchClient(s.member).Watch(ctx)), cancel, make(chan *pb.WatchResponse, readAhead), map[int64][]string{}, map[int64]bool{}}
+	go func() {
+		for response, err := w.stream.Recv(); err == nil; response, err = w.stream.Recv() {
+			w.responses <- response
+		}
+	}()
+	return w
 }
 
 // Takes responses until one is wanted. Returns nil after the timeout.
@@ -122,7 +131,7 @@ func (t *twin) watchRequest() {
 	}
 }
 
-// Waits until both streams report the present revision, and compares all that their watches have got.
+// Waits until all streams have reached the present revision, and compares all that their watches have got.
 func (t *twin) compareWatches() {
 	t.as("root", func() {
 		// These puts pass the start of every watch.
@@ -143,8 +152,15 @@ func (t *twin) compareWatches() {
 				t.expectEqual(fmt.Sprint("progress: ", at != 0), fmt.Sprint("progress: ", at != 1))
 			}
 		}
+		s.slow.await(patience, func(r *pb.WatchResponse) bool {
+			return r.Canceled || len(r.Events) > 0 && r.Events[len(r.Events)-1].Kv.ModRevision == t.revision
+		})
 	}
-	etcd, kvraft := t.sides[0].watches.seen, t.sides[1].watches.seen
+	t.compareEvents(t.sides[0].watches.seen, t.sides[1].watches.seen)
+	t.compareEvents(t.sides[0].slow.seen, t.sides[1].slow.seen)
+}
+
+func (t *twin) compareEvents(etcd, kvraft map[int64][]string) {
 	for _, id := range slices.Concat(slices.Collect(maps.Keys(etcd)), slices.Collect(maps.Keys(kvraft))) {
 		for at := range max(len(etcd[id]), len(kvraft[id])) {
 			from := func(seen []string) string {
