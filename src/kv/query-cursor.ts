@@ -26,6 +26,9 @@ export interface RowSink {
 /** `full` means that a further row waits, and `paused` that the time of the slice is over. */
 export type QueryProgress = "done" | "full" | "paused";
 
+const largeBytes = 32 * 1024;
+const keptVisitsMax = 64;
+
 /** Reads a query in slices from a snapshot of the store, which no write, compaction or install changes. */
 export class QueryCursor {
   /** The number of keys in the range, whatever the bounds and the limit say. */
@@ -44,6 +47,11 @@ export class QueryCursor {
   #shownCount = 0;
   /** Whether the keys that are left are only counted. */
   #isCounting = false;
+  #isRewound = false;
+  /** Stays at a large row between two slices of the second pass. A new one would read the large blocks around it again. */
+  #kept: StoreIterator | undefined;
+  /** An iterator frees its buffers only when it is closed. */
+  #keptVisits = 0;
 
   /** The store must still have the revision. */
   constructor(store: QueryStore, query: Query, revision: number) {
@@ -59,6 +67,7 @@ export class QueryCursor {
   /** After the last row, begins with the first one again. */
   rewind(): void {
     const { range, reads } = this.#query;
+    this.#isRewound = this.#shownCount > 0;
     this.#shownCount = 0;
     if (this.#sorted !== undefined) return;
     this.count = 0;
@@ -89,6 +98,8 @@ export class QueryCursor {
   }
 
   close(): void {
+    this.#kept?.close();
+    this.#kept = undefined;
     if (!this.#snapshot.view.isReleased) this.#store.releaseSnapshot(this.#snapshot);
   }
 
@@ -114,17 +125,32 @@ export class QueryCursor {
     const { isDescending, sortBy, reads } = this.#query;
     const isReverse = isDescending && sortBy === "key";
     const needsValues = sortBy === "key" ? reads === "records" && sink.needsValues : sortBy === "value";
-    const iterator = this.#open(needsValues && !this.#isCounting);
+    const kept = this.#kept;
+    const iterator = kept ?? this.#open(needsValues && !this.#isCounting);
+    this.#kept = undefined;
     // The key of the last row that is done. The iterator reuses its row, and keeps the bytes until it is closed.
     let [bytes, keyStart, keyEnd, readBytes] = [emptyBytes, 0, 0, 0];
     try {
-      if (isReverse) iterator.seekBefore(this.#end);
-      else iterator.seek(this.#start);
+      if (kept === undefined) {
+        this.#keptVisits = 0;
+        if (isReverse) iterator.seekBefore(this.#end);
+        else iterator.seek(this.#start);
+      }
       for (let visits = 0; iterator.valid(); isReverse ? iterator.prev() : iterator.next()) {
         const row = iterator.row();
         if (isReverse ? row.compareKey(this.#start) < 0 : row.compareKey(this.#end) >= 0) break;
-        if (!mayVisit(visits++, readBytes, limits)) return "paused";
-        if (!row.isDeleted && !this.#take(row, sink)) return "full";
+        const hasTime = mayVisit(visits++, readBytes, limits);
+        if (!hasTime || (!row.isDeleted && !this.#take(row, sink))) {
+          this.#keptVisits += visits;
+          if (
+            this.#isRewound &&
+            needsValues &&
+            row.valueBytes >= largeBytes &&
+            this.#keptVisits < keptVisitsMax
+          )
+            this.#kept = iterator;
+          return hasTime ? "full" : "paused";
+        }
         if (!row.isDeleted) readBytes += row.valueEnd - row.valueStart;
         ({ bytes, keyStart, keyEnd } = row);
         if (this.#mayCountFast) return undefined;
@@ -134,7 +160,7 @@ export class QueryCursor {
     } finally {
       if (bytes !== emptyBytes && isReverse) this.#end = copyBetween(bytes, keyStart, keyEnd);
       else if (bytes !== emptyBytes) this.#start = successorOf(bytes.subarray(keyStart, keyEnd));
-      iterator.close();
+      if (this.#kept === undefined) iterator.close();
     }
   }
 

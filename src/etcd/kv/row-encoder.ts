@@ -1,7 +1,7 @@
 import type { Query } from "../../kv/query.ts";
 import type { QueryRow, RowSink } from "../../kv/query-cursor.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
-import { ByteWriter } from "../../lib/codec.ts";
+import type { ByteWriter } from "../../lib/codec.ts";
 import type { OutputBudget } from "../output-budget.ts";
 import { chunkBytes, releaseChunk, sealChunk, takeChunk } from "../wire/chunk-pool.ts";
 import { encode, varintBytes } from "../wire/encode.ts";
@@ -86,7 +86,7 @@ export class RowEncoder implements RowSink {
     this.#heldBytes += bytes;
     this.#budget.add(bytes);
     if (this.#chunk !== undefined && this.#chunk.length + bytes + spareBytes > chunkBytes) this.#seal();
-    this.#chunk ??= bytes + spareBytes > chunkBytes ? new ByteWriter(bytes + spareBytes) : takeChunk();
+    this.#chunk ??= takeChunk(bytes + spareBytes);
     return this.#chunk;
   }
 

@@ -3,14 +3,19 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 
 export const chunkBytes = 128 * 1024;
-const freeMax = 64;
+const freeBytesMax = 16 * 1024 * 1024;
 
-const free: ByteWriter[] = [];
+/** By their capacity, which is a power of two. */
+const free = new Map<number, ByteWriter[]>();
+let freeBytes = 0;
 const lent = new WeakMap<Bytes, ByteWriter>();
 
-/** Returns an empty writer with room for `chunkBytes`. */
-export function takeChunk(): ByteWriter {
-  return free.pop() ?? new ByteWriter(chunkBytes);
+/** Returns an empty writer with room for `bytes`, and for at least `chunkBytes`. */
+export function takeChunk(bytes: number): ByteWriter {
+  const capacity = Math.max(chunkBytes, 2 ** (32 - Math.clz32(bytes - 1)));
+  const writer = free.get(capacity)?.pop();
+  if (writer !== undefined) freeBytes -= capacity;
+  return writer ?? new ByteWriter(capacity);
 }
 
 /** Returns what was written. The writer must not be used any more. */
@@ -34,6 +39,15 @@ export function releaseChunk(part: Bytes): void {
 }
 
 function giveBack(writer: ByteWriter): void {
+  const { capacity } = writer;
+  if (capacity > freeBytesMax / 4) return;
+  // Start anew, so that sizes which nobody needs any more do not keep the pool full.
+  if (freeBytes + capacity > freeBytesMax) {
+    if (free.get(capacity)?.length) return;
+    free.clear();
+    freeBytes = 0;
+  }
   writer.clear();
-  if (free.length < freeMax && writer.capacity === chunkBytes) free.push(writer);
+  freeBytes += capacity;
+  if (free.get(capacity)?.push(writer) === undefined) free.set(capacity, [writer]);
 }

@@ -1,10 +1,14 @@
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { credit, dataOf } from "../../unit/http2/frames.ts";
+import { readFileSync } from "node:fs";
+import { connect } from "node:http2";
+import { encode } from "../../../src/etcd/wire/encode.ts";
+import { isThorough } from "../../faults/repetitions.ts";
+import { credit, dataOf, framed } from "../../unit/http2/frames.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
-import { failureOf, GrpcClient, prefix, textOf } from "./clients.ts";
+import { failureOf, GrpcClient, pathOf, prefix, textOf } from "./clients.ts";
 import { RawConnection } from "./raw-connection.ts";
 
 // Goal: an answer of any size arrives, within the server's memory, and costs no other call anything.
@@ -56,6 +60,40 @@ test("lists beyond the memory for all clients arrive together, in any order, bes
   await etcd.call("Put", { key: "small" });
   await watch.response(1);
 });
+
+test.if(isThorough)(
+  "a list of 1 GB arrives from a server with less memory, beside small requests",
+  async () => {
+    await using cluster = await Cluster.start({ nodes: 1, etcd: {} });
+    const [client, value] = [cluster.client({ timeoutMs: 60_000 }), randomBytes(1_000_000)];
+    for (let at = 0; at < 1000; at += 4)
+      await Promise.all([0, 1, 2, 3].map((more) => client.put(keyOf(at + more), value)));
+    using etcd = new GrpcClient(cluster.etcdAddress(0));
+    const session = connect(cluster.etcdUrls[0], { settings: { initialWindowSize: 1 << 24 } });
+    const stream = session.request({
+      ":method": "POST",
+      ":path": pathOf("Range"),
+      "content-type": "application/grpc",
+    });
+    const startMs = performance.now();
+    let [announced, bytes, puts] = [0, 0, 0];
+    stream.end(framed(encode("RangeRequest", prefix("big")))).on("data", (chunk) => {
+      if (bytes === 0) session.setLocalWindowSize(1 << 24);
+      announced ||= 5 + chunk.readUInt32BE(1);
+      bytes += chunk.length;
+    });
+    for (; !stream.closed; puts++) await etcd.call("Put", { key: "small" }).then(() => Bun.sleep(50));
+    session.destroy();
+    const peakKb = Number(
+      /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${cluster.servers[0].pid}/status`, "utf8"))[1],
+    );
+    console.log(
+      `${bytes} bytes in ${Math.round(performance.now() - startMs)} ms, beside ${puts} puts; peak ${peakKb} kB`,
+    );
+    expect([bytes, bytes > 1e9, puts > 2, peakKb * 1024 < 1e9]).toEqual([announced, true, true, true]);
+  },
+  600_000,
+);
 
 test("lists whose first rows fill the memory do not wait for each other", async () => {
   await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits });
