@@ -12,7 +12,7 @@ SOURCES := $(shell find src -name '*.ts' 2>/dev/null) $(wildcard web/*.* web/*/*
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 # These tests only compute, and no real clock limits them. So they can use the processor time that other tests leave over.
 SEARCHES := test/faults/sim/ \
-	$(patsubst %,test/%.test.ts,faults/history/linearizability unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
+	$(patsubst %,test/%.test.ts,faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
 # Only the searches run beside these: they measure memory or processor time, or use the default ports.
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,bursts client-memory dev large-inputs readme)
 # These install and run programs of others, so `make test` leaves them out.

@@ -10,7 +10,7 @@ import type { EtcdHost } from "./etcd-host.ts";
 import { CallLogins } from "./logins.ts";
 import { OutputBudget } from "./output-budget.ts";
 import { Readiness } from "./readiness.ts";
-import { RunningCall, type Transport } from "./running-call.ts";
+import { type CallOwner, RunningCall, type Transport } from "./running-call.ts";
 
 /** Open streams that ask for a leader end when the member has had none for this many election timeouts. */
 const leaderlessTimeouts = 2;
@@ -19,7 +19,7 @@ const levelMsMax = 5_000;
 /**
  * Begins the calls of all connections. Ends those that need a leader when there is none, and all when their node is gone.
  */
-export class Calls {
+export class Calls implements CallOwner {
   readonly host: EtcdHost;
   readonly budget: OutputBudget;
   readonly readiness: Readiness;

@@ -8,7 +8,6 @@ import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import { ServiceError } from "../service/service-error.ts";
 import { type Call, isLongLived, type Method, type Receiver } from "./call.ts";
-import type { Calls } from "./calls.ts";
 import { code, type EtcdError, errors, etcdErrorOf, isTransient, ownError } from "./errors.ts";
 import type { EtcdHost } from "./etcd-host.ts";
 import type { Client } from "./logins.ts";
@@ -33,6 +32,17 @@ export interface Transport {
   throttle(isThrottled: boolean): void;
 }
 
+export interface CallOwner {
+  readonly host: EtcdHost;
+  readonly budget: OutputBudget;
+  readonly ids: { readonly clusterId: bigint; readonly memberId: bigint };
+  loginOf(method: Method, call: RunningCall): Login | undefined | Promise<Login | undefined>;
+  isLeaderless(timeouts: number): boolean;
+  /** Logs an unexpected error, and returns what the client is told. */
+  bug(error: unknown): EtcdError;
+  ended(call: RunningCall, code: number): void;
+}
+
 /** etcd gives up on a request after this many ms, whatever its client allows. */
 export const timeoutMsMax = 7_000;
 /** About how many bytes of memory a call takes besides its messages. */
@@ -53,7 +63,7 @@ export class RunningCall implements Call {
   login: Login | undefined;
   requestBytes = 0;
   isGone = false;
-  readonly #calls: Calls;
+  readonly #calls: CallOwner;
   readonly method: Method;
   readonly #arrivedMs: number;
   #requests: Queue<Request> | undefined;
@@ -64,7 +74,7 @@ export class RunningCall implements Call {
   #cleanups: Set<() => void | Promise<void>> | undefined;
   #wakeAtRoom: (() => void) | undefined;
 
-  constructor(calls: Calls, db: KeyValues, method: Method, transport: Transport) {
+  constructor(calls: CallOwner, db: KeyValues, method: Method, transport: Transport) {
     this.#calls = calls;
     this.host = calls.host;
     this.db = db;

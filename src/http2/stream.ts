@@ -2,7 +2,6 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Linked } from "../lib/linked-list.ts";
 import { errorCode, frameFlag, frameType, payloadBytesMax, writeFrameHeader } from "./frames.ts";
-import type { Multiplexer } from "./multiplexer.ts";
 
 export const streamWindowBytes = 1024 * 1024;
 
@@ -17,6 +16,16 @@ export interface StreamHandler {
   closed(): void;
 }
 
+/** What a stream uses of its `Multiplexer`. */
+interface Sender {
+  sendWindow: number;
+  readonly initialWindow: number;
+  schedule(stream: Http2Stream): void;
+  giveCredit(id: number, bytes: number): void;
+  reset(id: number, code: number): void;
+  writeHeaders(output: ByteWriter, id: number, block: Bytes, flags: number): void;
+}
+
 /** One request and its response. Header blocks come from `encodeHeaders`. A closed stream ignores all calls. */
 export class Http2Stream implements Linked<Http2Stream> {
   readonly id: number;
@@ -29,7 +38,7 @@ export class Http2Stream implements Linked<Http2Stream> {
   previous: Http2Stream | undefined = undefined;
   next: Http2Stream | undefined = undefined;
   isListed = false;
-  readonly #multiplexer: Multiplexer;
+  readonly #multiplexer: Sender;
   /** What is left of `content-length`, if the request has it. */
   #expectedBytes: number | undefined;
   #receiveWindow = streamWindowBytes;
@@ -41,7 +50,7 @@ export class Http2Stream implements Linked<Http2Stream> {
   #trailers: Bytes | undefined = undefined;
   #isEnded = false;
 
-  constructor(multiplexer: Multiplexer, id: number, contentLength: number | undefined) {
+  constructor(multiplexer: Sender, id: number, contentLength: number | undefined) {
     this.#multiplexer = multiplexer;
     this.id = id;
     this.sendWindow = multiplexer.initialWindow;

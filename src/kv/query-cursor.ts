@@ -76,7 +76,7 @@ export class QueryCursor {
     this.#end = range.end === undefined ? userKeysEnd : userKey(range.end);
   }
 
-  /** Throws as the store does. A ColdRead is thrown only before the first row of a slice, and the next call goes on there. */
+  /** Throws as the store does, but a ColdRead only before the first row of a slice. The next call goes on there. */
   advance(sink: RowSink, limits: PageLimits): QueryProgress {
     const shownBefore = this.#shownCount;
     try {

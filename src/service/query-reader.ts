@@ -222,7 +222,8 @@ export class TooManyToSort extends ServiceError {
   constructor() {
     super(
       "ErrTooMuch",
-      `the range has too many keys or bytes to sort them (at most ${sortedRowsMax} keys); give a limit, or read in key order`,
+      `the range has too many keys or bytes to sort them (at most ${sortedRowsMax} keys); ` +
+        "give a limit, or read in key order",
     );
   }
 }

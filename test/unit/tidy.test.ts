@@ -210,6 +210,7 @@ test("every file is used", () => {
     "src/backup/listing.ts",
     "src/env/shelf/s3-shelf.ts",
     "src/etcd/snapshot/etcd-snapshot.ts",
+    "src/etcd/transport/json-gateway.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);
 });

@@ -6,6 +6,8 @@ import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
+import type { Source } from "../../service/caller.ts";
+import type { Calls } from "../calls.ts";
 import { code, EtcdError, ownError } from "../errors.ts";
 import type { Client } from "../logins.ts";
 import { type Metadata, metadataOf } from "../metadata.ts";
@@ -14,9 +16,16 @@ import { Backlog, callBytesMax } from "../output-budget.ts";
 import type { RunningCall, Transport } from "../running-call.ts";
 import { isPooled, releaseChunk } from "../wire/chunk-pool.ts";
 import { decode, TooManyFields } from "../wire/decode.ts";
-import type { Http2Connection } from "./http2-connection.ts";
 import { MessageReader, prefixBytes, prefixOf } from "./message-reader.ts";
 import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts";
+
+/** The connection of a stream. */
+export interface GrpcConnection extends Source {
+  readonly calls: Calls;
+  readonly client: Client;
+  lacksMemory(): boolean;
+  queue(bytes: number, isAnswer: boolean): void;
+}
 
 const responseHeaders = { ":status": 200, "content-type": "application/grpc" };
 const responseBlock = encodeHeaders(responseHeaders);
@@ -24,7 +33,7 @@ const successBlock = encodeHeaders({ "grpc-status": code.ok });
 
 /** One gRPC call on a stream of HTTP/2. */
 export class GrpcStream implements StreamHandler, Transport {
-  readonly source: Http2Connection;
+  readonly source: GrpcConnection;
   readonly metadata: Metadata;
   /** Whether the call has a single response. */
   readonly isAnswer: boolean;
@@ -43,7 +52,7 @@ export class GrpcStream implements StreamHandler, Transport {
   #isWaiting = false;
   #state: "new" | "responding" | "ended" = "new";
 
-  constructor(connection: Http2Connection, stream: Http2Stream, headers: RequestHeaders) {
+  constructor(connection: GrpcConnection, stream: Http2Stream, headers: RequestHeaders) {
     const path = headers.get(":path")!;
     const method = methodsByPath.get(path);
     this.source = connection;

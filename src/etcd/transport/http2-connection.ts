@@ -6,11 +6,10 @@ import { ByteWriter } from "../../lib/codec.ts";
 import { receiveMsMax } from "../../port/http-limits.ts";
 import type { SocketStream } from "../../port/socket-stream.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
-import type { Source } from "../../service/caller.ts";
 import type { Calls } from "../calls.ts";
 import type { Client } from "../logins.ts";
 import { type Consumer, tightConsumerBytes } from "../output-budget.ts";
-import { GrpcStream } from "./grpc-stream.ts";
+import { type GrpcConnection, GrpcStream } from "./grpc-stream.ts";
 import { PlainStream } from "./plain-stream.ts";
 
 const writeBytesMax = 256 * 1024;
@@ -22,7 +21,7 @@ const controlBytesMax = 64 * 1024;
 const output = new ByteWriter();
 
 /** Connects a socket, its HTTP/2 session and its calls. It counts their memory, and holds them back for a slow client. */
-export class Http2Connection implements SessionHandler, Source, Consumer {
+export class Http2Connection implements SessionHandler, GrpcConnection, Consumer {
   readonly calls: Calls;
   readonly client: Client;
   readonly remote: string;

@@ -7,7 +7,7 @@ import { ByteQueue } from "../../port/byte-queue.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { ClientGone } from "../../port/socket-stream.ts";
 import type { Client } from "../logins.ts";
-import type { Http2Connection } from "./http2-connection.ts";
+import type { GrpcConnection } from "./grpc-stream.ts";
 import type { PlainRequest } from "./plain-request.ts";
 import { answerPlain } from "./plain-routes.ts";
 
@@ -17,7 +17,7 @@ export class PlainStream implements StreamHandler, PlainRequest {
   readonly path: string;
   readonly query: string;
   readonly client: Client;
-  readonly #connection: Http2Connection;
+  readonly #connection: GrpcConnection;
   readonly #stream: Http2Stream;
   readonly #headers: RequestHeaders;
   readonly #body = new ByteQueue();
@@ -28,7 +28,7 @@ export class PlainStream implements StreamHandler, PlainRequest {
   #queuedBytes = 0;
   #wake: (() => void) | undefined;
 
-  constructor(connection: Http2Connection, stream: Http2Stream, headers: RequestHeaders) {
+  constructor(connection: GrpcConnection, stream: Http2Stream, headers: RequestHeaders) {
     const [, path = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(headers.get(":path")!)!;
     this.method = headers.get(":method")!;
     this.path = path;

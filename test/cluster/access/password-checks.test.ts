@@ -2,7 +2,11 @@ import { expect, test } from "bun:test";
 import { argon2 } from "../../../src/env/crypto/passwords.ts";
 import { checkCommand, usersCommand } from "../../../src/kv/command.ts";
 import type { User } from "../../../src/kv/users/user-rows.ts";
-import { addressHashesMax, hashesMax } from "../../../src/service/access/access-limits.ts";
+import {
+  addressFailuresMax,
+  addressHashesMax,
+  hashesMax,
+} from "../../../src/service/access/access-limits.ts";
 import { PasswordChecks } from "../../../src/service/access/password-checks.ts";
 import { ManualClock } from "../../unit/rpc/memory-net.ts";
 import { quickHash, quickPasswords } from "../server/quick-passwords.ts";
@@ -79,13 +83,14 @@ test("a flood of names runs one hash at a time, leaves room for others, and make
   attempt("ann", "right", "home");
   clock.run(20);
   const flood = (host: (at: number) => string) =>
-    Array.from({ length: 1000 }, (_, at) => attempt(`name ${at}`, "a", host(at)));
+    Array.from({ length: hashesMax }, (_, at) => attempt(`name ${at}`, "a", host(at)));
   const waiting = (outcomes: ReturnType<typeof flood>) =>
     outcomes.filter(({ verdict }) => verdict === undefined).length;
   const first = flood(() => "evil");
+  while (startsMs.length < 2 + addressFailuresMax) clock.run(1);
   expect(waiting(first)).toBe(1 + addressHashesMax);
   expect(waiting([...flood((at) => `evil ${at}`), ...first])).toBe(1 + hashesMax);
-  expect(startsMs).toHaveLength(2);
+  expect(startsMs).toHaveLength(2 + addressFailuresMax);
   expect(attempt("ann", "right", "home").verdict).toBe(true);
   for (const guess of ["wrong", "right"])
     expect(attempt("ann", guess, "evil").verdict).toContain("wait for their check");
