@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
+import { Prng } from "../../../src/env/prng.ts";
 import { Cluster } from "../cluster.ts";
 import { makeClusterCertificate } from "../cluster-security.ts";
 import { cleanUp } from "../processes.ts";
@@ -12,13 +13,48 @@ import { background } from "./programs.ts";
 afterAll(cleanUp);
 
 const maps = "/api/v1/namespaces/default/configmaps";
+const seed = Number(process.env["SEED"] ?? 1);
+const prng = new Prng(seed);
+/** The most that Kubernetes admits in one ConfigMap. */
+const dataBytesMax = 1024 * 1024;
+const someSize = () => prng.int(0, prng.chance(1, 8) ? dataBytesMax >> prng.int(0, 8) : 100);
+const textOf = (size) => randomBytes(size).toString("base64").slice(0, size);
 
 describe("Kubernetes on kvraft", () => {
   let cluster, kube, firstVersion;
   const eventually = (what, isSo) => until(what, async () => (await isSo()) || Bun.sleep(500), 120_000);
   const namesOf = async (words) => (await kube.kubectl(`get ${words} -o name`)).split("\n").slice(0, -1);
 
+  /** On a busy machine, an election can leave the outcome of a write unknown. */
+  const store = (path, object) =>
+    eventually("the object is stored", async () => {
+      const response = await kube.request("POST", path, object);
+      const text = await response.text();
+      if (!response.ok) console.log(text);
+      return response.ok || response.status === 409;
+    });
+
+  /** With resourceVersion=0, the API server answers from its cache, however stale. Returns the number of objects. */
+  async function awaitCurrentCache(resource) {
+    const prefix = `/registry/${resource}/default/`;
+    const stored = {};
+    for await (const { keyText, modified } of cluster.client().scan({ prefix }))
+      stored[keyText.slice(prefix.length)] = String(modified);
+    let cached;
+    const isCurrent = async () => {
+      const path = `/api/v1/namespaces/default/${resource}?resourceVersion=0`;
+      const { items = [] } = await (await kube.request("GET", path)).json();
+      cached = Object.fromEntries(items.map(({ metadata }) => [metadata.name, metadata.resourceVersion]));
+      return Bun.deepEquals(cached, stored) || Bun.sleep(2_000);
+    };
+    const stale = () =>
+      `stale: ${Object.keys({ ...stored, ...cached }).filter((name) => cached[name] !== stored[name])}`;
+    await until("the cache equals a direct read", isCurrent, 60_000, stale);
+    return Object.keys(stored).length;
+  }
+
   beforeAll(async () => {
+    console.log(`seed ${seed}`);
     kube = await Kubernetes.make();
     cluster = await Cluster.start({
       tls: await makeClusterCertificate(),
@@ -68,6 +104,20 @@ describe("Kubernetes on kvraft", () => {
     expect(await namesOf("things")).toEqual(["thing.example.com/t"]);
   });
 
+  test("the cache follows objects of all sizes, on connections that also carry large reads", async () => {
+    // Large reads after many events make the client's flow control windows grow in the middle of the watch.
+    const later = Array.from({ length: 30 }, (_, at) => (at % 10 === 0 ? dataBytesMax : someSize()));
+    for (const [at, size] of [0, ...Array(150).fill(20_000), ...later].entries()) {
+      const data = { x: textOf(size) };
+      await store(maps, configMap(`s${at}`, data));
+      // A read of one object passes the cache by. The members take turns.
+      if (size === dataBytesMax)
+        for (const _ of cluster.ports)
+          expect((await (await kube.request("GET", `${maps}/s${at}`)).json()).data).toEqual(data);
+    }
+    expect(await awaitCurrentCache("configmaps")).toBeGreaterThan(180);
+  }, 300_000);
+
   test("an event expires with its lease", async () => {
     const event = {
       apiVersion: "v1",
@@ -91,7 +141,8 @@ describe("Kubernetes on kvraft", () => {
     const write = async (writer) => {
       for (let at = 0; isRunning && at < 5_000; at++, await Bun.sleep(40)) {
         const name = `w${writer}-${at}`;
-        if ((await kube.request("POST", maps, configMap(name))).ok) acknowledged.push(`configmap/${name}`);
+        const map = configMap(name, { x: textOf(someSize()) });
+        if ((await kube.request("POST", maps, map)).ok) acknowledged.push(`configmap/${name}`);
       }
     };
     const writers = [1, 2, 3].map(write);
@@ -116,6 +167,7 @@ describe("Kubernetes on kvraft", () => {
     await eventually("the watch has all", () =>
       acknowledged.every((name) => watch.log().includes(`${name}\n`)),
     );
+    await awaitCurrentCache("configmaps");
   }, 600_000);
 
   test("the controllers make the pods of a deployment, and collect them", async () => {
