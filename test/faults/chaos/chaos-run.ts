@@ -394,8 +394,15 @@ class ChaosRun {
 
   /** This comes before the last restart, because a new connection would wake a watch that has gone silent. */
   async #awaitEtcdReaders(): Promise<void> {
-    for (const readers of this.#etcdReaders) readers.holdSlowWatch();
     const client = this.#cluster.client({ timeoutMs: 40_000 });
+    const catchUp = async () => {
+      const revision = await client.put("last/empty", "");
+      await Promise.all(this.#etcdReaders.map((readers) => readers.catchUp(revision)));
+    };
+    await catchUp();
+    for (const readers of this.#etcdReaders) readers.holdSlowWatch();
+    // A paused stream of grpc-js still takes 16 messages of any size.
+    for (let count = 0; count < 32; count++) await client.put("last/empty", "");
     const valueBytes = Math.min(this.#world.valueBytes, 20_000);
     await putMany([client], {
       name: "last",
@@ -404,9 +411,8 @@ class ChaosRun {
       valueBytes,
     });
     await client.put("last/largest", ".".repeat(this.#world.valueBytes));
-    const revision = await client.put("last/empty", "");
+    await catchUp();
     await client.close();
-    await Promise.all(this.#etcdReaders.map((readers) => readers.catchUp(revision)));
   }
 
   async #settle(): Promise<void> {

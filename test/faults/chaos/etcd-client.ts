@@ -9,6 +9,8 @@ const channelOptions = {
   "grpc.use_local_subchannel_pool": 1,
   "grpc.enable_http_proxy": 0,
   "grpc.enable_retries": 0,
+  // The many updates of a small window would wake a server that has stopped sending.
+  "grpc-node.flow_control_window": 256 * 1024,
   "grpc.max_receive_message_length": -1,
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 500,

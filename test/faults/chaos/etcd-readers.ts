@@ -21,6 +21,7 @@ export class EtcdReaders {
   readonly #quick: EtcdWatch;
   readonly #slow: EtcdWatch;
   #isSlowHeld = false;
+  #mayList = true;
 
   /** The watches begin after `revision`. */
   constructor(client: () => EtcdClient, prng: Prng, revision: number) {
@@ -39,9 +40,10 @@ export class EtcdReaders {
     }
   }
 
-  /** The slow watch reads nothing until `catchUp`. */
+  /** The slow watch reads nothing until `catchUp`. Lists pause, too, because their traffic can wake a stalled watch. */
   holdSlowWatch(): void {
     this.#isSlowHeld = true;
+    this.#mayList = false;
     this.#slow.stream?.pause();
   }
 
@@ -56,6 +58,7 @@ export class EtcdReaders {
       );
     const { lists } = this;
     await reach(`the quick watch has revision ${revision}`, () => this.#quick.revision >= revision);
+    this.#mayList = true;
     await reach("a list arrives", () => this.lists > lists);
     this.#isSlowHeld = false;
     await reach(`the slow watch has revision ${revision}`, () => {
@@ -85,11 +88,12 @@ export class EtcdReaders {
     while (!signal.aborted) {
       if (this.#isSlowHeld || this.#prng.chance(1, 2)) this.#slow.stream!.pause();
       else this.#slow.stream!.resume();
-      callMember(member, "Range", { ...allKeys, limit: this.#prng.int(1, 1_000) }, catchUpMsMax).then(
-        () => this.lists++,
-        ({ outcome, message }: EtcdCallError) =>
-          outcome === "refused" && this.#problems.push(`a list was refused: ${message}`),
-      );
+      if (this.#mayList)
+        callMember(member, "Range", { ...allKeys, limit: this.#prng.int(1, 1_000) }, catchUpMsMax).then(
+          () => this.lists++,
+          ({ outcome, message }: EtcdCallError) =>
+            outcome === "refused" && this.#problems.push(`a list was refused: ${message}`),
+        );
       await sleep(this.#prng.int(0, pauseMsMax), signal);
     }
     this.#quick.close();
