@@ -4,7 +4,11 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 
 const { port, window, requests } = JSON.parse(process.argv[2]);
-const session = connect(`http://127.0.0.1:${port}`, { settings: { initialWindowSize: window }, maxSessionMemory: 1000, maxOutstandingSettings: 100 });
+const session = connect(`http://127.0.0.1:${port}`, {
+  settings: { initialWindowSize: window },
+  maxSessionMemory: 1000,
+  maxOutstandingSettings: 100,
+});
 
 async function ask({ bytes, echo, settings, isCancelled }, before) {
   const body = Buffer.alloc(bytes, echo);

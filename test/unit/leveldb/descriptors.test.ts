@@ -15,7 +15,11 @@ test("flushes and a merge end well, whichever of their calls finds no free descr
     const workers = new MemoryWorkers({ disk, tables }, (run) => clock.soon(run));
     const store = Store.open({ disk, tables, workers, clock }, "store", { createIfMissing: true });
     calls = 0;
-    for (const [owner, name] of [[disk, "open"], [disk, "syncFolder"], [tables, "open"]]) {
+    for (const [owner, name] of [
+      [disk, "open"],
+      [disk, "syncFolder"],
+      [tables, "open"],
+    ]) {
       const call = owner[name].bind(owner);
       owner[name] = (...given) => {
         if (++calls > first && calls <= first + 2)
@@ -29,7 +33,12 @@ test("flushes and a merge end well, whichever of their calls finds no free descr
     }
     store.beginCompactRange();
     clock.run(1000);
-    expect([first, store.failure, store.applied.index, store.getProperty("kvraft.runs")]).toEqual([first, undefined, 2, "1"]);
+    expect([first, store.failure, store.applied.index, store.getProperty("kvraft.runs")]).toEqual([
+      first,
+      undefined,
+      2,
+      "1",
+    ]);
     expect(store.get(toUtf8("key1"))).toEqual(toUtf8("value"));
     store.close();
   }
