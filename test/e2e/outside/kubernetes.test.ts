@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { Prng } from "../../../src/env/prng.ts";
+import { isThorough } from "../../faults/repetitions.ts";
 import { Cluster } from "../cluster.ts";
 import { makeClusterCertificate } from "../cluster-security.ts";
 import { cleanUp } from "../processes.ts";
@@ -21,7 +22,7 @@ const someSize = () => prng.int(0, prng.chance(1, 8) ? dataBytesMax >> prng.int(
 const textOf = (size) => randomBytes(size).toString("base64").slice(0, size);
 
 describe("Kubernetes on kvraft", () => {
-  let cluster, kube, firstVersion;
+  let cluster, kube, apiServer, firstVersion;
   const eventually = (what, isSo) => until(what, async () => (await isSo()) || Bun.sleep(500), 120_000);
   const namesOf = async (words) => (await kube.kubectl(`get ${words} -o name`)).split("\n").slice(0, -1);
 
@@ -61,7 +62,7 @@ describe("Kubernetes on kvraft", () => {
       etcd: {},
       history: { automatic: false },
     });
-    await kube.startApiServer(
+    apiServer = await kube.startApiServer(
       cluster.etcdUrls,
       cluster.tls,
       "--event-ttl=5s",
@@ -194,4 +195,19 @@ describe("Kubernetes on kvraft", () => {
     }
     expect((await cachedLists()) - before).toBeGreaterThanOrEqual(5);
   }, 300_000);
+
+  test.if(isThorough)(
+    "an API server becomes ready over 700 Secrets of 200 kB",
+    async () => {
+      const data = { x: randomBytes(200_000).toString("base64") };
+      for (let at = 0; at < 700; at++) {
+        const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: `s${at}` }, data };
+        await store("/api/v1/namespaces/default/secrets", secret);
+      }
+      await apiServer.kill();
+      apiServer = await kube.startApiServer(cluster.etcdUrls, cluster.tls);
+      expect(await awaitCurrentCache("secrets")).toBe(700);
+    },
+    900_000,
+  );
 });
