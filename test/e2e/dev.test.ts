@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { binary, cleanEnvironment, kvraft } from "./binary.ts";
 import { freePorts, isPortFree } from "./ports.ts";
 import { atEnd, cleanUp, temporaryFolder, track } from "./processes.ts";
@@ -90,16 +90,28 @@ describe("dev", () => {
 
   test("several dev that start at the same time in different folders choose different ports", async () => {
     const folder = temporaryFolder();
-    const runs = await Promise.all(
-      [1, 2, 3].map((n) =>
-        kvraft(["dev", "--nodes", "1", "--data-dir", `data${n}`], {
+    const children = [1, 2, 3].map((n) =>
+      track(
+        Bun.spawn([binary, "dev", "--nodes", "1", "--data-dir", `data${n}`], {
           cwd: folder,
-          stdin: `put who ${n}\nget who\n`,
-          timeoutMs: 60_000,
+          stdin: "pipe",
+          stderr: "ignore",
+          env: cleanEnvironment(),
         }),
       ),
     );
-    expect(runs.map(({ code, stdout }) => [code, stdout])).toEqual([1, 2, 3].map((n) => [0, `${n}\n`]));
+    // None may end before all have chosen, because its ports would be free again.
+    await until(
+      "all have their ports",
+      () => [1, 2, 3].every((n) => existsSync(`${folder}/data${n}/server1.yml`)),
+      60_000,
+    );
+    const runs = children.map(async ({ stdin, stdout, exited }, at) => {
+      stdin.write(`put who ${at + 1}\nget who\n`);
+      await stdin.end();
+      return [await exited, await stdout.text()];
+    });
+    expect(await Promise.all(runs)).toEqual([1, 2, 3].map((n) => [0, `${n}\n`]));
     const ports = [1, 2, 3].map(
       (n) => /port: (\d+)/.exec(readFileSync(`${folder}/data${n}/server1.yml`, "utf8"))![1],
     );
