@@ -97,7 +97,10 @@ test("a revoke does not overtake an earlier keep-alive", async () => {
 });
 
 test("Proclaim without a lease leaves the key attached", async () => {
-  const { leader } = await etcd.call("Campaign", { name: "election", value: "a" });
+  // etcd's Go client campaigns with an ordinary put.
+  const { ID: lease } = await etcd.call("LeaseGrant", { TTL: 100 });
+  const { header } = await etcd.call("Put", { key: "election/1", value: "a", lease });
+  const leader = { name: "election", key: "election/1", rev: header.revision, lease };
   await etcd.call("Proclaim", { leader: { ...leader, lease: 0 }, value: "b" });
   const { kv } = await etcd.call("Leader", { name: "election" });
   expect([textOf(kv.value), kv.lease]).toEqual(["b", leader.lease]);
