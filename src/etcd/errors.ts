@@ -58,7 +58,6 @@ export const errors = {
   futureRevision: etcd(code.outOfRange, "mvcc: required revision is a future revision"),
   ttlTooLarge: etcd(code.outOfRange, "too large lease TTL"),
   noSpace: etcd(code.resourceExhausted, "mvcc: database space exceeded"),
-  tooManyRequests: etcd(code.resourceExhausted, "too many requests"),
   leaseNotFound: etcd(code.notFound, "requested lease not found"),
   leaseExists: etcd(code.failedPrecondition, "lease already exists"),
   permissionDenied: etcd(code.permissionDenied, "permission denied"),
@@ -103,7 +102,8 @@ const byStatus: Partial<Record<string, EtcdError>> = {
   ErrNoKey: errors.keyNotFound,
   ErrWrongLeader: errors.timedOut,
   CommitTimeout: errors.timedOut,
-  ErrBusy: errors.tooManyRequests,
+  // The service repeats a call until its time is over, also during a transfer of the leadership.
+  ErrBusy: errors.timedOut,
   ErrCompacted: errors.compacted,
   ErrFutureRevision: errors.futureRevision,
   ErrNoLease: errors.leaseNotFound,

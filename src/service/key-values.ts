@@ -30,7 +30,6 @@ import {
   IndexAttempt,
   KeyAttempt,
   PageAttempt,
-  ReadAttempt,
   type Requester,
 } from "./attempts.ts";
 import type { Source } from "./caller.ts";
@@ -280,9 +279,8 @@ export class KeyValues {
       ;
       pauseMs = Math.min(2 * pauseMs, pauseMsMax)
     ) {
-      const attempt = begin(remainingMs);
       try {
-        const answer = await attempt.answer;
+        const answer = await begin(remainingMs).answer;
         this.#answeredRevision = Math.max(this.#answeredRevision, answer.revision);
         return answer;
       } catch (error) {
@@ -293,12 +291,7 @@ export class KeyValues {
           status === "ErrBusy" ||
           (isHarmlessTwice && status === "CommitTimeout");
         remainingMs = deadlineMs - this.#clock.monotonicMs() - pauseMs;
-        if (!mayRepeat) throw error;
-        // etcd's clients repeat a read that has timed out, but give up when the server calls itself busy.
-        if (remainingMs <= 0)
-          throw status === "ErrBusy" && attempt instanceof ReadAttempt
-            ? new ServiceError("CommitTimeout", error.message)
-            : error;
+        if (!mayRepeat || remainingMs <= 0) throw error;
         await new Promise<void>((resume) => this.#clock.after(pauseMs, resume));
         if (requester.isGone) throw error;
       }

@@ -1,4 +1,4 @@
-import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
+import type { Transaction } from "../../kv/transaction/transaction.ts";
 import type { KeyValues } from "../../service/key-values.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { awaitApplied } from "../admin/access.ts";
@@ -80,8 +80,6 @@ export const kvMethods: readonly Method[] = [
     async answer(call, request) {
       const transaction = transactionOf(request, call.settings.transactionOperations);
       const result = await write(call, transaction).catch((error: unknown) => {
-        if (error instanceof ServiceError && error.status === "ErrBusy" && isReadOnly(transaction))
-          throw errors.timedOut;
         throw error instanceof ServiceError && error.wantedRevision === negativeRevision
           ? errors.compacted
           : error;
