@@ -96,6 +96,11 @@ export class PlainStream implements StreamHandler, PlainRequest {
 
   async #answer(): Promise<void> {
     const { status, headers, body } = await answerPlain(this.#connection.calls, this);
+    if (!this.#stream.hasWholeRequest) {
+      const timer = this.#connection.calls.host.env.clock.after(restMsMax, () => this.#read.resolve(false));
+      await this.#read.promise;
+      timer.cancel();
+    }
     const block = encodeHeaders({ ":status": status, ...headers });
     if (this.method === "HEAD") return this.#stream.end(block);
     this.#stream.respond(block);
@@ -118,3 +123,6 @@ export class PlainStream implements StreamHandler, PlainRequest {
 
 /** About how many bytes of memory a stream takes besides its body. */
 const streamBytes = 4096;
+
+/** An early answer resets the stream, and leaves the rest of the request unchecked. So it waits this many ms for that. */
+const restMsMax = 1_000;
