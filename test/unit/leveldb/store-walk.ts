@@ -56,7 +56,7 @@ export class StoreWalk {
   readonly #versioned: VersionedRange | undefined;
   /** The history floor that the walk has set. */
   #raisedFloor = 0;
-  readonly #snapshots: { snapshot: Snapshot; view: number }[] = [];
+  readonly #snapshots: { snapshot: Snapshot; view: number; floor: number }[] = [];
   readonly #iterators: HeldIterator[] = [];
   #options: StoreOptions;
   #store: Store;
@@ -172,7 +172,7 @@ export class StoreWalk {
   #readPast(): void {
     const held = this.#prng.chance(1, 3) ? this.#anySnapshot() : undefined;
     const present = held?.snapshot.sequence ?? this.#store.sequence;
-    const floor = this.#floor;
+    const floor = held?.floor ?? this.#floor;
     const from = this.#prng.chance(1, 2) ? Math.min(floor, present) : 0;
     const sequence = this.#prng.int(from, present);
     const options = held === undefined ? { sequence } : { sequence, snapshot: held.snapshot };
@@ -218,7 +218,7 @@ export class StoreWalk {
     if (this.#snapshots.length === heldMax) return;
     const snapshot = this.#store.getSnapshot();
     expect(snapshot.sequence).toBe(this.#store.sequence);
-    this.#snapshots.push({ snapshot, view: this.#model.length });
+    this.#snapshots.push({ snapshot, view: this.#model.length, floor: this.#floor });
   }
 
   #releaseSnapshot(): void {
@@ -227,7 +227,7 @@ export class StoreWalk {
     this.#store.releaseSnapshot(held!.snapshot);
   }
 
-  #anySnapshot(): { snapshot: Snapshot; view: number } | undefined {
+  #anySnapshot(): { snapshot: Snapshot; view: number; floor: number } | undefined {
     return this.#snapshots.length === 0 ? undefined : this.#prng.pick(this.#snapshots);
   }
 
