@@ -24,6 +24,20 @@ export async function goProgram(name) {
   return join(await installOnce(`go-${name}-${version.toString(16)}`, build), name);
 }
 
+const etcdPackages = {
+  etcdutl: ["build", "go.etcd.io/etcd/etcdutl/v3"],
+  common: ["test", "-c", "-vet=off", "-tags=e2e", "go.etcd.io/etcd/tests/v3/common"],
+};
+
+/** Builds one of `etcdPackages`, in the version that the Go module names, and returns the program. */
+export async function etcdTool(name) {
+  need("go", "see https://go.dev/doc/install");
+  const version = Bun.hash(readFileSync(join(goModule, "go.sum"))).toString(16);
+  const [verb, ...rest] = etcdPackages[name];
+  const build = (folder) => runInstaller("go", "-C", goModule, verb, "-o", join(folder, name), ...rest);
+  return join(await installOnce(`go-${name}-${version}`, build), name);
+}
+
 /** Returns the folder with the programs of packages from conda-forge. */
 export async function condaPrograms(...packages) {
   const install = (folder) => {
