@@ -6,7 +6,7 @@ BIOME := node_modules/.bin/biome
 STAMP := node_modules/.installed
 VERSION := $(shell sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
-SOURCES := $(shell find src -name '*.ts' 2>/dev/null) $(wildcard web/*.* web/*/*)
+SOURCES := $(shell find src -name '*.ts' 2>/dev/null) dist/console
 # A test process ends too soon to gain from the last tier of the JIT, and has no spare core for the collector. Test files share
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
@@ -51,6 +51,9 @@ dist/targets/%/kvraft: $(STAMP) $(SOURCES) Makefile dist/.commit
 dist/.commit: FORCE
 	@mkdir -p dist
 	@echo '$(COMMIT)' | cmp -s - $@ || echo '$(COMMIT)' > $@
+
+dist/console: $(STAMP) $(wildcard web/*.* web/*/*)
+	ops/package/build.sh console
 
 dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json
 	ops/package/build.sh library
@@ -116,7 +119,7 @@ unit-then-e2e:
 searches-when-idle:
 	@output=$$($(WHEN_IDLE) env $(SEARCH) 2>&1); status=$$?; printf '%s\n' "$$output"; exit $$status
 
-unit: $(STAMP) ## Tests of the parts, in process
+unit: dist/console ## Tests of the parts, in process
 	$(UNIT)
 
 searches: $(STAMP) ## The simulator with its canaries, and crashes at every step of the log and the store
@@ -131,7 +134,7 @@ sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1
 canaries: $(STAMP) ## How many seeds the simulator needs to find each deliberate fault; rewrites its table
 	@$(BUN) test/faults/sim/canary-table.ts
 
-fuzz: $(STAMP) ## Random bytes into everything that reads bytes: SECONDS=60 for each target, TARGET=name for one
+fuzz: dist/console ## Random bytes into everything that reads bytes: SECONDS=60 for each target, TARGET=name for one
 	@$(BUN) test/faults/fuzz/main.ts $(TARGET) --seconds $(or $(SECONDS),60)
 
 .PHONY: fuzz-http

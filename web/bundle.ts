@@ -1,3 +1,4 @@
+/** Writes the files of the console into the folder that the argument names. `console-files.ts` imports them as texts. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -10,7 +11,7 @@ function licenceOf(name: string): string {
   );
 }
 
-/** A macro cannot call Bun.build, so a second process bundles a script. `packages` are those whose licences it must carry. */
+/** `packages` are those whose licences the script must carry. */
 function bundleScript(entry: string, packages: readonly string[]): string {
   const build = Bun.spawnSync([process.execPath, "build", "--production", entry], {
     cwd: import.meta.dir,
@@ -33,9 +34,8 @@ const editorPackages = [
 /**
  * Returns the three files of the console. The page contains the style and the icon. `version` is a hash of both scripts, and
  * is part of their addresses. `styleHash` allows the style in a Content-Security-Policy.
- * This function is a macro: Bun runs it during the build, and puts the result into the binary.
  */
-export function bundleConsole(): Record<"page" | "script" | "editor" | "version" | "styleHash", string> {
+function bundleConsole(): Record<"page" | "script" | "editor" | "version" | "styleHash", string> {
   const script = bundleScript("main.tsx", ["preact", "diff"]);
   const editor = bundleScript("editor/main.ts", editorPackages);
   const style = read("style.css");
@@ -46,3 +46,6 @@ export function bundleConsole(): Record<"page" | "script" | "editor" | "version"
     .replace("/* STYLE */", () => style);
   return { page, script, editor, version, styleHash: `sha256-${Bun.SHA256.hash(style, "base64")}` };
 }
+
+for (const [name, text] of Object.entries(bundleConsole()))
+  await Bun.write(join(process.argv[2]!, `${name}.txt`), text);

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Builds what the npm package has beside the sources: dist/library and dist/program. It needs npm or Bun, and no make.
-# Usage: build.sh [library | program | prepare]. Without a word it builds both. `prepare` is for package.json.
+# Builds what the npm package has beside the sources: dist/console, dist/library and dist/program. It needs npm or Bun, and no make.
+# Usage: build.sh [console | library | program | prepare]. Without a word it builds all. `prepare` is for package.json.
 set -eu
 # `npm pack` prints the name of the tarball there.
 exec >&2
@@ -32,6 +32,10 @@ install_tools() {
   fi || fail 'its development dependencies cannot be installed; see the message above'
 }
 
+console() {
+  "$bun" web/bundle.ts "$1"
+}
+
 library() {
   "$bun" node_modules/typescript/bin/tsc -p tsconfig.library.json --outDir "$1"
 }
@@ -45,9 +49,9 @@ program() {
     --define KVRAFT_COMMIT="\"$commit\"" --outdir "$1" src/main.ts > /dev/null
 }
 
-parts='library program'
+parts='console library program'
 case ${1:-} in
-  library | program) parts=$1 ;;
+  console | library | program) parts=$1 ;;
   prepare)
     # npm passes -g on to the install that prepares its clone, and would end with a link to that deleted folder.
     [ -z "${_PACOTE_NO_PREPARE_:-}" ] || ! is_global ||
@@ -55,7 +59,7 @@ case ${1:-} in
     if [ "${npm_config_ignore_scripts:-}" = true ] || installs_dependencies; then exit; fi
     ;;
   '') ;;
-  *) fail "$1 is not library, program or prepare" ;;
+  *) fail "$1 is not console, library, program or prepare" ;;
 esac
 
 { mkdir -p "$root/dist" && built=$(mktemp -d "$root/dist/.new.XXXXXX"); } ||
@@ -64,10 +68,11 @@ copy=''
 trap 'rm -rf "$built" "$copy"' EXIT
 trap 'exit 1' HUP INT TERM
 cd "$root"
-# Without the tools, build in a copy: an installed package lies below node_modules, where Bun runs no macro.
+# Without the tools, build in a copy, so that they do not stay in an installed package.
 if [ ! -d node_modules/typescript ]; then
   copy=$(mktemp -d)
   cp -R package.json package-lock.json tsconfig.json tsconfig.library.json src web "$copy"
+  ln -s "$root/dist" "$copy/dist"
   cd "$copy"
   install_tools
 fi

@@ -1,8 +1,11 @@
-import { bundleConsole } from "../../../web/bundle.ts" with { type: "macro" };
+// `make dist/console` generates these files from the folder `web`.
+import editor from "../../../dist/console/editor.txt";
+import page from "../../../dist/console/page.txt";
+import script from "../../../dist/console/script.txt";
+import styleHash from "../../../dist/console/styleHash.txt";
+import version from "../../../dist/console/version.txt";
 import type { RequestHead } from "../../port/request-head.ts";
 import { wrongMethod } from "../api-errors.ts";
-
-const { page, script, editor, version, styleHash } = bundleConsole();
 
 /**
  * The web console's Content-Security-Policy. The page may contact only this server. Inline scripts, assigning strings as
