@@ -12,8 +12,8 @@ else void import("./cli/program.ts").then(({ runProgram }) => runProgram());
 async function runThread(): Promise<void> {
   const { isWorker, serveWorker } = await import("./env/bun-workers.ts");
   if (isWorker()) {
-    const { Upkeep } = await import("./leveldb/upkeep/upkeep.ts");
-    serveWorker((env, send) => new Upkeep(env, send));
+    const { Compactor } = await import("./leveldb/compaction/compactor.ts");
+    serveWorker((env, send) => new Compactor(env, send));
   } else {
     const { serveBackupThread } = await import("./backup/download.ts");
     await serveBackupThread();

@@ -2,7 +2,7 @@ import { type BackupRow, SqliteBackupReader } from "../env/tables/sqlite-backup.
 import { type Lifetime, withLifetime } from "../kv/key-record.ts";
 import { commandTimeMsMax } from "../kv/state-limits.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";
-import type { Progress } from "../lib/examination.ts";
+import type { ExaminationProgress } from "../lib/examination.ts";
 import { type Backup, backupOf, damagedBackup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
 import { otherPrefixes, type SavedRow, userByte } from "./state-row.ts";
@@ -42,7 +42,7 @@ export class BackupReader {
   }
 
   /** Reads and checks the whole content. Throws CORRUPTION when anything has changed since the backup was written. */
-  *check(): Generator<Progress, CheckedBackup> {
+  *check(): Generator<ExaminationProgress, CheckedBackup> {
     const { backup } = this;
     const checksum = new ContentChecksum();
     let [keys, bytes, shownBytes] = [0, 0, 0];

@@ -1,6 +1,6 @@
 import { BunDisk } from "../env/disk/bun-disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import type { Shelf } from "../env/shelf/shelf.ts";
+import type { BackupStorage } from "../env/storage/storage.ts";
 import { KvraftError } from "../lib/error.ts";
 import { type BackupName, compareBackups, parseBackupName } from "./backup-name.ts";
 import { BackupReader } from "./backup-reader.ts";
@@ -16,16 +16,16 @@ export interface ListedBackup {
  * Lists the files `*.kvraft`: by cluster, and the oldest first. A name that a person gave says nothing, so such a file is
  * read, if it is local or `downloads` is true. No content is checked.
  */
-export async function listBackups(shelf: Shelf, downloads: boolean): Promise<ListedBackup[]> {
+export async function listBackups(storage: BackupStorage, downloads: boolean): Promise<ListedBackup[]> {
   const found: ListedBackup[] = [];
-  const mayRead = downloads || shelf.folder !== undefined;
-  for (const { name, bytes } of await shelf.list()) {
+  const mayRead = downloads || storage.folder !== undefined;
+  for (const { name, bytes } of await storage.list()) {
     if (!name.endsWith(".kvraft")) continue;
-    const origin = parseBackupName(name) ?? (mayRead ? await shelf.withFile(name, originOf) : undefined);
+    const origin = parseBackupName(name) ?? (mayRead ? await storage.withFile(name, originOf) : undefined);
     found.push({ name, bytes, origin });
   }
-  if (found.length === 0 && shelf.folder !== undefined)
-    refuseEtcdFolder(new BunDisk(), shelf.folder, "find backups in");
+  if (found.length === 0 && storage.folder !== undefined)
+    refuseEtcdFolder(new BunDisk(), storage.folder, "find backups in");
   const unknown = { clusterId: "", timeMs: 0, revision: 0 };
   return found.sort(
     ({ origin: a = unknown, name }, { origin: b = unknown, name: other }) =>
@@ -34,9 +34,9 @@ export async function listBackups(shelf: Shelf, downloads: boolean): Promise<Lis
 }
 
 /** Returns the name of the newest backup. Throws a KvraftError unless all backups are known to be of one cluster. */
-export async function newestBackup(shelf: Shelf): Promise<string> {
-  const all = await listBackups(shelf, true);
-  const cannot = `Cannot choose a backup in "${shelf.addressOf("")}"`;
+export async function newestBackup(storage: BackupStorage): Promise<string> {
+  const all = await listBackups(storage, true);
+  const cannot = `Cannot choose a backup in "${storage.addressOf("")}"`;
   if (all.length === 0) throw new KvraftError("NOT_FOUND", `${cannot}: there is no file *.kvraft`);
   const unknown = all.find(({ origin }) => origin === undefined);
   if (unknown !== undefined)
@@ -49,7 +49,7 @@ export async function newestBackup(shelf: Shelf): Promise<string> {
     throw new KvraftError(
       "INVALID_ARGUMENT",
       `${cannot}: they are of ${newest.length} clusters; name a file. The newest of each cluster:` +
-        newest.map((name) => `\n  ${shelf.addressOf(name)}`).join(""),
+        newest.map((name) => `\n  ${storage.addressOf(name)}`).join(""),
     );
   // A clock was wrong, or all servers went back to copies of their folders. Only a person knows which.
   const last = all.at(-1)!;

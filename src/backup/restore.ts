@@ -18,7 +18,7 @@ import { Store } from "../leveldb/store.ts";
 import { formatAddresses } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { Progress } from "../lib/examination.ts";
+import type { ExaminationProgress } from "../lib/examination.ts";
 import { restoredEntry } from "../replica/folder/data-folder.ts";
 import { readIdentity, unstartedIdentity, writeIdentity } from "../replica/folder/identity.ts";
 import { learnerFolder, removeMark, voterFolder } from "../replica/folder/set-aside.ts";
@@ -32,7 +32,7 @@ export interface RestoreOptions {
   readonly env: RestoreEnv;
   /** The configuration of the server. Its `dataDir` is the folder to prepare. */
   readonly config: ServerConfig;
-  readonly progress: (progress: Progress) => void;
+  readonly progress: (progress: ExaminationProgress) => void;
   /** Backups with a higher feature level than this are refused. Only tests set it. Default: `supportedLevel`. */
   readonly level?: number;
 }

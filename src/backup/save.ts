@@ -2,7 +2,7 @@ import { decodeRows } from "../leveldb/install/row-chunk.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { Progress } from "../lib/examination.ts";
+import type { ExaminationProgress } from "../lib/examination.ts";
 import type { Backup } from "./backup.ts";
 import { BackupWriter } from "./backup-writer.ts";
 import { stateRowOf } from "./state-row.ts";
@@ -24,7 +24,7 @@ export interface SaveOptions {
   readonly createdAt: string;
   /** The version of this program. */
   readonly version: string;
-  readonly progress: (progress: Progress) => void;
+  readonly progress: (progress: ExaminationProgress) => void;
 }
 
 /**

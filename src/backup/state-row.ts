@@ -13,12 +13,12 @@ import {
   usersPrefix,
 } from "../kv/keys.ts";
 import type { LiveRow } from "../leveldb/install/row-chunk.ts";
-import { decodeRecord, type KeyRecord, withLifetime } from "../leveldb/record.ts";
+import { decodeRecord, type StoreRecord, withLifetime } from "../leveldb/record.ts";
 import { type Bytes, emptyBytes, equalBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 
 /** A row of the replicated state. The first byte of its key says what the row contains (kv/keys.ts). */
-export interface StateRow extends KeyRecord {
+export interface StateRow extends StoreRecord {
   readonly key: Bytes;
 }
 

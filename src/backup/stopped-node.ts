@@ -13,7 +13,7 @@ import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { Progress } from "../lib/examination.ts";
+import type { ExaminationProgress } from "../lib/examination.ts";
 import type { Entry, EntryId } from "../raft/types.ts";
 import { Persister } from "../raftlog/persister.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
@@ -168,7 +168,7 @@ export class StoppedNode {
   }
 
   /** Applies the log entries that the store does not have yet. */
-  *replay(): Generator<Progress> {
+  *replay(): Generator<ExaminationProgress> {
     const from = this.#index;
     while (this.#index < this.#target) {
       for (const entry of this.#log.slice(this.#index + 1, this.#target + 1, sliceBytesMax)) {

@@ -2,15 +2,15 @@ import { authCommands } from "./auth/auth-commands.ts";
 import type { Command } from "./context.ts";
 import { importCommand } from "./import/import.ts";
 import { casCommand } from "./kv/cas.ts";
-import { compactCommand } from "./kv/compact.ts";
+import { compactHistoryCommand } from "./kv/compact.ts";
 import { deleteCommand } from "./kv/delete.ts";
-import { expireCommand, persistCommand } from "./kv/expire.ts";
+import { expireKeyCommand, persistCommand } from "./kv/expire.ts";
 import { exportCommand } from "./kv/export.ts";
 import { getCommand } from "./kv/get.ts";
 import { historyCommand } from "./kv/history.ts";
 import { incrementCommand } from "./kv/increment.ts";
 import { listCommand } from "./kv/list.ts";
-import { putCommand } from "./kv/put.ts";
+import { putKeyCommand } from "./kv/put.ts";
 import { rollbackCommand } from "./kv/rollback.ts";
 import { ttlCommand } from "./kv/ttl.ts";
 import { leaderTransferCommand } from "./leader/transfer.ts";
@@ -35,7 +35,7 @@ import { watchCommand } from "./watch/watch.ts";
 
 /** The commands that read and change keys. */
 export const keyCommands: readonly Command[] = [
-  putCommand,
+  putKeyCommand,
   getCommand,
   deleteCommand,
   listCommand,
@@ -45,14 +45,14 @@ export const keyCommands: readonly Command[] = [
   historyCommand,
   rollbackCommand,
   watchCommand,
-  compactCommand,
+  compactHistoryCommand,
   exportCommand,
   importCommand,
 ];
 
 /** The commands for key expiry (TTL) and leases. */
 export const lifetimeCommands: readonly Command[] = [
-  expireCommand,
+  expireKeyCommand,
   persistCommand,
   ttlCommand,
   leaseGrantCommand,

@@ -66,7 +66,7 @@ export function exitStatusOf(error: unknown): number {
   const outcome = failedOutcomeOf(error);
   if (outcome === "refused" && isAboutMembers(error)) return exitStatus.usage;
   // The request was applied, but the answer that a script waits for is missing. So this is never a success.
-  if (outcome === "done" && codeOf(error) === "ErrResultGone")
+  if (outcome === "done" && reportedCodeOf(error) === "ErrResultGone")
     return (error as { readonly isTrue?: boolean }).isTrue === false
       ? exitStatus.negative
       : exitStatus.unknown;
@@ -92,10 +92,10 @@ export function failedOutcomeOf(error: unknown): FailedOutcome | undefined {
 
 /** Whether `error` is the leader's refusal of a membership change, for example because a learner has not caught up. */
 function isAboutMembers(error: unknown): boolean {
-  return ["ErrMembers", "ErrBehind"].includes(codeOf(error) ?? "");
+  return ["ErrMembers", "ErrBehind"].includes(reportedCodeOf(error) ?? "");
 }
 
-export function codeOf(error: unknown): string | undefined {
+export function reportedCodeOf(error: unknown): string | undefined {
   return error instanceof Error && "code" in error ? String(error.code) : undefined;
 }
 

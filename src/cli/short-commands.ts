@@ -10,7 +10,7 @@ const loadDelete = async () => (await import("./kv/delete.ts")).deleteCommand;
  */
 export const shortCommands: ReadonlyMap<string, () => Promise<Command>> = new Map([
   ["get", async () => (await import("./kv/get.ts")).getCommand],
-  ["put", async () => (await import("./kv/put.ts")).putCommand],
+  ["put", async () => (await import("./kv/put.ts")).putKeyCommand],
   ["delete", loadDelete],
   ["del", loadDelete],
   ["list", async () => (await import("./kv/list.ts")).listCommand],

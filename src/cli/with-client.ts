@@ -3,7 +3,7 @@ import { formatAddress } from "../lib/address.ts";
 import { loginOptions } from "./auth/login-options.ts";
 import type { Client, Context, Settings } from "./context.ts";
 import { checkTlsForPassword, resolveEndpoints } from "./endpoints.ts";
-import { codeOf, failedOutcomeOf } from "./exit-status.ts";
+import { failedOutcomeOf, reportedCodeOf } from "./exit-status.ts";
 
 /**
  * Opens a client for the configured servers, calls `run`, and closes the client. If `run` fails because no server accepted
@@ -29,7 +29,7 @@ export async function withClient(
   } catch (error) {
     if (failedOutcomeOf(error) === "not-done")
       context.stderr.write(`kvraft: tried ${servers.map(formatAddress).join(",")} (from ${source})\n`);
-    if (codeOf(error) === "ErrUnauthenticated" && !settings.user && !context.environment.KVRAFT_USER)
+    if (reportedCodeOf(error) === "ErrUnauthenticated" && !settings.user && !context.environment.KVRAFT_USER)
       (error as Error).message += " (--user NAME or KVRAFT_USER names the user)";
     throw error;
   } finally {

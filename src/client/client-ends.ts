@@ -4,7 +4,7 @@ import type { Address } from "../lib/address.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
-import { type ConnectResult, tryConnect as dialOnce } from "../rpc/try-connect.ts";
+import { type ConnectResult, connectAll as dialOnce } from "../rpc/try-connect.ts";
 import { connectTimeoutMs } from "../rpc/wire-limits.ts";
 import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./arguments/given-options.ts";
 import { clientCloseGraceMs } from "./client-limits.ts";

@@ -21,7 +21,7 @@ export interface CursorOptions extends Pick<ScanOptions, "reverse" | "keysOnly" 
 /**
  * Iterates over a key range at a fixed revision. The position is kept only in the client, so it survives server failures.
  */
-export class RangeCursor {
+export class ClusterCursor {
   readonly #client: KVClient;
   readonly #options: CursorOptions;
   /** The part of the range that `take` has not returned yet. Undefined when the cursor is exhausted. */

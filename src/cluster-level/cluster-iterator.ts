@@ -1,6 +1,6 @@
 import { AbstractIterator } from "abstract-level";
 import type { Bytes } from "../lib/bytes.ts";
-import type { RangeCursor } from "./cluster-cursor.ts";
+import type { ClusterCursor } from "./cluster-cursor.ts";
 import { throwForLevel } from "./error-codes.ts";
 import type { HeldRevision } from "./held-revision.ts";
 import { asBuffer, type KeySpace } from "./key-space.ts";
@@ -10,11 +10,11 @@ import { asBuffer, type KeySpace } from "./key-space.ts";
  * `ClusterSnapshot`, because that snapshot already protects the revision.
  */
 export interface OpenCursor {
-  readonly cursor: RangeCursor;
+  readonly cursor: ClusterCursor;
   readonly held: HeldRevision | undefined;
 }
 
-/** Implements `db.iterator()` on a `RangeCursor`. abstract-level derives `db.keys()` and `db.values()` from it. */
+/** Implements `db.iterator()` on a `ClusterCursor`. abstract-level derives `db.keys()` and `db.values()` from it. */
 export class ClusterIterator extends AbstractIterator<object, Buffer, Buffer> {
   readonly #space: KeySpace;
   readonly #open: OpenCursor;

@@ -25,7 +25,7 @@ import { realClientEnv } from "../env/client-env.ts";
 import type { Clock } from "../env/clock.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { CallOrder } from "./call-order.ts";
-import { RangeCursor } from "./cluster-cursor.ts";
+import { ClusterCursor } from "./cluster-cursor.ts";
 import { ClusterIterator, type OpenCursor } from "./cluster-iterator.ts";
 import { ClusterSnapshot } from "./cluster-snapshot.ts";
 import { throwForLevel } from "./error-codes.ts";
@@ -224,7 +224,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
     const { snapshot, reverse, limit, values, signal } = options;
     const range = this.#space.range(options);
     const held = snapshot ? undefined : this.#hold(signal);
-    const cursor = new RangeCursor(this.#client, {
+    const cursor = new ClusterCursor(this.#client, {
       range,
       revision: held?.revision ?? revisionOf(snapshot),
       limit: limit < 0 ? Number.POSITIVE_INFINITY : limit,

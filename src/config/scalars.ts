@@ -6,7 +6,7 @@ import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts
 import type { Located, Mapping } from "./yaml-mapping.ts";
 
 /** A range of whole numbers, both ends included. */
-export interface Range {
+export interface NumberRange {
   readonly min: number;
   readonly max: number;
 }
@@ -17,7 +17,12 @@ export interface Range {
  * undefined.
  */
 
-export function readWhole(from: Mapping, key: string, range: Range, otherwise?: number): number | undefined {
+export function readWhole(
+  from: Mapping,
+  key: string,
+  range: NumberRange,
+  otherwise?: number,
+): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
   return read(from, key, wanted, otherwise, ({ scalar }) => {
     // Flags, variables and templates give numbers as text.
@@ -33,7 +38,7 @@ export function readWhole(from: Mapping, key: string, range: Range, otherwise?: 
 export function readDuration(
   from: Mapping,
   key: string,
-  range: Range,
+  range: NumberRange,
   otherwise: number,
 ): number | undefined {
   const wanted = `a duration from ${formatDuration(range.min)} to ${formatDuration(range.max)}, such as 50ms or 5s`;
@@ -48,7 +53,12 @@ export function readDuration(
 }
 
 /** Reads a size such as `8MiB`, or a number of bytes. Returns bytes. */
-export function readSize(from: Mapping, key: string, range: Range, otherwise: number): number | undefined {
+export function readSize(
+  from: Mapping,
+  key: string,
+  range: NumberRange,
+  otherwise: number,
+): number | undefined {
   const wanted = `a size from ${formatSize(range.min)} to ${formatSize(range.max)}, such as 8MB or 8MiB`;
   return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseSize, range), formatSize);
 }
@@ -183,12 +193,12 @@ function read<T>(
 function quantity(
   scalar: unknown,
   parse: (text: string) => number | undefined,
-  range: Range,
+  range: NumberRange,
 ): number | undefined {
   const value = typeof scalar === "string" ? parse(scalar) : scalar;
   return typeof value === "number" && Number.isInteger(value) && isWithin(value, range) ? value : undefined;
 }
 
-function isWithin(value: number, range: Range): boolean {
+function isWithin(value: number, range: NumberRange): boolean {
   return value >= range.min && value <= range.max;
 }

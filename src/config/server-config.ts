@@ -25,7 +25,7 @@ import { readOwnPlace } from "./own-place.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { readRejoin, readScrub } from "./repair-settings.ts";
 import {
-  type Range,
+  type NumberRange,
   readBoolean,
   readDuration,
   readListen,
@@ -176,7 +176,7 @@ const minuteMs = 60_000;
 const highestLevel = 65_535;
 const mebibyte = 1024 * 1024;
 
-const timingRanges: Record<string, Range> = {
+const timingRanges: Record<string, NumberRange> = {
   tick: { min: 1, max: 1_000 },
   heartbeat: { min: 1, max: minuteMs },
   electionMin: { min: 1, max: 10 * minuteMs },
@@ -184,7 +184,7 @@ const timingRanges: Record<string, Range> = {
   diskStall: { min: 10, max: 60 * minuteMs },
 };
 
-const sizeRanges: Record<string, Range> = {
+const sizeRanges: Record<string, NumberRange> = {
   keyBytes: { min: 1, max: mebibyte },
   valueBytes: { min: 1, max: 16 * mebibyte },
   clientOutputBytes: { min: 4096, max: 1024 * mebibyte },

@@ -19,7 +19,7 @@ import { suggest } from "./suggest.ts";
 import { hasTooManyParts, yamlPartsMax } from "./yaml-size.ts";
 
 /** Where a setting comes from: a line number of the file, or the name of a flag or variable. */
-export type Place = number | string;
+export type SettingSource = number | string;
 
 /**
  * Used instead of a setting's line number when there is no configuration file. Error messages then name the setting's
@@ -35,13 +35,13 @@ export class Problems {
   readonly fileName: string;
   /** What is valid, but probably a mistake. */
   readonly warnings = new Set<string>();
-  readonly #found: { line: Place; text: string }[] = [];
+  readonly #found: { line: SettingSource; text: string }[] = [];
 
   constructor(fileName: string) {
     this.fileName = fileName;
   }
 
-  add(line: Place, key: string, found: string, wanted: string): void {
+  add(line: SettingSource, key: string, found: string, wanted: string): void {
     this.addText(line, `${key === "" ? "" : `${key}: `}found ${found}; wanted ${wanted}`);
   }
 
@@ -49,16 +49,16 @@ export class Problems {
    * Adds a problem with this text. Replaces control characters by `?`, because they could break the message into lines
    * or move the cursor of the terminal.
    */
-  addText(line: Place, text: string): void {
+  addText(line: SettingSource, text: string): void {
     this.#found.push({ line, text: abridged(text, 5000).replace(/\p{Cc}/gu, "?") });
   }
 
-  warn(line: Place, text: string): void {
+  warn(line: SettingSource, text: string): void {
     this.warnings.add(`${this.nameOf(line)}: ${withoutControls(text)}`);
   }
 
   /** Describes where a setting was given, for a message: `file:line`, or the name of a flag or environment variable. */
-  nameOf(line: Place): string {
+  nameOf(line: SettingSource): string {
     return typeof line === "string" ? line : `${this.fileName}:${line}`;
   }
 
@@ -68,7 +68,8 @@ export class Problems {
    */
   throwIfAny(): void {
     if (this.#found.length === 0) return;
-    const rankOf = ({ line }: { line: Place }) => (typeof line === "number" ? line : Number.MAX_VALUE);
+    const rankOf = ({ line }: { line: SettingSource }) =>
+      typeof line === "number" ? line : Number.MAX_VALUE;
     const ordered = this.#found.toSorted((a, b) => rankOf(a) - rankOf(b));
     const lines = ordered.slice(0, listedMax).map(({ line, text }) => `${this.nameOf(line)}: ${text}`);
     const more = ordered.length > listedMax ? ` (and ${ordered.length - listedMax} more problems)` : "";
@@ -82,7 +83,7 @@ export interface Located {
   readonly scalar: unknown;
   /** The value as error messages show it. */
   readonly shown: string;
-  readonly line: Place;
+  readonly line: SettingSource;
   /** The setting's full path, such as `servers[1].port`. */
   readonly key: string;
   readonly node: Node | null;
@@ -150,11 +151,11 @@ export function parseMapping(
 export class Mapping {
   readonly problems: Problems;
   readonly path: string;
-  readonly line: Place;
+  readonly line: SettingSource;
   readonly #source: Source;
   readonly #values = new Map<string, Located>();
 
-  constructor(source: Source, map: YAMLMap | undefined, path: string, line: Place) {
+  constructor(source: Source, map: YAMLMap | undefined, path: string, line: SettingSource) {
     this.problems = source.problems;
     this.path = path;
     this.line = line;
@@ -209,7 +210,7 @@ export class Mapping {
    * - the line of this mapping in the configuration file
    * - the name of the environment variable that could set `key`
    */
-  lineOf(key: string): Place {
+  lineOf(key: string): SettingSource {
     const path = this.pathOf(key);
     const given = this.#source.given.find(path)?.from;
     return given ?? this.#values.get(key)?.line ?? (this.line === noFile ? variableOf(path) : this.line);
@@ -344,7 +345,7 @@ interface Source {
    * - For the configuration file: undefined.
    * - For the empty source that stands in for a missing configuration file: `noFile`.
    */
-  readonly place: Place | undefined;
+  readonly place: SettingSource | undefined;
   /**
    * The result of parsing a flag or environment variable as YAML, for example the list in KVRAFT_SERVERS. Null if parsing
    * failed. Not set for the configuration file.
@@ -367,7 +368,7 @@ function anchoredNodes(document: Document): Map<string, Node[]> {
   return anchored;
 }
 
-function locate(source: Source, node: Node | null, key: string, lineOfKey: Place): Located {
+function locate(source: Source, node: Node | null, key: string, lineOfKey: SettingSource): Located {
   const line = lineOf(source, node, lineOfKey);
   const resolved = isAlias(node) ? resolve(source, node) : node;
   const scalar = resolved === null ? null : isScalar(resolved) ? resolved.value : undefined;
@@ -384,7 +385,7 @@ function resolve(source: Source, alias: Alias): Node {
   return node === undefined || at < (node.range?.[1] ?? at) ? alias : node;
 }
 
-function lineOf(source: Source, node: Node | null, otherwise: Place): Place {
+function lineOf(source: Source, node: Node | null, otherwise: SettingSource): SettingSource {
   if (source.place !== undefined) return source.place;
   const start = node?.range?.[0];
   return start === undefined ? otherwise : source.lines.linePos(start).line;

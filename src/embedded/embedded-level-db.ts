@@ -1,6 +1,6 @@
 /** `kvraft/leveldb`: a durable, ordered key-value database in a folder, with LevelDB's interface. It needs Bun. */
 import type { Clock } from "../env/clock.ts";
-import type { ReadOptions as StoreReadOptions, Snapshot as StoreSnapshot } from "../leveldb/options.ts";
+import type { StoreReadOptions, StoreSnapshot } from "../leveldb/options.ts";
 import type { RepairReport } from "../leveldb/repair/repair-report.ts";
 import { repairStore } from "../leveldb/repair/repair-store.ts";
 import type { Store } from "../leveldb/store.ts";

@@ -10,7 +10,7 @@ import { messageOf } from "../lib/error.ts";
 import { freeDiskBytes } from "./process-usage.ts";
 import { workerProgram } from "./real-env.ts";
 
-export interface Rows extends AsyncIterable<Bytes> {
+export interface SpooledRows extends AsyncIterable<Bytes> {
   /** The number of rows in all chunks. It is known after the last chunk. */
   readonly rowCount: number | undefined;
 }
@@ -30,7 +30,7 @@ type FromThread = "next" | "done" | { readonly problem: string };
 export async function spool(
   name: string,
   head: object,
-  source: Rows,
+  source: SpooledRows,
   signal: AbortSignal,
 ): Promise<SpooledFile> {
   let folder: string | undefined;
@@ -57,7 +57,12 @@ export async function spool(
   }
 }
 
-async function feedThread(path: string, head: object, source: Rows, signal: AbortSignal): Promise<void> {
+async function feedThread(
+  path: string,
+  head: object,
+  source: SpooledRows,
+  signal: AbortSignal,
+): Promise<void> {
   const thread = new Worker(workerProgram, { workerData: { path, head } });
   const exited = once(thread, "exit").catch(() => {});
   const send = (message: ToThread) => thread.postMessage(message);
@@ -96,7 +101,7 @@ export function roomCheckOf(folder: string, shown = folder): (moreBytes: number)
 
 /** Runs in the thread: calls `write`, which must make the file `path`. */
 export async function serveSpool<Head>(
-  write: (path: string, head: Head, rows: Rows) => Promise<void>,
+  write: (path: string, head: Head, rows: SpooledRows) => Promise<void>,
 ): Promise<void> {
   const { path, head } = workerData as { readonly path: string; readonly head: Head };
   const send = (message: FromThread) => parentPort!.postMessage(message);

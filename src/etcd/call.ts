@@ -5,15 +5,15 @@ import type { Requester } from "../service/attempts.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { RequestKind } from "../service/request-meter.ts";
 import type { EtcdHost } from "./etcd-host.ts";
-import type { Client } from "./logins.ts";
+import type { ClientIdentity } from "./logins.ts";
 import type { OutputBudget } from "./output-budget.ts";
 import type { Draft, Message, MessageName } from "./wire/messages.ts";
 
 /** One call of a client, by gRPC or through the JSON gateway. `Output` names the message of its responses. */
-export interface Call<Output extends MessageName = MessageName> extends Requester {
+export interface GrpcCall<Output extends MessageName = MessageName> extends Requester {
   readonly host: EtcdHost;
   readonly db: KeyValues;
-  readonly client: Client;
+  readonly client: ClientIdentity;
   readonly clock: Clock;
   readonly settings: EtcdSettings;
   readonly budget: OutputBudget;
@@ -42,7 +42,7 @@ export interface Call<Output extends MessageName = MessageName> extends Requeste
 }
 
 /** Takes the requests of a stream. The next request waits until the promise of the last one has resolved. */
-export interface Receiver<Input extends MessageName> {
+export interface StreamReceiver<Input extends MessageName> {
   receive(request: Message<Input>): Promise<void> | undefined;
   /** The client sends nothing more. The call ends with success when the returned promise resolves. */
   ended(): Promise<void>;
@@ -65,22 +65,22 @@ interface Described<Input, Output> {
 
 type Handler<Input extends MessageName, Output extends MessageName> =
   /** Resolves with the response, or with undefined after sending it. */
-  | { answer(call: Call<Output>, request: Message<Input>): Promise<Draft<Output> | undefined> }
+  | { answer(call: GrpcCall<Output>, request: Message<Input>): Promise<Draft<Output> | undefined> }
   /** Sends any number of responses. */
-  | { stream(call: Call<Output>, request: Message<Input>): Promise<void> }
+  | { stream(call: GrpcCall<Output>, request: Message<Input>): Promise<void> }
   /** Takes any number of requests, too. */
-  | { open(call: Call<Output>): Receiver<Input> };
+  | { open(call: GrpcCall<Output>): StreamReceiver<Input> };
 
-export type Method = Described<MessageName, MessageName> & Handler<MessageName, MessageName>;
+export type GrpcMethod = Described<MessageName, MessageName> & Handler<MessageName, MessageName>;
 
 /** Checks that the handler fits the named messages. */
-export function method<Input extends MessageName, Output extends MessageName>(
+export function grpcMethod<Input extends MessageName, Output extends MessageName>(
   described: Described<Input, Output> & Handler<Input, Output>,
-): Method {
-  return described as Method;
+): GrpcMethod {
+  return described as GrpcMethod;
 }
 
 /** Whether calls of the method stay open as long as their client wants. */
-export function isLongLived(method: Method): boolean {
+export function isLongLived(method: GrpcMethod): boolean {
   return !("answer" in method) || method.mayWait === true;
 }

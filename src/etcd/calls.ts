@@ -4,7 +4,7 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
 import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
-import { isLongLived, type Method } from "./call.ts";
+import { type GrpcMethod, isLongLived } from "./call.ts";
 import { code, type EtcdError, errors, ownError } from "./errors.ts";
 import type { EtcdHost } from "./etcd-host.ts";
 import { CallLogins } from "./logins.ts";
@@ -48,7 +48,7 @@ export class Calls implements CallOwner {
   }
 
   /** Returns undefined if the call is refused. The transport has the error then. */
-  begin(method: Method, transport: Transport): RunningCall | undefined {
+  begin(method: GrpcMethod, transport: Transport): RunningCall | undefined {
     const { member } = this.host.gateway;
     const { needsLeader } = transport.metadata;
     if (member === undefined || (this.#isStopping && isLongLived(method)))
@@ -65,7 +65,7 @@ export class Calls implements CallOwner {
   }
 
   loginOf(
-    method: Method,
+    method: GrpcMethod,
     {
       db,
       client,

@@ -5,10 +5,10 @@ import type { Env } from "../env/env.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
-import type { Users } from "../kv/users/user-table.ts";
+import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Address } from "../lib/address.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
-import type { Gate } from "../service/access/gate.ts";
+import type { Authorizer } from "../service/access/authorizer.ts";
 import type { Logins } from "../service/access/logins.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { RequestKind } from "../service/request-meter.ts";
@@ -40,7 +40,7 @@ export interface HostMember {
 
 /** What the calls of Cluster, Maintenance and Auth use of this member. */
 interface HostParts {
-  readonly machine: { readonly compactRevision: number; readonly users: Users };
+  readonly machine: { readonly compactRevision: number; readonly users: ReadonlyUserTable };
   readonly members: { readonly inForce: { readonly list: readonly HostMember[] } };
   readonly raft: { readonly leader: string | undefined; getState(): { readonly commit: number } };
   readonly driver: { readonly applied: { readonly index: number } };
@@ -50,7 +50,7 @@ interface HostParts {
     readonly isExceeded: boolean;
     reclaim(done: () => void): void;
   };
-  readonly gate: Pick<Gate, "refusalOf" | "rightsOf" | "isJoining" | "wallMs">;
+  readonly authorizer: Pick<Authorizer, "refusalOf" | "rightsOf" | "isJoining" | "wallMs">;
   readonly logins: Pick<Logins, "hash">;
 }
 

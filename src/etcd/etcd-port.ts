@@ -1,6 +1,6 @@
 import type { Exchange } from "../port/exchange.ts";
 import { HttpListener } from "../port/http-listener.ts";
-import type { RequestHead } from "../port/request-head.ts";
+import type { HttpRequestHead } from "../port/request-head.ts";
 import type { SocketStream } from "../port/socket-stream.ts";
 import { TurnBudget } from "../port/turn-budget.ts";
 import { Calls } from "./calls.ts";
@@ -84,7 +84,7 @@ export class EtcdPort {
   }
 }
 
-function plainRequestOf({ method, path, query, headers }: RequestHead, exchange: Exchange): PlainRequest {
+function plainRequestOf({ method, path, query, headers }: HttpRequestHead, exchange: Exchange): PlainRequest {
   let heldBytes = 0;
   return {
     method,

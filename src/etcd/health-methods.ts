@@ -1,12 +1,12 @@
-import { type Call, type Method, method } from "./call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod } from "./call.ts";
 import { code, EtcdError } from "./errors.ts";
 
 const [serving, notServing, unknownService] = [1, 2, 3];
 const checkEveryMs = 500;
 
 /** gRPC's own health service. Only the server as a whole, which has the empty name, is known. */
-export const healthMethods: readonly Method[] = [
-  method({
+export const healthMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "grpc.health.v1.Health/Check",
     routes: [],
     input: "HealthCheckRequest",
@@ -17,7 +17,7 @@ export const healthMethods: readonly Method[] = [
       return { status: statusOf(call) };
     },
   }),
-  method({
+  grpcMethod({
     name: "grpc.health.v1.Health/Watch",
     routes: [],
     input: "HealthCheckRequest",
@@ -35,6 +35,6 @@ export const healthMethods: readonly Method[] = [
 ];
 
 /** A client that obeys this service avoids the member. So an election, which calls wait for, does not count. */
-function statusOf({ host }: Call): number {
+function statusOf({ host }: GrpcCall): number {
   return host.monitor.checks("live").every(({ isOk }) => isOk) ? serving : notServing;
 }

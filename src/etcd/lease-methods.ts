@@ -2,7 +2,7 @@ import { leaseKeysRead } from "../kv/lease/lease-read.ts";
 import { ttlMsMax } from "../kv/state-limits.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { asServer, permit } from "./admin/access.ts";
-import { type Call, type Method, method, type Receiver } from "./call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "./call.ts";
 import { errors } from "./errors.ts";
 import { idOf, leaseOf } from "./kv/translation.ts";
 import { always } from "./kv/txn-request.ts";
@@ -14,8 +14,8 @@ const ttlMin = 2n;
 const renewalsMax = 1024;
 const listedPerTurn = 2000;
 
-export const leaseMethods: readonly Method[] = [
-  method({
+export const leaseMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "etcdserverpb.Lease/LeaseGrant",
     routes: ["lease/grant"],
     input: "LeaseGrantRequest",
@@ -23,7 +23,7 @@ export const leaseMethods: readonly Method[] = [
     kind: "transaction",
     answer: (call, { ID, TTL }) => grant(call, ID, TTL),
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Lease/LeaseRevoke",
     routes: ["lease/revoke", "kv/lease/revoke"],
     input: "LeaseRevokeRequest",
@@ -34,14 +34,14 @@ export const leaseMethods: readonly Method[] = [
       return { header: call.header(revision) };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Lease/LeaseKeepAlive",
     routes: ["lease/keepalive"],
     input: "LeaseKeepAliveRequest",
     output: "LeaseKeepAliveResponse",
     open: keepAlive,
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Lease/LeaseTimeToLive",
     routes: ["lease/timetolive", "kv/lease/timetolive"],
     input: "LeaseTimeToLiveRequest",
@@ -65,7 +65,7 @@ export const leaseMethods: readonly Method[] = [
       return void call.send({ header, ID, TTL, grantedTTL: secondsOf(lease.ttlMs) }, parts);
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Lease/LeaseLeases",
     routes: ["lease/leases", "kv/lease/leases"],
     input: "Nothing",
@@ -90,7 +90,7 @@ export const leaseMethods: readonly Method[] = [
 ];
 
 export async function grant(
-  call: Call,
+  call: GrpcCall,
   wantedId: bigint,
   wantedTtl: bigint,
 ): Promise<Draft<"LeaseGrantResponse"> & { readonly ID: bigint }> {
@@ -103,7 +103,7 @@ export async function grant(
 }
 
 /** Draws from 2^60 to 2^63. Such an id has 16 hexadecimal digits, so that kvraft 0.5.0 sees it in the key of a lock. */
-function newId({ host: { env } }: Call): bigint {
+function newId({ host: { env } }: GrpcCall): bigint {
   const high = 0x1000_0000 + (env.random32() % 0x7000_0000);
   return (BigInt(high) << 32n) | BigInt(env.random32());
 }
@@ -113,7 +113,7 @@ function secondsOf(ms: number): bigint {
 }
 
 /** Renews at once, and answers in the order of the requests. */
-function keepAlive(call: Call<"LeaseKeepAliveResponse">): Receiver<"LeaseKeepAliveRequest"> {
+function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"LeaseKeepAliveRequest"> {
   let answered = Promise.resolve();
   let count = 0;
   return {

@@ -12,7 +12,7 @@ import { clusterLogin } from "../kv/users/login.ts";
 import { type Bytes, concatBytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import { ownSource } from "../service/caller.ts";
 import { ServiceError } from "../service/service-error.ts";
-import { type Call, type Method, method } from "./call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod } from "./call.ts";
 import { code, EtcdError, errors, isTransient } from "./errors.ts";
 import { keyValueOf, leaseOf, numberOf } from "./kv/translation.ts";
 import { always } from "./kv/txn-request.ts";
@@ -24,8 +24,8 @@ import type { Message } from "./wire/messages.ts";
 const defaultTtl = 60n;
 const retryMs = 100;
 
-export const lockMethods: readonly Method[] = [
-  method({
+export const lockMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "v3lockpb.Lock/Lock",
     routes: ["lock/lock"],
     input: "LockRequest",
@@ -36,7 +36,7 @@ export const lockMethods: readonly Method[] = [
       return { header: call.header(revision), key };
     },
   }),
-  method({
+  grpcMethod({
     name: "v3lockpb.Lock/Unlock",
     routes: ["lock/unlock"],
     input: "UnlockRequest",
@@ -50,7 +50,7 @@ export const lockMethods: readonly Method[] = [
       return { header: call.header(revision) };
     },
   }),
-  method({
+  grpcMethod({
     name: "v3electionpb.Election/Campaign",
     routes: ["election/campaign"],
     input: "CampaignRequest",
@@ -61,7 +61,7 @@ export const lockMethods: readonly Method[] = [
       return { header: call.header(revision), leader: { name, key, rev: BigInt(created), lease } };
     },
   }),
-  method({
+  grpcMethod({
     name: "v3electionpb.Election/Proclaim",
     routes: ["election/proclaim"],
     input: "ProclaimRequest",
@@ -80,7 +80,7 @@ export const lockMethods: readonly Method[] = [
       return { header: call.header(revision) };
     },
   }),
-  method({
+  grpcMethod({
     name: "v3electionpb.Election/Leader",
     routes: ["election/leader"],
     input: "LeaderRequest",
@@ -91,7 +91,7 @@ export const lockMethods: readonly Method[] = [
       return { header: call.header(revision), kv: keyValueOf(row.key, row.record) };
     },
   }),
-  method({
+  grpcMethod({
     name: "v3electionpb.Election/Observe",
     routes: ["election/observe"],
     input: "LeaderRequest",
@@ -106,7 +106,7 @@ export const lockMethods: readonly Method[] = [
       }
     },
   }),
-  method({
+  grpcMethod({
     name: "v3electionpb.Election/Resign",
     routes: ["election/resign"],
     input: "ResignRequest",
@@ -146,7 +146,7 @@ interface Held {
 /**
  * Joins the queue, or finds the lease's place in it, and waits until that is the first. Leaves the queue if the call ends.
  */
-async function acquire(call: Call, name: Bytes, wanted: bigint, value: Bytes | undefined): Promise<Held> {
+async function acquire(call: GrpcCall, name: Bytes, wanted: bigint, value: Bytes | undefined): Promise<Held> {
   const lease = wanted === 0n ? (await grant(call, 0n, defaultTtl)).ID : wanted;
   const key = concatBytes([queueOf(name).start, toUtf8(lease.toString(16))]);
   const put = {
@@ -191,7 +191,7 @@ async function acquire(call: Call, name: Bytes, wanted: bigint, value: Bytes | u
 }
 
 /** A waiter keeps its place through an outage of any length. */
-async function untilAnswered<Answer>(call: Call, read: () => Promise<Answer>): Promise<Answer> {
+async function untilAnswered<Answer>(call: GrpcCall, read: () => Promise<Answer>): Promise<Answer> {
   for (; ; await call.pause(retryMs))
     try {
       return await read();
@@ -202,7 +202,7 @@ async function untilAnswered<Answer>(call: Call, read: () => Promise<Answer>): P
 
 /** Returns the oldest key of a queue, or what `fields` selects instead. */
 async function firstOf(
-  call: Call,
+  call: GrpcCall,
   name: Bytes,
   fields: Partial<Query>,
 ): Promise<{ revision: number; row: SelectedRow | undefined }> {
@@ -222,7 +222,7 @@ async function firstOf(
 }
 
 /** Resolves with the first revision after `revision` that changes the range, or with 0 if the history does not tell. */
-function nextChange(call: Call, range: KeyRange, revision: number): Promise<number> {
+function nextChange(call: GrpcCall, range: KeyRange, revision: number): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
   const forget = call.atEnd(() => reject(errors.canceled));
   const watcher = call.db.watch(

@@ -2,7 +2,7 @@ import { defaultTokenTtlMs } from "../config/etcd-settings.ts";
 import type { Socket } from "../env/net/net.ts";
 import type { Login } from "../kv/users/login.ts";
 import { type Credential, tokenBytesMax } from "../kv/users/user-messages.ts";
-import type { Users } from "../kv/users/user-table.ts";
+import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Admitted } from "../service/access/logins.ts";
 import { ServiceError } from "../service/service-error.ts";
 import { code, errors, ownError } from "./errors.ts";
@@ -11,7 +11,7 @@ import type { EtcdHost } from "./etcd-host.ts";
 /** So many tokens are remembered. A forgotten one stays valid for the life that it was signed with. */
 const tokensMax = 32_768;
 
-export type Client = Pick<Socket, "remote" | "certificate">;
+export type ClientIdentity = Pick<Socket, "remote" | "certificate">;
 
 interface SeenToken {
   /** Without an expiry, so that a call outlives the token with which it began. */
@@ -24,15 +24,15 @@ export class CallLogins {
   readonly #host: EtcdHost;
   /** The least recently used token is the first. */
   readonly #byToken = new Map<string, SeenToken>();
-  readonly #byCertificate = new WeakMap<Client, Login>();
-  #epoch: Users["tokenEpoch"] | undefined;
+  readonly #byCertificate = new WeakMap<ClientIdentity, Login>();
+  #epoch: ReadonlyUserTable["tokenEpoch"] | undefined;
 
   constructor(host: EtcdHost) {
     this.#host = host;
   }
 
   /** Returns a promise only if it must ask. That rejects with an EtcdError or a ServiceError. */
-  loginOf(token: string | undefined, client: Client): Login | undefined | Promise<Login | undefined> {
+  loginOf(token: string | undefined, client: ClientIdentity): Login | undefined | Promise<Login | undefined> {
     const { gateway } = this.#host;
     if (token === undefined && (client.certificate?.name === undefined || !gateway.usersAreOn))
       return undefined;
@@ -41,20 +41,20 @@ export class CallLogins {
   }
 
   #use(token: string): Login | undefined {
-    const { gate, machine } = this.#host.gateway.parts;
+    const { authorizer, machine } = this.#host.gateway.parts;
     if (this.#epoch !== machine.users.tokenEpoch) this.#byToken.clear();
     this.#epoch = machine.users.tokenEpoch;
     const seen = this.#byToken.get(token);
-    if (seen === undefined || seen.usedAtMs === gate.wallMs) return seen?.login;
+    if (seen === undefined || seen.usedAtMs === authorizer.wallMs) return seen?.login;
     this.#byToken.delete(token);
-    if (gate.wallMs - seen.usedAtMs >= (this.#host.settings.tokenTtlMs ?? defaultTokenTtlMs))
+    if (authorizer.wallMs - seen.usedAtMs >= (this.#host.settings.tokenTtlMs ?? defaultTokenTtlMs))
       return undefined;
-    seen.usedAtMs = gate.wallMs;
+    seen.usedAtMs = authorizer.wallMs;
     this.#byToken.set(token, seen);
     return seen.login;
   }
 
-  async #ask(token: string | undefined, client: Client): Promise<Login | undefined> {
+  async #ask(token: string | undefined, client: ClientIdentity): Promise<Login | undefined> {
     const credential: Credential =
       token === undefined ? { type: "certificate" } : { type: "token", token: token.slice(0, tokenBytesMax) };
     const admitted = await logIn(this.#host, credential, client).catch((error: unknown) => {
@@ -64,7 +64,7 @@ export class CallLogins {
     if (admitted.login === undefined) return undefined;
     const login = { ...admitted.login, expiresMs: undefined };
     if (token === undefined) this.#byCertificate.set(client, login);
-    else this.#byToken.set(token, { login, usedAtMs: this.#host.gateway.parts.gate.wallMs });
+    else this.#byToken.set(token, { login, usedAtMs: this.#host.gateway.parts.authorizer.wallMs });
     if (this.#byToken.size > tokensMax) this.#byToken.delete(this.#byToken.keys().next().value!);
     return login;
   }
@@ -74,7 +74,7 @@ export class CallLogins {
 export function logIn(
   { gateway, settings }: EtcdHost,
   credential: Credential,
-  { remote, certificate }: Client,
+  { remote, certificate }: ClientIdentity,
 ): Promise<Admitted> {
   const origin = { remote, certificateName: certificate?.name, tokenLifeMs: settings.tokenTtlMs };
   return new Promise((resolve, reject) =>

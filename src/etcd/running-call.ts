@@ -7,10 +7,10 @@ import { Queue } from "../lib/queue.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import { ServiceError } from "../service/service-error.ts";
-import { type Call, isLongLived, type Method, type Receiver } from "./call.ts";
+import { type GrpcCall, type GrpcMethod, isLongLived, type StreamReceiver } from "./call.ts";
 import { code, type EtcdError, errors, etcdErrorOf, isTransient, ownError } from "./errors.ts";
 import type { EtcdHost } from "./etcd-host.ts";
-import type { Client } from "./logins.ts";
+import type { ClientIdentity } from "./logins.ts";
 import type { Metadata } from "./metadata.ts";
 import type { OutputBudget } from "./output-budget.ts";
 import { encode } from "./wire/encode.ts";
@@ -18,7 +18,7 @@ import type { Draft, Message, MessageName } from "./wire/messages.ts";
 
 /** Carries one call: a stream of HTTP/2, or a request to the JSON gateway. */
 export interface Transport {
-  readonly client: Client;
+  readonly client: ClientIdentity;
   /** The connection. Single answers wait while it is backlogged. */
   readonly source: Source;
   readonly metadata: Metadata;
@@ -36,7 +36,7 @@ export interface CallOwner {
   readonly host: EtcdHost;
   readonly budget: OutputBudget;
   readonly ids: { readonly clusterId: bigint; readonly memberId: bigint };
-  loginOf(method: Method, call: RunningCall): Login | undefined | Promise<Login | undefined>;
+  loginOf(method: GrpcMethod, call: RunningCall): Login | undefined | Promise<Login | undefined>;
   isLeaderless(timeouts: number): boolean;
   /** Logs an unexpected error, and returns what the client is told. */
   bug(error: unknown): EtcdError;
@@ -54,7 +54,7 @@ interface Request {
 }
 
 /** Runs one call of a method: finds its user, hands it the requests in order, and ends it once. */
-export class RunningCall implements Call {
+export class RunningCall implements GrpcCall {
   readonly host: EtcdHost;
   readonly db: KeyValues;
   readonly source: Source;
@@ -64,17 +64,17 @@ export class RunningCall implements Call {
   requestBytes = 0;
   isGone = false;
   readonly #calls: CallOwner;
-  readonly method: Method;
+  readonly method: GrpcMethod;
   readonly #arrivedMs: number;
   #requests: Queue<Request> | undefined;
-  #receiver: Receiver<MessageName> | undefined;
+  #receiver: StreamReceiver<MessageName> | undefined;
   #isBusy = false;
   #hasAllRequests = false;
   #heldBytes = 0;
   #cleanups: Set<() => void | Promise<void>> | undefined;
   #wakeAtRoom: (() => void) | undefined;
 
-  constructor(calls: CallOwner, db: KeyValues, method: Method, transport: Transport) {
+  constructor(calls: CallOwner, db: KeyValues, method: GrpcMethod, transport: Transport) {
     this.#calls = calls;
     this.host = calls.host;
     this.db = db;
@@ -102,7 +102,7 @@ export class RunningCall implements Call {
     return this.#calls.budget;
   }
 
-  get client(): Client {
+  get client(): ClientIdentity {
     return this.transport.client;
   }
 

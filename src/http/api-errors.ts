@@ -47,7 +47,7 @@ export function httpErrorOf(error: unknown): HttpError {
  * Returns the status under which the metrics count a failed call. Returns undefined if the error does not count as a refusal
  * by the cluster.
  */
-export function refusalOf(error: unknown): Status | undefined {
+export function refusedStatusOf(error: unknown): Status | undefined {
   if (!(error instanceof KVError) || error.outcome === "done") return undefined;
   if (error.outcome === "unknown") return "CommitTimeout";
   // "Deadline" means that the call timed out before it found a leader that answers. Count that as ErrWrongLeader.

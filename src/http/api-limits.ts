@@ -29,13 +29,13 @@ export const bodyShareMax = 1 / 4;
 /** The maximum of the parameter `wait`, in ms. */
 export const lockWaitMsMax = 86_400_000;
 /** The interval, in ms, between progress events on a watch stream. They keep proxies from closing a quiet stream. */
-export const keepAliveEveryMs = 15_000;
+export const streamKeepAliveMs = 15_000;
 
 /** The default and the maximum of the query parameter `limit`, the number of rows in a list response. */
 export const listRowsDefault = 1_000;
 export const listRowsMax = 10_000;
 /** The server stops adding rows to a list response once their keys and values total this many bytes. */
-export const listBytesMax = 1024 * 1024;
+export const httpListBytesMax = 1024 * 1024;
 
 /**
  * The maximum number of in-process KVClients that execute HTTP requests. Each pair of login and remote host gets its own

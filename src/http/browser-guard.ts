@@ -1,13 +1,13 @@
 /** Stops a malicious web page from reaching a private kvraft server through its visitor's browser. */
 import { canonicalHost, placeOf, withoutFinalDot } from "../lib/address.ts";
 import { HttpError, quoted } from "../port/http-error.ts";
-import type { RequestHead } from "../port/request-head.ts";
+import type { HttpRequestHead } from "../port/request-head.ts";
 
 /**
  * Throws if a browser says that a page of another origin has made the request (cross-site request forgery). `names` are
  * those of the setting `http.hosts`.
  */
-export function checkOrigin(head: RequestHead, names: readonly string[]): void {
+export function checkOrigin(head: HttpRequestHead, names: readonly string[]): void {
   const site = head.headers.get("sec-fetch-site");
   // Browsers send Sec-Fetch-Site only to HTTPS and loopback addresses. Without that header, fall back to Origin, which
   // browsers send with every write.
@@ -19,7 +19,7 @@ export function checkOrigin(head: RequestHead, names: readonly string[]): void {
   throw new HttpError(403, "ForeignOrigin", `Cannot answer a request from a page of another site${advice}`);
 }
 
-function hasOwnOrigin({ method, headers }: RequestHead, names: readonly string[]): boolean {
+function hasOwnOrigin({ method, headers }: HttpRequestHead, names: readonly string[]): boolean {
   const origin = headers.get("origin")?.toLowerCase();
   if (origin === undefined) return true;
   const [, scheme, name, port] = /^(https?):\/\/(\[.*\]|[^:]+)(:\d+)?$/.exec(origin) ?? [];
@@ -37,7 +37,7 @@ function hasOwnOrigin({ method, headers }: RequestHead, names: readonly string[]
  * Throws unless the Host header is an IP address, `localhost` or one of `names`. This prevents DNS rebinding, in which
  * attackers point their own domain at this server, so that browsers treat their page and this API as the same origin.
  */
-export function checkHost({ headers }: RequestHead, names: readonly string[]): void {
+export function checkHost({ headers }: HttpRequestHead, names: readonly string[]): void {
   const host = withoutFinalDot((headers.get("host") ?? "localhost").replace(/:\d{0,5}$/, "").toLowerCase());
   if (
     /^(localhost|(\d{1,3}\.){3}\d{1,3}|\[[\da-f:.]+\])$/.test(host) ||

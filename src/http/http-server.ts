@@ -3,13 +3,13 @@ import type { Status } from "../kv/result-status.ts";
 import type { Exchange } from "../port/exchange.ts";
 import { HttpError } from "../port/http-error.ts";
 import { HttpListener } from "../port/http-listener.ts";
-import type { RequestHead } from "../port/request-head.ts";
+import type { HttpRequestHead } from "../port/request-head.ts";
 import type { HttpResponse } from "../port/response.ts";
 import { TurnBudget } from "../port/turn-budget.ts";
-import { type Given, parseParameters } from "./api/parameters.ts";
+import { type GivenParameters, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
-import { httpErrorOf, refusalOf } from "./api-errors.ts";
+import { httpErrorOf, refusedStatusOf } from "./api-errors.ts";
 import { jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
@@ -56,7 +56,7 @@ export class HttpServer {
     return this.#listener.close();
   }
 
-  #answer(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
+  #answer(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
     return this.#route(head, exchange).catch((thrown: unknown) => {
       const error = httpErrorOf(thrown);
       // If the request comes from the web console, a 401 response names the scheme Bearer. With Basic, the browser would
@@ -68,7 +68,7 @@ export class HttpServer {
     });
   }
 
-  async #route(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
+  async #route(head: HttpRequestHead, exchange: Exchange): Promise<HttpResponse> {
     const [host, turns, clients, guard] = [this.#host, this.#turns, this.#clients, this.#guard];
     // Some proxies ask "OPTIONS *" to see whether the server is there.
     if (head.path === "*") return { status: 200, headers: {}, body: "" };
@@ -109,7 +109,7 @@ export class HttpServer {
     } catch (error) {
       // That a key is missing may be out of date, too.
       if (error instanceof HttpError) Object.assign(error.headers, age);
-      refusal = refusalOf(error);
+      refusal = refusedStatusOf(error);
       // The credentials were not checked, because users were off on this member. The leader knows better.
       if (refusal === "ErrUnauthenticated" && login === undefined && hasCredentials(head, exchange))
         throw usersUnknown();
@@ -124,7 +124,7 @@ export class HttpServer {
     }
   }
 
-  #checkKey({ key }: Given): void {
+  #checkKey({ key }: GivenParameters): void {
     const { keyBytes } = this.#host.limits;
     if (key !== undefined && key.length > keyBytes)
       throw new HttpError(

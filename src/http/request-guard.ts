@@ -2,7 +2,7 @@ import type { Login } from "../kv/users/login.ts";
 import type { Credential } from "../kv/users/user-messages.ts";
 import type { Exchange } from "../port/exchange.ts";
 import { HttpError } from "../port/http-error.ts";
-import type { RequestHead } from "../port/request-head.ts";
+import type { HttpRequestHead } from "../port/request-head.ts";
 import { busy } from "./api-errors.ts";
 import { bodyShareMax, callMsMax, connectionShares } from "./api-limits.ts";
 import { parseAuthorization, unauthenticated, usersUnknown } from "./authorization.ts";
@@ -13,13 +13,13 @@ import type { HttpHost, LoggedIn } from "./http-host.ts";
  * A kind of HTTP work, such as "event streams". `connectionShares` limits how much of each kind may run at once. The kind
  * "nothing" is for work that counts against no limit.
  */
-export type Counted = keyof typeof connectionShares | "nothing";
+export type ConnectionShare = keyof typeof connectionShares | "nothing";
 
 /** Decides whether an HTTP request may run, by checking its origin, its credentials and the concurrency limits. */
 export class RequestGuard {
   readonly #host: HttpHost;
   readonly #isOpenForWrites: boolean;
-  readonly #underWay = new Map<Counted, number>();
+  readonly #underWay = new Map<ConnectionShare, number>();
   /**
    * The total size of the bodies of pending requests. A body stays in memory until the cluster answers its request, even if
    * the client disconnects earlier.
@@ -38,7 +38,7 @@ export class RequestGuard {
   /**
    * Checks a request's origin and credentials, and returns its login or rejects with an HttpError. Roles are checked later.
    */
-  async admit(head: RequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
+  async admit(head: HttpRequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
     const { gateway, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head, settings.hosts);
@@ -66,7 +66,7 @@ export class RequestGuard {
   }
 
   /** Checks the credentials of a request. Returns undefined if it has none. Rejects with an HttpError. */
-  async identify(headers: RequestHead["headers"], exchange: Exchange): Promise<LoggedIn | undefined> {
+  async identify(headers: HttpRequestHead["headers"], exchange: Exchange): Promise<LoggedIn | undefined> {
     const header = headers.get("authorization");
     if (header !== undefined) return this.logIn(parseAuthorization(header), exchange);
     return exchange.socket.certificate && this.logIn({ type: "certificate" }, exchange);
@@ -101,7 +101,7 @@ export class RequestGuard {
    * - Too many requests of this `kind` are running.
    * - The request has a body, and the bodies of the running requests already take too much memory.
    */
-  reserve(kind: Counted, bodyBytes = 0): () => void {
+  reserve(kind: ConnectionShare, bodyBytes = 0): () => void {
     const count = this.#underWay.get(kind) ?? 0;
     if (
       kind !== "nothing" &&
@@ -119,6 +119,6 @@ export class RequestGuard {
   }
 }
 
-export function hasCredentials({ headers }: RequestHead, { socket }: Exchange): boolean {
+export function hasCredentials({ headers }: HttpRequestHead, { socket }: Exchange): boolean {
   return headers.has("authorization") || socket.certificate !== undefined;
 }

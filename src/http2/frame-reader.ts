@@ -3,10 +3,10 @@ import {
   ConnectionError,
   errorCode,
   frameFlag,
-  frameHeaderBytes,
+  framePayloadBytesMax,
   frameType,
+  http2HeaderBytes,
   int31Max,
-  payloadBytesMax,
   protocolError,
   readBigEndian,
 } from "./frames.ts";
@@ -39,11 +39,11 @@ export class FrameReader {
     if (at === input.length) return false;
     const isWhole =
       this.#partial === undefined &&
-      input.length - at >= frameHeaderBytes &&
+      input.length - at >= http2HeaderBytes &&
       input.length - at >= sizeAt(input, at);
     if (!isWhole) return this.#collect(input);
     this.#show(input, at);
-    this.offset += frameHeaderBytes + this.length;
+    this.offset += http2HeaderBytes + this.length;
     return true;
   }
 
@@ -58,7 +58,7 @@ export class FrameReader {
 
   #collect(input: Bytes): boolean {
     for (;;) {
-      this.#partial ??= new Uint8Array(frameHeaderBytes);
+      this.#partial ??= new Uint8Array(http2HeaderBytes);
       const partial = this.#partial;
       const piece = input.subarray(this.offset, this.offset + partial.length - this.#partialBytes);
       partial.set(piece, this.#partialBytes);
@@ -81,7 +81,7 @@ export class FrameReader {
     this.flags = bytes[at + 4]!;
     this.streamId = readBigEndian(bytes, at + 5) & int31Max;
     this.bytes = bytes;
-    this.start = at + frameHeaderBytes;
+    this.start = at + http2HeaderBytes;
     this.end = this.start + this.length;
     if (!this.#hasRightStream)
       throw protocolError(`a frame of type ${this.type} names stream ${this.streamId}`);
@@ -123,9 +123,9 @@ export class FrameReader {
 
 function sizeAt(bytes: Bytes, at: number): number {
   const length = readBigEndian(bytes, at) >>> 8;
-  if (length <= payloadBytesMax) return frameHeaderBytes + length;
+  if (length <= framePayloadBytesMax) return http2HeaderBytes + length;
   throw new ConnectionError(
     errorCode.frameSize,
-    `a frame has ${length} bytes, at most ${payloadBytesMax} are allowed`,
+    `a frame has ${length} bytes, at most ${framePayloadBytesMax} are allowed`,
   );
 }

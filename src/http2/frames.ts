@@ -38,9 +38,9 @@ export const errorCode = {
   enhanceYourCalm: 11,
 } as const;
 
-export const frameHeaderBytes = 9;
+export const http2HeaderBytes = 9;
 /** The size that every peer accepts. Larger frames would only make streams wait longer for each other. */
-export const payloadBytesMax = 16_384;
+export const framePayloadBytesMax = 16_384;
 export const defaultWindowBytes = 65_535;
 /** The largest window, and the largest id of a stream. */
 export const int31Max = 0x7fff_ffff;

@@ -6,9 +6,9 @@ import {
   defaultWindowBytes,
   errorCode,
   frameFlag,
+  framePayloadBytesMax,
   frameType,
   int31Max,
-  payloadBytesMax,
   writeFrameHeader,
   writeShortFrame,
 } from "./frames.ts";
@@ -113,8 +113,9 @@ export class Multiplexer {
   writeHeaders(output: ByteWriter, id: number, given: Bytes, flags: number): void {
     const block = this.owesTableSize ? Uint8Array.of(emptyTableUpdate, ...given) : given;
     this.owesTableSize = false;
-    for (let at = 0; at === 0 || at < block.length; at += payloadBytesMax) {
-      const piece = block.length <= payloadBytesMax ? block : block.subarray(at, at + payloadBytesMax);
+    for (let at = 0; at === 0 || at < block.length; at += framePayloadBytesMax) {
+      const piece =
+        block.length <= framePayloadBytesMax ? block : block.subarray(at, at + framePayloadBytesMax);
       const end = at + piece.length === block.length ? frameFlag.endHeaders : 0;
       if (at === 0) writeFrameHeader(output, frameType.headers, flags | end, id, piece.length);
       else writeFrameHeader(output, frameType.continuation, end, id, piece.length);
@@ -146,7 +147,7 @@ export class Multiplexer {
   #takeControl(output: ByteWriter): void {
     if (this.#control.length === 0) return;
     output.raw(this.#control.view());
-    if (this.#control.capacity > payloadBytesMax) this.#control = new ByteWriter();
+    if (this.#control.capacity > framePayloadBytesMax) this.#control = new ByteWriter();
     this.#control.clear();
   }
 }

@@ -7,9 +7,9 @@ import {
   defaultWindowBytes,
   errorCode,
   frameFlag,
+  framePayloadBytesMax,
   frameType,
   int31Max,
-  payloadBytesMax,
   protocolError,
   readBigEndian,
   settingId,
@@ -273,7 +273,7 @@ export class Http2Session {
     let window = multiplexer.initialWindow;
     for (let at = frame.start; at < frame.end; at += 6) {
       const [id, value] = [readBigEndian(frame.bytes, at) >>> 16, readBigEndian(frame.bytes, at + 2)];
-      const isWrongSize = id === settingId.maxFrameSize && (value < payloadBytesMax || value >= 2 ** 24);
+      const isWrongSize = id === settingId.maxFrameSize && (value < framePayloadBytesMax || value >= 2 ** 24);
       if (isWrongSize || (id === settingId.enablePush && value > 1))
         throw protocolError(`the setting ${id} is ${value}`);
       if (id === settingId.headerTableSize) multiplexer.owesTableSize = true;

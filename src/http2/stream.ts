@@ -1,7 +1,7 @@
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Linked } from "../lib/linked-list.ts";
-import { errorCode, frameFlag, frameType, payloadBytesMax, writeFrameHeader } from "./frames.ts";
+import { errorCode, frameFlag, framePayloadBytesMax, frameType, writeFrameHeader } from "./frames.ts";
 
 export const streamWindowBytes = 1024 * 1024;
 
@@ -122,7 +122,7 @@ export class Http2Stream implements Linked<Http2Stream> {
     const multiplexer = this.#multiplexer;
     if (this.#headers !== undefined) multiplexer.writeHeaders(output, this.id, this.#headers, 0);
     this.#headers = undefined;
-    const length = Math.min(this.unsentBytes, this.sendWindow, multiplexer.sendWindow, payloadBytesMax);
+    const length = Math.min(this.unsentBytes, this.sendWindow, multiplexer.sendWindow, framePayloadBytesMax);
     if (length > 0) this.#writeData(output, length);
     if (!this.#isEnded || this.unsentBytes > 0 || this.isClosed) return false;
     if (this.#trailers === undefined)

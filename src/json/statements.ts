@@ -6,14 +6,14 @@ import { parseDuration } from "../config/units.ts";
 import { type KeyRange, rangeWithin } from "../kv/key-range.ts";
 import { noLease } from "../kv/lease/lease-rows.ts";
 import { ttlMsMax, ttlMsMin } from "../kv/state-limits.ts";
-import { type Comparison, relationBySign } from "../kv/transaction/comparison.ts";
-import type { Operation } from "../kv/transaction/transaction.ts";
+import { relationBySign, type TxnComparison } from "../kv/transaction/comparison.ts";
+import type { TxnOperation } from "../kv/transaction/transaction.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { closed, FieldError, givenBytes, named, oneOf, truth } from "./schema.ts";
 
 /** Reads the fields of a statement that JSON has no type for. */
-export interface Given {
+export interface GivenFields {
   /** The statement, for messages: "put", "if value". */
   readonly subject: string;
   /** Decodes the field `name` from the form in which it is given. */
@@ -22,18 +22,18 @@ export interface Given {
   digits(name: string): string | undefined;
 }
 
-export interface Statement<Result> {
+export interface JsonStatement<Result> {
   readonly type: string;
   readonly schema: TObject;
   /** Takes fields that fit the schema. Throws a KvraftError if they do not fit each other. */
-  read(fields: unknown, given: Given): Result;
+  read(fields: unknown, given: GivenFields): Result;
 }
 
 function statement<Fields extends TProperties, Result>(
   type: string,
   fields: Fields,
-  read: (fields: Static<TObject<Fields>>, given: Given) => Result,
-): Statement<Result> {
+  read: (fields: Static<TObject<Fields>>, given: GivenFields) => Result,
+): JsonStatement<Result> {
   return { type, schema: closed<TProperties>({ type: oneOf(type), ...fields }), read };
 }
 
@@ -70,19 +70,23 @@ const key = givenBytes("key");
 const range = { ...givenBytes("prefix"), ...givenBytes("start"), ...givenBytes("end") };
 const keys = { ...key, ...range };
 
-function compared(sign: string, given: Given): Pick<Comparison, "relation" | "keys"> {
+function compared(sign: string, given: GivenFields): Pick<TxnComparison, "relation" | "keys"> {
   return { relation: relationBySign.get(sign)!, keys: keysOf(given) };
 }
 
-export const conditions: readonly Statement<Comparison>[] = [
-  statement("value", { ...keys, operator, ...givenBytes("operand") }, ({ operator }, given): Comparison => {
-    return { subject: "value", ...compared(operator, given), operand: needed(given, "operand") };
-  }),
+export const jsonConditions: readonly JsonStatement<TxnComparison>[] = [
+  statement(
+    "value",
+    { ...keys, operator, ...givenBytes("operand") },
+    ({ operator }, given): TxnComparison => {
+      return { subject: "value", ...compared(operator, given), operand: needed(given, "operand") };
+    },
+  ),
   ...(["created", "modified", "count"] as const).map((subject) =>
     statement(
       subject,
       { ...keys, operator, operand: whole(0) },
-      ({ operator, operand }, given): Comparison => {
+      ({ operator, operand }, given): TxnComparison => {
         return { subject, ...compared(operator, given), operand };
       },
     ),
@@ -90,7 +94,7 @@ export const conditions: readonly Statement<Comparison>[] = [
   statement(
     "lease",
     { ...keys, operator, operand: leaseOr("0") },
-    ({ operator, operand }, given): Comparison => {
+    ({ operator, operand }, given): TxnComparison => {
       return {
         subject: "lease",
         ...compared(operator, given),
@@ -101,21 +105,21 @@ export const conditions: readonly Statement<Comparison>[] = [
   statement(
     "exists",
     keys,
-    (_, given): Comparison => ({ subject: "created", ...compared(">", given), operand: 0 }),
+    (_, given): TxnComparison => ({ subject: "created", ...compared(">", given), operand: 0 }),
   ),
   statement(
     "missing",
     keys,
-    (_, given): Comparison => ({ subject: "created", ...compared("=", given), operand: 0 }),
+    (_, given): TxnComparison => ({ subject: "created", ...compared("=", given), operand: 0 }),
   ),
 ];
 
-export const operations: readonly Statement<Operation>[] = [
-  statement("get", key, (_, given): Operation => ({ type: "get", key: needed(given, "key") })),
+export const jsonOperations: readonly JsonStatement<TxnOperation>[] = [
+  statement("get", key, (_, given): TxnOperation => ({ type: "get", key: needed(given, "key") })),
   statement(
     "list",
     { ...range, keys: Optional(truth), count: Optional(truth), limit: Optional(whole(1)) },
-    ({ keys, count, limit = 0 }, given): Operation => {
+    ({ keys, count, limit = 0 }, given): TxnOperation => {
       const reads = count ? "count" : keys ? "keys" : "records";
       return { type: "range", range: rangeOf(given) ?? rangeWithin(), reads, limit };
     },
@@ -123,7 +127,7 @@ export const operations: readonly Statement<Operation>[] = [
   statement(
     "put",
     { ...key, ...givenBytes("value"), ttl: Optional(durationOrKeep), lease: Optional(leaseOr("keep")) },
-    ({ ttl, lease }, given): Operation => ({
+    ({ ttl, lease }, given): TxnOperation => ({
       type: "put",
       key: needed(given, "key"),
       value: needed(given, "value"),
@@ -140,7 +144,7 @@ export const operations: readonly Statement<Operation>[] = [
   statement(
     "delete",
     { ...key, ...givenBytes("prefix"), all: Optional(truth) },
-    ({ all }, given): Operation => {
+    ({ all }, given): TxnOperation => {
       const keys = all ? allKeys(given) : keysOf(given);
       if (keys instanceof Uint8Array) return { type: "delete", key: keys, returnsPrevious: false };
       // An empty prefix often comes from a variable that was not set.
@@ -151,7 +155,7 @@ export const operations: readonly Statement<Operation>[] = [
       return { type: "delete-range", range: keys, returnsPrevious: false };
     },
   ),
-  statement("increment", { ...key, by: Optional(summand) }, (_, given): Operation => {
+  statement("increment", { ...key, by: Optional(summand) }, (_, given): TxnOperation => {
     const by = BigInt(given.digits("by") ?? 1);
     if (BigInt.asIntN(64, by) !== by) throw new FieldError("by", `"by" must be ${summand.description}`);
     return { type: "add", key: needed(given, "key"), by };
@@ -167,14 +171,14 @@ export const innerTransaction = closed({ type: oneOf("txn"), ...branches });
 /** The schemas of a transaction, by their names in the OpenAPI document. */
 export const transactionSchemas = {
   Transaction: outerTransaction,
-  ...unionOf("Condition", conditions),
-  ...unionOf("Operation", [...operations, { type: "txn", schema: innerTransaction }]),
+  ...unionOf("Condition", jsonConditions),
+  ...unionOf("Operation", [...jsonOperations, { type: "txn", schema: innerTransaction }]),
 };
 
 /** Generators of clients need a name for each member of a union, such as `PutOperation`. */
 function unionOf<Name extends string>(
   name: Name,
-  members: readonly Pick<Statement<unknown>, "type" | "schema">[],
+  members: readonly Pick<JsonStatement<unknown>, "type" | "schema">[],
 ): Record<Name, TSchema> {
   const nameOf = (type: string) => `${type[0]!.toUpperCase()}${type.slice(1)}${name}`;
   const mapping = Object.fromEntries(members.map(({ type }) => [type, named(nameOf(type))["$ref"]]));
@@ -185,25 +189,25 @@ function unionOf<Name extends string>(
   ]);
 }
 
-function needed(given: Given, name: string): Bytes {
+function needed(given: GivenFields, name: string): Bytes {
   const bytes = given.bytes(name);
   if (bytes === undefined) throw mistake(`${given.subject} needs the field "${name}"`);
   return bytes;
 }
 
-function keysOf(given: Given): Bytes | KeyRange {
+function keysOf(given: GivenFields): Bytes | KeyRange {
   const [key, range] = [given.bytes("key"), rangeOf(given)];
   if (key !== undefined && range !== undefined)
     throw mistake(`${given.subject} found a key and a range; give only one of them`);
   return key ?? range ?? needed(given, "key");
 }
 
-function allKeys(given: Given): KeyRange {
+function allKeys(given: GivenFields): KeyRange {
   if (given.bytes("key") === undefined && given.bytes("prefix") === undefined) return rangeWithin();
   throw mistake('delete found "all" and a key or a prefix; give only one of them');
 }
 
-function rangeOf(given: Given): KeyRange | undefined {
+function rangeOf(given: GivenFields): KeyRange | undefined {
   const [prefix, start, end] = [given.bytes("prefix"), given.bytes("start"), given.bytes("end")];
   if (end?.length === 0) throw mistake('"end" is empty; leave it out to read up to the last key');
   if (start !== undefined && end !== undefined && compareBytes(start, end) > 0)

@@ -1,4 +1,4 @@
-import type { Operation, Transaction } from "../kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
 import type { OperationResult, TransactionResult } from "../kv/transaction/transaction-result.ts";
 import { unreachable } from "../lib/assert.ts";
 import { type Encoding, toUtf8 } from "../lib/bytes.ts";
@@ -33,7 +33,7 @@ function resultFields(
 
 function fieldsOf(
   encoding: Encoding,
-  operation: Operation,
+  operation: TxnOperation,
   result: OperationResult,
 ): Record<string, unknown> | null {
   switch (operation.type) {

@@ -10,7 +10,7 @@
 import type { TObject, TSchema } from "@sinclair/typebox";
 import { measureJson } from "../client/request-size.ts";
 import { transactionDepthMax } from "../kv/state-limits.ts";
-import type { Operation, Transaction } from "../kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { abridged } from "../lib/text.ts";
@@ -18,12 +18,12 @@ import { decodeField, formOf, formsOf } from "./byte-fields.ts";
 import { isJsonObject, type JsonDocument, JsonNumber, type Path, readDocument } from "./document.ts";
 import { check, FieldError } from "./schema.ts";
 import {
-  conditions,
   innerTransaction,
   isId,
-  operations,
+  type JsonStatement,
+  jsonConditions,
+  jsonOperations,
   outerTransaction,
-  type Statement,
 } from "./statements.ts";
 import { TransactionSource, tooDeep } from "./transaction-source.ts";
 
@@ -65,13 +65,13 @@ class TransactionReader {
   #transaction(fields: Fields, depth: number): Transaction {
     if (depth > transactionDepthMax) throw new KvraftError("USAGE", tooDeep);
     check<TObject>(depth === 1 ? outerTransaction : innerTransaction, fields, "txn");
-    const operation = (item: Fields): Operation =>
+    const operation = (item: Fields): TxnOperation =>
       item["type"] === "txn"
         ? { type: "transaction", transaction: this.#transaction(item, depth + 1) }
-        : this.#statement(item, operations, "", ["txn"]);
+        : this.#statement(item, jsonOperations, "", ["txn"]);
     return {
       continuesAfterFailure: false,
-      comparisons: this.#each(fields, "if", (item) => this.#statement(item, conditions, "if ", [])),
+      comparisons: this.#each(fields, "if", (item) => this.#statement(item, jsonConditions, "if ", [])),
       ifTrue: this.#each(fields, "then", operation),
       ifFalse: this.#each(fields, "else", operation),
     };
@@ -88,7 +88,7 @@ class TransactionReader {
 
   #statement<Result>(
     written: Fields,
-    table: readonly Statement<Result>[],
+    table: readonly JsonStatement<Result>[],
     lead: string,
     otherTypes: string[],
   ): Result {

@@ -6,7 +6,7 @@
  * none are known.
  */
 
-import type { Command } from "./command.ts";
+import type { LogCommand } from "./command.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import { branchesLevel } from "./feature-level.ts";
 import type { Result } from "./result.ts";
@@ -14,7 +14,7 @@ import { statusNumber } from "./result-status.ts";
 
 export const noBranches = 0;
 
-export function branchesOf(command: Command, { status, payload }: Result, level: FeatureLevel): number {
+export function branchesOf(command: LogCommand, { status, payload }: Result, level: FeatureLevel): number {
   if (command.type !== "transaction" || status !== "OK" || level < branchesLevel) return noBranches;
   let branches = 1;
   for (let [{ transaction }, at] = [command, 0]; ; at += 2) {

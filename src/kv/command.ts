@@ -48,7 +48,7 @@ import {
   type UserChange,
 } from "./users/user-change.ts";
 
-export type Command =
+export type LogCommand =
   | PutCommand
   | DeleteCommand
   | ClockCommand
@@ -67,7 +67,7 @@ export type Command =
  * operations, so that the type byte alone shows which level a server needs to apply the command. An older server does not
  * know the type, and reports that it must be upgraded.
  */
-type EncodedType = Command["type"] | "timed-transaction" | "wide-transaction" | "wide-users" | "root-role";
+type EncodedType = LogCommand["type"] | "timed-transaction" | "wide-transaction" | "wide-users" | "root-role";
 
 /**
  * The number of each type in an encoded command. Logs contain these numbers: a number never changes, and is never used for
@@ -120,7 +120,7 @@ const typeLevels: Record<EncodedType, number> = {
 const levelsByNumber = levelsInOrder();
 
 /** Returns the feature level that a cluster must have reached before its log may contain this command. */
-export function levelOf(command: Command): FeatureLevel {
+export function levelOf(command: LogCommand): FeatureLevel {
   return typeLevels[encodedTypeOf(command)];
 }
 
@@ -135,7 +135,7 @@ export function levelOfType(bytes: Bytes): FeatureLevel {
   return levelsByNumber[bytes[typeOffset]!]!;
 }
 
-export function encodeCommand(writer: ByteWriter, command: Command): void {
+export function encodeCommand(writer: ByteWriter, command: LogCommand): void {
   encodeHead(writer, typeNumbers[encodedTypeOf(command)], command);
   switch (command.type) {
     case "put":
@@ -258,7 +258,7 @@ export function transactionCommand(transaction: Transaction): Bytes {
 /**
  * Decodes a command. Keys and values may be views of `bytes`. Throws DecodeError when the bytes are not exactly one command.
  */
-export function decodeCommand(bytes: Bytes): Command {
+export function decodeCommand(bytes: Bytes): LogCommand {
   const reader = new ByteReader(bytes);
   const command = decodeBody(decodeType(reader), reader);
   reader.end();
@@ -277,7 +277,7 @@ export function checkCommand(bytes: Bytes): void {
   reader.end();
 }
 
-function decodeBody(type: EncodedType, reader: ByteReader): Command {
+function decodeBody(type: EncodedType, reader: ByteReader): LogCommand {
   switch (type) {
     case "put":
       return new PutCommand(reader);
@@ -361,7 +361,7 @@ function typeOfUserChange(change: UserChange): EncodedType {
   )!;
 }
 
-function encodedTypeOf(command: Command): EncodedType {
+function encodedTypeOf(command: LogCommand): EncodedType {
   if (command.type === "users") return typeOfUserChange(command.change);
   if (command.type !== "transaction") return command.type;
   const level = levelOfTransaction(command.transaction);

@@ -23,7 +23,7 @@ export class DiskWaits {
   /** Returns whether `read` has run to its end. If not, the caller pauses and tries again, so `read` must be repeatable. */
   attempt<Given>(read: (given: Given) => unknown, given: Given): boolean {
     const mustBlock = this.resume === undefined || this.#inRow >= coldReadsMax;
-    const cold = mustBlock ? read(given) : this.#store.atOnce(read, given);
+    const cold = mustBlock ? read(given) : this.#store.withoutBlocking(read, given);
     if (!(cold instanceof ColdRead)) {
       this.#inRow = 0;
       return true;

@@ -9,12 +9,12 @@
  * "a" was put once, at revision 2, and expires at time 300. Its record is 01 61 00 02 AC 02 02 02 01.
  */
 
-import { type KeyRecord, type Lifetime, withLifetime } from "../leveldb/record.ts";
+import { type Lifetime, type StoreRecord, withLifetime } from "../leveldb/record.ts";
 import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { checkTime } from "./command-head.ts";
 
-export { type KeyRecord, type Lifetime, withLifetime };
+export { type Lifetime, type StoreRecord as KeyRecord, withLifetime };
 
 const lifetimeMark = 0;
 const leaseFlag = 1;
@@ -23,7 +23,7 @@ const expiresFlag = 2;
 /** The lifetime of a key that stays until a client deletes it. */
 export const endless: Lifetime = { lease: undefined, expires: undefined };
 
-export function encodeKeyRecord(writer: ByteWriter, record: KeyRecord): void {
+export function encodeKeyRecord(writer: ByteWriter, record: StoreRecord): void {
   writer.bytes(record.value);
   encodeLife(writer, record);
 }
@@ -32,7 +32,7 @@ export function encodeKeyRecord(writer: ByteWriter, record: KeyRecord): void {
  * Encodes a key's metadata: lease, expiry time, revisions and version count. In an encoded record, these fields come after
  * the value.
  */
-export function encodeLife(writer: ByteWriter, record: Omit<KeyRecord, "value">): void {
+export function encodeLife(writer: ByteWriter, record: Omit<StoreRecord, "value">): void {
   const { lease, expires } = record;
   if (lease !== undefined || expires !== undefined) {
     writer.u8(lifetimeMark);
@@ -46,7 +46,7 @@ export function encodeLife(writer: ByteWriter, record: Omit<KeyRecord, "value">)
 }
 
 /** Decodes a record. The value is a part of the encoded bytes, not a copy. Throws DecodeError. */
-export function decodeKeyRecord(reader: ByteReader): KeyRecord {
+export function decodeKeyRecord(reader: ByteReader): StoreRecord {
   const value = reader.bytes();
   const lifetime = decodeLifetime(reader);
   return withLifetime(

@@ -1,4 +1,4 @@
-import type { Snapshot } from "../leveldb/options.ts";
+import type { StoreSnapshot } from "../leveldb/options.ts";
 import type { Store } from "../leveldb/store.ts";
 import { compareBytes, copyBetween, emptyBytes, successorOf } from "../lib/bytes.ts";
 import { userKey, userKeysEnd } from "./keys.ts";
@@ -37,7 +37,7 @@ export class QueryCursor {
   /** Collects the keys of a query that is not in key order. */
   readonly selector: Selector | undefined;
   readonly #store: QueryStore;
-  readonly #snapshot: Snapshot;
+  readonly #snapshot: StoreSnapshot;
   readonly #query: Query;
   readonly #revision: number;
   /** The part of the range that is left, in keys of the store. */

@@ -69,12 +69,12 @@ interface Session {
   isStored: boolean;
   hasEnded: boolean;
   /** The session's nodes in the linked lists `#byActivity` and `#byChange` of `SessionTable`. */
-  readonly byActivity: Place;
-  readonly byChange: Place;
+  readonly byActivity: SessionLink;
+  readonly byChange: SessionLink;
 }
 
 /** A linked-list node that points to a session. */
-interface Place extends Linked<Place> {
+interface SessionLink extends Linked<SessionLink> {
   readonly session: Session;
 }
 
@@ -105,13 +105,13 @@ const outOfOrder: SessionVerdict = { kind: "refuse", status: "ErrOutOfOrder" };
 export class SessionTable {
   readonly #sessions = new Map<string, Session>();
   /** All sessions, the least recently used first. */
-  readonly #byActivity = new LinkedList<Place>();
+  readonly #byActivity = new LinkedList<SessionLink>();
   /**
    * The sessions that must still be saved to the store, or deleted from it. The order matters when a new session has the
    * same name as an ended one, because both then use the same store key. The old session must be deleted before the new one
    * is saved.
    */
-  readonly #byChange = new LinkedList<Place>();
+  readonly #byChange = new LinkedList<SessionLink>();
   /**
    * A session can be opened only if its creation time (`bornMs`) is later than this time. When the table evicts a session,
    * it raises this time to at least that session's creation time. This prevents a late retry from reopening the evicted
@@ -322,7 +322,7 @@ function newSession(stored: Stored): Session {
   return Object.assign(session, places);
 }
 
-function newPlace(session: Session): Place {
+function newPlace(session: Session): SessionLink {
   return { session, previous: undefined, next: undefined, isListed: false };
 }
 

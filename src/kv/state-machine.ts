@@ -6,7 +6,7 @@ import type { ColdRead } from "../lib/cold-read.ts";
 import { KvraftError, messageOf, replaceNodeAdvice } from "../lib/error.ts";
 import { type BootRow, decodeBoots } from "./admitted-boots.ts";
 import { branchesOf } from "./branches.ts";
-import { type Command, decodeCommand } from "./command.ts";
+import { decodeCommand, type LogCommand } from "./command.ts";
 import type { SessionStamp } from "./command-head.ts";
 import { AfterOverdue } from "./commands/after-overdue.ts";
 import { executeBoots } from "./commands/boots.ts";
@@ -54,16 +54,16 @@ import { SessionTable, type SessionVerdict } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { AtSequence, StateStore } from "./state-store.ts";
 import { isStillPermitted, principalsLosingRights, resultForRetry } from "./users/apply-check.ts";
-import type { Users } from "./users/user-table.ts";
+import type { ReadonlyUserTable } from "./users/user-table.ts";
 
 /** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
-type LongCommand = Extract<Command, { readonly type: "transaction" | "renew" | "expire" }>;
+type LongCommand = Extract<LogCommand, { readonly type: "transaction" | "renew" | "expire" }>;
 
 /** A command that is being applied in steps, possibly over several turns of the event loop. */
 interface Running {
   readonly index: number;
   readonly data: Bytes;
-  readonly command: Command;
+  readonly command: LogCommand;
   readonly execution: Execution;
 }
 
@@ -301,7 +301,7 @@ export class StateMachine {
     return this.#state.leases;
   }
 
-  get users(): Users {
+  get users(): ReadonlyUserTable {
     return this.#state.users;
   }
 
@@ -421,9 +421,9 @@ export class StateMachine {
     return this.#state.waits;
   }
 
-  /** Runs `read`, which reads this state, without waiting for the disk. See `Store.atOnce`. */
-  atOnce<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead {
-    return this.#state.store.atOnce(read, given);
+  /** Runs `read`, which reads this state, without waiting for the disk. See `Store.withoutBlocking`. */
+  withoutBlocking<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead {
+    return this.#state.store.withoutBlocking(read, given);
   }
 
   /** Applies a configuration entry (the member list) by writing it to the store, so that snapshots include the list. */
@@ -597,7 +597,7 @@ export class StateMachine {
    * still recorded in the client's session. Otherwise the session's sequence numbers would have a gap, and the client's
    * later commands would be refused as out of order.
    */
-  #deny(index: number, data: Bytes, { type, session, principal }: Command, clockMs: number): Result {
+  #deny(index: number, data: Bytes, { type, session, principal }: LogCommand, clockMs: number): Result {
     const denial = plainResult("ErrPermissionLost", this.revision);
     this.#advance(index);
     this.#state.clockMs = clockMs;
@@ -611,7 +611,7 @@ export class StateMachine {
   }
 
   /** Whether this is a short command that reads the store. */
-  #reads({ type }: Command, clockMs: number): boolean {
+  #reads({ type }: LogCommand, clockMs: number): boolean {
     const { expiries, wallOffsetMs } = this.#state;
     return type === "put"
       ? expiries.firstMs <= clockMs + wallOffsetMs
@@ -619,7 +619,7 @@ export class StateMachine {
   }
 
   /** Brings into memory what the command will read. Returns false if it must pause and call this again. */
-  #readAhead(command: Command): boolean {
+  #readAhead(command: LogCommand): boolean {
     const { waits, expiries } = this.#state;
     if (command.type === "put" || command.type === "delete")
       return waits.attempt(this.#readHead, command.key);
@@ -712,7 +712,7 @@ function begin(state: State, command: LongCommand): Execution {
 }
 
 /** Runs a command that is short enough to be applied at once. */
-function execute(state: State, command: Exclude<Command, LongCommand>): Result {
+function execute(state: State, command: Exclude<LogCommand, LongCommand>): Result {
   switch (command.type) {
     case "put":
       return executePut(state, command);
@@ -748,7 +748,7 @@ function mix(hash: number, value: number): number {
   return Math.imul(hash ^ folded, 0x9e37_79b1) >>> 0;
 }
 
-function decodeOrStop(index: number, data: Bytes): Command {
+function decodeOrStop(index: number, data: Bytes): LogCommand {
   try {
     return decodeCommand(data);
   } catch (error) {

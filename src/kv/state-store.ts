@@ -1,24 +1,24 @@
-import type { Counted } from "../leveldb/read/census.ts";
 import type { Gap } from "../leveldb/read/gaps.ts";
-import type { KeyVersion } from "../leveldb/read/key-versions.ts";
+import type { Counted } from "../leveldb/read/key-counter.ts";
+import type { StoredVersion } from "../leveldb/read/key-versions.ts";
 import type { Span } from "../leveldb/read/span-list.ts";
-import type { KeyHead, KeyRecord, Lifetime, WholeHead } from "../leveldb/record.ts";
+import type { KeyHead, Lifetime, StoreRecord, WholeHead } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ColdRead } from "../lib/cold-read.ts";
 
 /** The methods of `Store` that the state machine uses. Its sequence numbers serve as the database's revisions. */
 export interface StateStore {
   get(key: Bytes, options?: AtSequence): Bytes | undefined;
-  getRecord(key: Bytes, options?: AtSequence): KeyRecord | undefined;
+  getRecord(key: Bytes, options?: AtSequence): StoreRecord | undefined;
   getHead(key: Bytes): KeyHead | undefined;
   getWholeHead(key: Bytes, options?: AtSequence): WholeHead | undefined;
   countSome(span: Span, options?: AtSequence): Counted;
-  atOnce<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead;
+  withoutBlocking<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead;
   keepHeads(): void;
   readonly gaps: readonly Gap[];
   addGap(gap: Gap): void;
   /** Returns the versions of a key that the store still has, newest first. */
-  versions(key: Bytes, options?: AtSequence): Iterable<KeyVersion>;
+  versions(key: Bytes, options?: AtSequence): Iterable<StoredVersion>;
   put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void;
   delete(key: Bytes, sequence: number): void;
   /** Allows the store to discard the history before `sequence`. Ignored if an earlier call passed a higher number. */
@@ -58,14 +58,14 @@ export interface StoreIterator {
   takeJumpedSince(): number;
   value(): Bytes;
   /** Returns the current key's value and metadata. The iterator must not be on a deleted key. */
-  record(): KeyRecord;
+  record(): StoreRecord;
   /** Returns the current row without copying it. It is valid until the iterator is used again or the store changes. */
   row(): StoredRow;
   close(): void;
 }
 
 /** A key with its record or tombstone. `bytes` contains the key and the value at the given offsets. */
-export interface StoredRow extends Omit<KeyRecord, "value"> {
+export interface StoredRow extends Omit<StoreRecord, "value"> {
   readonly bytes: Bytes;
   readonly keyStart: number;
   readonly keyEnd: number;

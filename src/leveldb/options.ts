@@ -98,9 +98,9 @@ export interface StoreOptions {
   readonly failed?: (error: KvraftError) => void;
 }
 
-export interface ReadOptions {
+export interface StoreReadOptions {
   /** Reads the state of this snapshot instead of the present state. */
-  readonly snapshot?: Snapshot;
+  readonly snapshot?: StoreSnapshot;
   /**
    * Reads the state right after the write with this sequence number. Throws COMPACTED when that state is no longer kept, and
    * INVALID_ARGUMENT when no such write exists yet.
@@ -115,7 +115,7 @@ export interface ReadOptions {
   readonly verifyChecksums?: boolean | undefined;
 }
 
-export interface IteratorOptions extends ReadOptions {
+export interface IteratorOptions extends StoreReadOptions {
   /**
    * Limits the iterator to this key range, which saves block reads. If `sequence` selects a past state, this option is
    * ignored: the iterator then covers the range for which the store keeps old versions (`Retention.versioned`).
@@ -136,10 +136,10 @@ export interface IteratorOptions extends ReadOptions {
 }
 
 /**
- * An immutable state of the store, made by `getSnapshot`. Pass it to a read in `ReadOptions`. Any number of snapshots
+ * An immutable state of the store, made by `getSnapshot`. Pass it to a read in `StoreReadOptions`. Any number of snapshots
  * may exist.
  */
-export class Snapshot {
+export class StoreSnapshot {
   /** The sequence number of the last write that the snapshot includes. */
   readonly sequence: number;
   /** The memory and the files that the snapshot reads. Only the store that made the snapshot uses this field. */
@@ -158,7 +158,7 @@ export class Snapshot {
 }
 
 /** Returns the `View` of `options.snapshot`, or undefined if no snapshot is given. */
-export function viewOf(options: ReadOptions | undefined): View | undefined {
+export function viewOf(options: StoreReadOptions | undefined): View | undefined {
   const view = options?.snapshot?.view;
   assert(view === undefined || !view.isReleased, "a snapshot is read before it is released");
   return view;

@@ -5,16 +5,16 @@
  * 6.
  */
 import { type Bytes, compareBytes, fromUtf8Strict, toHex } from "../lib/bytes.ts";
+import type { CompactorWork } from "./compaction/compactor-messages.ts";
 import type { Run } from "./run/run.ts";
 import type { RunFolder } from "./run/run-folder.ts";
-import type { UpkeepWork } from "./upkeep/upkeep-messages.ts";
 
 /** Number of levels in LevelDB. This store has no levels, but its properties report this many for compatibility. */
 const levels = 7;
 const mebibyte = 1024 * 1024;
 
 /** A range of keys: `start` is included, `limit` is not. */
-export interface Range {
+export interface StoreRange {
   readonly start: Bytes;
   readonly limit: Bytes;
 }
@@ -27,7 +27,7 @@ export interface StoreState {
   readonly cacheBytes: number;
   readonly pressure: number;
   readonly stalls: number;
-  readonly work: UpkeepWork;
+  readonly work: CompactorWork;
   readonly spaceRatio: number;
   readonly mergeDebtBytes: number;
 }
@@ -74,7 +74,7 @@ export function fileBytesOf({ runs }: StoreState): number {
 }
 
 /** Estimates the bytes on disk for a range of keys. Unflushed writes are not included. */
-export function approximateSize(runs: readonly Run[], range: Range): number {
+export function approximateSize(runs: readonly Run[], range: StoreRange): number {
   let bytes = 0;
   for (const run of runs)
     for (const { table } of run.parts) {

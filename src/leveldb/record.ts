@@ -27,7 +27,7 @@ export interface Lifetime {
 }
 
 /** The value of a key and its metadata. */
-export interface KeyRecord extends Lifetime {
+export interface StoreRecord extends Lifetime {
   readonly value: Bytes;
   /** The sequence number of the put that created the key: the first put, or the first one after a deletion. */
   readonly created: number;
@@ -44,13 +44,13 @@ export interface KeyHead extends Lifetime {
 }
 
 /** A record with only the length of its value. */
-export interface WholeHead extends KeyHead, Pick<KeyRecord, "created" | "count"> {}
+export interface WholeHead extends KeyHead, Pick<StoreRecord, "created" | "count"> {}
 
 /**
  * A decoded record: the value and metadata of one version of a key, as one memtable or run stores them. The version's
  * sequence number is stored beside the record, not in it.
  */
-export interface StoredRecord extends Omit<KeyRecord, "modified"> {
+export interface StoredRecord extends Omit<StoreRecord, "modified"> {
   readonly isTombstone: boolean;
   /**
    * Whether `created` and `count` are known to be exact. If false, an older memtable or run may hold earlier puts of the key
@@ -74,17 +74,17 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
  * the first put after a deletion. `count` is the number of versions since then. If `isComplete` is false, both may be
  * wrong: older memtables or runs may hold earlier puts of the key.
  */
-export interface Life {
+export interface Generation {
   readonly created: number;
   readonly count: number;
   readonly isComplete: boolean;
 }
 
 /**
- * A `Life` (a key's creation sequence number and version count) with writable fields. A scan reuses one such object to avoid
- * allocations.
+ * A `Generation` (a key's creation sequence number and version count) with writable fields. A scan reuses one such object
+ * to avoid allocations.
  */
-export type MutableLife = { -readonly [Field in keyof Life]: Life[Field] };
+export type MutableLife = { -readonly [Field in keyof Generation]: Generation[Field] };
 
 const recordFormat = 1;
 const tombstoneFlag = 1;
@@ -110,7 +110,7 @@ export function encodeRecord(record: StoredRecord): Bytes {
  * Returns the size of the header that `writePutHeader` writes, in bytes. The header is the part of a put's record
  * before the value.
  */
-export function putHeaderBytes(life: Life, lifetime?: Lifetime): number {
+export function putHeaderBytes(life: Generation, lifetime?: Lifetime): number {
   const bytes = headerBytes + varintBytes(life.created) + varintBytes(life.count);
   if (lifetime === undefined) return bytes;
   const { lease, expires } = lifetime;
@@ -120,7 +120,7 @@ export function putHeaderBytes(life: Life, lifetime?: Lifetime): number {
 /**
  * Writes the header of a put's record at `offset`. The caller completes the record by writing the value after the header.
  */
-export function writePutHeader(target: Bytes, offset: number, life: Life, lifetime?: Lifetime): void {
+export function writePutHeader(target: Bytes, offset: number, life: Generation, lifetime?: Lifetime): void {
   target[offset] = recordFormat;
   target[offset + 1] = life.isComplete ? completeFlag : 0;
   const next = writeVarint(target, offset + headerBytes, life.created);
@@ -290,7 +290,7 @@ export function copyWithLife(
   source: Bytes,
   start: number,
   end: number,
-  life: Life,
+  life: Generation,
   target: Bytes,
   at: number,
 ): number {
@@ -319,9 +319,9 @@ export function completeInPlace(bytes: Bytes, offset: number): void {
  * - Otherwise takes `created` from `older`, and adds up the counts.
  */
 export function foldLife(
-  newer: Life,
-  older: (Life & { sequence: number; isTombstone: boolean }) | undefined,
-): Life {
+  newer: Generation,
+  older: (Generation & { sequence: number; isTombstone: boolean }) | undefined,
+): Generation {
   if (newer.isComplete) return newer;
   if (older === undefined || older.isTombstone)
     return { created: newer.created, count: newer.count, isComplete: true };

@@ -32,11 +32,11 @@ export interface Retention {
 
 /** Whether the store keeps old versions of the key. */
 export function isVersioned({ versioned }: Retention, key: Bytes): boolean {
-  return versioned !== undefined && isInRange(versioned, key);
+  return versioned !== undefined && isKeyBetween(versioned, key);
 }
 
 /** Whether the range contains the key that is at [keyStart, keyEnd) of `bytes`. */
-export function isInRange(
+export function isKeyBetween(
   { start, end }: VersionedRange,
   bytes: Bytes,
   keyStart = 0,

@@ -3,7 +3,7 @@ import type { StoreOptions } from "./options.ts";
 import { type Compression, defaultLayout, type TableLayout } from "./run/table-layout.ts";
 
 /** The sizes and limits of a store: its validated options, with defaults filled in. */
-export interface Settings {
+export interface StoreSettings {
   readonly memtableBytesMax: number;
   readonly memtableBytesMin: number;
   readonly cacheBytesMax: number;
@@ -19,7 +19,7 @@ const tablesPerMemtable = 8;
 const compressions: readonly Compression[] = ["none", "prefixes", "zstd"];
 
 /** Returns the settings for these options. Throws INVALID_ARGUMENT if an option is out of range. */
-export function settingsOf(options: StoreOptions): Settings {
+export function settingsOf(options: StoreOptions): StoreSettings {
   const whole = (name: keyof StoreOptions, standard: number, least: number, most: number): number => {
     const value = options[name] ?? standard;
     if (typeof value === "number" && Number.isInteger(value) && value >= least && value <= most) return value;

@@ -23,33 +23,39 @@ import { KvraftError } from "../lib/error.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
 import { filesPerMemtable, pauseEveryBytes, pauseMsMax, pressureOf, sealedMax } from "./backpressure.ts";
 import { scrubTable } from "./check/scrub-table.ts";
-import { DurableScan, type ScanOptions } from "./install/durable-scan.ts";
+import { CompactorThread } from "./compaction/compactor-thread.ts";
+import { DurableScan, type DurableScanOptions } from "./install/durable-scan.ts";
 import type { Install, InstallHooks } from "./install/install.ts";
 import type { Applied } from "./manifest.ts";
 import { Memtable, MemtablePool } from "./memtable/memtable.ts";
-import { type IteratorOptions, type ReadOptions, Snapshot, type StoreOptions, viewOf } from "./options.ts";
-import { approximateSize, propertyOf, type Range, type StoreState } from "./properties.ts";
-import { Census, type Counted } from "./read/census.ts";
+import {
+  type IteratorOptions,
+  type StoreOptions,
+  type StoreReadOptions,
+  StoreSnapshot,
+  viewOf,
+} from "./options.ts";
+import { approximateSize, propertyOf, type StoreRange, type StoreState } from "./properties.ts";
 import { type Gap, Gaps } from "./read/gaps.ts";
+import { type Counted, KeyCounter } from "./read/key-counter.ts";
 import { headIn, type Layers, recordIn, valueIn, wholeHeadIn } from "./read/key-lookup.ts";
 import { KeyVersions } from "./read/key-versions.ts";
 import { MergingIterator } from "./read/merging-iterator.ts";
 import type { Span } from "./read/span-list.ts";
 import { View } from "./read/view.ts";
-import type { KeyHead, KeyRecord, Lifetime, WholeHead } from "./record.ts";
+import type { KeyHead, Lifetime, StoreRecord, WholeHead } from "./record.ts";
 import { checkReadable, isVersioned, type Retention } from "./retention.ts";
 import { BlockCache } from "./run/block-cache.ts";
 import { RunFolder, type StoreEnv } from "./run/run-folder.ts";
 import type { Table } from "./run/table.ts";
-import { type Settings, settingsOf } from "./settings.ts";
+import { type StoreSettings, settingsOf } from "./settings.ts";
 import { destroyFolder, openFolder } from "./store-folder.ts";
-import { UpkeepThread } from "./upkeep/upkeep-thread.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
 const survey = { showsDeletions: true, readsHeads: true };
 
 export class Store {
-  readonly #upkeep: UpkeepThread;
+  readonly #compactor: CompactorThread;
   readonly #cache: BlockCache;
   readonly #pool: MemtablePool;
   readonly #lock: DiskLock;
@@ -63,7 +69,7 @@ export class Store {
   readonly #readers = new Set<{ close(): void }>();
   readonly #cold: ColdReads;
   readonly #gaps = new Gaps(() => this.#iterator(survey, undefined));
-  readonly #census = new Census({
+  readonly #keyCounter = new KeyCounter({
     sequence: () => this.#sequence,
     open: (sequence) => this.#iterator({ ...survey, reusesMemory: true, sequence }, this.#gaps),
     has: (key) => this.#hasAtOnce(key),
@@ -107,7 +113,7 @@ export class Store {
     folder: string,
     lock: DiskLock,
     options: StoreOptions,
-    settings: Settings,
+    settings: StoreSettings,
   ) {
     const { memtableBytesMax, memtableBytesMin, cacheBytesMax, ...forWorker } = settings;
     this.#lock = lock;
@@ -124,17 +130,21 @@ export class Store {
     const cache = new BlockCache(cacheBytesMax);
     this.#cache = cache;
     const report = options.report ?? (() => {});
-    this.#upkeep = new UpkeepThread(env, (unneeded) => RunFolder.open(env, folder, cache, report, unneeded), {
-      folder,
-      report,
-      ...forWorker,
-      versioned,
-      dropped,
-      flushed: options.flushed,
-      failed: options.failed ?? (() => {}),
-    });
-    this.#upkeep.runs.onDamage = options.damaged;
-    this.#sequence = this.#upkeep.runs.manifest.sequence;
+    this.#compactor = new CompactorThread(
+      env,
+      (unneeded) => RunFolder.open(env, folder, cache, report, unneeded),
+      {
+        folder,
+        report,
+        ...forWorker,
+        versioned,
+        dropped,
+        flushed: options.flushed,
+        failed: options.failed ?? (() => {}),
+      },
+    );
+    this.#compactor.runs.onDamage = options.damaged;
+    this.#sequence = this.#compactor.runs.manifest.sequence;
     this.#memtable = this.#newMemtable();
   }
 
@@ -145,7 +155,7 @@ export class Store {
 
   /** The last log entry whose changes the store has synced to disk. The caller may discard its log up to this entry. */
   get applied(): Applied {
-    return this.#upkeep.runs.manifest.applied;
+    return this.#compactor.runs.manifest.applied;
   }
 
   /**
@@ -153,7 +163,7 @@ export class Store {
    * are 0 if no state was installed.
    */
   get logStart(): Applied {
-    return this.#upkeep.runs.manifest.logStart;
+    return this.#compactor.runs.manifest.logStart;
   }
 
   /**
@@ -162,29 +172,29 @@ export class Store {
    */
   get historyFloor(): number {
     if (this.#retention.versioned === undefined) return this.#sequence;
-    return Math.max(this.#upkeep.runs.manifest.historyFloor, this.#raisedFloor);
+    return Math.max(this.#compactor.runs.manifest.historyFloor, this.#raisedFloor);
   }
 
   /** Whether the memtable is full: the owner should call `seal` or `flush`. The store still accepts writes. */
   get isFull(): boolean {
     const { bytes, isNearLimit } = this.#memtable;
-    const usualBytes = Math.max(this.#memtableBytesMin, this.#upkeep.runs.fileBytes / filesPerMemtable);
+    const usualBytes = Math.max(this.#memtableBytesMin, this.#compactor.runs.fileBytes / filesPerMemtable);
     return isNearLimit || bytes >= this.#memtableBytesMax || (bytes >= usualBytes && !this.isSealed);
   }
 
   /** Whether `seal` may be called now: fewer than two sealed (immutable) memtables wait for the worker to flush them. */
   get canSeal(): boolean {
-    return this.#upkeep.sealed.length < sealedMax;
+    return this.#compactor.sealed.length < sealedMax;
   }
 
   /** Whether a sealed (immutable) memtable is still waiting to be flushed. */
   get isSealed(): boolean {
-    return this.#upkeep.sealed.length > 0;
+    return this.#compactor.sealed.length > 0;
   }
 
   /** The error that stopped the worker; undefined if the worker has not failed. */
   get failure(): KvraftError | undefined {
-    return this.#upkeep.failure;
+    return this.#compactor.failure;
   }
 
   /**
@@ -192,7 +202,7 @@ export class Store {
    * pending, the disk probably hangs.
    */
   get workerSlices(): number {
-    return this.#upkeep.slices;
+    return this.#compactor.slices;
   }
 
   /**
@@ -203,15 +213,15 @@ export class Store {
     // Stop all writes if the memtable is near its hard size limit and cannot be sealed yet.
     if (this.#memtable.isNearLimit && !this.canSeal) return 1;
     const memtables = (this.#memtable.bytes + this.#sealedBytes) / Math.max(1, this.#memtableBytesMax);
-    return pressureOf(memtables, this.#upkeep.runs.runs.length, this.#runsMax);
+    return pressureOf(memtables, this.#compactor.runs.runs.length, this.#runsMax);
   }
 
   /**
    * Returns the newest value of `key`, or undefined if the key does not exist. The caller may keep the value and must
    * not change its bytes. Throws CORRUPTION if a file that the read needs is damaged, and IO_ERROR if it cannot be
-   * read; both errors name the file. `options` can select an older state; see `ReadOptions` for its errors.
+   * read; both errors name the file. `options` can select an older state; see `StoreReadOptions` for its errors.
    */
-  get(key: Bytes, options?: ReadOptions): Bytes | undefined {
+  get(key: Bytes, options?: StoreReadOptions): Bytes | undefined {
     this.#checkOpen();
     return valueIn(this.#layersOf(options), key, this.#sequenceOf(options, key), options?.fillCache ?? true);
   }
@@ -220,7 +230,7 @@ export class Store {
    * Returns the value of `key` with its metadata, or undefined if the key does not exist. Can be slower than `get`,
    * because computing `created` and `count` may require reading the key's older versions. Throws as `get` does.
    */
-  getRecord(key: Bytes, options?: ReadOptions): KeyRecord | undefined {
+  getRecord(key: Bytes, options?: StoreReadOptions): StoreRecord | undefined {
     this.#checkOpen();
     return recordIn(this.#layersOf(options), key, this.#sequenceOf(options, key), options?.fillCache ?? true);
   }
@@ -232,7 +242,7 @@ export class Store {
   }
 
   /** Like `getRecord`, but with only the length of the value. Reads no large value. */
-  getWholeHead(key: Bytes, options?: ReadOptions): WholeHead | undefined {
+  getWholeHead(key: Bytes, options?: StoreReadOptions): WholeHead | undefined {
     this.#checkOpen();
     return wholeHeadIn(this.#layersOf(options), key, this.#sequenceOf(options, key));
   }
@@ -241,9 +251,9 @@ export class Store {
    * Counts the keys in a first part of `span`, with a bounded amount of work. The span must lie in the range
    * `versioned`. Reads no large values. Throws as `newIterator` and its iterator do.
    */
-  countSome(span: Span, options?: Pick<ReadOptions, "sequence">): Counted {
+  countSome(span: Span, options?: Pick<StoreReadOptions, "sequence">): Counted {
     this.#checkOpen();
-    return this.#census.countSome(span, Math.min(this.#sequenceOf(options), this.#sequence));
+    return this.#keyCounter.countSome(span, Math.min(this.#sequenceOf(options), this.#sequence));
   }
 
   /** The spans that are known to have no live key. They make iterators faster, and change no result. */
@@ -260,7 +270,7 @@ export class Store {
    * Runs `read` without waiting for the disk. A read of the store that would have to wait throws a ColdRead instead, and
    * an iterator is then invalid until its next seek. If `read` lets that through, it is returned.
    */
-  atOnce<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead {
+  withoutBlocking<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead {
     const { mayWait } = this.#cold;
     this.#cold.mayWait = false;
     try {
@@ -268,7 +278,7 @@ export class Store {
     } catch (error) {
       if (error instanceof ColdRead) return error;
       // `read` itself may find that rows with sound checksums contradict each other.
-      if (isDamage(error)) this.#upkeep.runs.onDamage?.(error);
+      if (isDamage(error)) this.#compactor.runs.onDamage?.(error);
       throw error;
     } finally {
       this.#cold.mayWait = mayWait;
@@ -277,15 +287,15 @@ export class Store {
 
   /** From now on, new files with large values get heads. kvraft 0.5.0 cannot open a store with such a file. */
   keepHeads(): void {
-    this.#upkeep.keepHeads();
+    this.#compactor.keepHeads();
   }
 
   /** Returns the checks of the present table files. */
   scrubs(env: StoreEnv): FileScrub[] {
-    const tables = () => this.#upkeep.runs.runs.flatMap(({ parts }) => parts.map(({ table }) => table));
-    let [known, live] = [this.#upkeep.runs.runs, new Set(tables())];
+    const tables = () => this.#compactor.runs.runs.flatMap(({ parts }) => parts.map(({ table }) => table));
+    let [known, live] = [this.#compactor.runs.runs, new Set(tables())];
     const isLive = (table: Table): boolean => {
-      if (known !== this.#upkeep.runs.runs) [known, live] = [this.#upkeep.runs.runs, new Set(tables())];
+      if (known !== this.#compactor.runs.runs) [known, live] = [this.#compactor.runs.runs, new Set(tables())];
       return live.has(table);
     };
     return tables().map((table) => ({
@@ -302,7 +312,7 @@ export class Store {
    *
    * The iterator keeps memory and files in use until it is exhausted or closed. A `for...of` loop always closes it.
    */
-  versions(key: Bytes, options?: ReadOptions): KeyVersions {
+  versions(key: Bytes, options?: StoreReadOptions): KeyVersions {
     this.#checkOpen();
     const sequence = this.#sequenceOf(options, key);
     const floor = isVersioned(this.#retention, key) ? this.historyFloor : Number.MAX_SAFE_INTEGER;
@@ -354,7 +364,7 @@ export class Store {
 
   /**
    * Returns an iterator over the present state, or over the state that `options` selects. Later writes do not affect it.
-   * Call a seek method first. The caller must `close` it, because it keeps memory and files in use. `ReadOptions` lists
+   * Call a seek method first. The caller must `close` it, because it keeps memory and files in use. `StoreReadOptions` lists
    * the errors of this call. The iterator's methods throw CORRUPTION or IO_ERROR, as `get` does.
    */
   newIterator(options?: IteratorOptions): MergingIterator {
@@ -366,18 +376,18 @@ export class Store {
    * Returns a snapshot of the present state, including the writes that are not durable yet. Later writes do not change
    * it. A snapshot copies no data, but it keeps memory and files in use until `releaseSnapshot` or `close`.
    */
-  getSnapshot(): Snapshot {
+  getSnapshot(): StoreSnapshot {
     this.#checkOpen();
     const view = this.#takeView();
     this.#views.add(view);
-    return new Snapshot(view, this.#gaps.changes, this.historyFloor);
+    return new StoreSnapshot(view, this.#gaps.changes, this.historyFloor);
   }
 
   /**
    * Releases a snapshot, which must not be used any more. Iterators that were made from it stay valid. Requires a
    * snapshot of this store that was not released before.
    */
-  releaseSnapshot(snapshot: Snapshot): void {
+  releaseSnapshot(snapshot: StoreSnapshot): void {
     this.#checkOpen();
     assert(this.#views.delete(snapshot.view), "a snapshot of this database is released once");
     snapshot.view.release();
@@ -397,7 +407,7 @@ export class Store {
     assert(this.canSeal, "at most two sealed memtables wait for the worker");
     assert(applied.index >= this.applied.index, "the applied entry never goes back");
     const [sequence, historyFloor] = [this.#sequence, this.historyFloor];
-    this.#upkeep.seal({ memtable: this.#memtable, sequence, applied, historyFloor });
+    this.#compactor.seal({ memtable: this.#memtable, sequence, applied, historyFloor });
     this.#memtable = this.#newMemtable();
     this.#pausedAtBytes = 0;
   }
@@ -408,7 +418,7 @@ export class Store {
    */
   flushSealed(): void {
     this.#checkOpen();
-    this.#upkeep.finishFlushes();
+    this.#compactor.finishFlushes();
   }
 
   /**
@@ -419,7 +429,7 @@ export class Store {
   flush(applied: Applied): void {
     this.#checkWritable();
     this.flushSealed();
-    const { applied: known, sequence, historyFloor } = this.#upkeep.runs.manifest;
+    const { applied: known, sequence, historyFloor } = this.#compactor.runs.manifest;
     const isKnown =
       applied.index === known.index && applied.term === known.term && historyFloor === this.historyFloor;
     if (this.#memtable.isEmpty && isKnown && this.#sequence === sequence) return;
@@ -436,7 +446,7 @@ export class Store {
     this.#checkOpen();
     if (this.#autoFlush) this.flush(this.applied);
     this.beginCompactRange(begin, end);
-    this.#upkeep.finishCompactions();
+    this.#compactor.finishCompactions();
   }
 
   /**
@@ -446,12 +456,12 @@ export class Store {
   beginCompactRange(begin?: Bytes, end?: Bytes): void {
     this.#checkOpen();
     if (begin !== undefined && end !== undefined && compareBytes(begin, end) > 0) return;
-    this.#upkeep.beginCompaction({ begin: begin && copyBytes(begin), end: end && copyBytes(end) });
+    this.#compactor.beginCompaction({ begin: begin && copyBytes(begin), end: end && copyBytes(end) });
   }
 
   /** Whether a compaction started by `beginCompactRange` is still pending. False if the worker has failed. */
   get isCompacting(): boolean {
-    return this.#upkeep.isCompacting;
+    return this.#compactor.isCompacting;
   }
 
   /**
@@ -459,16 +469,16 @@ export class Store {
    * throws its error.
    */
   pause(ms: number): void {
-    this.#upkeep.pause(ms);
+    this.#compactor.pause(ms);
   }
 
   /**
    * Starts reading the store's flushed data in chunks, to copy it to another store. Close the scan to release its files.
    * The scan skips temporary rows (keys with the prefix `StoreOptions.dropped`), unless `options.withHistory` is set.
    */
-  scanDurable(options: ScanOptions = {}): DurableScan {
+  scanDurable(options: DurableScanOptions = {}): DurableScan {
     this.#checkOpen();
-    const { runs, manifest } = this.#upkeep.runs;
+    const { runs, manifest } = this.#compactor.runs;
     const closed = (scan: DurableScan) => this.#readers.delete(scan);
     const scan = new DurableScan(runs, manifest, this.#retention, options, closed);
     this.#readers.add(scan);
@@ -491,8 +501,8 @@ export class Store {
         hooks.installed();
       },
     };
-    return this.#upkeep.beginInstall(ownHooks, ({ sequence, applied }) => {
-      const known = this.#upkeep.sealed[0]?.applied ?? this.applied;
+    return this.#compactor.beginInstall(ownHooks, ({ sequence, applied }) => {
+      const known = this.#compactor.sealed[0]?.applied ?? this.applied;
       assert(applied.index > known.index, "an installed state is newer than the store");
       assert(sequence >= this.#sequence, "sequence numbers never go back");
     });
@@ -505,7 +515,7 @@ export class Store {
   rest(isResting: boolean): void {
     this.#checkOpen();
     if (isResting) this.#pool.shrink();
-    if (this.failure === undefined) this.#upkeep.rest(isResting);
+    if (this.failure === undefined) this.#compactor.rest(isResting);
   }
 
   /**
@@ -533,7 +543,7 @@ export class Store {
 
   /** The store's current statistics, which `getProperty` formats as text. */
   get state(): StoreState {
-    const { runs, sealed, work, spaceRatio, mergeDebtBytes } = this.#upkeep;
+    const { runs, sealed, work, spaceRatio, mergeDebtBytes } = this.#compactor;
     return {
       runs,
       memtableBytes: this.#memtable.bytes,
@@ -549,9 +559,9 @@ export class Store {
   }
 
   /** Estimates the bytes on disk for each range of keys. Unflushed writes are not included. */
-  approximateSizes(ranges: readonly Range[]): number[] {
+  approximateSizes(ranges: readonly StoreRange[]): number[] {
     this.#checkOpen();
-    return ranges.map((range) => approximateSize(this.#upkeep.runs.runs, range));
+    return ranges.map((range) => approximateSize(this.#compactor.runs.runs, range));
   }
 
   /**
@@ -563,7 +573,7 @@ export class Store {
   close(): void {
     if (this.#isClosed) return;
     try {
-      if (this.#autoFlush && this.failure === undefined && !this.#upkeep.isReplacing)
+      if (this.#autoFlush && this.failure === undefined && !this.#compactor.isReplacing)
         this.flush(this.applied);
     } finally {
       this.#isClosed = true;
@@ -571,12 +581,12 @@ export class Store {
       for (const view of this.#views) view.release();
       this.#views.clear();
       // Unlock only if the worker has stopped. Otherwise it may still write, so keep the lock until process exit.
-      if (this.#upkeep.close()) this.#lock.release();
+      if (this.#compactor.close()) this.#lock.release();
     }
   }
 
   get #sealedBytes(): number {
-    return this.#upkeep.sealed.reduce((sum, { memtable }) => sum + memtable.bytes, 0);
+    return this.#compactor.sealed.reduce((sum, { memtable }) => sum + memtable.bytes, 0);
   }
 
   /**
@@ -585,10 +595,10 @@ export class Store {
    */
   #followInstall(): void {
     this.#gaps.clear();
-    this.#census.clear();
+    this.#keyCounter.clear();
     this.#memtable.done();
     this.#memtable = this.#newMemtable();
-    this.#sequence = this.#upkeep.runs.manifest.sequence;
+    this.#sequence = this.#compactor.runs.manifest.sequence;
     this.#pausedAtBytes = 0;
   }
 
@@ -597,17 +607,17 @@ export class Store {
   }
 
   get #memtables(): Memtable[] {
-    return [this.#memtable, ...this.#upkeep.sealed.map(({ memtable }) => memtable)];
+    return [this.#memtable, ...this.#compactor.sealed.map(({ memtable }) => memtable)];
   }
 
   #takeView(): View {
-    return View.take(this.#memtables, this.#upkeep.runs.runs, this.#sequence);
+    return View.take(this.#memtables, this.#compactor.runs.runs, this.#sequence);
   }
 
-  #layersOf(options: ReadOptions | undefined): Layers {
+  #layersOf(options: StoreReadOptions | undefined): Layers {
     const view = viewOf(options);
     if (view !== undefined) return view;
-    const { sealed, runs } = this.#upkeep;
+    const { sealed, runs } = this.#compactor;
     if (
       this.#layers.runs !== runs.runs ||
       this.#layers.sealed !== sealed ||
@@ -637,7 +647,7 @@ export class Store {
   /** A write must not fail or wait for the sake of a count, so trouble gives undefined. */
   #hasAtOnce(key: Bytes): boolean | undefined {
     try {
-      const head = this.atOnce((wanted) => this.getHead(wanted), key);
+      const head = this.withoutBlocking((wanted) => this.getHead(wanted), key);
       return head instanceof ColdRead ? undefined : head !== undefined;
     } catch (error) {
       if (error instanceof KvraftError) return undefined;
@@ -647,12 +657,12 @@ export class Store {
 
   #put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void {
     this.#gaps.willPut(key);
-    this.#census.willWrite(key, true, sequence);
+    this.#keyCounter.willWrite(key, true, sequence);
     this.#memtable.put(key, value, sequence, lifetime);
   }
 
   #delete(key: Bytes, sequence: number): void {
-    this.#census.willWrite(key, false, sequence);
+    this.#keyCounter.willWrite(key, false, sequence);
     this.#memtable.delete(key, sequence);
   }
 
@@ -660,7 +670,7 @@ export class Store {
    * Returns the sequence number to read at: `options.sequence`, or Infinity (the newest state) if that is unset. Throws if
    * `key` cannot be read at that sequence number. Omit `key` when creating an iterator.
    */
-  #sequenceOf(options: ReadOptions | undefined, key?: Bytes): number {
+  #sequenceOf(options: StoreReadOptions | undefined, key?: Bytes): number {
     const sequence = options?.sequence;
     if (sequence === undefined) return Infinity;
     const present = options?.snapshot?.sequence ?? this.#sequence;
@@ -689,17 +699,17 @@ export class Store {
   #endWrite(): void {
     if (this.isFull) {
       if (!this.canSeal) this.#stalls++;
-      while (!this.canSeal) this.#upkeep.pause(pauseMsMax);
+      while (!this.canSeal) this.#compactor.pause(pauseMsMax);
       this.seal(this.applied);
     }
     if (this.#memtable.bytes - this.#pausedAtBytes < pauseEveryBytes) return;
     this.#pausedAtBytes = this.#memtable.bytes;
     const { pressure } = this;
-    if (pressure > 0) this.#upkeep.pause(pressure * pauseMsMax);
+    if (pressure > 0) this.#compactor.pause(pressure * pauseMsMax);
   }
 
   #checkWritable(): void {
-    assert(!this.#upkeep.isReplacing, "nothing is written between the finish and the end of an install");
+    assert(!this.#compactor.isReplacing, "nothing is written between the finish and the end of an install");
   }
 
   #checkOpen(): void {

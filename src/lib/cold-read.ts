@@ -25,11 +25,11 @@ export const coldReadsMax = 128;
 
 /** Runs `read` for background work. Yields after each cold read; the caller goes on a little later. */
 export function* patiently<Found>(
-  store: { atOnce<Any>(read: () => Any, given: undefined): Any | ColdRead },
+  store: { withoutBlocking<Any>(read: () => Any, given: undefined): Any | ColdRead },
   read: () => Found,
 ): Generator<undefined, Found> {
   for (let count = 0; count < coldReadsMax; count++) {
-    const found = store.atOnce(read, undefined);
+    const found = store.withoutBlocking(read, undefined);
     if (!(found instanceof ColdRead)) return found;
     yield;
   }

@@ -20,7 +20,7 @@ export interface Finding {
 }
 
 /** The progress of a file integrity check: `done` of `total` bytes have been examined. */
-export interface Progress {
+export interface ExaminationProgress {
   readonly done: number;
   readonly total: number;
 }

@@ -5,8 +5,8 @@ export interface FileScrub {
   readonly bytes: number;
   /** Whether the node still needs the file. Ask before each step. */
   isLive(): boolean;
-  /** Each step checks about `stepBytes` and yields their number, or yields a read to wait for. Throws a KvraftError. */
+  /** Each step checks about `scrubStepBytes` and yields their number, or yields a read to wait for. Throws a KvraftError. */
   readonly steps: Generator<number | ColdRead, void>;
 }
 
-export const stepBytes = 128 * 1024;
+export const scrubStepBytes = 128 * 1024;

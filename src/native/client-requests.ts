@@ -1,4 +1,4 @@
-import { type Command, decodeCommand, levelOfType } from "../kv/command.ts";
+import { decodeCommand, type LogCommand, levelOfType } from "../kv/command.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { leaseLevel } from "../kv/feature-level.ts";
 import { encodeKeyRecord, endless, type KeyRecord, withoutLifetimes } from "../kv/key-record.ts";
@@ -22,14 +22,14 @@ import {
   withLife,
 } from "../rpc/request.ts";
 import type { Caller, IndexRead, KeyRead, PageRead, ReadHead, RefusalFacts } from "../service/caller.ts";
-import type { KvService } from "../service/kv-service.ts";
+import type { RequestProcessor } from "../service/request-processor.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { auditDetailsOf, senderOf, typesOfMethods } from "./login-requests.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
 export interface ClientRequestsOptions {
-  readonly service: KvService;
+  readonly service: RequestProcessor;
   readonly forwarder: Forwarder;
   readonly replies: Replies;
   /** The highest feature level that this node supports. Commands that need a higher one are refused. */
@@ -144,16 +144,16 @@ export class ClientRequests {
 
   /**
    * Checks the login and the permission for a request. Returns true if the request is allowed. Otherwise sends a refusal and
-   * returns false. Reads and writes of keys do not come here, because `KvService` checks them itself.
+   * returns false. Reads and writes of keys do not come here, because `RequestProcessor` checks them itself.
    */
   #permit(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): boolean {
     const {
-      service: { gate },
+      service: { authorizer },
       isReady,
     } = this.#options;
     const type = typesOfMethods.get(replyTo.method);
     if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
-    if (type === "snapshot" && gate.isJoining) {
+    if (type === "snapshot" && authorizer.isJoining) {
       this.#replies.refuse(replyTo, "ErrWrongLeader", "This node has just joined, and is still catching up");
       return false;
     }
@@ -163,10 +163,12 @@ export class ClientRequests {
     // - `hash-password`. `Logins` checks the permission once this node is up to date.
     const isForLeader = !isReady() && type !== "members" && forTheLeader.has(replyTo.method);
     const isCheckedLater = isForLeader || type === "hash-password";
-    const problem = isCheckedLater ? gate.earlyRefusalOf(asker, { type }) : gate.refusalOf(asker, { type });
+    const problem = isCheckedLater
+      ? authorizer.earlyRefusalOf(asker, { type })
+      : authorizer.refusalOf(asker, { type });
     if (problem !== undefined) this.#replies.refuse(replyTo, problem.status, problem.text);
     const details = problem === undefined && !isCheckedLater && auditDetailsOf(replyTo.method, reader);
-    if (details) gate.record(asker, type, details);
+    if (details) authorizer.record(asker, type, details);
     return problem === undefined;
   }
 
@@ -175,7 +177,7 @@ export class ClientRequests {
     if ((head.options & mayForward) === 0 || !this.#options.forwarder.knowsLeader) return false;
     const login = senderOf(replyTo.connection, head);
     const type = typesOfMethods.get(replyTo.method)!;
-    const problem = this.#options.service.gate.earlyRefusalOf(
+    const problem = this.#options.service.authorizer.earlyRefusalOf(
       { source: replyTo.connection, login },
       { type },
     );
@@ -214,7 +216,7 @@ const forTheLeader: ReadonlySet<number> = new Set([
  * Decodes the command in a request. `number` is the request's RPC method. Throws DecodeError if the command is malformed
  * or does not fit the method, for example a delete command in a put request.
  */
-function commandOf(number: number, bytes: Bytes): Command {
+function commandOf(number: number, bytes: Bytes): LogCommand {
   const command = decodeCommand(bytes);
   const wanted = number === method.put ? "put" : number === method.delete ? "delete" : command.type;
   if (command.type !== wanted)

@@ -24,8 +24,8 @@ export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestH
 }
 
 /**
- * Maps an RPC method to its name in the permission check. Reads, writes and watches are not listed, because `KvService`
- * checks them itself. The server refuses any other method that is missing here.
+ * Maps an RPC method to its name in the permission check. Reads, writes and watches are not listed, because
+ * `RequestProcessor` checks them itself. The server refuses any other method that is missing here.
  */
 export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.isLeader, "is-leader"],

@@ -3,7 +3,7 @@ import type { NodeId } from "../raft/types.ts";
 import { decodeChangeMembers, decodeJoin } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
 import type { RequestHead } from "../rpc/request.ts";
-import type { Gate } from "../service/access/gate.ts";
+import type { Authorizer } from "../service/access/authorizer.ts";
 import { memberWaitersMax } from "../service/service-limits.ts";
 import { senderOf } from "./login-requests.ts";
 import { ConfigurationChanges, type ConfigurationChangesOptions } from "./members/configuration-changes.ts";
@@ -22,7 +22,7 @@ export interface MemberRequestsOptions
     JoinsOptions {
   /** `host:port` of the leader. Empty when this node knows no leader. */
   readonly leaderAddress: () => string;
-  readonly gate: Pick<Gate, "refusalOf">;
+  readonly authorizer: Pick<Authorizer, "refusalOf">;
 }
 
 /** A request that waits until a quorum has confirmed the leadership of this node. */
@@ -49,7 +49,7 @@ export class MemberRequests {
   readonly #confirming = new Map<number, ConfirmingRequest>();
   /**
    * The id that this class passed to its last `driver.readIndex` call. The ids are negative, so that they cannot collide
-   * with the positive ids of `KvService`.
+   * with the positive ids of `RequestProcessor`.
    */
   #context = 0;
 
@@ -166,9 +166,9 @@ export class MemberRequests {
    * refuses the request and returns false.
    */
   #permitAgain(replyTo: ReplyTo, head: RequestHead, type: "change-members" | "transfer-leader"): boolean {
-    const { gate, replies } = this.#options;
+    const { authorizer, replies } = this.#options;
     const { connection } = replyTo;
-    const problem = gate.refusalOf({ source: connection, login: senderOf(connection, head) }, { type });
+    const problem = authorizer.refusalOf({ source: connection, login: senderOf(connection, head) }, { type });
     if (problem !== undefined) replies.refuse(replyTo, problem.status, problem.text);
     return problem === undefined;
   }

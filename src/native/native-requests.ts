@@ -5,8 +5,8 @@ import type { Replica } from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
 import type { Logins } from "../service/access/logins.ts";
-import type { KvService } from "../service/kv-service.ts";
 import type { RequestMeter } from "../service/request-meter.ts";
+import type { RequestProcessor } from "../service/request-processor.ts";
 import { ClientRequests } from "./client-requests.ts";
 import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "./connection-info.ts";
 import { DirtyConnections } from "./dirty-connections.ts";
@@ -16,13 +16,13 @@ import { LoginRequests } from "./login-requests.ts";
 import { MemberRequests } from "./member-requests.ts";
 import { Replies } from "./replies.ts";
 import { SnapshotRequests } from "./snapshot-requests.ts";
-import { Strangers } from "./strangers.ts";
+import { UnauthenticatedClients } from "./unauthenticated-clients.ts";
 import { WatchRequests } from "./watch-requests.ts";
 
 export interface NativeRequestsOptions {
   readonly clock: Clock;
   readonly replica: Replica;
-  readonly service: KvService;
+  readonly service: RequestProcessor;
   readonly forwarder: Forwarder;
   readonly logins: Logins;
   readonly meter: RequestMeter;
@@ -39,12 +39,12 @@ export interface NativeRequestsOptions {
 /**
  * The native protocol of one member.
  *
- *     a request --> ClientRequests --> KvService, or LoginRequests, WatchRequests, MemberRequests, SnapshotRequests
+ *     a request --> ClientRequests --> RequestProcessor, or LoginRequests, WatchRequests, MemberRequests, SnapshotRequests
  *     an answer --> Replies --> its connection, at the end of the turn
  */
 export class NativeRequests {
   readonly series: SeriesByMethod;
-  readonly strangers: Strangers;
+  readonly strangers: UnauthenticatedClients;
   readonly members: MemberRequests;
   readonly snapshots: SnapshotRequests;
   readonly #options: NativeRequestsOptions;
@@ -69,7 +69,7 @@ export class NativeRequests {
       leaderAddress,
       markDirty,
     });
-    this.strangers = new Strangers(clock, service.gate, replies);
+    this.strangers = new UnauthenticatedClients(clock, service.authorizer, replies);
     this.#watches = new WatchRequests({ watches: service.watches, replies, freshness, markDirty });
     this.snapshots = new SnapshotRequests({
       clock,
@@ -147,7 +147,7 @@ export class NativeRequests {
       driver,
       replies,
       leaderAddress: () => replica.leaderAddress,
-      gate: service.gate,
+      authorizer: service.authorizer,
       levelInLog: () => replica.levelRaiser.inLog,
       members: () => replica.members.inForce,
       logBytesAfter: (index) => replica.log.bytesAfter(index),

@@ -4,7 +4,7 @@ import { type Bytes, toUtf8 } from "../lib/bytes.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { badRequest, HttpError } from "./http-error.ts";
 import { bufferedBytesMax, headBytesMax, headersMax, progressBytesMin, receiveMsMax } from "./http-limits.ts";
-import { parseChunkSize, parseHeaders, parseRequestHead, type RequestHead } from "./request-head.ts";
+import { type HttpRequestHead, parseChunkSize, parseHeaders, parseRequestHead } from "./request-head.ts";
 import { type HttpResponse, responseHead } from "./response.ts";
 import type { SocketStream } from "./socket-stream.ts";
 import type { TurnBudget } from "./turn-budget.ts";
@@ -19,7 +19,7 @@ export class Exchange {
   readonly #clock: Clock;
   readonly #turns: TurnBudget;
   readonly #cleanups = new DisposableStack();
-  #head: RequestHead | undefined;
+  #head: HttpRequestHead | undefined;
   #deadlineMs: number;
   /** Whether the whole request was read. If not, the connection cannot be reused: the next request's start is unknown. */
   #isRead = false;
@@ -64,7 +64,7 @@ export class Exchange {
     this.#cleanups.dispose();
   }
 
-  async readHead(): Promise<RequestHead> {
+  async readHead(): Promise<HttpRequestHead> {
     if (this.#stream.input.length === 0) await this.#stream.more(this.#deadlineMs);
     // Fail early if the first bytes are not HTTP (but TLS, for example), instead of waiting for headers that never come.
     if (!/^(\r\n?)?([A-Z][A-Z_-]*)?( |$)/.test(this.#stream.input.view.toString("latin1", 0, 16)))

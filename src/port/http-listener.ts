@@ -9,7 +9,7 @@ import { collections } from "../rpc/wire-limits.ts";
 import { Exchange } from "./exchange.ts";
 import { HttpError } from "./http-error.ts";
 import { idleMsMax, receiveMsMax, stopMsMax, sweepEveryMs } from "./http-limits.ts";
-import type { RequestHead } from "./request-head.ts";
+import type { HttpRequestHead } from "./request-head.ts";
 import type { HttpResponse } from "./response.ts";
 import { ClientGone, SocketStream, type StreamOwner } from "./socket-stream.ts";
 import type { TurnBudget } from "./turn-budget.ts";
@@ -22,7 +22,7 @@ export interface HttpListenerOptions {
   readonly connectionsMax: number;
   /** The memory limit, in bytes, for the requests and responses of all connections together. */
   readonly bytesMax: number;
-  readonly answer: (head: RequestHead, exchange: Exchange) => Promise<HttpResponse>;
+  readonly answer: (head: HttpRequestHead, exchange: Exchange) => Promise<HttpResponse>;
   /** Called with the HTTP status of every response, including responses to malformed requests. */
   readonly answered: (status: number) => void;
   /** Serves a connection that chooses HTTP/2, by ALPN or by its preface. Without it, the port speaks only HTTP/1.1. */

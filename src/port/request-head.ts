@@ -10,7 +10,7 @@
 import { badRequest, HttpError, quoted } from "./http-error.ts";
 import { headersMax } from "./http-limits.ts";
 
-export interface RequestHead {
+export interface HttpRequestHead {
   readonly method: string;
   /** The raw URL path. It is not decoded or normalized, because `//` and `..` may be part of a database key. */
   readonly path: string;
@@ -34,7 +34,7 @@ const headerLine = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)$/;
 const singleHeaders = ["host", "authorization", "content-length", "transfer-encoding"];
 
 /** Parses the request line and headers. `text` excludes the final CRLF CRLF. Throws an HttpError if it is malformed. */
-export function parseRequestHead(text: string): RequestHead {
+export function parseRequestHead(text: string): HttpRequestHead {
   // Skip a leading empty line, which some clients send after the body of their previous request.
   const [first = "", ...lines] = text.replace(/^\r\n/, "").split("\r\n", headersMax + 2);
   const [, method, given = "", minor] = requestLine.exec(first) ?? [];

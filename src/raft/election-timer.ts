@@ -1,5 +1,5 @@
 import { assert } from "../lib/assert.ts";
-import type { Chance } from "./types.ts";
+import type { Randomness } from "./types.ts";
 
 /**
  * When a follower learns that the leader's process has exited, it starts an election within this many ticks. The delay is
@@ -20,7 +20,7 @@ const electionWrites = 6;
 export class ElectionTimer {
   /** Ticks since the last reset. */
   elapsed = 0;
-  readonly #chance: Chance;
+  readonly #chance: Randomness;
   readonly #min: number;
   readonly #max: number;
   readonly #writeTicks: () => number;
@@ -29,7 +29,7 @@ export class ElectionTimer {
   #part: "none" | "witness" | "voter" = "none";
 
   /** `writeTicks` returns the time of one durable write. */
-  constructor(chance: Chance, min: number, max: number, writeTicks: () => number) {
+  constructor(chance: Randomness, min: number, max: number, writeTicks: () => number) {
     assert(min <= max, "the election timeout is a range");
     this.#chance = chance;
     this.#min = min;

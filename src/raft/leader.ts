@@ -9,9 +9,9 @@ import type {
   Entry,
   HeartbeatReply,
   Index,
-  Message,
   NodeId,
-  ReadState,
+  RaftMessage,
+  ReadIndexState,
   Term,
 } from "./types.ts";
 
@@ -35,7 +35,7 @@ export interface LeaderOptions {
    * were lost. It then asks the follower again where the two logs agree, and continues from there.
    */
   readonly stuckTicks: number;
-  readonly send: (message: Message) => void;
+  readonly send: (message: RaftMessage) => void;
 }
 
 /** The maximum number of unacknowledged AppendEntries messages per follower. Bounds memory when entries are tiny. */
@@ -248,7 +248,7 @@ export class Leader {
     this.#reads.add(context);
   }
 
-  takeReads(): readonly ReadState[] {
+  takeReads(): readonly ReadIndexState[] {
     return this.#reads.take();
   }
 

@@ -4,13 +4,13 @@ import {
   type HeartbeatReply,
   type Index,
   isFromLeader,
-  type Message,
   type NodeId,
+  type RaftMessage,
   type Term,
   termMax,
 } from "./types.ts";
 
-/** The state of the receiving node, against which `problemOf` validates an incoming message. */
+/** The state of the receiving node, against which `checkMessage` validates an incoming message. */
 export interface Receiver {
   readonly term: Term;
   readonly isLeader: boolean;
@@ -49,7 +49,7 @@ const termStepMax = 2 ** 24;
  * Any process can connect and claim to be a member. Without this check, a forged message could fail an assertion and crash
  * the server. The check does not authenticate the sender.
  */
-export function problemOf(message: Message, receiver: Receiver): string | undefined {
+export function checkMessage(message: RaftMessage, receiver: Receiver): string | undefined {
   const { term } = message;
   if (term > termMax) return `term ${term} is beyond the last one, ${termMax}`;
   if (term > receiver.term + termStepMax) return `term ${term} is too far from this node's, ${receiver.term}`;

@@ -1,13 +1,13 @@
 import type { Bytes } from "../lib/bytes.ts";
 import type {
-  Chance,
   Configuration,
   EntryId,
   HardState,
   Index,
   LogView,
   NodeId,
-  Role,
+  RaftRole,
+  Randomness,
   Term,
 } from "./types.ts";
 
@@ -26,7 +26,7 @@ export interface RaftOptions {
   readonly log: LogView;
   /** The index of the last entry that the state machine already contains. */
   readonly applied: Index;
-  readonly chance: Chance;
+  readonly chance: Randomness;
   readonly heartbeatTicks: number;
   readonly electionTicksMin: number;
   readonly electionTicksMax: number;
@@ -40,7 +40,7 @@ export interface RaftOptions {
    */
   readonly uncommittedBytesMax: number;
   /** Receives a line of text for the debug log whenever this node's role changes, or it decides to hand over. */
-  readonly trace?: (line: string, newRole: Role, newTerm: Term) => void;
+  readonly trace?: (line: string, newRole: RaftRole, newTerm: Term) => void;
 }
 
 export type StartResult =
@@ -54,7 +54,7 @@ export type ChangeResult =
 /** The state of a node at one moment, for status output, tests and invariants. */
 export interface RaftState {
   readonly id: NodeId;
-  readonly role: Role;
+  readonly role: RaftRole;
   readonly term: Term;
   readonly vote: NodeId | undefined;
   readonly leader: NodeId | undefined;

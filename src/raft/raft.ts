@@ -6,7 +6,7 @@ import { ElectionTimer } from "./election-timer.ts";
 import { acceptance, Follower, replyTo } from "./follower.ts";
 import { Leader } from "./leader.ts";
 import { answerToLowerTerm } from "./lower-term.ts";
-import { problemOf, type Receiver } from "./message-check.ts";
+import { checkMessage, type Receiver } from "./message-check.ts";
 import { Outbox } from "./outbox.ts";
 import type { Progress } from "./progress.ts";
 import { isVoter, voters } from "./quorum.ts";
@@ -23,12 +23,12 @@ import {
   type Index,
   type InstallSnapshot,
   isFromLeader,
-  type Message,
   type NodeId,
-  type ReadState,
+  type RaftMessage,
+  type RaftRole,
+  type ReadIndexState,
   type RequestVote,
   type RequestVoteReply,
-  type Role,
   type Term,
   termMax,
   type Write,
@@ -50,7 +50,7 @@ export class Raft {
   readonly #configurations: Configurations;
   #term: Term;
   #vote: NodeId | undefined;
-  #role: Role = "follower";
+  #role: RaftRole = "follower";
   /** The leader of the current term, if this node knows it. */
   #leader: NodeId | undefined;
   /** The last leader, if its process has exited and no other leader is known yet. */
@@ -124,9 +124,9 @@ export class Raft {
    * A sender that is not in the configuration gets a reply too, because it may be a new member (thesis 4.1). Such a sender
    * never counts toward a quorum.
    */
-  step(message: Message): string | undefined {
+  step(message: RaftMessage): string | undefined {
     if (message.to !== this.#options.id || message.from === message.to) return undefined;
-    const problem = problemOf(message, this.#receiver);
+    const problem = checkMessage(message, this.#receiver);
     if (problem !== undefined || (message.term > this.#term && !this.#adoptTerm(message))) return problem;
     const answer = message.term < this.#term && answerToLowerTerm(message, this.#to(message.from));
     if (answer) this.#outbox.send(answer);
@@ -139,7 +139,7 @@ export class Raft {
    * Proposes a command, and returns the index and term of its log entry. The command is committed once `takeCommitted`
    * returns an entry with that index and term.
    */
-  start(command: Bytes): StartResult {
+  propose(command: Bytes): StartResult {
     if (this.#role !== "leader") return { ok: false, reason: "not-leader", leader: this.#leader };
     if (this.#uncommittedBytes > this.#options.uncommittedBytesMax || this.#leadership!.isTransferring)
       return { ok: false, reason: "busy", leader: this.#leader };
@@ -237,7 +237,7 @@ export class Raft {
   // ---- Output: messages to send, writes to store, entries to apply, and status ----
 
   /** Returns the messages to send now. Call it even while a log write runs, so that a slow disk cannot stop heartbeats. */
-  takeMessages(): readonly Message[] {
+  takeMessages(): readonly RaftMessage[] {
     this.#leadership?.flush(this.#write.current !== undefined);
     return this.#outbox.takeReady();
   }
@@ -288,7 +288,7 @@ export class Raft {
     return offer;
   }
 
-  takeReads(): readonly ReadState[] {
+  takeReads(): readonly ReadIndexState[] {
     return this.#leadership?.takeReads() ?? [];
   }
 
@@ -329,7 +329,7 @@ export class Raft {
   }
 
   /** Whether there is a leader, and this node has nothing to write, commit, apply or hand over. */
-  get isCalm(): boolean {
+  get isIdle(): boolean {
     if (this.#leader === undefined || this.#write.current !== undefined || this.isTransferring) return false;
     return this.#log.applied === this.#log.lastIndex;
   }
@@ -452,7 +452,7 @@ export class Raft {
   // ---- Handlers for incoming Raft messages ----
 
   /** Reacts to a message from a newer term. Returns whether the caller must still process the message. */
-  #adoptTerm(message: Message): boolean {
+  #adoptTerm(message: RaftMessage): boolean {
     if (message.kind === "request-vote") {
       // While the leader is known to be alive, ignore vote requests, except for a leadership transfer (thesis 4.2.3).
       if (this.#hearsLeader() && !message.isTransfer) return false;
@@ -473,7 +473,7 @@ export class Raft {
     return true;
   }
 
-  #dispatch(message: Message): void {
+  #dispatch(message: RaftMessage): void {
     if (isFromLeader(message)) this.#followLeader(message.from);
     switch (message.kind) {
       case "request-vote":
@@ -633,7 +633,7 @@ export class Raft {
   }
 
   /** Sends `message` once the term, vote and log are on disk. Replies that vote or accept entries need this (thesis 3.8). */
-  #reply(message: Message): void {
+  #reply(message: RaftMessage): void {
     const { current, nextId } = this.#write;
     if (this.#hardStateChanged || this.#log.hasUnwritten) this.#outbox.hold(nextId, message);
     else if (current !== undefined) this.#outbox.hold(current.id, message);
@@ -641,7 +641,7 @@ export class Raft {
     else this.#outbox.send(message);
   }
 
-  #trace(role: Role, term: Term, why: string): void {
+  #trace(role: RaftRole, term: Term, why: string): void {
     const { trace, id } = this.#options;
     if (trace === undefined || (role === this.#role && term === this.#term)) return;
     const terms = term === this.#term ? `term ${term}` : `term ${this.#term}→${term}`;

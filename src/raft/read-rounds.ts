@@ -1,5 +1,5 @@
 import { assert } from "../lib/assert.ts";
-import type { Index, ReadState } from "./types.ts";
+import type { Index, ReadIndexState } from "./types.ts";
 
 /**
  * Confirms linearizable reads with the ReadIndex method (thesis 6.4).
@@ -12,7 +12,7 @@ export class ReadRounds {
   #waiting: number[] = [];
   #round: { readonly contexts: readonly number[]; readonly index: Index } | undefined;
   #counter = 0;
-  #confirmed: ReadState[] = [];
+  #confirmed: ReadIndexState[] = [];
 
   /** The number of the latest heartbeat round. Heartbeats carry this number, and followers echo it to confirm reads. */
   get context(): number {
@@ -46,7 +46,7 @@ export class ReadRounds {
     this.#round = undefined;
   }
 
-  take(): readonly ReadState[] {
+  take(): readonly ReadIndexState[] {
     if (this.#confirmed.length === 0) return none;
     const taken = this.#confirmed;
     this.#confirmed = [];
@@ -54,4 +54,4 @@ export class ReadRounds {
   }
 }
 
-const none: readonly ReadState[] = [];
+const none: readonly ReadIndexState[] = [];

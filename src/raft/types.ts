@@ -174,7 +174,7 @@ export interface TimeoutNow extends Envelope {
   readonly kind: "timeout-now";
 }
 
-export type Message =
+export type RaftMessage =
   | RequestVote
   | RequestVoteReply
   | AppendEntries
@@ -185,7 +185,7 @@ export type Message =
   | TimeoutNow;
 
 /** Whether the message is of a kind that only leaders send. */
-export function isFromLeader({ kind }: Message): boolean {
+export function isFromLeader({ kind }: RaftMessage): boolean {
   return (
     kind === "append-entries" || kind === "heartbeat" || kind === "install-snapshot" || kind === "timeout-now"
   );
@@ -210,7 +210,7 @@ export interface Write {
  * A linearizable read that a quorum has confirmed. It may be answered once the state machine has applied all entries up to
  * `index`. `context` is the id that was passed to `Raft.readIndex`.
  */
-export interface ReadState {
+export interface ReadIndexState {
   readonly context: number;
   readonly index: Index;
 }
@@ -238,8 +238,8 @@ export interface LogView {
 }
 
 /** The source of random election timeouts. `int` returns an integer from `min` to `max`, inclusive. */
-export interface Chance {
+export interface Randomness {
   int(min: number, max: number): number;
 }
 
-export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
+export type RaftRole = "follower" | "pre-candidate" | "candidate" | "leader";

@@ -5,7 +5,7 @@
 import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
-import { type Finding, type Progress, problemOf } from "../lib/examination.ts";
+import { type ExaminationProgress, type Finding, problemOf } from "../lib/examination.ts";
 import type { Entry, HardState, Index, Term } from "../raft/types.ts";
 import { batchSeed } from "./batch.ts";
 import { BatchReader, findBatch } from "./batch-reader.ts";
@@ -66,7 +66,11 @@ export function ownerOfLog(disk: Disk, folder: string): LogOwner | undefined {
  * Checks every byte of the Raft log in `folder`, yielding the progress before each segment file. Reports damage in the
  * result's `findings` instead of throwing.
  */
-export function* checkLog(disk: Disk, folder: string, owner: LogOwner): Generator<Progress, LogCheck> {
+export function* checkLog(
+  disk: Disk,
+  folder: string,
+  owner: LogOwner,
+): Generator<ExaminationProgress, LogCheck> {
   const check = new Check(disk, owner);
   check.headers(folder);
   let done = 0;

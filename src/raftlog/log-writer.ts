@@ -26,7 +26,7 @@ export type SegmentStart = Pick<SegmentHeader, "firstIndex" | "previousTerm" | "
  * - `now`: always
  * - `anew`: always, and the new segment replaces the entire old log
  */
-export type Beginning = "when-full" | "now" | "anew";
+export type SegmentRotation = "when-full" | "now" | "anew";
 
 /** Where a batch was written: bytes [offset, limit) of `segment`. `begins` is true for the segment's first batch. */
 export interface BatchPlace {
@@ -105,7 +105,7 @@ export class LogWriter {
    *
    * If `beginning` is "anew", the batch atomically replaces the whole log. Use this when a snapshot makes the log obsolete.
    */
-  append(start: SegmentStart, beginning: Beginning, done: BatchDone): void {
+  append(start: SegmentStart, beginning: SegmentRotation, done: BatchDone): void {
     assert(this.#appender !== undefined && this.#segment !== undefined, "a log begins with a segment");
     const bytes = this.#writer.length - segmentHeaderBytes;
     const isFull = this.#appender.position + bytes > this.#options.segmentBytesMax;

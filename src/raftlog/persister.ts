@@ -11,7 +11,7 @@ import { removeFiles } from "./leftovers.ts";
 import { setBackError } from "./log-errors.ts";
 import { LogMap } from "./log-map.ts";
 import { defaultLogOptions, type LogOptions, type LogOwner, type StoredPart } from "./log-options.ts";
-import { type BatchPlace, type Beginning, LogWriter, type SegmentStart } from "./log-writer.ts";
+import { type BatchPlace, LogWriter, type SegmentRotation, type SegmentStart } from "./log-writer.ts";
 import {
   entryDataBytesMax,
   entryOverheadBytes,
@@ -380,7 +380,7 @@ export class Persister implements LogView {
     );
   }
 
-  #beginningOf({ start, entries, written }: Save): Beginning {
+  #beginningOf({ start, entries, written }: Save): SegmentRotation {
     if (written > 0) return "when-full";
     if (start !== undefined) return "anew";
     const isReplacement = entries.length > 0 && entries[0]!.index <= this.lastIndex;

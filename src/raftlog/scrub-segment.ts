@@ -1,5 +1,5 @@
 import type { Disk } from "../env/disk/disk.ts";
-import { stepBytes } from "../lib/file-scrub.ts";
+import { scrubStepBytes } from "../lib/file-scrub.ts";
 import { batchSeed } from "./batch.ts";
 import { BatchReader } from "./batch-reader.ts";
 import { damageError } from "./log-errors.ts";
@@ -14,9 +14,16 @@ export function* scrubSegment(disk: Disk, owner: LogOwner, segment: StoredSegmen
   const file = disk.open(path, "read");
   try {
     decodeSegmentHeader(file.read(0, segmentHeaderBytes), path, path.slice(path.lastIndexOf("/") + 1), owner);
-    const reader = new BatchReader(file, path, segmentHeaderBytes, contentBytes, batchSeed(owner), stepBytes);
+    const reader = new BatchReader(
+      file,
+      path,
+      segmentHeaderBytes,
+      contentBytes,
+      batchSeed(owner),
+      scrubStepBytes,
+    );
     for (let counted = 0; reader.next(); ) {
-      if (reader.offset - counted < stepBytes) continue;
+      if (reader.offset - counted < scrubStepBytes) continue;
       yield reader.offset - counted;
       counted = reader.offset;
     }

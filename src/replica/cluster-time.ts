@@ -8,7 +8,7 @@ import { ByteWriter } from "../lib/codec.ts";
 import { isQuorum, quorumIndex } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { StartResult } from "../raft/raft-options.ts";
-import type { Message, NodeId, Term } from "../raft/types.ts";
+import type { NodeId, RaftMessage, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
 
 /**
@@ -174,7 +174,7 @@ export class ClusterTime {
    * - A reply to a heartbeat or to a vote request carries this node's wall-clock time. The leader uses the median of these
    *   times.
    */
-  stamp(message: Message): void {
+  stamp(message: RaftMessage): void {
     if (message.kind === "heartbeat") message.timeMs = this.#heartbeatMs();
     else if (message.kind === "heartbeat-reply" || message.kind === "request-vote-reply")
       message.timeMs = this.#ownWallMs;
@@ -185,7 +185,7 @@ export class ClusterTime {
    * - A leader's heartbeat has the time of the cluster's lease clock. This node needs it if it becomes the next leader.
    * - A voter's reply can have the voter's wall time. This node also records when the reply arrived.
    */
-  heard(message: Message): void {
+  heard(message: RaftMessage): void {
     const { raft, clock } = this.#options;
     const { from, term } = message;
     if (term !== raft.term) return;

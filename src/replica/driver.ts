@@ -12,9 +12,9 @@ import type {
   Entry,
   EntryId,
   Index,
-  Message,
   NodeId,
-  ReadState,
+  RaftMessage,
+  ReadIndexState,
   Write,
 } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
@@ -29,7 +29,7 @@ import { Ticker } from "./ticker.ts";
  */
 export interface DriverOwner {
   /** Sends a message now. Returns false when that is not possible. */
-  send(message: Message): boolean;
+  send(message: RaftMessage): boolean;
   /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
   /** Called when Raft has switched to a new membership configuration, which may not be committed yet. */
@@ -161,7 +161,7 @@ export class Driver {
    */
   #readyTerm = 0;
   /** Linearizable reads that a quorum has confirmed, and that wait for their read index to be applied. Sorted by index. */
-  #unreadable: ReadState[] = [];
+  #unreadable: ReadIndexState[] = [];
   /** The last Raft configuration that the driver has seen. Used to detect a change of the members. */
   #configuration: Configuration;
   /** While this is true, a snapshot is replacing the state, and no entry may be applied. */
@@ -234,9 +234,9 @@ export class Driver {
   }
 
   /** Passes a received message to Raft. Returns an error text if the message violates the protocol. */
-  step(message: Message): string | undefined {
+  step(message: RaftMessage): string | undefined {
     if (this.#isStopped) return undefined;
-    if (message.kind !== "heartbeat" && message.kind !== "heartbeat-reply") this.#ticker.rouse();
+    if (message.kind !== "heartbeat" && message.kind !== "heartbeat-reply") this.#ticker.wake();
     let problem: string | undefined;
     this.#guard(() => {
       problem = this.#raft.step(message);
@@ -249,8 +249,8 @@ export class Driver {
    * Proposes a command, and wakes the driver only if Raft accepts it. A caller may retry a refused command each time the
    * driver runs. If a refusal also woke the driver, that would be a busy loop.
    */
-  start(command: Bytes): StartResult {
-    const result = this.#raft.start(command);
+  propose(command: Bytes): StartResult {
+    const result = this.#raft.propose(command);
     if (result.ok) this.schedule();
     return result;
   }
@@ -273,7 +273,7 @@ export class Driver {
 
   reportGone(id: NodeId): void {
     this.#raft.reportGone(id);
-    this.#ticker.rouse();
+    this.#ticker.wake();
   }
 
   /** Requests a background flush of the memtable, unless the entries up to `index` are already flushed or being flushed. */
@@ -328,7 +328,7 @@ export class Driver {
   }
 
   readIndex(context: number): boolean {
-    this.#ticker.rouse();
+    this.#ticker.wake();
     return this.#raft.readIndex(context).ok;
   }
 
@@ -398,13 +398,13 @@ export class Driver {
       this.#answerReads();
       this.#owner.turnEnds();
       this.#answerer.turnEnds();
-      if (!this.#isCalm) this.#ticker.rouse();
+      if (!this.#isIdle) this.#ticker.wake();
     });
   };
 
-  get #isCalm(): boolean {
+  get #isIdle(): boolean {
     const { tickMs, restTicks } = this.#options;
-    if (!this.#raft.isCalm || this.#isInstalling || this.#isRetired || this.#taken.length > 0) return false;
+    if (!this.#raft.isIdle || this.#isInstalling || this.#isRetired || this.#taken.length > 0) return false;
     return !this.#owner.isDueWithin(restTicks * tickMs);
   }
 

@@ -1,7 +1,7 @@
 import { checkCommand, levelOfType } from "../kv/command.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { DecodeError } from "../lib/codec.ts";
-import type { Entry, Message } from "../raft/types.ts";
+import type { Entry, RaftMessage } from "../raft/types.ts";
 import { decodeMembers, type Members } from "./members/members.ts";
 import { commandBytesMax, membersMax } from "./replica-limits.ts";
 
@@ -10,7 +10,7 @@ import { commandBytesMax, membersMax } from "./replica-limits.ts";
  * them. Such an entry in the log would stop the node at every start.
  * `level` is the highest feature level that this node supports.
  */
-export function checkEntries(message: Message, level: FeatureLevel): void {
+export function checkEntries(message: RaftMessage, level: FeatureLevel): void {
   if (message.kind !== "append-entries") return;
   for (const entry of message.entries) checkEntry(entry, level);
 }

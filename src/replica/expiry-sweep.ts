@@ -12,7 +12,7 @@ import type { Quota } from "./quota.ts";
 export interface ExpirySweepOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
-  readonly driver: Pick<Driver, "start" | "applied">;
+  readonly driver: Pick<Driver, "propose" | "applied">;
   readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs">;
   readonly quota: Pick<Quota, "isTight">;
 }
@@ -75,11 +75,11 @@ export class ExpirySweep {
     const untilMs = clock.monotonicMs() + searchMs;
     let visits = 0;
     const mayGoOn = () => ++visits % 64 !== 0 || (visits < searchRowsMax && clock.monotonicMs() < untilMs);
-    const found = machine.atOnce((from) => machine.findOutdated(from, mayGoOn), this.#next);
+    const found = machine.withoutBlocking((from) => machine.findOutdated(from, mayGoOn), this.#next);
     if (found instanceof ColdRead) return;
     const { rows, keptCount, next } = found;
     if (rows.length > 0) {
-      const started = time.prepare() ? driver.start(sweepCommand(time.nextStampMs(), rows)) : undefined;
+      const started = time.prepare() ? driver.propose(sweepCommand(time.nextStampMs(), rows)) : undefined;
       if (started?.ok !== true) {
         this.#next = rows[0];
         return;

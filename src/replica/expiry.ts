@@ -36,7 +36,7 @@ const urgentCommandsMax = 16;
 
 export interface ExpiryOptions {
   readonly machine: Pick<StateMachine, "leases" | "firstExpiryMs" | "expiringCount" | "freedCount">;
-  readonly driver: Pick<Driver, "start" | "schedule">;
+  readonly driver: Pick<Driver, "propose" | "schedule">;
   readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs" | "preparedMs" | "preparedWallMs">;
 }
 
@@ -120,7 +120,7 @@ export class Expiry {
 
   #propose(count: number): void {
     const { driver, time } = this.#options;
-    const started = driver.start(expireCommand(time.nextStampMs(), time.preparedWallMs, count));
+    const started = driver.propose(expireCommand(time.nextStampMs(), time.preparedWallMs, count));
     if (!started.ok) return;
     this.#proposedMs = time.preparedMs;
     this.#pending.push(started.index);

@@ -19,7 +19,7 @@ export interface FeatureLevelRaiserOptions {
   readonly firstLevel: FeatureLevel;
   readonly raft: Pick<Raft, "term" | "isSettled">;
   readonly machine: Pick<StateMachine, "featureLevel">;
-  readonly driver: Pick<Driver, "isReady" | "applied" | "start" | "sealUpTo">;
+  readonly driver: Pick<Driver, "isReady" | "applied" | "propose" | "sealUpTo">;
   /** Returns the members in the newest configuration, which may not be committed yet. */
   readonly members: () => Members;
   /** Returns the highest feature level that a member supports, or undefined if the member is not connected. */
@@ -63,7 +63,7 @@ export class FeatureLevelRaiser {
     this.#noticeRise();
     const level = machine.featureLevel + 1;
     if (!driver.isReady || this.inLog >= level || this.#obstacleTo(level) !== undefined) return;
-    if (driver.start(featureLevelCommand(level)).ok) this.#proposed = { term: raft.term, level };
+    if (driver.propose(featureLevelCommand(level)).ok) this.#proposed = { term: raft.term, level };
   }
 
   /**

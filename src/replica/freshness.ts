@@ -1,5 +1,5 @@
 import type { Clock } from "../env/clock.ts";
-import type { Index, Message } from "../raft/types.ts";
+import type { Index, RaftMessage } from "../raft/types.ts";
 
 /**
  * How stale this node's data is estimated to be, in ms. "unknown" if the node has not caught up with a leader since it
@@ -61,7 +61,7 @@ export class Freshness {
   }
 
   /** Records the leader's commit index. Called for each valid message received from the current leader. */
-  heard(message: Message): void {
+  heard(message: RaftMessage): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
     // Take the leader's commit index from a heartbeat. `commit` alone would make a lagging node seem up to date, because the
     // leader caps it at the last index that this node has acknowledged. So also use `held`, the highest committed index on

@@ -48,7 +48,7 @@ export class KeyCount {
     const [machine, running] = [this.#machine, this.#running!];
     if (this.#isStopped) return;
     try {
-      const slice = machine.atOnce((start) => machine.countKeys(start, sliceKeys), running.next);
+      const slice = machine.withoutBlocking((start) => machine.countKeys(start, sliceKeys), running.next);
       if (slice instanceof ColdRead) return slice.whenFetched(this.#continue);
       running.count += slice.count;
       if (slice.next !== undefined) {

@@ -11,13 +11,13 @@ import { isDamage, UnreadableFile } from "../lib/damage.ts";
 import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../lib/error.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
-import type { Index, Message, NodeId } from "../raft/types.ts";
+import type { Index, NodeId, RaftMessage } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Frame } from "../rpc/frame.ts";
 import type { ProcessStart } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
 import { MemberBoots } from "./boots/member-boots.ts";
-import { type AcceptedPeers, ProcessLinks } from "./boots/process-links.ts";
+import { type InboundPeers, ProcessLinks } from "./boots/process-links.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
@@ -66,7 +66,7 @@ const removedLingerMs = 500;
 const damageEveryMs = 60_000;
 
 /** The replica's interface to the incoming connections from its peers. */
-export interface AcceptedConnections extends AcceptedPeers {
+export interface AcceptedConnections extends InboundPeers {
   /**
    * Sends a message over a connection that the peer has opened. Returns false if that is not possible. In two cases, this
    * node must reach a peer without knowing its address:
@@ -74,7 +74,7 @@ export interface AcceptedConnections extends AcceptedPeers {
    * - The peer is a leader that is not in this node's list of members yet.
    * - The peer has moved to a new address. The cluster may need the peer's vote before it can commit the address change.
    */
-  readonly sendBack: (message: Message, bootId: string) => boolean;
+  readonly sendBack: (message: RaftMessage, bootId: string) => boolean;
   /** Sends a message to every node that has dialled this node. */
   readonly tellBack: (method: number, write: (body: ByteWriter) => void) => void;
   /**
@@ -293,7 +293,7 @@ export class Replica {
     if (problem !== undefined) throw new DecodeError(`no member can have sent it: ${problem}`);
   }
 
-  #step(message: Message): string | undefined {
+  #step(message: RaftMessage): string | undefined {
     const problem = this.driver.step(message);
     if (problem !== undefined) return problem;
     this.time.heard(message);
@@ -303,7 +303,7 @@ export class Replica {
     return undefined;
   }
 
-  readonly #stepLater = (message: Message): void => {
+  readonly #stepLater = (message: RaftMessage): void => {
     const problem = this.#step(message);
     if (problem !== undefined) this.#options.log("warn", `No member can have sent a message: ${problem}`);
   };
@@ -456,7 +456,7 @@ export class Replica {
       raft: this.raft,
       machine: this.machine,
       isReady: () => this.driver.isReady,
-      propose: (command) => this.driver.start(command),
+      propose: (command) => this.driver.propose(command),
       electionMs: config.timings.electionMaxMs,
       writeMs: () => this.writeMs,
     });
@@ -507,7 +507,7 @@ export class Replica {
     };
   }
 
-  #send(message: Message): boolean {
+  #send(message: RaftMessage): boolean {
     if (message.kind === "append-entries") this.driver.meter.appends++;
     if (this.peers.send(message)) return true;
     const bootId = this.peers.isConnected(message) ? undefined : this.boots.admittedBoot(message.to);
@@ -520,7 +520,7 @@ export class Replica {
    * Sends a Raft message that had to wait for a disk write. The message may be from an old term by now. That is harmless,
    * because the receiver then ignores it.
    */
-  readonly #sendLater = (message: Message): void => {
+  readonly #sendLater = (message: RaftMessage): void => {
     this.#send(message);
     this.peers.flush();
   };

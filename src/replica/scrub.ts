@@ -4,7 +4,7 @@ import { codeOf } from "../env/error-code.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { UnreadableFile } from "../lib/damage.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { Progress } from "../lib/examination.ts";
+import type { ExaminationProgress } from "../lib/examination.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
 
 export interface ScrubOptions {
@@ -59,7 +59,7 @@ export class Scrub {
   }
 
   /** Undefined between passes. */
-  get progress(): Progress | undefined {
+  get progress(): ExaminationProgress | undefined {
     const pass = this.#pass;
     return pass && { done: Math.min(pass.total, pass.doneBytes + pass.partBytes), total: pass.total };
   }

@@ -1,7 +1,7 @@
 import type { Timings } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 
-/** A node begins to rest after this many ticks in which it was not roused. */
+/** A node begins to rest after this many ticks in which it was not woken. */
 const restAfterTicks = 50;
 /** A timer that is late by more than this many ticks shows that the process may have been suspended. */
 const lateTicksMax = 2;
@@ -55,7 +55,7 @@ export class Ticker {
   }
 
   /** Ends or delays a rest, because something is under way that needs each tick in time. */
-  rouse(): void {
+  wake(): void {
     this.#calmTicks = 0;
     if (this.#stride === 1 || this.#isStopped) return;
     // A timer that is due must still fire, or nobody would notice a suspension.

@@ -21,7 +21,7 @@ import {
   type PendingCall,
   PendingCalls,
 } from "./pending-calls.ts";
-import { Silence } from "./silence.ts";
+import { SilenceDetector } from "./silence.ts";
 import type { Traffic } from "./traffic.ts";
 import {
   backOffMaxMs,
@@ -103,7 +103,7 @@ export class ClientEnd {
   #redial: Timer | undefined = undefined;
   #dialledAtMs = 0;
   #lastFailure: DialFailure["kind"] | undefined = undefined;
-  readonly #silence: Silence;
+  readonly #silence: SilenceDetector;
   /** The timer for the next check whether the peer still responds. */
   #check: Timer | undefined = undefined;
   #backOffMs = backOffMinMs;
@@ -133,7 +133,7 @@ export class ClientEnd {
       ...(options.outputBytesMax === undefined ? {} : { outputBytesMax: options.outputBytesMax }),
       ...(options.closeGraceMs === undefined ? {} : { closeGraceMs: options.closeGraceMs }),
     };
-    this.#silence = new Silence(env.clock, checkEveryMs);
+    this.#silence = new SilenceDetector(env.clock, checkEveryMs);
     this.#pendingCallsMax = options.pendingCallsMax ?? pendingCallsMax;
     this.#calls = new PendingCalls(env.clock, (call) => this.#expired(call));
     if (options.keepConnected !== undefined) this.#dial(this.#connectTimeoutMs);

@@ -9,7 +9,7 @@ import { Connection, type ConnectionOwner } from "./connection.ts";
 import type { SecuredDialer } from "./dial-credentials.ts";
 import { type Frame, frameKind } from "./frame.ts";
 import { decodeHelloReply, encodeHello, type Hello, type HelloReply, noId } from "./hello.ts";
-import { acceptMessage, type ClusterKey, dialMessage, type Exchange, nonceBytes } from "./key-proof.ts";
+import { acceptMessage, type ClusterKey, dialMessage, nonceBytes, type ProofExchange } from "./key-proof.ts";
 import { method } from "./method.ts";
 import { attemptEveryMs, attemptsMax } from "./wire-limits.ts";
 
@@ -81,7 +81,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
    * The handshake messages that both sides sign to prove that they know the cluster key (key-proof.ts). Undefined until the
    * server's challenge arrives. The server's signature (`proof`) is added later.
    */
-  #exchange: (Exchange & { readonly key: ClusterKey; proof?: Bytes }) | undefined = undefined;
+  #exchange: (ProofExchange & { readonly key: ClusterKey; proof?: Bytes }) | undefined = undefined;
 
   constructor(
     env: { readonly net: SecuredDialer; readonly clock: Clock },

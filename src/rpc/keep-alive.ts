@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Connection } from "./connection.ts";
-import { Silence } from "./silence.ts";
+import { SilenceDetector } from "./silence.ts";
 import { keepAliveEveryMs, keepAliveMissesMax } from "./wire-limits.ts";
 
 /**
@@ -9,7 +9,7 @@ import { keepAliveEveryMs, keepAliveMissesMax } from "./wire-limits.ts";
  */
 export class KeepAlive<Context> {
   readonly #clock: Clock;
-  readonly #silences = new Map<Connection<Context>, Silence>();
+  readonly #silences = new Map<Connection<Context>, SilenceDetector>();
   #timer: Timer | undefined;
 
   constructor(clock: Clock) {
@@ -17,7 +17,7 @@ export class KeepAlive<Context> {
   }
 
   add(connection: Connection<Context>): void {
-    this.#silences.set(connection, new Silence(this.#clock, keepAliveEveryMs));
+    this.#silences.set(connection, new SilenceDetector(this.#clock, keepAliveEveryMs));
     this.#checkLater();
   }
 
@@ -42,7 +42,7 @@ export class KeepAlive<Context> {
   }
 }
 
-function check<Context>(connection: Connection<Context>, silence: Silence): void {
+function check<Context>(connection: Connection<Context>, silence: SilenceDetector): void {
   if (!connection.isOpen) return;
   const misses = silence.check(connection.link.takeHeard());
   const text = `nothing came from it for ${(misses * keepAliveEveryMs) / 1000} s, although it was asked for a sign`;

@@ -37,18 +37,18 @@ export interface ClusterKeys {
 export const nonceBytes = 16;
 
 /** The first two messages of a handshake, as bytes. Each side signs them to prove that it knows the cluster key. */
-export interface Exchange {
+export interface ProofExchange {
   readonly hello: Bytes;
   readonly challenge: Bytes;
 }
 
 /** Returns the message that the connecting side signs to prove that it knows the cluster key. */
-export function dialMessage({ hello, challenge }: Exchange): Bytes {
+export function dialMessage({ hello, challenge }: ProofExchange): Bytes {
   return joined("kvraft dial", hello, challenge);
 }
 
 /** Returns the message that the accepting side signs to prove that it knows the cluster key. */
-export function acceptMessage({ hello, challenge }: Exchange, helloReply: Bytes): Bytes {
+export function acceptMessage({ hello, challenge }: ProofExchange, helloReply: Bytes): Bytes {
   return joined("kvraft accept", hello, challenge, helloReply);
 }
 

@@ -5,7 +5,7 @@ import { DecodeError } from "../lib/codec.ts";
 import type { Connection } from "./connection.ts";
 import { type Frame, frameKind } from "./frame.ts";
 import type { Hello, HelloRole } from "./hello.ts";
-import { acceptMessage, type ClusterKeys, dialMessage, type Exchange } from "./key-proof.ts";
+import { acceptMessage, type ClusterKeys, dialMessage, type ProofExchange } from "./key-proof.ts";
 import { method } from "./method.ts";
 
 /** The authentication that a listener requires of incoming connections: TLS, a cluster key, both or neither. */
@@ -27,7 +27,7 @@ export interface PortSecurity {
 /** Checks TLS and the cluster key on a listener's incoming connections, before they are passed to the `ListenerOwner`. */
 export class PortGuard<Context> {
   readonly #security: PortSecurity;
-  readonly #exchanges = new WeakMap<Connection<Context>, Exchange>();
+  readonly #exchanges = new WeakMap<Connection<Context>, ProofExchange>();
 
   constructor(security: PortSecurity) {
     this.#security = security;

@@ -7,7 +7,7 @@ import type { Clock } from "../env/clock.ts";
  * It counts checks instead of measuring time, and ignores a check that runs very late. Otherwise a pause of this process
  * would make healthy peers look unresponsive.
  */
-export class Silence {
+export class SilenceDetector {
   readonly #clock: Clock;
   readonly #everyMs: number;
   #misses = 0;

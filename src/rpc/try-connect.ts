@@ -10,7 +10,7 @@ export type ConnectResult =
  * Tries once to connect to an address and complete the handshake. Resolves with a connected `ClientEnd`, which the caller
  * must close, or with the reason for the failure.
  */
-export function tryConnect(
+export function connectAll(
   env: ClientEndEnv,
   address: Address,
   hello: Hello,

@@ -1,8 +1,8 @@
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
-import type { Message, NodeId } from "../raft/types.ts";
-import { encodeMessage, methodOf, purposeOf } from "../replica/peers/raft-messages.ts";
+import type { NodeId, RaftMessage } from "../raft/types.ts";
+import { encodeMessage, purposeOf, raftMethods } from "../replica/peers/raft-messages.ts";
 import type { AcceptedConnections } from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { frameKind } from "../rpc/frame.ts";
@@ -54,9 +54,9 @@ export class AcceptedPeers implements AcceptedConnections {
     });
   }
 
-  sendBack(message: Message, bootId: string): boolean {
+  sendBack(message: RaftMessage, bootId: string): boolean {
     const connection = this.#of(message.to, bootId, purposeOf(message));
-    return tell(connection, methodOf[message.kind], (body) => encodeMessage(body, message));
+    return tell(connection, raftMethods[message.kind], (body) => encodeMessage(body, message));
   }
 
   tellBack(method: number, write: (body: ByteWriter) => void): void {

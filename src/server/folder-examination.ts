@@ -13,7 +13,7 @@ import {
 } from "../leveldb/check/check-store.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
-import { type Finding, type Progress, problemOf } from "../lib/examination.ts";
+import { type ExaminationProgress, type Finding, problemOf } from "../lib/examination.ts";
 import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog/check-log.ts";
 import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
@@ -41,7 +41,7 @@ export interface Diagnosis {
   readonly store: StoreSummary | undefined;
 }
 
-export interface DoctorProgress extends Progress {
+export interface DoctorProgress extends ExaminationProgress {
   readonly part: "log" | "store";
 }
 
@@ -164,7 +164,7 @@ class Examination {
       }
   }
 
-  *checkLog(): Generator<Progress> {
+  *checkLog(): Generator<ExaminationProgress> {
     const { disk } = this.#env;
     const folder = `${this.#folder}/log`;
     const owner: LogOwner | undefined = this.#identity ?? ownerOfLog(disk, folder);
@@ -199,7 +199,7 @@ class Examination {
     this.#find("CORRUPTION", folder, found, wanted);
   }
 
-  *checkStore(): Generator<Progress> {
+  *checkStore(): Generator<ExaminationProgress> {
     const folder = `${this.#folder}/store`;
     this.#store = yield* checkStore(this.#env, folder);
     this.#findings.push(...this.#store.findings);

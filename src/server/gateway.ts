@@ -10,7 +10,7 @@ import type { Connection } from "../rpc/connection.ts";
 import { method } from "../rpc/method.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
-import type { Gate } from "../service/access/gate.ts";
+import type { Authorizer } from "../service/access/authorizer.ts";
 import type { Logins } from "../service/access/logins.ts";
 import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
@@ -74,14 +74,14 @@ export class Gateway {
 
   /** The parts of the member that administrative calls use. Throws a ServiceError if it has gone since the call began. */
   get parts(): Pick<Replica, "machine" | "members" | "raft" | "driver" | "quota"> & {
-    readonly gate: Gate;
+    readonly authorizer: Authorizer;
     readonly logins: Logins;
   } {
     const node = this.#node();
     if (node === undefined) throw new ServiceError("ErrWrongLeader", "This server is being repaired");
     const { replica, service, users } = node;
     const { machine, members, raft, driver, quota } = replica;
-    return { machine, members, raft, driver, quota, gate: service.gate, logins: users.logins };
+    return { machine, members, raft, driver, quota, authorizer: service.authorizer, logins: users.logins };
   }
 
   /** Resolves with whether this node has, within the time, every write that was acknowledged before the call. */
@@ -97,12 +97,12 @@ export class Gateway {
 
   /** Whether the login has not expired, and its user still has the same password. */
   isValid(login: Login): boolean {
-    return this.#node()?.service.gate.rightsOf(login).is("user") === true;
+    return this.#node()?.service.authorizer.rightsOf(login).is("user") === true;
   }
 
   /** Whether authentication is enabled, according to this node's copy of the state. */
   get usersAreOn(): boolean {
-    return this.#node()?.service.gate.isEnabled === true;
+    return this.#node()?.service.authorizer.isEnabled === true;
   }
 
   /** The revision of this node's copy of the state. The cluster has reached at least this one. */

@@ -11,7 +11,7 @@ import type { Greeting } from "../rpc/listener.ts";
  * - A peer must name this cluster, support the cluster's feature level, and not be a removed node.
  * - A hello for forming a cluster (purpose `form`) may name any cluster. Only the number of such connections is limited.
  */
-export function refusalOf(hello: Hello, replica: Replica | undefined): Greeting["refusal"] {
+export function helloRefusalOf(hello: Hello, replica: Replica | undefined): Greeting["refusal"] {
   const own = replica?.identity.clusterId ?? noId;
   const isForeign = hello.clusterId !== noId && hello.clusterId !== own;
   if ((hello.role === "client") !== (hello.purpose === "client"))

@@ -12,18 +12,18 @@ import type { Address } from "../lib/address.ts";
 import type { KvraftError } from "../lib/error.ts";
 import { type OwnServer, ownServer } from "../replica/members/profile.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
+import { ConnectionRouter } from "./connection-router.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import type { Gateway } from "./gateway.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
-import { Reception } from "./reception.ts";
+import { asKvraftError, NodeLifecycle, type NodeLifecycleOptions } from "./node-lifecycle.ts";
 import { readResetMark } from "./reset-mark.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
 import { ServerSecurity } from "./security/server-security.ts";
 import { describePorts, type ServerPorts } from "./server-ports.ts";
-import { asKvraftError, Tenure, type TenureOptions } from "./tenure.ts";
 
 export interface KVServerOptions {
   readonly log?: (level: LogLevel, line: string) => void;
@@ -52,9 +52,9 @@ export async function startKVServer(config: ServerConfig, options: KVServerOptio
 }
 
 /**
- * One server process. `Reception` handles its connections, `Tenure` its data folder and its node, and this class its start
- * and end. `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call `#disconnect` and `#end`, and
- * then `stopped` resolves.
+ * One server process. `ConnectionRouter` handles its connections, `NodeLifecycle` its data folder and its node, and this
+ * class its start and end. `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call
+ * `#disconnect` and `#end`, and then `stopped` resolves.
  */
 export class KVServer {
   /** Resolves when the server has stopped: with the error that stopped it, or with undefined after a clean `stop`. */
@@ -67,9 +67,9 @@ export class KVServer {
   readonly #level: FeatureLevel;
   readonly #env: Env;
   readonly #log: (level: LogLevel, line: string) => void;
-  readonly #tenure: Tenure;
+  readonly #lifecycle: NodeLifecycle;
   readonly #ended = Promise.withResolvers<KvraftError | undefined>();
-  readonly #reception: Reception;
+  readonly #router: ConnectionRouter;
   readonly #ports: ServerPorts;
   readonly #portsClosed = Promise.withResolvers<void>();
   readonly #otherPortsClosed: Promise<void>[] = [];
@@ -102,7 +102,7 @@ export class KVServer {
     this.#level = level;
     this.#env = env;
     this.#log = log;
-    this.#tenure = new Tenure({
+    this.#lifecycle = new NodeLifecycle({
       env,
       config: this.#config,
       level,
@@ -122,23 +122,23 @@ export class KVServer {
         this.#audit = new AuditLog(env.clock, appendTo(config.auditLog, "auditLog"), (line) =>
           log("warn", line),
         );
-      this.#reception = new Reception({
+      this.#router = new ConnectionRouter({
         env,
         config: this.#config,
         level,
         log,
         security,
-        tenure: this.#tenure,
+        lifecycle: this.#lifecycle,
         formReply: (request) => this.#formReply(request),
       });
-      this.#ports = this.#reception.ports;
-      this.gateway = this.#reception.gateway;
+      this.#ports = this.#router.ports;
+      this.gateway = this.#router.gateway;
     } catch (error) {
-      this.#tenure.close(false);
+      this.#lifecycle.close(false);
       throw error;
     }
     try {
-      this.#tenure.begin();
+      this.#lifecycle.begin();
       this.#watchFolder();
       const { version } = packageJson;
       this.monitor = new Monitor({
@@ -147,7 +147,7 @@ export class KVServer {
         version,
         ports: this.#ports,
         node: () => this.#node,
-        rejoinProblem: () => this.#tenure.problem,
+        rejoinProblem: () => this.#lifecycle.problem,
         isStopping: () => this.#isStopping,
         certificates: () => security.expiries(),
       });
@@ -156,7 +156,7 @@ export class KVServer {
         each: (role, visit) => this.#ports.each(role, visit),
       });
       const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
-      const node = `node ${this.#tenure.identity.nodeId}${name} ${describePorts(this.#config)}`;
+      const node = `node ${this.#lifecycle.identity.nodeId}${name} ${describePorts(this.#config)}`;
       log("info", `kvraft ${version}, level ${level}: ${node}; ${describeLimits(env, config)}`);
     } catch (error) {
       this.#abandon();
@@ -182,12 +182,12 @@ export class KVServer {
   async stop(): Promise<void> {
     if (!this.#isStopping) {
       this.#isStopping = true;
-      this.#tenure.stop();
+      this.#lifecycle.stop();
       if (this.#drains.length > 0) await Promise.all(this.#drains.map((drain) => drain()));
       await this.#node?.replica.handOver();
       // Close the server, unless a fatal error during `handOver` (the leadership transfer) has already closed it.
-      if (!this.#reception.ignoresFrames) {
-        this.#reception.ignoresFrames = true;
+      if (!this.#router.ignoresFrames) {
+        this.#router.ignoresFrames = true;
         this.#node?.stop();
         // The flush blocks the event loop. Disconnect first, so that no client waits for the disk of this server.
         await this.#disconnect();
@@ -218,7 +218,7 @@ export class KVServer {
 
   /** Lets an empty server with the setting `rejoin` form a new cluster, for a moment. This is what `kvraft form` does. */
   allowFormation(): void {
-    this.#tenure.allowFormation();
+    this.#lifecycle.allowFormation();
   }
 
   /** Begins a check of all files, as `kvraft scrub` does. */
@@ -227,10 +227,10 @@ export class KVServer {
   }
 
   get #node(): Node | undefined {
-    return this.#tenure.node;
+    return this.#lifecycle.node;
   }
 
-  #makeNode(own: Parameters<TenureOptions["makeNode"]>[0], join: Address | undefined): Node {
+  #makeNode(own: Parameters<NodeLifecycleOptions["makeNode"]>[0], join: Address | undefined): Node {
     return new Node({
       ...own,
       env: this.#env,
@@ -243,9 +243,9 @@ export class KVServer {
       resetMark: readResetMark(this.#env, this.#config.dataDir),
       eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,
-      membersChanged: (removed) => this.#reception.membersChanged(removed),
-      accepted: this.#reception.acceptedPeers,
-      rejoinProblem: () => this.#tenure.problem,
+      membersChanged: (removed) => this.#router.membersChanged(removed),
+      accepted: this.#router.acceptedPeers,
+      rejoinProblem: () => this.#lifecycle.problem,
     });
   }
 
@@ -255,7 +255,7 @@ export class KVServer {
    */
   #formReply(request: FormRequest): FormReply | undefined {
     try {
-      return this.#tenure.formReply(request);
+      return this.#lifecycle.formReply(request);
     } catch (error) {
       this.#fail(asKvraftError(error));
       return undefined;
@@ -266,31 +266,31 @@ export class KVServer {
   #watchFolder(): void {
     this.#folderWatch = this.#env.clock.after(watchFolderEveryMs, () => {
       this.monitor.measureDisk();
-      const gone = this.#tenure.whyGone;
+      const gone = this.#lifecycle.whyGone;
       this.#watchFolder();
-      if (gone !== undefined) this.#tenure.fail(gone);
+      if (gone !== undefined) this.#lifecycle.fail(gone);
     });
   }
 
   /** Ends all that a failed start has begun. The caller gets no server, so nobody else could stop it. */
   #abandon(): void {
     this.#isStopping = true;
-    this.#reception.ignoresFrames = true;
+    this.#router.ignoresFrames = true;
     this.#folderWatch?.cancel();
     this.security.stop();
-    this.#tenure.stop();
+    this.#lifecycle.stop();
     this.#node?.abandon();
     void this.#ports.close();
-    this.#tenure.close(false);
+    this.#lifecycle.close(false);
   }
 
   /** Stops the server after a fatal error. Nothing more is written to the data folder. */
   #fail(error: KvraftError): void {
-    if (this.#reception.ignoresFrames) return;
+    if (this.#router.ignoresFrames) return;
     this.#isStopping = true;
-    this.#reception.ignoresFrames = true;
+    this.#router.ignoresFrames = true;
     this.#log("error", error.message);
-    this.#tenure.stop();
+    this.#lifecycle.stop();
     this.#node?.stop();
     this.#node?.replica.store.close();
     void this.#disconnect().then(() => this.#end(error));
@@ -299,7 +299,7 @@ export class KVServer {
   /** Flushes the applied state to disk and closes the store. Returns an error if the flush fails or the folder is gone. */
   #closeStore(): KvraftError | undefined {
     try {
-      const gone = this.#tenure.whyGone;
+      const gone = this.#lifecycle.whyGone;
       if (gone === undefined) this.#node?.replica.flushAndCloseStore();
       else {
         this.#node?.replica.store.close();
@@ -332,7 +332,7 @@ export class KVServer {
 
   async #end(error: KvraftError | undefined): Promise<void> {
     await this.#closeConnections();
-    this.#tenure.close(error === undefined);
+    this.#lifecycle.close(error === undefined);
     this.#ended.resolve(error);
   }
 }

@@ -5,14 +5,14 @@ import { clusterLogin } from "../kv/users/login.ts";
 import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { EachClient, Strangers } from "../native/strangers.ts";
+import type { EachClient, UnauthenticatedClients } from "../native/unauthenticated-clients.ts";
 import type { Replica, ReplicaOptions } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
 import { Logins } from "../service/access/logins.ts";
 import { PasswordChecks } from "../service/access/password-checks.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
-import type { KvService } from "../service/kv-service.ts";
+import type { RequestProcessor } from "../service/request-processor.ts";
 import { isFresh, type ResetMark, resetMarkName } from "./reset-mark.ts";
 
 export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
@@ -42,14 +42,14 @@ export class NodeUsers {
   readonly audit: AuditLog | undefined;
   readonly #options: NodeUsersOptions;
   readonly #replica: Replica;
-  readonly #service: KvService;
+  readonly #service: RequestProcessor;
   readonly #checks: PasswordChecks;
   #mark: ResetMark | undefined;
   #isProposing = false;
   #flushed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
   #owesWarning: boolean;
 
-  constructor(options: NodeUsersOptions, replica: Replica, service: KvService) {
+  constructor(options: NodeUsersOptions, replica: Replica, service: RequestProcessor) {
     const { env, config, audit } = options;
     const { machine, time } = replica;
     this.audit = audit;
@@ -73,13 +73,13 @@ export class NodeUsers {
   }
 
   /** Does the periodic work for authentication, such as rotating the signing key. Called several times a second. */
-  tick(strangers: Strangers): void {
+  tick(strangers: UnauthenticatedClients): void {
     const { machine, time } = this.#replica;
     const { byName, signingKeys, meta } = machine.users;
     this.audit?.tick();
     if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
     if (byName.size === 0) return;
-    this.#service.gate.wallMs = time.wallMs;
+    this.#service.authorizer.wallMs = time.wallMs;
     strangers.sweep(this.#options.eachClient);
     if (meta.isEnabled) this.#flushChanges(meta.revision);
     const isKeyDue =

@@ -11,8 +11,8 @@ import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
 import { Traffic } from "../rpc/traffic.ts";
 import { KeyValues } from "../service/key-values.ts";
-import { KvService } from "../service/kv-service.ts";
 import { RequestMeter } from "../service/request-meter.ts";
+import { RequestProcessor } from "../service/request-processor.ts";
 import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { ageProblemOf } from "./monitor/health-checks.ts";
@@ -23,7 +23,7 @@ import { StallDetector, stallParts } from "./monitor/stall-detector.ts";
 import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { sidePortTitles } from "./side-ports.ts";
-import { countersOf, statusOf } from "./status-report.ts";
+import { countersOf, statusReportOf } from "./status-report.ts";
 
 /** How often to check whether requests have passed their deadlines, in ms. */
 const expireEveryMs = 50;
@@ -39,13 +39,13 @@ export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUser
 /**
  * A member of a formed cluster: a replica (Raft, the log and the store), and the services that answer requests on top of it.
  *
- *     a request --> NativeRequests, or KeyValues --> KvService --> replica.driver, or Forwarder --> the leader
- *     replica.driver --results--> KvService
- *                    --turns, confirmed reads, lost leadership--> Node --> KvService and NativeRequests
+ *     a request --> NativeRequests, or KeyValues --> RequestProcessor --> replica.driver, or Forwarder --> the leader
+ *     replica.driver --results--> RequestProcessor
+ *                    --turns, confirmed reads, lost leadership--> Node --> RequestProcessor and NativeRequests
  */
 export class Node implements Answerer {
   readonly replica: Replica;
-  readonly service: KvService;
+  readonly service: RequestProcessor;
   /** The same service with typed calls, for adapters. */
   readonly db: KeyValues;
   readonly users: NodeUsers;
@@ -165,13 +165,13 @@ export class Node implements Answerer {
     void this.replica.closed();
   }
 
-  #makeService(forwarder: Forwarder): KvService {
+  #makeService(forwarder: Forwarder): RequestProcessor {
     const { replica } = this;
     const options = this.#options;
     const { config, identity } = options;
     const { clock } = options.env;
     const { driver, machine, members, time, freshness } = replica;
-    return new KvService({
+    return new RequestProcessor({
       clock,
       machine,
       driver,
@@ -260,7 +260,7 @@ export class Node implements Answerer {
     ].filter((text) => text !== "");
     const behind = ageProblemOf(replica, config.timings);
     return {
-      ...statusOf(ownProfile(config, level), replica),
+      ...statusReportOf(ownProfile(config, level), replica),
       ...(this.rejoins.length > 0 && { rejoinedAtMs: 1000 * this.rejoins.at(-1)! }),
       scrubs: passes,
       ...(progress && { scrubbedBytes: progress.done, scrubBytes: progress.total }),

@@ -5,7 +5,7 @@ import type { HelloPurpose } from "../rpc/hello.ts";
 import { connectionsOfOneKindMax, formConnectionsMax, unadmittedConnectionsMax } from "./server-limits.ts";
 
 /** A process that has connected as a peer. */
-export interface Applicant {
+export interface SlotApplicant {
   readonly nodeId: NodeId;
   readonly purpose: HelloPurpose;
   /**
@@ -44,7 +44,7 @@ export class PeerSlots {
    */
   admit(
     connection: Connection<ConnectionInfo>,
-    applicant: Applicant,
+    applicant: SlotApplicant,
     unknownMax: number,
   ): string | undefined {
     const { nodeId, purpose, isAdmitted, isMember } = applicant;

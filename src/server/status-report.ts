@@ -3,7 +3,7 @@ import type { Replica } from "../replica/replica.ts";
 import type { Traffic } from "../rpc/traffic.ts";
 
 /** Collects the status of this member's components, for `kvraft status`. */
-export function statusOf(
+export function statusReportOf(
   { level: supportedLevel = 1, ...profile }: Profile,
   replica: Replica,
 ): Record<string, unknown> {

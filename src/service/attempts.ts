@@ -1,4 +1,4 @@
-/** Single attempts of the calls of `KeyValues`: requests to `KvService` whose answer is a promise. */
+/** Single attempts of the calls of `KeyValues`: requests to `RequestProcessor` whose answer is a promise. */
 import type { KeyRecord } from "../kv/key-record.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";

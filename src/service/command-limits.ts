@@ -1,7 +1,7 @@
 import type { Limits } from "../config/config.ts";
-import type { Command } from "../kv/command.ts";
+import type { LogCommand } from "../kv/command.ts";
 import type { Status } from "../kv/result-status.ts";
-import type { Operation, Transaction } from "../kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { commandBytesMax } from "../replica/replica-limits.ts";
 
@@ -13,7 +13,7 @@ export interface Problem {
 
 /** The commands that clients may propose. */
 export type KeyCommand = Extract<
-  Command,
+  LogCommand,
   { readonly type: "put" | "delete" | "transaction" | "compact" | "renew" | "users" | "test" }
 >;
 
@@ -68,7 +68,7 @@ function problemOfTransaction(transaction: Transaction, limits: KeyLimits): Prob
   return undefined;
 }
 
-function problemOfOperation(operation: Operation, limits: KeyLimits): Problem | undefined {
+function problemOfOperation(operation: TxnOperation, limits: KeyLimits): Problem | undefined {
   switch (operation.type) {
     case "transaction":
       return problemOfTransaction(operation.transaction, limits);

@@ -1,8 +1,8 @@
 import type { Clock } from "../env/clock.ts";
 import {
-  type Command,
   compactCommand,
   decodeCommand,
+  type LogCommand,
   putCommand,
   renewCommand,
   transactionCommand,
@@ -33,8 +33,8 @@ import {
   type Requester,
 } from "./attempts.ts";
 import type { Source } from "./caller.ts";
-import type { KvService } from "./kv-service.ts";
 import { QueryAttempt, QueryReader } from "./query-reader.ts";
+import type { RequestProcessor } from "./request-processor.ts";
 import { ServiceError } from "./service-error.ts";
 import type { Watcher, WatchSink } from "./watch/watcher.ts";
 import type { Watches } from "./watch/watches.ts";
@@ -70,14 +70,14 @@ const ownWriteMsMax = 500;
  */
 export class KeyValues {
   readonly #clock: Clock;
-  readonly #service: KvService;
+  readonly #service: RequestProcessor;
   readonly #machine: StateMachine;
   readonly #store: QueryStore;
   readonly #raft: Pick<Raft, "term" | "leader">;
   /** A forwarded write is answered before this member has applied it. */
   #answeredRevision = 0;
 
-  constructor(clock: Clock, service: KvService, { machine, raft, store }: Replica) {
+  constructor(clock: Clock, service: RequestProcessor, { machine, raft, store }: Replica) {
     this.#store = store;
     this.#clock = clock;
     this.#service = service;
@@ -300,7 +300,7 @@ export class KeyValues {
 }
 
 /** The decoder has the last word on the limits of a command, such as the number of its operations. */
-function decodedOrRefused(bytes: Bytes): Command {
+function decodedOrRefused(bytes: Bytes): LogCommand {
   try {
     return decodeCommand(bytes);
   } catch (error) {

@@ -1,12 +1,12 @@
-import type { Command } from "../kv/command.ts";
-import type { Operation, Transaction } from "../kv/transaction/transaction.ts";
+import type { LogCommand } from "../kv/command.ts";
+import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
 
 /**
  * Whether a command may add keys, values or leases, and must therefore be refused while the disk quota is exceeded. Checks
  * both branches of a transaction, since either may run. Lease renewals stay allowed, so that clients keep their locks.
  * `wallMs` is the cluster's time: a put whose key expires before it only deletes.
  */
-export function needsSpace(command: Command, wallMs = 0): boolean {
+export function needsSpace(command: LogCommand, wallMs = 0): boolean {
   return command.type === "put" || (command.type === "transaction" && mayGrow(command.transaction, wallMs));
 }
 
@@ -18,11 +18,11 @@ function mayGrow({ ifTrue, ifFalse, continuesAfterFailure }: Transaction, wallMs
 }
 
 /** Whether a branch begins by granting one lease twice. A write under a lock does that when the lock is lost. */
-function mustFail([first, second]: readonly Operation[]): boolean {
+function mustFail([first, second]: readonly TxnOperation[]): boolean {
   return first?.type === "grant" && second?.type === "grant" && first.lease === second.lease;
 }
 
-function grows(operation: Operation, wallMs: number): boolean {
+function grows(operation: TxnOperation, wallMs: number): boolean {
   if (operation.type === "transaction") return mayGrow(operation.transaction, wallMs);
   if (operation.type !== "put") return operation.type === "add" || operation.type === "grant";
   const { expiry } = operation;

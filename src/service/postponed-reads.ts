@@ -1,5 +1,5 @@
 import type { Clock } from "../env/clock.ts";
-import { nameOf } from "../kv/lease/lease-table.ts";
+import { keyAsMapKey } from "../kv/lease/lease-table.ts";
 import type { GetOperation, Transaction } from "../kv/transaction/transaction.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { IndexRead, Read } from "./caller.ts";
@@ -31,7 +31,7 @@ export class PostponedReads {
   add(read: DataRead, keys: readonly Bytes[]): void {
     this.#reads.push(read);
     if (!this.#sinceMs.has(read)) this.#sinceMs.set(read, this.#clock.monotonicMs());
-    for (const key of keys) this.#keys.set(nameOf(key), key);
+    for (const key of keys) this.#keys.set(keyAsMapKey(key), key);
   }
 
   /**

@@ -13,7 +13,7 @@ import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
 import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
-import type { Gate } from "./access/gate.ts";
+import type { Authorizer } from "./access/authorizer.ts";
 import type {
   IndexRead,
   KeyRead,
@@ -31,7 +31,7 @@ import { type LongRead, SlicedReads } from "./sliced-reads.ts";
 export interface ReadyReadsOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly driver: Pick<Driver, "applied" | "schedule" | "isRetired">;
   readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
@@ -138,7 +138,7 @@ export class ReadyReads {
     }
     const head = this.#headFor(read);
     try {
-      const found = this.#atOnce(this.#lookUp, read);
+      const found = this.#withoutBlocking(this.#lookUp, read);
       if (found === "postponed") return 0;
       if (found === undefined) read.value(undefined, head);
       else if (found instanceof Uint8Array) read.value(found, head);
@@ -160,9 +160,9 @@ export class ReadyReads {
   };
 
   /** Throws a ColdRead instead of waiting for the disk. `work` must send no answer, because that may start other work. */
-  #atOnce<One extends Read, Found>(work: (read: One) => Found, read: One): Found {
+  #withoutBlocking<One extends Read, Found>(work: (read: One) => Found, read: One): Found {
     if ((read.coldReads ?? 0) >= coldReadsMax) return work(read);
-    const found = this.#options.machine.atOnce(work, read);
+    const found = this.#options.machine.withoutBlocking(work, read);
     if (found instanceof ColdRead) throw found;
     return found;
   }
@@ -257,7 +257,7 @@ export class ReadyReads {
 
   #advanceQuery(read: QueryRead, present: number): void {
     const limits = this.#limitsOf(read.isPinned ? pageMs : listMs, listBytesMax);
-    this.#atOnce(() => read.advance(present, limits), read);
+    this.#withoutBlocking(() => read.advance(present, limits), read);
   }
 
   #answerPage(read: PageRead | QueryRead): void {
@@ -284,7 +284,7 @@ export class ReadyReads {
     );
     const leaseMs = isAboutLeases(range) ? time.leaseMs : undefined;
     read.page(this.#headFor(read, present), (answer) =>
-      this.#atOnce(() => machine.writePage(answer, range, limits, leaseMs), read),
+      this.#withoutBlocking(() => machine.writePage(answer, range, limits, leaseMs), read),
     );
   }
 
@@ -314,8 +314,8 @@ export class ReadyReads {
 
   /** Call this just before answering a read. If the client lacks permission, refuses the read and returns true. */
   #isRefused(read: Read): boolean {
-    const { gate } = this.#options;
-    const problem = gate.isEnabled ? gate.refusalOf(read, read) : undefined;
+    const { authorizer } = this.#options;
+    const problem = authorizer.isEnabled ? authorizer.refusalOf(read, read) : undefined;
     if (problem !== undefined) read.refused(problem.status, problem.text);
     return problem !== undefined;
   }

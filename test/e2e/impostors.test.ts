@@ -6,9 +6,9 @@ import { encodeCommand } from "../../src/kv/command.ts";
 import { nobody } from "../../src/kv/command-head.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import type { ByteWriter } from "../../src/lib/codec.ts";
-import type { Entry, Message, NodeId } from "../../src/raft/types.ts";
+import type { Entry, NodeId, RaftMessage } from "../../src/raft/types.ts";
 import { encodeMembers, membersOf } from "../../src/replica/members/members.ts";
-import { encodeMessage, methodOf, purposeOf } from "../../src/replica/peers/raft-messages.ts";
+import { encodeMessage, purposeOf, raftMethods } from "../../src/replica/peers/raft-messages.ts";
 import { ClientEnd } from "../../src/rpc/client-end.ts";
 import { frameKind } from "../../src/rpc/frame.ts";
 import { makeHello, noId } from "../../src/rpc/hello.ts";
@@ -61,10 +61,10 @@ async function impostor(to: number, as: NodeId, purpose: "control" | "bulk"): Pr
   return Stranger.accepted(cluster.ports[to]!, { clusterId, nodeId: as, role: "peer", purpose, start });
 }
 
-const bytesOf = (message: Message) =>
-  frame(frameKind.message, methodOf[message.kind], (body: ByteWriter) => encodeMessage(body, message), 0);
+const bytesOf = (message: RaftMessage) =>
+  frame(frameKind.message, raftMethods[message.kind], (body: ByteWriter) => encodeMessage(body, message), 0);
 
-async function send(to: number, message: Message): Promise<Stranger> {
+async function send(to: number, message: RaftMessage): Promise<Stranger> {
   const stranger = await impostor(to, message.from, purposeOf(message));
   stranger.send(bytesOf(message));
   return stranger;
@@ -206,7 +206,7 @@ function drawMessage(
   prng: Prng,
   envelope: { from: NodeId; to: NodeId; term: number },
   [lastIndex, commit]: readonly [number, number],
-): Message {
+): RaftMessage {
   const near = () => Math.max(0, prng.pick([lastIndex, commit, lastIndex + 1, commit - 1, 0, 2 ** 52]));
   const last = { index: near(), term: Math.max(0, envelope.term - prng.int(0, 1)) };
   switch (prng.int(1, 7)) {

@@ -208,7 +208,7 @@ test("every file is used", () => {
     "src/cli/server/etcd-port.ts",
     "src/cli/server/backups.ts",
     "src/backup/listing.ts",
-    "src/env/shelf/s3-shelf.ts",
+    "src/env/storage/s3-storage.ts",
     "src/etcd/snapshot/etcd-snapshot.ts",
     "src/etcd/transport/json-gateway.ts",
   ];

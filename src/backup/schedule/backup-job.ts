@@ -1,9 +1,9 @@
 import type { BackupSettings } from "../../config/backup-settings.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
-import { openShelf } from "../../env/shelf/open-shelf.ts";
-import type { Shelf } from "../../env/shelf/shelf.ts";
-import { inTemporaryFolder, removeTemporaryFolders } from "../../env/shelf/temporary-folder.ts";
 import { roomCheckOf } from "../../env/spool.ts";
+import { openStorage } from "../../env/storage/open-storage.ts";
+import type { BackupStorage } from "../../env/storage/storage.ts";
+import { inTemporaryFolder, removeTemporaryFolders } from "../../env/storage/temporary-folder.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import {
@@ -38,27 +38,27 @@ export interface JobHost {
 /** A file has this after its name until it is verified, and `.part` after that while it is written. */
 const unverified = ".unverified";
 
-/** Makes one backup, unless the shelf has a recent one, and then removes old ones. It blocks: see `job-process.ts`. */
+/** Makes one backup, unless the storage has a recent one, and then removes old ones. It blocks: see `job-process.ts`. */
 export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
   const { settings, clusterId, nodeId, nowMs } = job;
-  const shelf = await openShelf(settings.to, settings, host.moved);
-  if (shelf.folder !== undefined) new BunDisk().createFolder(shelf.folder, "private");
-  const names = (await shelf.list()).map(({ name }) => name);
+  const storage = await openStorage(settings.to, settings, host.moved);
+  if (storage.folder !== undefined) new BunDisk().createFolder(storage.folder, "private");
+  const names = (await storage.list()).map(({ name }) => name);
   const last = lastBackupOf(names, clusterId, nowMs);
   if (last !== undefined && nowMs - last.timeMs < settings.everyMs) return { name: last.name };
   // What killed jobs have left goes first, because it may be the reason why the disk is full.
   const prefix = `kvraft-backup-${nodeId}-`;
   removeTemporaryFolders(prefix);
-  for (const name of names) if (isLeftOver(name, clusterId)) await shelf.remove(name);
-  const write = (folder: string) => writeBackup(job, host, shelf, folder);
-  const { made, bytes } = await (shelf.folder === undefined
+  for (const name of names) if (isLeftOver(name, clusterId)) await storage.remove(name);
+  const write = (folder: string) => writeBackup(job, host, storage, folder);
+  const { made, bytes } = await (storage.folder === undefined
     ? inTemporaryFolder(write, prefix)
-    : write(shelf.folder));
+    : write(storage.folder));
   const result = { name: formatBackupName(made), bytes };
   try {
     const older = backupsOf(names, clusterId).filter((each) => compareBackups(each, made) < 0);
     for (const { name } of older.slice(0, Math.max(0, older.length + 1 - settings.keep))) {
-      await shelf.remove(name);
+      await storage.remove(name);
       host.moved();
     }
     return result;
@@ -75,7 +75,7 @@ function isLeftOver(name: string, clusterId: string): boolean {
 async function writeBackup(
   { clusterId, version, nowMs }: Job,
   host: JobHost,
-  shelf: Shelf,
+  storage: BackupStorage,
   folder: string,
 ): Promise<{ made: BackupName; bytes: number }> {
   const disk = new BunDisk();
@@ -99,7 +99,7 @@ async function writeBackup(
     const file = disk.open(path, "read");
     const bytes = file.size();
     file.close();
-    await shelf.put(path, name);
+    await storage.put(path, name);
     return { made, bytes };
   } finally {
     disk.remove(path);

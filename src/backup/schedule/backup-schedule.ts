@@ -8,9 +8,9 @@ import { lastBackupOf } from "../backup-name.ts";
 
 /** What one attempt has found or made. */
 export interface JobResult {
-  /** The name of the newest backup on the shelf. */
+  /** The name of the newest backup in the storage. */
   readonly name: string;
-  /** The size of the file. Absent if the shelf had a backup that is recent enough, so that none was made. */
+  /** The size of the file. Absent if the storage had a backup that is recent enough, so that none was made. */
   readonly bytes?: number;
   /** Why old backups could not be removed. */
   readonly warning?: string;

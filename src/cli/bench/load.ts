@@ -1,13 +1,13 @@
 import type { Clock, Timer } from "../../env/clock.ts";
 import { failedOutcomeOf } from "../exit-status.ts";
 import { Latencies, type LatencySummary } from "./latencies.ts";
-import type { RequestKind } from "./workload.ts";
+import type { BenchRequestKind } from "./workload.ts";
 
 export interface LoadOptions<Connection> {
   readonly clock: Clock;
   readonly workload: {
-    nextKind(): RequestKind;
-    send(kind: RequestKind, connection: Connection): PromiseLike<unknown>;
+    nextKind(): BenchRequestKind;
+    send(kind: BenchRequestKind, connection: Connection): PromiseLike<unknown>;
   };
   /** The connections to the cluster. The simulated clients (see `clients`) are spread evenly over them. */
   readonly connections: readonly Connection[];
@@ -47,7 +47,7 @@ const unsentGroupsMax = 10_000;
  */
 export class Load<Connection> {
   readonly latencies = new Latencies();
-  readonly latenciesByKind = new Map<RequestKind, Latencies>();
+  readonly latenciesByKind = new Map<BenchRequestKind, Latencies>();
   operations = 0;
   failures = 0;
   firstFailure: unknown;
@@ -103,7 +103,7 @@ export class Load<Connection> {
 
   #addClient(connection: Connection): void {
     const { clock, workload } = this.#options;
-    let kind: RequestKind;
+    let kind: BenchRequestKind;
     let sinceMs = 0;
     const send = (dueMs: number) => {
       sinceMs = dueMs;

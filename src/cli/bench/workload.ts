@@ -4,7 +4,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
 
 export const requestKinds = ["put", "get", "scan", "txn"] as const;
-export type RequestKind = (typeof requestKinds)[number];
+export type BenchRequestKind = (typeof requestKinds)[number];
 
 export const distributions = ["uniform", "zipf", "sequential"] as const;
 
@@ -16,7 +16,7 @@ export interface WorkloadOptions {
   readonly valueBytesMin: number;
   readonly valueBytesMax: number;
   /** The relative frequency of each kind of request. */
-  readonly mix: Partial<Record<RequestKind, number>>;
+  readonly mix: Partial<Record<BenchRequestKind, number>>;
   /** The most records that one scan reads. */
   readonly scanKeys: number;
 }
@@ -46,7 +46,7 @@ export class Workload {
     for (const kind of requestKinds) this.#weightSums.push((this.#weightSums.at(-1) ?? 0) + (mix[kind] ?? 0));
   }
 
-  nextKind(): RequestKind {
+  nextKind(): BenchRequestKind {
     const drawn = Math.random() * this.#weightSums.at(-1)!;
     let at = 0;
     while (drawn >= this.#weightSums[at]!) at++;
@@ -63,7 +63,7 @@ export class Workload {
     return this.#keyAt(randomBelow(keyCount));
   }
 
-  send(kind: RequestKind, client: Client): PromiseLike<unknown> {
+  send(kind: BenchRequestKind, client: Client): PromiseLike<unknown> {
     const key = this.nextKey();
     switch (kind) {
       case "put":

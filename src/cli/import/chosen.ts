@@ -1,10 +1,13 @@
 import { KVError } from "../../client/kv-error.ts";
 import { concatBytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { DamagedLine, type Entry, type ImportedPut, type Reading } from "./reading.ts";
+import { DamagedLine, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
 
 /** Yields the entries from the line of --from on. They have the prefix, and their errors name the line. */
-export async function* chosen(entries: AsyncIterable<Entry>, reading: Reading): AsyncGenerator<Entry> {
+export async function* chosen(
+  entries: AsyncIterable<ImportEntry>,
+  reading: Reading,
+): AsyncGenerator<ImportEntry> {
   const { from, prefix } = reading.options;
   for await (const entry of entries) {
     if (entry.line < from) continue;

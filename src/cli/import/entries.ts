@@ -9,7 +9,7 @@ import { chunksOf, decoded, Peeked, plainContent, readAll } from "../input.ts";
 import { assignment, envEntries } from "./env-reader.ts";
 import { jsonEntries, jsonLines } from "./json-reader.ts";
 import { propertiesEntries } from "./properties-reader.ts";
-import { DamagedLine, type Entry, type Format, type Reading, type ReadingOptions } from "./reading.ts";
+import { DamagedLine, type Format, type ImportEntry, type Reading, type ReadingOptions } from "./reading.ts";
 import { isKeyField, isValueField } from "./record.ts";
 import { namedHeader } from "./table-layout.ts";
 import { tableEntries } from "./table-reader.ts";
@@ -34,7 +34,7 @@ export async function entriesOf(
   chunks: AsyncIterable<Bytes>,
   name: string,
   reading: Reading,
-): Promise<AsyncIterable<Entry>> {
+): Promise<AsyncIterable<ImportEntry>> {
   const { options } = reading;
   const input = await plainInput(decoded(await unpacked(chunks), options.encoding), options);
   const head = textOf(input);

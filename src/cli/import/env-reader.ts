@@ -8,14 +8,17 @@
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { LongText, replaceEscapes } from "./long-text.ts";
-import { DamagedLine, damaged, type Entry, type Reading } from "./reading.ts";
+import { DamagedLine, damaged, type ImportEntry, type Reading } from "./reading.ts";
 import { textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
 
 export const assignment = /^\s*(?:export\s+)?([^\s="',;#]+)\s*=/;
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 
-export async function* envEntries(chunks: AsyncIterable<Bytes>, reading: Reading): AsyncGenerator<Entry> {
+export async function* envEntries(
+  chunks: AsyncIterable<Bytes>,
+  reading: Reading,
+): AsyncGenerator<ImportEntry> {
   const lines = textLines(chunks, reading);
   for await (const first of lines) {
     if (/^\s*(#|$)/.test(first)) continue;

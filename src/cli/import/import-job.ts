@@ -1,7 +1,7 @@
 import { toHex } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
 import { isTooLarge, tooLargeAt } from "./chosen.ts";
-import { DamagedLine, type Entry, type ImportedPut } from "./reading.ts";
+import { DamagedLine, type ImportEntry, type ImportedPut } from "./reading.ts";
 
 /** A batch has at most this many keys. The servers apply it as one transaction. */
 const batchKeysMax = 500;
@@ -52,7 +52,7 @@ export class ImportJob {
     this.nextLine = from;
   }
 
-  async run(entries: AsyncIterable<Entry>, showProgress: () => void): Promise<void> {
+  async run(entries: AsyncIterable<ImportEntry>, showProgress: () => void): Promise<void> {
     let number = this.#from;
     for await (const entry of this.#storingAtDamage(entries, () => number)) {
       if (this.#isStopped) return;
@@ -84,7 +84,10 @@ export class ImportJob {
   }
 
   /** Passes the entries on. When the rest of the file cannot be read, stores those before it. */
-  async *#storingAtDamage(entries: AsyncIterable<Entry>, lastLine: () => number): AsyncGenerator<Entry> {
+  async *#storingAtDamage(
+    entries: AsyncIterable<ImportEntry>,
+    lastLine: () => number,
+  ): AsyncGenerator<ImportEntry> {
     try {
       yield* entries;
     } catch (error) {

@@ -14,7 +14,7 @@ import { withClient } from "../with-client.ts";
 import { chosen } from "./chosen.ts";
 import { entriesOf } from "./entries.ts";
 import { ImportJob } from "./import-job.ts";
-import { DamagedLine, type Entry, formats, Reading, type ReadingOptions } from "./reading.ts";
+import { DamagedLine, formats, type ImportEntry, Reading, type ReadingOptions } from "./reading.ts";
 import { isTimeZone } from "./time.ts";
 
 const shownKeysMax = 10;
@@ -80,7 +80,7 @@ export const importCommand: Command = {
   run: async (context, call) => {
     const reading = new Reading(optionsOf(call));
     const source = sourceOf(context, call);
-    async function* entries(): AsyncGenerator<Entry> {
+    async function* entries(): AsyncGenerator<ImportEntry> {
       yield* chosen(await entriesOf(source.chunks(), call.positionals[0]!, reading), reading);
     }
     const progress = new ProgressLine(context.stderr);
@@ -186,7 +186,7 @@ interface Survey {
 
 /** Reads the whole file, so that a dry run finds every mistake in it. */
 async function survey(
-  entries: AsyncIterable<Entry>,
+  entries: AsyncIterable<ImportEntry>,
   show: (count: number) => void,
   signal: AbortSignal,
 ): Promise<Survey> {

@@ -5,7 +5,7 @@ import { type Bytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
 import { abridged } from "../../lib/text.ts";
 import { readLines } from "../input.ts";
 import { JsonWindow } from "./json-window.ts";
-import { DamagedLine, damaged, type Entry, notUtf8, type Reading } from "./reading.ts";
+import { DamagedLine, damaged, type ImportEntry, notUtf8, type Reading } from "./reading.ts";
 import {
   type Fields,
   isKeyField,
@@ -27,7 +27,7 @@ export async function* jsonLines(
   chunks: AsyncIterable<Bytes>,
   reading: Reading,
   first = 1,
-): AsyncGenerator<Entry> {
+): AsyncGenerator<ImportEntry> {
   let line = first - 1;
   for await (const text of readLines(chunks, first)) {
     line++;
@@ -43,7 +43,10 @@ export async function* jsonLines(
   reading.lineCount = line;
 }
 
-export async function* jsonEntries(chunks: AsyncIterable<Bytes>, reading: Reading): AsyncGenerator<Entry> {
+export async function* jsonEntries(
+  chunks: AsyncIterable<Bytes>,
+  reading: Reading,
+): AsyncGenerator<ImportEntry> {
   const window = new JsonWindow(chunks);
   let shape: Shape | undefined;
   for (let next = await window.next(); next !== ""; next = await window.next()) {
@@ -112,7 +115,7 @@ async function isOfEtcd(window: JsonWindow, name: string, offset: number): Promi
   return /"(cluster_id|raft_term|mod_revision)"/.test(fromUtf8(window.bytes.subarray(start, end)));
 }
 
-async function* items(window: JsonWindow, reading: Reading): AsyncGenerator<Entry> {
+async function* items(window: JsonWindow, reading: Reading): AsyncGenerator<ImportEntry> {
   window.take(1);
   while ((await window.next()) !== "]") {
     if (window.at(0) === "") throw unexpected(window, 'a record or "]"');
@@ -122,7 +125,7 @@ async function* items(window: JsonWindow, reading: Reading): AsyncGenerator<Entr
   window.take(1);
 }
 
-async function nextRecord(window: JsonWindow, reading: Reading): Promise<Entry> {
+async function nextRecord(window: JsonWindow, reading: Reading): Promise<ImportEntry> {
   const { line } = window;
   return recordEntry(window.take(await window.afterValue(0)), reading, line, false);
 }
@@ -144,7 +147,7 @@ async function* members(window: JsonWindow): AsyncGenerator<{ name: string; line
   window.take(1);
 }
 
-async function* keys(window: JsonWindow, reading: Reading): AsyncGenerator<Entry> {
+async function* keys(window: JsonWindow, reading: Reading): AsyncGenerator<ImportEntry> {
   reading.format ??= "json";
   for await (const { name, line } of members(window)) {
     const text = window.take(await window.afterValue(0));
@@ -159,7 +162,7 @@ async function* keys(window: JsonWindow, reading: Reading): AsyncGenerator<Entry
   }
 }
 
-async function* etcdAnswer(window: JsonWindow, reading: Reading): AsyncGenerator<Entry> {
+async function* etcdAnswer(window: JsonWindow, reading: Reading): AsyncGenerator<ImportEntry> {
   reading.format ??= "etcd";
   const first = window.line;
   let missing = 0;
@@ -206,7 +209,7 @@ function nameIn(text: Bytes): string | undefined {
   }
 }
 
-function recordEntry(text: Bytes, reading: Reading, line: number, isLine: boolean): Entry {
+function recordEntry(text: Bytes, reading: Reading, line: number, isLine: boolean): ImportEntry {
   const read = () => {
     const fields = parse(text, wantedRecord);
     if (typeof fields !== "object" || fields === null || Array.isArray(fields))

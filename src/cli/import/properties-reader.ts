@@ -2,7 +2,7 @@
 
 import type { Bytes } from "../../lib/bytes.ts";
 import { LongText, replaceEscapes } from "./long-text.ts";
-import { damaged, type Entry, type ImportedPut, type Reading } from "./reading.ts";
+import { damaged, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
 import { textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
 
@@ -11,7 +11,7 @@ const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", f
 export async function* propertiesEntries(
   chunks: AsyncIterable<Bytes>,
   reading: Reading,
-): AsyncGenerator<Entry> {
+): AsyncGenerator<ImportEntry> {
   let [joined, line] = [new LongText(), 0];
   for await (const given of textLines(chunks, reading))
     for (const indented of given.split("\r")) {
@@ -30,7 +30,7 @@ export async function* propertiesEntries(
   if (joined.length > 0) yield entryOf(joined, line, reading);
 }
 
-function entryOf(joined: LongText, line: number, reading: Reading): Entry {
+function entryOf(joined: LongText, line: number, reading: Reading): ImportEntry {
   const read = (): ImportedPut => {
     const text = joined.text();
     let end = 0;

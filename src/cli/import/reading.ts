@@ -38,7 +38,7 @@ export interface ImportedPut {
 }
 
 /** One key of a file. It is decoded on demand, so that --from passes over a damaged one. */
-export interface Entry {
+export interface ImportEntry {
   /** The line on which it begins. */
   readonly line: number;
   /** About how long its text is. */

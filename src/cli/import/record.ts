@@ -79,10 +79,10 @@ export function putOfAny(
     reading.warn(line, `${doubt}, but is stored as it is written; --format ${origin.format} decodes it`);
   }
   reading.format ??= isLine ? "kvraft" : "json";
-  return putOf(fields, reading, line, textOf);
+  return importedPutOf(fields, reading, line, textOf);
 }
 
-export function putOf(
+export function importedPutOf(
   given: Fields,
   reading: Reading,
   line: number,

@@ -3,7 +3,7 @@ import type { Options } from "csv-parse";
 import { DamagedLine, type Reading } from "./reading.ts";
 import { fieldNamed, isKeyField, isValueField } from "./record.ts";
 
-export interface TableLayout {
+export interface CsvLayout {
   readonly delimiter: string;
   /** The lines above the header, or above the first row if there is none. */
   readonly titleLines: number;
@@ -23,7 +23,7 @@ export const csvOptions: Options = {
 };
 
 /** Returns the first row that names the columns `key` and `value`. */
-export function namedHeader(lines: readonly string[], given?: string): TableLayout | undefined {
+export function namedHeader(lines: readonly string[], given?: string): CsvLayout | undefined {
   for (const [titleLines, line] of lines.slice(0, titleLinesMax).entries())
     for (const delimiter of given === undefined ? delimiters : [given]) {
       const names = line.split(delimiter).map((name) => name.trim().replace(/^"(.*)"$/, "$1"));
@@ -33,7 +33,7 @@ export function namedHeader(lines: readonly string[], given?: string): TableLayo
   return undefined;
 }
 
-export async function layoutOf(lines: readonly string[], reading: Reading): Promise<TableLayout> {
+export async function csvLayoutOf(lines: readonly string[], reading: Reading): Promise<CsvLayout> {
   const { format, hasHeader } = reading.options;
   // Excel reads the delimiter from such a first line.
   const hinted = /^"?sep=(.)"?\s*$/i.exec(lines[0] ?? "")?.[1];
@@ -57,7 +57,7 @@ async function twoColumns(
   lines: readonly string[],
   given: string | undefined,
   { options: { hasHeader } }: Reading,
-): Promise<TableLayout> {
+): Promise<CsvLayout> {
   const { parse } = await import("csv-parse/sync");
   const widthOf = (row: readonly string[]) => row.findLastIndex((cell) => cell !== "") + 1;
   const tables = (given === undefined ? delimiters : [given]).flatMap((delimiter) => {

@@ -1,11 +1,18 @@
 /** Reads CSV and TSV. */
 import { isUtf8 } from "node:buffer";
 import type { Bytes } from "../../lib/bytes.ts";
-import { codeOf } from "../exit-status.ts";
+import { reportedCodeOf } from "../exit-status.ts";
 import { inputBytesMax } from "../input.ts";
-import { DamagedLine, damaged, type Entry, type ImportedPut, notUtf8, type Reading } from "./reading.ts";
-import { fieldNamed, isKeyField, isValueField, putOf } from "./record.ts";
-import { csvOptions, layoutOf, type TableLayout } from "./table-layout.ts";
+import {
+  DamagedLine,
+  damaged,
+  type ImportEntry,
+  type ImportedPut,
+  notUtf8,
+  type Reading,
+} from "./reading.ts";
+import { fieldNamed, importedPutOf, isKeyField, isValueField } from "./record.ts";
+import { type CsvLayout, csvLayoutOf, csvOptions } from "./table-layout.ts";
 
 const lineEnds = /\r\n|\n|\r/g;
 
@@ -14,9 +21,9 @@ export async function* tableEntries(
   chunks: AsyncIterable<Bytes>,
   head: string,
   reading: Reading,
-): AsyncGenerator<Entry> {
+): AsyncGenerator<ImportEntry> {
   const lines = head.split(lineEnds);
-  const layout = await layoutOf(lines, reading);
+  const layout = await csvLayoutOf(lines, reading);
   if (reading.options.format === undefined) reading.format = layout.delimiter === "\t" ? "tsv" : "csv";
   if (layout.delimiter === "\t" && !layout.hasHeader) {
     const at = lines.findIndex((line) => /(^|\t)"[^\t]*\\[nrtx"\\]/.test(line));
@@ -54,7 +61,7 @@ export async function* tableEntries(
 
 function putOfRow(
   row: readonly string[],
-  { fields, delimiter }: TableLayout,
+  { fields, delimiter }: CsvLayout,
   reading: Reading,
   line: number,
 ): ImportedPut {
@@ -69,7 +76,7 @@ function putOfRow(
   );
   if (!cells.some(([field]) => isKeyField(field))) throw damaged("the key is empty");
   const hasValue = cells.some(([field]) => isValueField(field));
-  return putOf(Object.fromEntries(hasValue ? cells : [...cells, ["value", ""]]), reading, line);
+  return importedPutOf(Object.fromEntries(hasValue ? cells : [...cells, ["value", ""]]), reading, line);
 }
 
 async function* rowsOf(
@@ -95,7 +102,8 @@ async function* rowsOf(
         throw new DamagedLine(reading.lineCount + 1, notUtf8);
       yield row;
     }
-    if (error) throw new DamagedLine(reading.lineCount + 1, problems[codeOf(error) ?? ""] ?? strayQuote);
+    if (error)
+      throw new DamagedLine(reading.lineCount + 1, problems[reportedCodeOf(error) ?? ""] ?? strayQuote);
   }
   for await (const chunk of chunks) {
     const bytes = Buffer.concat([tail, chunk]);

@@ -6,7 +6,7 @@ import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { LongText, textLengthMax } from "./long-text.ts";
-import { DamagedLine, damaged, type Entry, type ImportedPut, type Reading } from "./reading.ts";
+import { DamagedLine, damaged, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
 import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
 
@@ -15,7 +15,10 @@ const pieceLengthMin = 64 * 1024;
 /** The most words and marks of a piece that cannot be cut. */
 const piecePartsMax = 1_000_000;
 
-export async function* yamlEntries(chunks: AsyncIterable<Bytes>, reading: Reading): AsyncGenerator<Entry> {
+export async function* yamlEntries(
+  chunks: AsyncIterable<Bytes>,
+  reading: Reading,
+): AsyncGenerator<ImportEntry> {
   const parser = new PieceParser(await import("yaml"), reading);
   let [piece, first] = [new LongText(), 1];
   let isList: boolean | undefined;
@@ -72,7 +75,7 @@ class PieceParser {
     this.#reading = reading;
   }
 
-  *entries(text: string, first: number): Generator<Entry> {
+  *entries(text: string, first: number): Generator<ImportEntry> {
     const { isMap, isSeq, isScalar, Lexer, LineCounter, parseAllDocuments } = this.#yaml;
     if (text.length > piecePartsMax && !new Lexer().lex(text).drop(piecePartsMax).next().done)
       throw tooLong(first);
@@ -120,7 +123,7 @@ class PieceParser {
     throw new DamagedLine(line, `the mapping may be one record; ${ways}`);
   }
 
-  *#members(pair: Yaml.Pair, line: number): Generator<Entry> {
+  *#members(pair: Yaml.Pair, line: number): Generator<ImportEntry> {
     const members = new Map<string, unknown>();
     const bytes = this.#measure(line, () => this.#add(pair, members));
     for (const [name, value] of members) {
@@ -135,7 +138,7 @@ class PieceParser {
     }
   }
 
-  #record(item: unknown, line: number): Entry {
+  #record(item: unknown, line: number): ImportEntry {
     let record: unknown;
     const bytes = this.#measure(line, () => {
       record = this.#valueOf(item);

@@ -7,7 +7,7 @@ import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { wholeNumber } from "./range-flags.ts";
 
-export const compactCommand: Command = {
+export const compactHistoryCommand: Command = {
   name: "compact",
   foreignNames: ["compaction", "defrag", "vacuum", "gc", "trim"],
   summary: "Forget old values, to free their space",
@@ -26,7 +26,7 @@ export const compactCommand: Command = {
     if (text !== undefined && (revision === undefined || revision === 0))
       throw usageError(
         `compact found ${JSON.stringify(text)}, wanted a revision, a whole number from 1`,
-        compactCommand,
+        compactHistoryCommand,
       );
     return withClient(context, call.settings, async (client) => {
       const oldestRevision = await compact(client, revision);

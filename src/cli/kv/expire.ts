@@ -12,7 +12,7 @@ const statuses = [
   '  1  the key does not exist; stderr says "key not found"',
 ];
 
-export const expireCommand: Command = {
+export const expireKeyCommand: Command = {
   name: "expire",
   foreignNames: ["pexpire", "expireat"],
   summary: "Let the servers delete a key after some time",
@@ -27,7 +27,7 @@ export const expireCommand: Command = {
     ...statuses,
   ].join("\n"),
   examples: ["kvraft expire session/alice 30m"],
-  run: async (context, call) => setTtl(context, call, parseTtl(call.positionals[1]!, expireCommand)),
+  run: async (context, call) => setTtl(context, call, parseTtl(call.positionals[1]!, expireKeyCommand)),
 };
 
 export const persistCommand: Command = {

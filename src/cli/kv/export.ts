@@ -7,8 +7,8 @@ import { NewFile } from "../output/new-file.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
-import { numberFlag, rangeFlags, rangeOf, rangeOptions, revisionFlag } from "./range-flags.ts";
-import { writeRecord } from "./record-lines.ts";
+import { numberFlag, rangeFlags, rangeOfFlags, rangeOptions, revisionFlag } from "./range-flags.ts";
+import { printRecord } from "./record-lines.ts";
 
 export const exportCommand: Command = {
   name: "export",
@@ -36,7 +36,7 @@ export const exportCommand: Command = {
     if (path === "") throw usageError('export found "", wanted the name of a file', exportCommand);
     const revision = numberFlag(call, "revision", exportCommand);
     const options = {
-      ...rangeOptions(rangeOf(call, exportCommand)),
+      ...rangeOptions(rangeOfFlags(call, exportCommand)),
       ...(revision === undefined ? {} : { revision }),
     };
     const settings: Settings = { ...call.settings, format: "json" };
@@ -75,7 +75,7 @@ async function write(
   const isShown = !context.stdout.isTerminal || output !== context.stdout;
   try {
     return await writeLines(output, client.scan(options), (lines, record) => {
-      writeRecord(lines, record.key, record, settings);
+      printRecord(lines, record.key, record, settings);
       if (++count % progressKeys === 0 && isShown) progress.show(() => `exporting: ${count} keys`);
     });
   } finally {

@@ -10,7 +10,7 @@ import { decodeArgument, encodeOutput, jsonLine } from "../output/output.ts";
 import { quoteWord, showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { bytesFlag, numberFlag, prefixFlag, revisionFlag } from "./range-flags.ts";
-import { recordFields, writeField, writeRecord } from "./record-lines.ts";
+import { printRecord, recordFields, writeField } from "./record-lines.ts";
 
 export const getCommand: Command = {
   name: "get",
@@ -130,7 +130,7 @@ async function printRecords(
   const lines = new LineWriter(context.stdout);
   for (const [index, record] of records.entries()) {
     if (record === undefined) continue;
-    writeRecord(lines, keys[index]!, record, settings);
+    printRecord(lines, keys[index]!, record, settings);
     await lines.endLine();
   }
   await lines.flush();
@@ -147,7 +147,7 @@ async function printValues(
 ): Promise<number> {
   await writeLines(context.stdout, client.scan(range), (lines, record) =>
     settings.format === "json"
-      ? writeRecord(lines, record.key, record, settings)
+      ? printRecord(lines, record.key, record, settings)
       : writeField(lines, record.value, settings),
   );
   return exitStatus.done;

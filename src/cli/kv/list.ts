@@ -4,8 +4,15 @@ import { exitStatus } from "../exit-status.ts";
 import { writeLines } from "../output/line-writer.ts";
 import { decodeArgument, jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
-import { limitFlag, numberFlag, rangeFlags, rangeOf, rangeOptions, revisionFlag } from "./range-flags.ts";
-import { writeKey, writeRecord } from "./record-lines.ts";
+import {
+  limitFlag,
+  numberFlag,
+  rangeFlags,
+  rangeOfFlags,
+  rangeOptions,
+  revisionFlag,
+} from "./range-flags.ts";
+import { printRecord, writeKey } from "./record-lines.ts";
 
 export const listCommand: Command = {
   name: "list",
@@ -47,7 +54,7 @@ export const listCommand: Command = {
         await writeLines(context.stdout, records, (lines, record) =>
           options.keysOnly
             ? writeKey(lines, record.key, settings)
-            : writeRecord(lines, record.key, record, settings),
+            : printRecord(lines, record.key, record, settings),
         );
         return exitStatus.done;
       });
@@ -72,7 +79,7 @@ function optionsOf(call: Call) {
   const limit = numberFlag(call, "limit", listCommand);
   const revision = numberFlag(call, "revision", listCommand);
   return {
-    ...rangeOptions(rangeOf(call, listCommand, prefix)),
+    ...rangeOptions(rangeOfFlags(call, listCommand, prefix)),
     keysOnly: flags.has("keys"),
     reverse: flags.has("reverse"),
     ...(limit === undefined ? {} : { limit }),

@@ -15,7 +15,7 @@ import { withClient } from "../with-client.ts";
 import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
 import { numberFlag } from "./range-flags.ts";
 
-export const putCommand: Command = {
+export const putKeyCommand: Command = {
   name: "put",
   foreignNames: ["set", "store", "write", "insert", "add", "update", "setnx", "create", "mset", "setex"],
   summary: "Store a value under a key",
@@ -70,10 +70,10 @@ export const putCommand: Command = {
   run: async (context, call) => {
     // Validate the arguments before connecting, so that a typo is reported at once.
     const key = decodeArgument(call.positionals[0]!, call.settings.encoding, "key");
-    const revision = numberFlag(call, "if-revision", putCommand, 0);
+    const revision = numberFlag(call, "if-revision", putKeyCommand, 0);
     if (revision !== undefined && call.flags.has("if-absent"))
-      throw usageError("--if-absent and --if-revision cannot be used together", putCommand);
-    const lifetime = lifetimeIn(call, putCommand);
+      throw usageError("--if-absent and --if-revision cannot be used together", putKeyCommand);
+    const lifetime = lifetimeIn(call, putKeyCommand);
     const value = await readValue(context, call);
     return withClient(context, call.settings, async (client) => {
       const wanted = call.flags.has("if-absent") ? 0 : revision;
@@ -120,18 +120,18 @@ async function readValue(context: Context, call: Call): Promise<Bytes> {
   const literal = call.flags.get("value");
   const text = call.positionals[1];
   if (literal !== undefined && text !== undefined)
-    throw usageError("put found two values, an argument and --value; give only one", putCommand);
+    throw usageError("put found two values, an argument and --value; give only one", putKeyCommand);
   // At the prompt of `repl` and `dev`, the value is taken literally: `-` and `@file` have no special meaning.
   const word = literal ?? (context.prompt && text);
   if (typeof word === "string") return decodeArgument(word, encoding, "value");
-  if (context.prompt !== undefined) throw usageError("put needs a value", putCommand);
+  if (context.prompt !== undefined) throw usageError("put needs a value", putKeyCommand);
   if (text === undefined && !context.stdin.hasContent)
-    throw usageError("put needs a value: as an argument, on stdin, or as @file", putCommand);
+    throw usageError("put needs a value: as an argument, on stdin, or as @file", putKeyCommand);
   if (text === undefined || text === "-")
     return decodeContent(await readAll(context.stdin), encoding, "stdin");
   if (!text.startsWith("@")) return decodeArgument(text, encoding, "value");
   const path = text.slice(1);
-  checkText(path, putCommand);
+  checkText(path, putKeyCommand);
   const content = await context.readFile(path, inputBytesMax, call.settings.timeoutMs ?? defaultTimeoutMs);
   if (content === undefined)
     throw new KvraftError(

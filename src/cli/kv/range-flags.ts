@@ -33,7 +33,7 @@ export function bytesFlag({ flags, settings }: Call, name: string): Bytes | unde
  * Returns the range of keys that begin with `prefix` (default: --prefix) and lie between --start and --end. Throws a
  * UsageError when --end is empty or before --start.
  */
-export function rangeOf(call: Call, command: Syntax, prefix = bytesFlag(call, "prefix")): KeyRange {
+export function rangeOfFlags(call: Call, command: Syntax, prefix = bytesFlag(call, "prefix")): KeyRange {
   const [start, end] = [bytesFlag(call, "start"), bytesFlag(call, "end")];
   // An empty --end would match no key. Refuse it, because it usually comes from an unset shell variable.
   if (end?.length === 0) throw usageError("--end is empty; leave it out to read up to the last key", command);

@@ -6,7 +6,7 @@ import type { LineWriter } from "../output/line-writer.ts";
 import { encodeText, jsonField, jsonText } from "../output/output.ts";
 
 /** Writes a key and its value as one line: separated by a tab, or as one JSON object. */
-export function writeRecord(lines: LineWriter, key: Bytes, record: KeyRecord, settings: Settings): void {
+export function printRecord(lines: LineWriter, key: Bytes, record: KeyRecord, settings: Settings): void {
   if (settings.format === "json") return lines.text(jsonText(recordFields(key, record, settings)));
   writeField(lines, key, settings);
   writeField(lines, record.value, settings);

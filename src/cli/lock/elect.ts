@@ -3,7 +3,7 @@ import { usageError } from "../args.ts";
 import type { Command, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
-import { writeField, writeRecord } from "../kv/record-lines.ts";
+import { printRecord, writeField } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { decodeArgument } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
@@ -56,7 +56,7 @@ function observe(context: Context, settings: Settings, name: Bytes): Promise<num
           continue;
         }
         if (leader === undefined) lines.text("null");
-        else if (settings.format === "json") writeRecord(lines, leader.key, leader, settings);
+        else if (settings.format === "json") printRecord(lines, leader.key, leader, settings);
         else writeField(lines, leader.value, settings);
         await lines.endLine();
         if (!(await lines.flush())) return;

@@ -42,7 +42,7 @@ export async function changeWhenCaughtUp(
   wanted: WantedChange,
 ): Promise<DoneChange> {
   const progress = new ProgressLine(context.stderr);
-  const patience = new Patience(wanted);
+  const patience = new WaitLimits(wanted);
   let isFirst = true;
   try {
     for (;;) {
@@ -115,7 +115,7 @@ async function isMade(client: Client, { promote, replace }: Found): Promise<bool
  * Limits how long a membership change waits for each of these: a leader to be elected, a new server to join, and a learner
  * to reply.
  */
-class Patience {
+class WaitLimits {
   readonly #action: string;
   readonly #startMs = performance.now();
   readonly #heardMs = new Map<string, number>();

@@ -11,7 +11,7 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import { withoutControls } from "../../lib/text.ts";
 import { UsageError } from "../args.ts";
 import type { Context, Output, Settings } from "../context.ts";
-import { codeOf, describeError, exitStatus, failedOutcomeOf, Interruption } from "../exit-status.ts";
+import { describeError, exitStatus, failedOutcomeOf, Interruption, reportedCodeOf } from "../exit-status.ts";
 import { jsonLine } from "./output.ts";
 
 type WithStderr = Pick<Context, "stderr" | "hasReachedServer">;
@@ -29,7 +29,7 @@ export function stderrFor(format: Settings["format"], stderr: Output): Output {
 /** Prints an error to stderr, with `more` appended to its message. */
 export function tellError(context: WithStderr, error: unknown, more = ""): void {
   const isBrief = error instanceof UsageError && context.stderr.plain !== undefined;
-  const given = codeOf(error) ?? (error instanceof Interruption ? "Interrupted" : "Bug");
+  const given = reportedCodeOf(error) ?? (error instanceof Interruption ? "Interrupted" : "Bug");
   // A script waits for its servers, where a person is told at once. Both get the same code.
   const code = given === "Deadline" && context.hasReachedServer?.() === false ? "Unreachable" : given;
   tellProblem(context, code, (isBrief ? error.problem : describeError(error)) + more, failedOutcomeOf(error));

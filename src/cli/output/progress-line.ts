@@ -1,4 +1,4 @@
-import type { Progress } from "../../lib/examination.ts";
+import type { ExaminationProgress } from "../../lib/examination.ts";
 import type { Output } from "../context.ts";
 
 /** The shortest time between two updates of the progress line. */
@@ -41,7 +41,7 @@ export class ProgressLine {
  * milliseconds, this function passes the latest progress to `show`. Then it lets the event loop run, so that the
  * process can react to a signal.
  */
-export async function runInTurns<T, P extends Progress>(
+export async function runInTurns<T, P extends ExaminationProgress>(
   steps: Generator<P, T>,
   show: (progress: P) => void,
 ): Promise<T> {
@@ -56,6 +56,6 @@ export async function runInTurns<T, P extends Progress>(
 }
 
 /** Returns a text like "41%". */
-export function percentOf({ done, total }: Progress): string {
+export function percentOf({ done, total }: ExaminationProgress): string {
   return `${total === 0 ? 100 : Math.floor((100 * done) / total)}%`;
 }

@@ -33,7 +33,7 @@ const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDWR, O_WRONLY } = 
  * A new file is readable only by its owner; an existing file keeps its permissions. Symbolic links, pipes and files of
  * other programs are refused. After the first file error, a warning is printed and the file is no longer used.
  */
-export class History {
+export class PromptHistory {
   readonly #path: string | undefined;
   readonly #warn: (text: string) => void;
   #last: string | undefined;

@@ -5,7 +5,7 @@ import type { Context } from "../context.ts";
 import { describeError, exitStatus, exitStatusOf } from "../exit-status.ts";
 import { labelOf, labelOfError, refusedText } from "./cluster-label.ts";
 import { type Completion, complete } from "./completion.ts";
-import { History, historyLinesMax, historyPath } from "./history-file.ts";
+import { historyLinesMax, historyPath, PromptHistory } from "./history-file.ts";
 import { HistorySearch } from "./history-search.ts";
 import type { ReplSession } from "./repl-session.ts";
 
@@ -34,7 +34,7 @@ class Prompt {
   readonly #context: Context;
   readonly #session: ReplSession;
   readonly #leave: (status: number) => void;
-  readonly #history: History;
+  readonly #history: PromptHistory;
   #readline: Readline;
   #search: HistorySearch | undefined;
   /**
@@ -62,7 +62,9 @@ class Prompt {
     this.#context = context;
     this.#session = session;
     this.#leave = leave;
-    this.#history = new History(historyPath(context), (text) => context.stderr.write(`kvraft: ${text}\n`));
+    this.#history = new PromptHistory(historyPath(context), (text) =>
+      context.stderr.write(`kvraft: ${text}\n`),
+    );
     // When the terminal closes, readline emits a half-typed line as if Enter had been pressed. That line must not run. So
     // register this listener before readline's own: then `#isInputOver` is already set when the line arrives.
     process.stdin.once("end", () => {

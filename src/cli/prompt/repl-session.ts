@@ -14,7 +14,13 @@ import type {
   Output,
   Settings,
 } from "../context.ts";
-import { codeOf, exitStatus, failedOutcomeOf, Interruption, type InterruptStatus } from "../exit-status.ts";
+import {
+  exitStatus,
+  failedOutcomeOf,
+  Interruption,
+  type InterruptStatus,
+  reportedCodeOf,
+} from "../exit-status.ts";
 import { helpCommand, promptHelp } from "../help.ts";
 import { chunksOf } from "../input.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
@@ -164,7 +170,7 @@ export class ReplSession {
   /** Prints the error of the most recent command, in the output format (plain or JSON) that the command used. */
   tell(error: unknown): void {
     const context = { stderr: stderrFor(this.#format, this.#context.stderr) };
-    if (codeOf(error) !== "Closed") return tellError(context, error);
+    if (reportedCodeOf(error) !== "Closed") return tellError(context, error);
     const doubt =
       failedOutcomeOf(error) === "unknown" ? "; the command may have taken effect, or still may" : "";
     tellError(context, new Interruption(exitStatus.interrupted), doubt);

@@ -5,7 +5,7 @@ import { fenceAtStart } from "../../lib/saved-text.ts";
 import { shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, CommandGroup, Context, Settings } from "../context.ts";
-import { codeOf, exitStatus } from "../exit-status.ts";
+import { exitStatus, reportedCodeOf } from "../exit-status.ts";
 import { decoded, plainContent, readLines } from "../input.ts";
 import { stderrFor } from "../output/messages.ts";
 import { withClient } from "../with-client.ts";
@@ -107,7 +107,8 @@ async function runScript(context: Context, session: ReplSession, { format }: Set
 function withLine(error: unknown, number: number, line: Bytes): unknown {
   if (!(error instanceof Error) || error instanceof LineError) return error;
   const isPasted =
-    codeOf(error) === "USAGE" && /[\u00a0\u2018\u2019\u201c-\u201e]/.test(fromUtf8(line.subarray(0, 4096)));
+    reportedCodeOf(error) === "USAGE" &&
+    /[\u00a0\u2018\u2019\u201c-\u201e]/.test(fromUtf8(line.subarray(0, 4096)));
   const hint = isPasted
     ? "\nThe line has a no-break space or a typographic quote; only plain ones separate words"
     : "";

@@ -212,7 +212,7 @@ async function loadBackups({ backup, dataDir }: ServerConfig) {
   if (backup === undefined) return undefined;
   const { checkBackupFolder, startBackups } = await import("./backups.ts");
   checkBackupFolder(backup, dataDir);
-  if (backup.ca !== undefined) (await import("../../env/shelf/aws-http.ts")).readCas(backup.ca);
+  if (backup.ca !== undefined) (await import("../../env/storage/aws-http.ts")).readCas(backup.ca);
   return (server: KVServer, log: ServerLog["log"]) => startBackups(server, backup, log);
 }
 

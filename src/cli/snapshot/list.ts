@@ -5,7 +5,7 @@ import { exitStatus } from "../exit-status.ts";
 import { alignColumns, cellOf } from "../output/columns.ts";
 import { jsonLine, roundedSize } from "../output/output.ts";
 import { showBytes } from "../prompt/quoting.ts";
-import { s3Flags, serviceOf, withShelf } from "./places.ts";
+import { s3Flags, serviceOf, withStorage } from "./places.ts";
 
 export const snapshotListCommand: Command = {
   name: "snapshot list",
@@ -28,14 +28,14 @@ export const snapshotListCommand: Command = {
     const [place] = call.positionals as [string];
     if (place === "") throw usageError('snapshot list found "", wanted a folder', snapshotListCommand);
     const { listBackups } = await import("../../backup/listing.ts");
-    const backups = await withShelf(
+    const backups = await withStorage(
       context,
       place,
       serviceOf(call, place, snapshotListCommand),
-      async (shelf) =>
-        (await listBackups(shelf, false)).map(({ name, bytes, origin }) => ({
+      async (storage) =>
+        (await listBackups(storage, false)).map(({ name, bytes, origin }) => ({
           name,
-          file: shelf.addressOf(name),
+          file: storage.addressOf(name),
           fileBytes: bytes,
           clusterId: origin?.clusterId,
           revision: origin?.revision,

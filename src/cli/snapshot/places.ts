@@ -1,6 +1,6 @@
 /** Where the snapshot commands find backups: in files, in folders and at `s3://` addresses. */
 import { statSync } from "node:fs";
-import type { Shelf } from "../../env/shelf/shelf.ts";
+import type { BackupStorage } from "../../env/storage/storage.ts";
 import { hasScheme, parseS3Address, type S3Service } from "../../lib/s3-address.ts";
 import { usageError } from "../args.ts";
 import type { Call, Context, Flag, Syntax } from "../context.ts";
@@ -31,28 +31,32 @@ export function serviceOf(
   };
 }
 
-/** Calls `use` with the shelf at `place`, and shows the progress of its transfers. */
-export async function withShelf<T>(
+/** Calls `use` with the storage at `place`, and shows the progress of its transfers. */
+export async function withStorage<T>(
   context: Context,
   place: string,
   service: S3Service,
-  use: (shelf: Shelf) => Promise<T>,
+  use: (storage: BackupStorage) => Promise<T>,
 ): Promise<T> {
-  const { openShelf } = await import("../../env/shelf/open-shelf.ts");
+  const { openStorage } = await import("../../env/storage/open-storage.ts");
   const line = new ProgressLine(context.stderr);
-  const shelf = await openShelf(place, service, (progress) => {
+  const storage = await openStorage(place, service, (progress) => {
     if (progress.done === progress.total) line.clear();
     else line.show(() => `copying: ${percentOf(progress)}`);
   });
   try {
     // Only an orderly exit removes the temporary copies.
-    return await (shelf.folder === undefined ? untilInterrupted(context, () => use(shelf)) : use(shelf));
+    return await (storage.folder === undefined
+      ? untilInterrupted(context, () => use(storage))
+      : use(storage));
   } finally {
     line.clear();
   }
 }
 
-/** Divides an `s3://` address into its prefix and its last part. A wrong address stays whole, for `withShelf` to refuse. */
+/**
+ * Divides an `s3://` address into its prefix and its last part. A wrong address stays whole, for `withStorage` to refuse.
+ */
 export function splitAddress(address: string): { place: string; name: string } {
   const name = parseS3Address(address)?.key.split("/").at(-1) ?? "";
   return { place: address.slice(0, address.length - name.length), name };
@@ -68,18 +72,19 @@ export async function withBackupFile<T>(
   service: S3Service,
   use: (path: string, shown: string) => Promise<T>,
 ): Promise<T> {
-  const useNewest = async (shelf: Shelf) => {
-    const name = await (await import("../../backup/listing.ts")).newestBackup(shelf);
-    context.stderr.write(`the newest backup is ${JSON.stringify(shelf.addressOf(name))}\n`);
-    return shelf.withFile(name, (path) => use(path, shelf.addressOf(name)));
+  const useNewest = async (storage: BackupStorage) => {
+    const name = await (await import("../../backup/listing.ts")).newestBackup(storage);
+    context.stderr.write(`the newest backup is ${JSON.stringify(storage.addressOf(name))}\n`);
+    return storage.withFile(name, (path) => use(path, storage.addressOf(name)));
   };
   if (!hasScheme(given))
-    return isFolder(given) ? withShelf(context, given, service, useNewest) : use(given, given);
+    return isFolder(given) ? withStorage(context, given, service, useNewest) : use(given, given);
   const { place, name } = splitAddress(given);
-  const isObject = name !== "" && (await withShelf(context, place, service, (shelf) => shelf.has(name)));
+  const isObject =
+    name !== "" && (await withStorage(context, place, service, (storage) => storage.has(name)));
   return isObject || name.endsWith(".kvraft")
-    ? withShelf(context, place, service, (shelf) => shelf.withFile(name, (path) => use(path, given)))
-    : withShelf(context, given, service, useNewest);
+    ? withStorage(context, place, service, (storage) => storage.withFile(name, (path) => use(path, given)))
+    : withStorage(context, given, service, useNewest);
 }
 
 function isFolder(path: string): boolean {

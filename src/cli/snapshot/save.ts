@@ -1,8 +1,8 @@
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
 import type { EntryRange, StoppedNode } from "../../backup/stopped-node.ts";
-import { checkFree } from "../../env/shelf/shelf.ts";
-import { inTemporaryFolder } from "../../env/shelf/temporary-folder.ts";
+import { checkFree } from "../../env/storage/storage.ts";
+import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import { type Address, parseAddress } from "../../lib/address.ts";
 import { hasScheme, parseS3Address, type S3Service } from "../../lib/s3-address.ts";
 import { usageError } from "../args.ts";
@@ -13,7 +13,7 @@ import { jsonLine, keysText, roundedSize } from "../output/output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
 import { programVersion } from "../version.ts";
 import { withClient } from "../with-client.ts";
-import { s3Flags, serviceOf, splitAddress, withShelf } from "./places.ts";
+import { s3Flags, serviceOf, splitAddress, withStorage } from "./places.ts";
 import { sendThroughFile } from "./through-file.ts";
 
 export const snapshotSaveCommand: Command = {
@@ -100,11 +100,11 @@ async function upload(
       `${JSON.stringify(address)} names no file; add one, such as monday.kvraft`,
       snapshotSaveCommand,
     );
-  return withShelf(context, place, service, async (shelf) => {
-    await checkFree(shelf, name);
+  return withStorage(context, place, service, async (storage) => {
+    await checkFree(storage, name);
     return inTemporaryFolder(async (folder) => {
       const backup = await save(`${folder}/backup`);
-      await shelf.put(`${folder}/backup`, name);
+      await storage.put(`${folder}/backup`, name);
       return backup;
     });
   });

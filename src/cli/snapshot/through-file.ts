@@ -1,5 +1,5 @@
 import { givenFileChunks, openGivenFile } from "../../env/disk/read-given-file.ts";
-import { inTemporaryFolder } from "../../env/shelf/temporary-folder.ts";
+import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import type { Context } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
 

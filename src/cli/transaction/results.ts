@@ -1,8 +1,8 @@
 import { deletedBy } from "../../json/transaction-result.ts";
-import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { OperationResult, TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import type { Context, Settings } from "../context.ts";
-import { writeKey, writeRecord } from "../kv/record-lines.ts";
+import { printRecord, writeKey } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { keyNotFound } from "../output/messages.ts";
 import { quoteWord } from "../prompt/quoting.ts";
@@ -29,12 +29,12 @@ export async function printResults(
     if (operation.type === "get" && result.record === undefined)
       keyNotFound(context, quoteWord(operation.key));
     if (operation.type === "get" && result.record !== undefined) {
-      writeRecord(lines, operation.key, result.record, settings);
+      printRecord(lines, operation.key, result.record, settings);
       await lines.endLine();
     }
     for (const { key, record } of result.rows ?? []) {
       if (record === undefined) writeKey(lines, key, settings);
-      else writeRecord(lines, key, record, settings);
+      else printRecord(lines, key, record, settings);
       await lines.endLine();
     }
     const text = summaryOf(operation, result, context.prompt?.isForPeople !== false);
@@ -49,7 +49,11 @@ export async function printResults(
  * Returns the one-line result of an operation: a sum, a count or "OK". Returns undefined for reads that print records, and
  * for puts and deletes when `showsChanges` is false.
  */
-function summaryOf(operation: Operation, result: OperationResult, showsChanges: boolean): string | undefined {
+function summaryOf(
+  operation: TxnOperation,
+  result: OperationResult,
+  showsChanges: boolean,
+): string | undefined {
   if (operation.type === "add") return `${result.sum}`;
   if (operation.type === "range") return operation.reads === "count" ? `${result.count}` : undefined;
   if (!showsChanges || operation.type === "get") return undefined;

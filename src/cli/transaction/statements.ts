@@ -2,8 +2,8 @@ import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
 import { operations } from "../../client/writes/operations.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import { noLease } from "../../kv/lease/lease-rows.ts";
-import { type Comparison, type Relation, relationBySign } from "../../kv/transaction/comparison.ts";
-import type { Operation } from "../../kv/transaction/transaction.ts";
+import { type Relation, relationBySign, type TxnComparison } from "../../kv/transaction/comparison.ts";
+import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
@@ -15,7 +15,7 @@ import {
   numberFlag,
   prefixFlag,
   rangeFlags,
-  rangeOf,
+  rangeOfFlags,
   wholeNumber,
 } from "../kv/range-flags.ts";
 import { decodeArgument } from "../output/output.ts";
@@ -23,13 +23,13 @@ import { decodeArgument } from "../output/output.ts";
 /** A transaction statement that begins with `if`, such as `if value alice = 100`. */
 export interface Condition extends Syntax {
   readonly kind: "condition";
-  compare(call: Call): Comparison;
+  compare(call: Call): TxnComparison;
 }
 
 /** A transaction statement that reads or changes keys, such as `put alice 90`. */
 export interface Action extends Syntax {
   readonly kind: "action";
-  operate(call: Call): Operation;
+  operate(call: Call): TxnOperation;
 }
 
 /** A keyword that begins a branch of a transaction, or begins or ends a nested transaction. */
@@ -46,7 +46,7 @@ function condition(
   name: string,
   usage: string,
   argumentsMax: number,
-  compare: (call: Call, self: Condition) => Comparison,
+  compare: (call: Call, self: Condition) => TxnComparison,
 ): Condition {
   const self: Condition = {
     kind: "condition",
@@ -115,7 +115,7 @@ export const actions: readonly Action[] = [
           : decodeArgument(positionals[0]!, call.settings.encoding, "prefix");
       const reads = flags.has("count") ? "count" : flags.has("keys") ? "keys" : "records";
       const limit = numberFlag(call, "limit", self) ?? 0;
-      return { type: "range", range: rangeOf(call, self, prefix), reads, limit };
+      return { type: "range", range: rangeOfFlags(call, self, prefix), reads, limit };
     },
   ),
   action("put", "<key> <value>", 2, 2, lifetimeFlags, (call, self) => ({
@@ -152,7 +152,7 @@ function action(
   argumentsMax: number,
   argumentsMin: number,
   flags: readonly Flag[],
-  operate: (call: Call, self: Action) => Operation,
+  operate: (call: Call, self: Action) => TxnOperation,
 ): Action {
   const self: Action = {
     kind: "action",
@@ -192,7 +192,7 @@ function keysOf(call: Call, self: Syntax, others: number): Bytes | KeyRange {
         : `${self.name} needs a key or a range`,
       self,
     );
-  return hasRange ? rangeOf(call, self) : keyOf(call);
+  return hasRange ? rangeOfFlags(call, self) : keyOf(call);
 }
 
 /**
@@ -207,7 +207,7 @@ function keysToDelete(call: Call, self: Syntax): Bytes | KeyRange {
       self,
     );
   if (!flags.has("all")) return keysOf(call, self, 0);
-  if (!flags.has("prefix") && positionals.length === 0) return rangeOf(call, self);
+  if (!flags.has("prefix") && positionals.length === 0) return rangeOfFlags(call, self);
   throw usageError("delete found --all and a key or a prefix; give only one of them", self);
 }
 

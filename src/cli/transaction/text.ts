@@ -15,8 +15,8 @@
 
 import { LineError, TransactionSource, tooDeep } from "../../json/transaction-source.ts";
 import { transactionDepthMax } from "../../kv/state-limits.ts";
-import type { Comparison } from "../../kv/transaction/comparison.ts";
-import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { TxnComparison } from "../../kv/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { parseCommandLine, UsageError } from "../args.ts";
@@ -53,9 +53,9 @@ function withUsage({ problem, usage = allStatements }: UsageError): string {
 
 /** Collects the conditions and the operations of a transaction. */
 class Parts {
-  readonly comparisons: Comparison[] = [];
-  readonly ifTrue: Operation[] = [];
-  readonly ifFalse: Operation[] = [];
+  readonly comparisons: TxnComparison[] = [];
+  readonly ifTrue: TxnOperation[] = [];
+  readonly ifFalse: TxnOperation[] = [];
   /** The line on which the transaction begins. */
   readonly line: number;
 

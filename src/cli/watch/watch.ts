@@ -6,7 +6,7 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Context, Settings } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
-import { numberFlag, rangeFlags, rangeOf, rangeOptions } from "../kv/range-flags.ts";
+import { numberFlag, rangeFlags, rangeOfFlags, rangeOptions } from "../kv/range-flags.ts";
 import { writeField } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { decodeArgument, jsonText } from "../output/output.ts";
@@ -108,7 +108,7 @@ function keysOf(call: Call): WatchOptions {
   if (key !== undefined && flag !== undefined)
     throw usageError(`watch found a key and --${flag.name}; give only one of them`, watchCommand);
   if (key !== undefined) return { key: decodeArgument(key, call.settings.encoding, "key") };
-  const range = rangeOf(call, watchCommand);
+  const range = rangeOfFlags(call, watchCommand);
   if (range.end === undefined || compareBytes(range.start, range.end) < 0) return rangeOptions(range);
   throw usageError("The range is empty; wanted --start before --end, and both within --prefix", watchCommand);
 }

@@ -32,7 +32,7 @@ export interface LockOptions extends CallOptions {
 const unwatchedMs = 100;
 
 /** This call's entry in the lock's queue: its key, its lease, and the revision that created the key (`fence`). */
-interface Place extends OwnLease {
+interface QueueEntry extends OwnLease {
   readonly key: Bytes;
   readonly fence: number;
 }
@@ -107,7 +107,7 @@ export class Acquisition {
    * The transaction does not read the other waiters' keys. The servers answer a retried write with its saved result, and
    * they save only small results. So a long list of keys could be missing after a retry.
    */
-  async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
+  async #join(value: Bytes, options: CallOptions): Promise<QueueEntry & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
     const isEmpty = {
       subject: "created",
@@ -148,7 +148,7 @@ export class Acquisition {
    *
    * Each client watches only the key just before its own. So releasing the lock wakes only one client.
    */
-  async #awaitTurn({ fence, lease }: Place): Promise<number | undefined> {
+  async #awaitTurn({ fence, lease }: QueueEntry): Promise<number | undefined> {
     while (!lease.lost.aborted) {
       const place = await this.#step(lease.lost, (options) =>
         this.#queue.placeOf(fence, this.#core, options),
@@ -199,7 +199,7 @@ export class Acquisition {
     }
   }
 
-  #hold(place: Place, revision: number): Lock {
+  #hold(place: QueueEntry, revision: number): Lock {
     const { lost } = place.lease;
     const timer = this.#core.env.clock.after(unwatchedMs, () => void this.#watchOwnKey(place, revision));
     lost.addEventListener("abort", () => timer.cancel());
@@ -207,7 +207,7 @@ export class Acquisition {
   }
 
   /** Watches the key with which this client holds the lock. If it is deleted after `revision`, marks the lock as lost. */
-  async #watchOwnKey({ key, fence, state }: Place, revision: number): Promise<void> {
+  async #watchOwnKey({ key, fence, state }: QueueEntry, revision: number): Promise<void> {
     const signal = state.lost;
     for (let isFirst = true; !signal.aborted; isFirst = false) {
       try {

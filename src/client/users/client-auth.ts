@@ -5,7 +5,7 @@ import type { ClientCore } from "../client-core.ts";
 import { passwordAttemptMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { passwordCredential } from "./given-users.ts";
-import { askAboutUsers, changeUsers, readUsers } from "./user-calls.ts";
+import { askAboutUsers, readUsers, sendUserChange } from "./user-calls.ts";
 import type { AuthStatus } from "./user-list.ts";
 
 export interface Token {
@@ -25,12 +25,12 @@ export class Auth {
 
   /** Makes the servers demand a login and check permissions. Rejects with `ErrUsers` when no user has the role `admin`. */
   enable(options: CallOptions = {}): Promise<void> {
-    return changeUsers(this.#core, "turn users on", { type: "enable" }, options);
+    return sendUserChange(this.#core, "turn users on", { type: "enable" }, options);
   }
 
   /** Disables authentication, which gives every client full access. The stored users and roles are kept. */
   disable(options: CallOptions = {}): Promise<void> {
-    return changeUsers(this.#core, "turn users off", { type: "disable" }, options);
+    return sendUserChange(this.#core, "turn users off", { type: "disable" }, options);
   }
 
   /** Returns whether authentication is enabled, and which user this client is logged in as. Works without a login. */

@@ -7,7 +7,7 @@ import { type GivenRange, isRange, keyOf, rangeOf } from "../arguments/given-ran
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { checkName } from "./given-users.ts";
-import { changeUsers, checkComplete, pickFromUsers, readUsers } from "./user-calls.ts";
+import { checkComplete, pickFromUsers, readUsers, sendUserChange } from "./user-calls.ts";
 import type { Role } from "./user-list.ts";
 
 /**
@@ -26,7 +26,7 @@ export class Roles {
 
   /** Adds a role without permissions. */
   async add(role: string, options: CallOptions = {}): Promise<void> {
-    await changeUsers(
+    await sendUserChange(
       this.#core,
       "add the role",
       { type: "add-role", role: checkName("role", role) },
@@ -37,7 +37,7 @@ export class Roles {
   /** Deletes a role, and revokes it from every user who has it. */
   async delete(role: string, options: CallOptions = {}): Promise<void> {
     checkName("role", role);
-    await changeUsers(this.#core, "delete the role", { type: "delete-role", role }, options);
+    await sendUserChange(this.#core, "delete the role", { type: "delete-role", role }, options);
   }
 
   /**
@@ -85,7 +85,7 @@ export class Roles {
     if (accesses.indexOf(access) < 1)
       throw new TypeError(`Cannot use ${shown(access)} as a kind of access: wanted read, write or readwrite`);
     const permission = { role: checkName("role", role), access, range: permittedRange(keys) };
-    await changeUsers(
+    await sendUserChange(
       this.#core,
       `${verb} the permission`,
       { type: `${verb}-permission`, ...permission },

@@ -1,7 +1,7 @@
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { checkName } from "./given-users.ts";
-import { changeUsers, checkComplete, hashOf, pickFromUsers, readUsers } from "./user-calls.ts";
+import { checkComplete, hashOf, pickFromUsers, readUsers, sendUserChange } from "./user-calls.ts";
 import type { User } from "./user-list.ts";
 
 /**
@@ -37,7 +37,7 @@ export class Users {
   /** Deletes a user, which ends all logins, tokens and watches of the user. */
   async delete(user: string, options: CallOptions = {}): Promise<void> {
     checkName("user", user);
-    await changeUsers(this.#core, "delete the user", { type: "delete-user", user }, options);
+    await sendUserChange(this.#core, "delete the user", { type: "delete-user", user }, options);
   }
 
   /** Gives a role to a user. */
@@ -76,7 +76,7 @@ export class Users {
   ): Promise<void> {
     checkName("user", user);
     const hash = await hashOf(this.#core, name, password, options);
-    await changeUsers(this.#core, name, { type, user, hash }, options);
+    await sendUserChange(this.#core, name, { type, user, hash }, options);
   }
 
   async #changeRoles(
@@ -86,6 +86,6 @@ export class Users {
     options: CallOptions,
   ): Promise<void> {
     const names = { user: checkName("user", user), role: checkName("role", role) };
-    await changeUsers(this.#core, `${verb} the role`, { type: `${verb}-role`, ...names }, options);
+    await sendUserChange(this.#core, `${verb} the role`, { type: `${verb}-role`, ...names }, options);
   }
 }

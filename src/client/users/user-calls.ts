@@ -11,7 +11,7 @@ import type { LeaderRequest } from "../leader/leader-call.ts";
 import { checkPassword } from "./given-users.ts";
 import { readUserList, type UserList } from "./user-list.ts";
 
-export function changeUsers(
+export function sendUserChange(
   core: ClientCore,
   name: string,
   change: UserChange,

@@ -1,4 +1,4 @@
-import type { Comparison as WireComparison } from "../../kv/transaction/comparison.ts";
+import type { TxnComparison as WireComparison } from "../../kv/transaction/comparison.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkWhole } from "../arguments/given-numbers.ts";
 import { shown } from "../arguments/given-options.ts";

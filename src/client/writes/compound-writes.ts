@@ -1,5 +1,5 @@
-import type { Comparison } from "../../kv/transaction/comparison.ts";
-import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { TxnComparison } from "../../kv/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
@@ -110,7 +110,7 @@ export class CompoundWrites {
   #ifExists(
     name: string,
     key: Bytes,
-    operationOn: (key: Bytes) => Operation,
+    operationOn: (key: Bytes) => TxnOperation,
     options: WriteOptions,
   ): Promise<boolean> {
     const exists = { subject: "created", relation: "greater", keys: key, operand: 0 } as const;
@@ -118,7 +118,7 @@ export class CompoundWrites {
   }
 
   #putIf(
-    comparison: Comparison & { readonly keys: Bytes },
+    comparison: TxnComparison & { readonly keys: Bytes },
     value: GivenBytes,
     options: PutOptions,
   ): Promise<boolean> {
@@ -128,16 +128,19 @@ export class CompoundWrites {
 }
 
 /** Builds a transaction that runs `ifTrue` if all comparisons hold. If one operation fails, none takes effect. */
-export function transactionOf(comparisons: readonly Comparison[], ifTrue: readonly Operation[]): Transaction {
+export function transactionOf(
+  comparisons: readonly TxnComparison[],
+  ifTrue: readonly TxnOperation[],
+): Transaction {
   return { continuesAfterFailure: false, comparisons, ifTrue, ifFalse: [] };
 }
 
 /** Returns a put operation. If `value` is undefined, the key must exist and keeps its value. */
-export function putOf(key: Bytes, value: Bytes | undefined, lifetime?: PutLifetime): Operation {
+export function putOf(key: Bytes, value: Bytes | undefined, lifetime?: PutLifetime): TxnOperation {
   return { type: "put", key, value, returnsPrevious: false, ...lifetime };
 }
 
-export function deleteOf(key: Bytes): Operation {
+export function deleteOf(key: Bytes): TxnOperation {
   return { type: "delete", key, returnsPrevious: false };
 }
 
@@ -145,7 +148,7 @@ export function valueBytes(given: GivenBytes): Bytes {
   return bytesOf(keepBytes("value", given));
 }
 
-function operationOf(change: BatchChange, lifetime: PutLifetime): Operation {
+function operationOf(change: BatchChange, lifetime: PutLifetime): TxnOperation {
   if (change?.type === "put" || change?.type === "delete")
     checkOptions(
       "write the batch",

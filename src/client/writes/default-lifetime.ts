@@ -5,7 +5,7 @@
  * An `add` keeps the lifetime of its key, and no comparison sees a time to live. So it becomes a transaction: a new key gets
  * the lifetime at once, and an existing key is read. If that one has no lifetime, a second write gives it one.
  */
-import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import {
   decodeTransactionResult,
   type OperationResult,
@@ -40,7 +40,7 @@ export async function runWithLifetime(
     wallMs,
   });
   const result = await send(name, changeOf(sent), read, options);
-  const late: Operation[] = [];
+  const late: TxnOperation[] = [];
   const asAsked = { ...result, ...unwrapped(asked, result, lifetime, late) };
   try {
     if (late.length > 0)
@@ -56,7 +56,7 @@ export async function runWithLifetime(
 function withLifetime(transaction: Transaction, lifetime: PutLifetime): Transaction {
   const [ifTrue, ifFalse] = [transaction.ifTrue, transaction.ifFalse].map((operations) => {
     const putKeys = new Set(operations.flatMap((each) => (each.type === "put" ? [nameOfKey(each.key)] : [])));
-    return operations.map((operation): Operation => {
+    return operations.map((operation): TxnOperation => {
       if (operation.type === "transaction")
         return { ...operation, transaction: withLifetime(operation.transaction, lifetime) };
       if (operation.type === "put" && operation.lease === undefined && operation.expiry === undefined)
@@ -76,9 +76,9 @@ function unwrapped(
   asked: Transaction,
   { isTrue, results }: TransactionResult,
   lifetime: PutLifetime,
-  late: Operation[],
+  late: TxnOperation[],
 ): TransactionResult {
-  const resultOf = (operation: Operation, at: number): OperationResult => {
+  const resultOf = (operation: TxnOperation, at: number): OperationResult => {
     const result = results[at]!;
     if (result.transaction === undefined) return result;
     if (operation.type === "transaction")
@@ -96,6 +96,6 @@ function unwrapped(
   return { isTrue, results: (isTrue ? asked.ifTrue : asked.ifFalse).map(resultOf) };
 }
 
-function ifCreated(key: Bytes, revision: number, operations: readonly Operation[]): Transaction {
+function ifCreated(key: Bytes, revision: number, operations: readonly TxnOperation[]): Transaction {
   return transactionOf([{ subject: "created", relation: "equal", keys: key, operand: revision }], operations);
 }

@@ -1,4 +1,4 @@
-import type { Operation as WireOperation } from "../../kv/transaction/transaction.ts";
+import type { TxnOperation as WireOperation } from "../../kv/transaction/transaction.ts";
 import type { OperationResult } from "../../kv/transaction/transaction-result.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 

@@ -1,7 +1,7 @@
 /** Moves a transaction into a namespace, and its results out of it. */
 
 import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
-import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, concatBytes } from "../../lib/bytes.ts";
@@ -13,7 +13,7 @@ export function prefixedTransaction(transaction: Transaction, prefix: Bytes): Tr
     start: keyOf(start),
     end: end === undefined ? rangeOfPrefix(prefix).end : keyOf(end),
   });
-  const operationOf = (operation: Operation): Operation => {
+  const operationOf = (operation: TxnOperation): TxnOperation => {
     if ("key" in operation) return { ...operation, key: keyOf(operation.key) };
     if ("range" in operation) return { ...operation, range: rangeOf(operation.range) };
     assert(operation.type === "transaction", "`operations` makes no other type");

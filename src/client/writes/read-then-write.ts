@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
-import type { Operation } from "../../kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import { decodeTransactionResult, type TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import { type Bytes, equalBytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
@@ -38,7 +38,7 @@ type Written = TransactionResult & { readonly revision: number };
 /** Given a key's current record, returns the operations to run, or undefined to write nothing. */
 type OperationsFor = (
   record: KeyRecord | undefined,
-) => readonly Operation[] | undefined | Promise<readonly Operation[] | undefined>;
+) => readonly TxnOperation[] | undefined | Promise<readonly TxnOperation[] | undefined>;
 
 /**
  * Implements `update` and `rename` with optimistic concurrency: reads the key, writes only if the key is still unchanged,

@@ -11,7 +11,7 @@ import { type Failure, type Reply, replyOf } from "../leader/call-reply.ts";
 import { type Change, methodOf } from "./change.ts";
 
 /** A pending write in `WriteQueue`. The same object is used for all attempts to send it. */
-export interface Write extends Linked<Write> {
+export interface QueuedWrite extends Linked<QueuedWrite> {
   /** The name of the call in error messages, for example "put". */
   readonly name: string;
   readonly change: Change;
@@ -52,16 +52,16 @@ export interface Session {
   usedAtMs: number;
 }
 
-/** The callbacks that encode an `Attempt`'s request and handle its reply. `WriteQueue` provides them. */
+/** The callbacks that encode an `WriteAttempt`'s request and handle its reply. `WriteQueue` provides them. */
 export interface Sender {
   readonly clock: Clock;
-  encode(body: ByteWriter, attempt: Attempt): void;
-  settled(attempt: Attempt, reply: Reply<unknown>): void;
+  encode(body: ByteWriter, attempt: WriteAttempt): void;
+  settled(attempt: WriteAttempt, reply: Reply<unknown>): void;
 }
 
 /** One attempt to send a write. The connection keeps this object while it waits for the reply. */
-export class Attempt implements PendingCall {
-  readonly asked: Write;
+export class WriteAttempt implements PendingCall {
+  readonly asked: QueuedWrite;
   readonly session: Session;
   readonly end: ClientEnd;
   readonly round: number;
@@ -76,7 +76,7 @@ export class Attempt implements PendingCall {
 
   constructor(
     sender: Sender,
-    write: Write,
+    write: QueuedWrite,
     to: {
       readonly session: Session;
       readonly end: ClientEnd;

@@ -17,7 +17,7 @@ import { failureOf, KVError, resultGone } from "../kv-error.ts";
 import type { Failure, Reply } from "../leader/call-reply.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 import { encodeChange, onlyReads, sizeOf } from "./change.ts";
-import { Attempt, type Sender, type Session, type Write } from "./write-attempt.ts";
+import { type QueuedWrite, type Sender, type Session, WriteAttempt } from "./write-attempt.ts";
 
 /**
  * One reading of the cluster's lease clock: it showed `timeMs` when the client's monotonic clock showed `atMs`. The client
@@ -28,7 +28,7 @@ interface LeaseTimeReading {
   readonly atMs: number;
 }
 
-export interface WriteRequest extends Pick<Write, "name" | "change" | "read" | "resolve" | "reject"> {
+export interface WriteRequest extends Pick<QueuedWrite, "name" | "change" | "read" | "resolve" | "reject"> {
   readonly timeoutMs: number;
 }
 
@@ -64,16 +64,16 @@ export class WriteQueue {
    * sessions, one session after the other. Only the writes of the first session are sent, because the servers guarantee the
    * order only within a session.
    */
-  readonly #queue = new LinkedList<Write>();
+  readonly #queue = new LinkedList<QueuedWrite>();
   /**
    * The cursor in `#queue`: the next write to send. All writes before it have been sent. A retryable failure resets it to
    * the head of the queue, so that all writes are resent in order.
    */
-  #unsent: Write | undefined;
+  #unsent: QueuedWrite | undefined;
   /** The session that new writes join. Undefined if the next write must open a new one. */
   #session: Session | undefined;
   /** The newest write that does not only read, until it is sent. */
-  #lastChange: Write | undefined;
+  #lastChange: QueuedWrite | undefined;
   #round = 1;
   /**
    * The cluster's time, as the leader reported it in an `ErrSessionEnded` reply. After that reply the client needs a new
@@ -117,7 +117,7 @@ export class WriteQueue {
    * Adds a write to the queue. Calls `resolve` when the servers have applied the write, or `reject` with a KVError.
    * `asked.change` must not be modified while the write is pending. Returns a handle to pass to `abort`.
    */
-  write(asked: WriteRequest): Write | undefined {
+  write(asked: WriteRequest): QueuedWrite | undefined {
     const { name, timeoutMs, reject } = asked;
     if (this.#isClosed) {
       reject(new KVError("not-done", "Closed", `Cannot ${name}: the client is closed`));
@@ -137,7 +137,7 @@ export class WriteQueue {
    * Rejects a write that the program no longer waits for. If the write was sent, the servers may still apply it. If it
    * still waits for a connection, it is never sent.
    */
-  abort(write: Write | undefined): void {
+  abort(write: QueuedWrite | undefined): void {
     if (write === undefined || write.isAbandoned || !write.isListed) return;
     this.#end(write, "Aborted", "the call was aborted");
     this.#dropAbandoned();
@@ -176,7 +176,7 @@ export class WriteQueue {
     }
   }
 
-  #send(write: Write): void {
+  #send(write: QueuedWrite): void {
     const { clock, search } = this.#options;
     const session = this.#join(write);
     if (write === this.#lastChange) this.#lastChange = undefined;
@@ -185,10 +185,10 @@ export class WriteQueue {
     this.#inFlightBytes += sizeOf(write.change);
     const leftMs = write.isAbandoned ? attemptTimeoutMs : write.deadlineMs - clock.monotonicMs();
     const timeoutMs = Math.max(1, Math.min(write.attemptMs, leftMs));
-    end.request(new Attempt(this.#sender, write, { session, end, round: this.#round, timeoutMs }));
+    end.request(new WriteAttempt(this.#sender, write, { session, end, round: this.#round, timeoutMs }));
   }
 
-  #encode(body: ByteWriter, attempt: Attempt): void {
+  #encode(body: ByteWriter, attempt: WriteAttempt): void {
     const { session, end, timeoutMs } = attempt;
     session.bornMs ??= this.#bornMs(end);
     encodeRequestHead(body, timeoutMs, this.#options.search.isDetour ? mayForward : 0);
@@ -219,7 +219,7 @@ export class WriteQueue {
   }
 
   /** Returns the write's session. If it has none yet, assigns the current session and the next sequence number. */
-  #join(write: Write): Session {
+  #join(write: QueuedWrite): Session {
     if (write.session !== undefined) return write.session;
     const { clock, newName } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -242,7 +242,7 @@ export class WriteQueue {
     return oldest?.session === session ? oldest.sequence - 1 : 0;
   }
 
-  #settled(attempt: Attempt, reply: Reply<unknown>): void {
+  #settled(attempt: WriteAttempt, reply: Reply<unknown>): void {
     const { asked: write, session, end, round } = attempt;
     if (round === this.#round) {
       this.#inFlight--;
@@ -277,7 +277,7 @@ export class WriteQueue {
    * After a retryable failure, picks the next server, backs off, and resends all queued writes. A late answer to an
    * earlier attempt still completes its write.
    */
-  #nextRound({ end, timeoutMs }: Attempt, failure: Failure): void {
+  #nextRound({ end, timeoutMs }: WriteAttempt, failure: Failure): void {
     const { clock, search } = this.#options;
     this.#round++;
     this.#inFlight = 0;
@@ -299,7 +299,7 @@ export class WriteQueue {
    * write twice. So if the write may have been applied, rejects it with the outcome `unknown`. Otherwise retries it in a new
    * session.
    */
-  #sessionEnded(write: Write, attempt: Attempt, failure: Failure): void {
+  #sessionEnded(write: QueuedWrite, attempt: WriteAttempt, failure: Failure): void {
     const { timeMs } = failure;
     if (timeMs !== undefined) this.#leaderTime = { timeMs, atMs: this.#options.clock.monotonicMs() };
     if (mayBeApplied(write)) {
@@ -320,7 +320,7 @@ export class WriteQueue {
   }
 
   /** Rejects and removes a write after a refusal that cannot be retried, for example `ErrTooLarge`. */
-  #refused(write: Write, failure: Failure): void {
+  #refused(write: QueuedWrite, failure: Failure): void {
     this.#window = 1;
     const session = write.session!;
     this.#remove(write);
@@ -348,7 +348,7 @@ export class WriteQueue {
   #renew(session: Session, from: number): void {
     if (session === unnumbered) return;
     if (this.#session === session) this.#session = undefined;
-    let first: Write | undefined;
+    let first: QueuedWrite | undefined;
     // The writes that this loop moves to a new session must be sent again. So after the loop, `#unsent` (the next write to
     // send) goes back to the first moved write, unless `#unsent` is already at or before that write (`isUnsentBefore`).
     let isUnsentBefore = false;
@@ -365,7 +365,7 @@ export class WriteQueue {
     if (first !== undefined && !isUnsentBefore) this.#unsent = first;
   }
 
-  #remove(write: Write): void {
+  #remove(write: QueuedWrite): void {
     if (this.#unsent === write) this.#unsent = write.next;
     this.#queue.remove(write);
   }
@@ -405,7 +405,7 @@ export class WriteQueue {
    * sending it. The reason: the servers apply a session's writes strictly in order, so one missing write would block all
    * later ones.
    */
-  #end(write: Write, code: string, why: string): void {
+  #end(write: QueuedWrite, code: string, why: string): void {
     giveUp(write, code, why);
     if (mayBeApplied(write)) write.isAbandoned = true;
     else {
@@ -415,7 +415,7 @@ export class WriteQueue {
   }
 }
 
-function newWrite({ name, change, read, resolve, reject }: WriteRequest, deadlineMs: number): Write {
+function newWrite({ name, change, read, resolve, reject }: WriteRequest, deadlineMs: number): QueuedWrite {
   return {
     name,
     change,
@@ -435,7 +435,7 @@ function newWrite({ name, change, read, resolve, reject }: WriteRequest, deadlin
   };
 }
 
-function startAnew(write: Write): void {
+function startAnew(write: QueuedWrite): void {
   write.session = undefined;
   write.sequence = 0;
   write.openAttempts = 0;
@@ -445,12 +445,12 @@ function startAnew(write: Write): void {
  * Whether the servers may have applied the write, or may still do so. Always false if the session's start time, `bornMs`, is
  * 0. That value means that the client did not know the cluster's time, and the servers refuse all writes of such a session.
  */
-function mayBeApplied({ openAttempts, session }: Write): boolean {
+function mayBeApplied({ openAttempts, session }: QueuedWrite): boolean {
   return openAttempts > 0 && session?.bornMs !== 0;
 }
 
 /** Resolves or rejects the promise of a write, according to the status in the server's answer. */
-function answer(write: Write, reply: Reply<unknown> & { kind: "answer" }): void {
+function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answer" }): void {
   const { name, change, resolve, reject } = write;
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
@@ -460,7 +460,7 @@ function answer(write: Write, reply: Reply<unknown> & { kind: "answer" }): void 
 
 /** An earlier attempt has applied the write. The call succeeds if it needs no more than the revision and the branches. */
 function answerWithoutResult(
-  { name, change, read, resolve, reject }: Write,
+  { name, change, read, resolve, reject }: QueuedWrite,
   revision: number,
   branches: Bytes,
 ): void {
@@ -476,7 +476,7 @@ function answerWithoutResult(
 }
 
 /** Rejects a write. The error says whether the write was certainly not applied, or its outcome is unknown. */
-function giveUp(write: Write, code: string, why: string): void {
+function giveUp(write: QueuedWrite, code: string, why: string): void {
   if (write.isAbandoned) return;
   const { name, reject } = write;
   if (mayBeApplied(write))

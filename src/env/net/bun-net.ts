@@ -7,7 +7,7 @@ import { BunAcceptor } from "./bun-acceptor.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import { HostNames } from "./host-names.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "./net.ts";
-import { type Attempt, type DialRuntime, nodeAttempts, TcpDial } from "./tcp-dial.ts";
+import { type DialAttempt, type DialRuntime, nodeAttempts, TcpDial } from "./tcp-dial.ts";
 
 /**
  * TCP through Bun. Both sides allow half-open connections, so that one side can end its stream and still receive
@@ -52,7 +52,7 @@ function bunAttempt(
   port: number,
   connected: () => void,
   failed: (error: unknown) => void,
-): Attempt {
+): DialAttempt {
   let connection: RawSocket<SocketEvents> | undefined;
   const open = (raw: RawSocket<SocketEvents>) => {
     connection = raw;

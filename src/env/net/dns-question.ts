@@ -6,10 +6,10 @@ import type { ResolverConfig } from "./resolver-config.ts";
 const otherKindMs = 50;
 
 /** The addresses of a name (at least one), or an error code such as ENOTFOUND. */
-export type Answer = readonly string[] | string;
+export type DnsAnswer = readonly string[] | string;
 
 /** Whether a server has said that the name has no address. Any other code means that the server has failed. */
-export function isNoSuchHost(answer: Answer): boolean {
+export function isNoSuchHost(answer: DnsAnswer): boolean {
   return answer === "ENOTFOUND" || answer === "ENODATA";
 }
 
@@ -21,7 +21,7 @@ export function askServer(
   server: string,
   name: string,
   { timeoutMs, options }: ResolverConfig,
-  done: (answer: Answer) => void,
+  done: (answer: DnsAnswer) => void,
 ): () => void {
   // The runtime's resolver reads the option `use-vc` itself, and repeats a truncated answer over TCP.
   const resolver = new (nodeDns().Resolver)({ timeout: timeoutMs, tries: 1 });

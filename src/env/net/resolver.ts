@@ -1,7 +1,7 @@
 import { withoutFinalDot } from "../../lib/address.ts";
 import { newPromise } from "../new-promise.ts";
 import { nodeFs, nodeOs } from "../node-modules.ts";
-import { type Answer, askServer, isNoSuchHost } from "./dns-question.ts";
+import { askServer, type DnsAnswer, isNoSuchHost } from "./dns-question.ts";
 import { namesToAsk, parseResolverConfig, type ResolverConfig } from "./resolver-config.ts";
 
 /**
@@ -79,7 +79,7 @@ export class DnsLookup implements Lookup {
     throw Object.assign(new Error(`Cannot look up ${this.#host}: ${answer}`), { code: answer });
   }
 
-  async #search(servers: readonly string[], patienceMs: number): Promise<Answer> {
+  async #search(servers: readonly string[], patienceMs: number): Promise<DnsAnswer> {
     this.#servers = servers;
     let failure = "ENOTFOUND";
     for (const name of namesToAsk(this.#config, this.#host)) {
@@ -92,7 +92,7 @@ export class DnsLookup implements Lookup {
     return failure;
   }
 
-  async #ask(name: string, patienceMs: number): Promise<Answer> {
+  async #ask(name: string, patienceMs: number): Promise<DnsAnswer> {
     for (let attempt = 1; ; attempt++) {
       const answer = await this.#askEach(name, patienceMs);
       if (typeof answer !== "string" || isNoSuchHost(answer) || attempt >= this.#config.attempts)
@@ -101,14 +101,14 @@ export class DnsLookup implements Lookup {
   }
 
   /** Asks the servers in turn: the next one when one has failed, or is silent for `patienceMs`. The first answer counts. */
-  #askEach(name: string, patienceMs: number): Promise<Answer> {
-    const { promise, resolve } = newPromise<Answer>();
+  #askEach(name: string, patienceMs: number): Promise<DnsAnswer> {
+    const { promise, resolve } = newPromise<DnsAnswer>();
     const servers = this.#servers;
     const open = new Set<number>();
     let askedCount = 0;
     let failure = "ETIMEOUT";
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const end = (answer: Answer) => {
+    const end = (answer: DnsAnswer) => {
       this.cancel();
       resolve(answer);
     };
@@ -118,7 +118,7 @@ export class DnsLookup implements Lookup {
       const server = servers[at]!;
       if (askedCount < servers.length) timer = setTimeout(askNext, patienceMs);
       open.add(at);
-      const answered = (answer: Answer) => {
+      const answered = (answer: DnsAnswer) => {
         open.delete(at);
         if (typeof answer !== "string" || isNoSuchHost(answer)) {
           this.#hasOvertaken ||= [...open].some((other) => other < at);

@@ -23,7 +23,7 @@ interface Failed {
 }
 
 /** A connection to one IP address, from its beginning. */
-export interface Attempt {
+export interface DialAttempt {
   /** Wraps the connection in a `Socket`, and passes that to `opened`. Call it only when it is connected. */
   adopt(opened: (socket: Socket) => SocketHandler): void;
   destroy(): void;
@@ -50,7 +50,12 @@ export interface DialRuntime {
   readonly clock: Clock;
   readonly names: HostNames;
   /** Begins to connect to an IP address. Calls one of the callbacks, in a later turn of the event loop. */
-  attempt(address: string, port: number, connected: () => void, failed: (error: unknown) => void): Attempt;
+  attempt(
+    address: string,
+    port: number,
+    connected: () => void,
+    failed: (error: unknown) => void,
+  ): DialAttempt;
   /**
    * Checks whether this machine has a route to `address`. Returns the error code if it has none, otherwise undefined. Needed
    * because Bun may report a missing route as ECONNREFUSED.
@@ -68,7 +73,7 @@ export class TcpDial {
   readonly #port: number;
   readonly #opened: (socket: Socket) => SocketHandler;
   readonly #failed: (reason: string, kind: ConnectFailure) => void;
-  readonly #attempts = new Set<Attempt>();
+  readonly #attempts = new Set<DialAttempt>();
   #left: readonly string[] = [];
   #lookup: { cancel(): void } | undefined;
   #timer: Timer | undefined;
@@ -119,7 +124,7 @@ export class TcpDial {
     if (this.#isOver || address === undefined) return;
     this.#left = left;
     if (left.length > 0) this.#timer = this.#runtime.clock.after(nextAddressMs, () => this.#tryNext());
-    const attempt: Attempt = this.#runtime.attempt(
+    const attempt: DialAttempt = this.#runtime.attempt(
       address,
       this.#port,
       () => this.#connected(attempt),
@@ -128,14 +133,14 @@ export class TcpDial {
     this.#attempts.add(attempt);
   }
 
-  #connected(attempt: Attempt): void {
+  #connected(attempt: DialAttempt): void {
     if (this.#isOver) return void attempt.destroy();
     this.#attempts.delete(attempt);
     this.cancel();
     attempt.adopt(this.#opened);
   }
 
-  async #attemptFailed(attempt: Attempt, address: string, error: unknown): Promise<void> {
+  async #attemptFailed(attempt: DialAttempt, address: string, error: unknown): Promise<void> {
     if (this.#isOver) return;
     const code = String(codeOf(error) ?? error);
     const failed = await failureOf(this.#runtime, code, address, this.#port);

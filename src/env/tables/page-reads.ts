@@ -3,7 +3,7 @@ import { availableParallelism } from "node:os";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
 import { cachedRead } from "./cached-read.ts";
-import { type ColdReads, pageBytes } from "./tables.ts";
+import { type ColdReads, sqlitePageBytes } from "./tables.ts";
 
 /** The system calls that read a file. They return the number of bytes read. */
 export interface FileCalls {
@@ -51,7 +51,7 @@ interface Fetch {
 }
 
 /** The fetched pages are kept until this many newer ones have come, or none for `keptMs`. */
-const keptPagesMax = (32 * 1024 * 1024) / pageBytes;
+const keptPagesMax = (32 * 1024 * 1024) / sqlitePageBytes;
 const keptMs = 2000;
 /** A read from memory takes microseconds. One that takes longer than this has waited for a disk, or was preempted. */
 const slowMs = 1;
@@ -86,12 +86,12 @@ export class PageReads implements ColdReads {
   read(file: PagedFile, bytes: Bytes, first: number, wanted: number): number {
     const fetched = file.fetched.size === 0 ? "missing" : copyFetched(file, bytes, first);
     if (fetched === "copied") return bytes.length;
-    const position = first * pageBytes;
+    const position = first * sqlitePageBytes;
     if (this.mayWait || fetched === "failed") return this.#calls.read(file.descriptor, bytes, position);
     const beganMs = performance.now();
     if (beganMs >= this.#waryUntilMs) {
       // The first page was read when the file was opened. If it has left the memory since, the time decides for this file.
-      file.tellsCached ??= this.#calls.readCached(file.descriptor, new Uint8Array(pageBytes), 0) > 0;
+      file.tellsCached ??= this.#calls.readCached(file.descriptor, new Uint8Array(sqlitePageBytes), 0) > 0;
       const count = file.tellsCached
         ? this.#calls.readCached(file.descriptor, bytes, position)
         : this.#calls.read(file.descriptor, bytes, position);
@@ -121,9 +121,9 @@ export class PageReads implements ColdReads {
       this.#waiting.findIndex(({ cold }) => cold.isUrgent),
     );
     const fetch = this.#waiting.splice(at, 1)[0]!;
-    const bytes = new Uint8Array(fetch.count * pageBytes);
+    const bytes = new Uint8Array(fetch.count * sqlitePageBytes);
     this.#running++;
-    this.#calls.readLater(fetch.file.descriptor, bytes, fetch.first * pageBytes, (count) => {
+    this.#calls.readLater(fetch.file.descriptor, bytes, fetch.first * sqlitePageBytes, (count) => {
       this.#running--;
       this.#keep(fetch, bytes, count);
       this.#startNext();
@@ -136,8 +136,8 @@ export class PageReads implements ColdReads {
     file.fetches.delete(first);
     if (file.isClosed) return file.close();
     while (this.#kept.length > 0 && this.#keptPages + count > keptPagesMax) this.#forgetOldest();
-    for (let at = 0, end = pageBytes; at < count; at++, end += pageBytes)
-      file.fetched.set(first + at, end <= readBytes ? bytes.subarray(end - pageBytes, end) : "failed");
+    for (let at = 0, end = sqlitePageBytes; at < count; at++, end += sqlitePageBytes)
+      file.fetched.set(first + at, end <= readBytes ? bytes.subarray(end - sqlitePageBytes, end) : "failed");
     this.#kept.push(fetch);
     this.#keptPages += count;
     clearTimeout(this.#forgetting);
@@ -154,10 +154,10 @@ export class PageReads implements ColdReads {
 }
 
 function copyFetched({ fetched }: PagedFile, bytes: Bytes, first: number): "copied" | "missing" | "failed" {
-  for (let at = 0; at * pageBytes < bytes.length; at++) {
+  for (let at = 0; at * sqlitePageBytes < bytes.length; at++) {
     const page = fetched.get(first + at) ?? "missing";
     if (typeof page === "string") return page;
-    bytes.set(page, at * pageBytes);
+    bytes.set(page, at * sqlitePageBytes);
   }
   return "copied";
 }

@@ -21,7 +21,7 @@ import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { codeOf } from "../error-code.ts";
 import { PagedFile, PageReads } from "./page-reads.ts";
-import { type FoundBlock, type MemoryFor, pageBytes } from "./tables.ts";
+import { type FoundBlock, type MemoryFor, sqlitePageBytes } from "./tables.ts";
 
 export const schema = "CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT";
 
@@ -42,7 +42,7 @@ export class SqliteBlocks {
   readonly #reads: PageReads;
   readonly #pages: number;
   /** The bytes of a page without the reserved ones. */
-  #usableBytes = pageBytes;
+  #usableBytes = sqlitePageBytes;
   /** The page numbers of the B-tree's leaves, in order. `#lastBlocks[i]` is the number of the last block in leaf `i`. */
   readonly #leaves: Uint32Array;
   readonly #lastBlocks: Uint32Array;
@@ -69,7 +69,7 @@ export class SqliteBlocks {
     reads.mayWait = true;
     try {
       this.#pages = isDamaged
-        ? Math.floor(fstatSync(this.#file.descriptor).size / pageBytes)
+        ? Math.floor(fstatSync(this.#file.descriptor).size / sqlitePageBytes)
         : this.#checkFile();
       const { leaves, lastBlocks } = isDamaged ? { leaves: [], lastBlocks: [] } : this.#findLeaves();
       this.#leaves = Uint32Array.from(leaves);
@@ -102,8 +102,12 @@ export class SqliteBlocks {
     const first = leaf === 0 ? 0 : lastBlocks[leaf - 1]! + 1;
     if (count === 1) return [this.#block(bytes, number, first)];
     return Array.from({ length: count }, (_, at) => {
-      const from = at * pageBytes;
-      return this.#block(bytes.subarray(from, from + pageBytes), number + at, at === 0 ? first : number + at);
+      const from = at * sqlitePageBytes;
+      return this.#block(
+        bytes.subarray(from, from + sqlitePageBytes),
+        number + at,
+        at === 0 ? first : number + at,
+      );
     });
   }
 
@@ -153,7 +157,7 @@ export class SqliteBlocks {
 
   /** Assembles a block of `length` bytes that spills onto overflow pages. Its first part is page[at, end). */
   #longBlock({ page, at }: CellReader, length: number, end: number): Bytes {
-    if (length > this.#pages * pageBytes || end + 4 > this.#usableBytes)
+    if (length > this.#pages * sqlitePageBytes || end + 4 > this.#usableBytes)
       throw new DecodeError("a block is too long");
     // An overflow page begins with the number of the next one.
     const furtherBytes = this.#usableBytes - 4;
@@ -175,7 +179,7 @@ export class SqliteBlocks {
         Math.ceil((length - filled) / furtherBytes),
       );
       for (let used = 0; used < count && next === first + used; used++, filled += furtherBytes) {
-        const from = used * pageBytes + 4;
+        const from = used * sqlitePageBytes + 4;
         next = readU32(pages, from - 4);
         copyRange(pages, from, from + Math.min(furtherBytes, length - filled), block, filled);
       }
@@ -186,17 +190,18 @@ export class SqliteBlocks {
   /** Validates the file's size, SQLite header and schema. Returns the number of pages. */
   #checkFile(): number {
     const { size } = fstatSync(this.#file.descriptor);
-    if (size < 2 * pageBytes || size % pageBytes !== 0) throw new DecodeError(`it has ${size} bytes`);
-    const page = new Uint8Array(pageBytes);
-    readSync(this.#file.descriptor, page, 0, pageBytes, 0);
+    if (size < 2 * sqlitePageBytes || size % sqlitePageBytes !== 0)
+      throw new DecodeError(`it has ${size} bytes`);
+    const page = new Uint8Array(sqlitePageBytes);
+    readSync(this.#file.descriptor, page, 0, sqlitePageBytes, 0);
     const text = Buffer.from(page.buffer).toString("latin1");
-    if (!text.startsWith("SQLite format 3\0") || readU16(page, 16) !== pageBytes)
+    if (!text.startsWith("SQLite format 3\0") || readU16(page, 16) !== sqlitePageBytes)
       throw new DecodeError("it is not a database");
-    this.#usableBytes = pageBytes - page[20]!;
-    if (readU32(page, 28) * pageBytes !== size)
-      throw new DecodeError(`it has ${size} bytes instead of ${readU32(page, 28) * pageBytes}`);
+    this.#usableBytes = sqlitePageBytes - page[20]!;
+    if (readU32(page, 28) * sqlitePageBytes !== size)
+      throw new DecodeError(`it has ${size} bytes instead of ${readU32(page, 28) * sqlitePageBytes}`);
     if (!text.includes(schemaRow)) throw new DecodeError("it has another table");
-    return size / pageBytes;
+    return size / sqlitePageBytes;
   }
 
   /**
@@ -206,7 +211,7 @@ export class SqliteBlocks {
   #findUsableBytes(): number {
     const header = new Uint8Array(21);
     ifReadable(() => readSync(this.#file.descriptor, header, 0, header.length, 0));
-    const votes = new Map([[pageBytes - header[20]!, 0.5]]);
+    const votes = new Map([[sqlitePageBytes - header[20]!, 0.5]]);
     for (let number = rootPage; number <= this.#pages; number++)
       for (const usable of ifReadable(() => usableSizesOf(this.#read(number))) ?? [])
         votes.set(usable, (votes.get(usable) ?? 0) + 1);
@@ -219,7 +224,7 @@ export class SqliteBlocks {
     for (let page = rootPage; page <= this.#pages; page++) {
       const bytes = ifReadable(() => this.#read(page));
       if (bytes?.[0] !== leafPage) continue;
-      const end = Math.min(pageBytes, leafHeaderBytes + 2 * readU16(bytes, 3));
+      const end = Math.min(sqlitePageBytes, leafHeaderBytes + 2 * readU16(bytes, 3));
       for (let offset = leafHeaderBytes; offset < end; offset += 2) {
         const at = readU16(bytes, offset);
         const cell = new CellReader(bytes, at);
@@ -248,7 +253,7 @@ export class SqliteBlocks {
   /** Appends the child pages of an interior B-tree page to `below`. `last` is the highest block number under `page`. */
   #readInner(page: Bytes, last: number, below: Leaves): void {
     const cells = readU16(page, 3);
-    if (page[0] !== innerPage || innerHeaderBytes + 2 * cells > pageBytes)
+    if (page[0] !== innerPage || innerHeaderBytes + 2 * cells > sqlitePageBytes)
       throw new DecodeError("its tree has a page of another type");
     for (let at = 0; at < cells; at++) {
       const cell = new CellReader(page, readU16(page, innerHeaderBytes + 2 * at));
@@ -262,7 +267,7 @@ export class SqliteBlocks {
   /** If the pages must be fetched from the disk, `wanted` pages are. */
   #read(page: number, count = 1, memoryFor: MemoryFor = newMemory, wanted = count): Bytes {
     if (page < rootPage || page + count - 1 > this.#pages) throw new DecodeError(`it has no page ${page}`);
-    const bytes = memoryFor(count * pageBytes);
+    const bytes = memoryFor(count * sqlitePageBytes);
     const read = this.#reads.read(
       this.#file,
       bytes,
@@ -306,7 +311,7 @@ class CellReader {
 
   varint(): number {
     let value = 0;
-    for (let count = 0; count < 7 && this.at < pageBytes; count++) {
+    for (let count = 0; count < 7 && this.at < sqlitePageBytes; count++) {
       const byte = this.page[this.at++]!;
       value = value * 128 + (byte & 0x7f);
       if (byte < 0x80) return value;
@@ -328,13 +333,13 @@ function bytesInLeaf(payloadBytes: number, usableBytes: number): number {
 function usableSizesOf(page: Bytes): number[] {
   if (page[0] !== leafPage) return [];
   const cell = new CellReader(page, 0);
-  const end = Math.min(pageBytes, leafHeaderBytes + 2 * readU16(page, 3));
+  const end = Math.min(sqlitePageBytes, leafHeaderBytes + 2 * readU16(page, 3));
   for (let offset = leafHeaderBytes; offset < end; offset += 2)
     cell.at = Math.max(cell.at, readU16(page, offset));
   const payloadBytes = cell.varint();
   cell.varint();
   const sizes: number[] = [];
-  for (let usable = pageBytes; usable >= pageBytes - 255; usable--) {
+  for (let usable = sqlitePageBytes; usable >= sqlitePageBytes - 255; usable--) {
     const inLeaf = bytesInLeaf(payloadBytes, usable);
     if (cell.at + inLeaf + (inLeaf < payloadBytes ? 4 : 0) === usable) sizes.push(usable);
   }
@@ -367,7 +372,7 @@ let overflowMemory: Bytes | undefined;
 
 /** Returns a shared scratch buffer for reading overflow pages. The next call reuses the same memory. */
 function lendOverflowMemory(bytes: number): Bytes {
-  overflowMemory ??= new Uint8Array(overflowPagesMax * pageBytes);
+  overflowMemory ??= new Uint8Array(overflowPagesMax * sqlitePageBytes);
   return overflowMemory.subarray(0, bytes);
 }
 

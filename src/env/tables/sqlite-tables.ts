@@ -25,9 +25,9 @@ import { SqliteBlocks, schema } from "./sqlite-blocks.ts";
 import {
   type FoundBlock,
   type MemoryFor,
-  pageBytes,
-  type Table,
+  sqlitePageBytes,
   type TableBuilder,
+  type TableReader,
   type Tables,
 } from "./tables.ts";
 
@@ -64,7 +64,7 @@ export class SqliteTables implements Tables {
     return withRoom(this.#open, () => new SqliteTableBuilder(path));
   }
 
-  open(path: string): Table {
+  open(path: string): TableReader {
     return new SqliteTable(path, this.#open, this.cold);
   }
 
@@ -175,7 +175,7 @@ class SqliteTableBuilder implements TableBuilder {
   #begin(): void {
     const database = createDatabase(this.#path);
     this.#database = database;
-    database.run(`PRAGMA page_size=${pageBytes}`);
+    database.run(`PRAGMA page_size=${sqlitePageBytes}`);
     database.run(`PRAGMA cache_size=-${builderCacheKib}`);
     // No journal is needed, but Bun's SQLite ignores `journal_mode=OFF`. Use MEMORY, so that a crash leaves no journal file
     // behind. This costs nothing, because a new file has no old pages to save.
@@ -211,7 +211,7 @@ class SqliteTableBuilder implements TableBuilder {
   }
 }
 
-class SqliteTable implements Table, Closable {
+class SqliteTable implements TableReader, Closable {
   lastUse = 0;
   readonly #path: string;
   readonly #open: OpenTables;
@@ -237,7 +237,7 @@ class SqliteTable implements Table, Closable {
     try {
       const blocks = file.blocks(number, most, memoryFor);
       for (const { length } of blocks)
-        if (memoryFor === undefined || length > pageBytes) countGarbage(length);
+        if (memoryFor === undefined || length > sqlitePageBytes) countGarbage(length);
       return blocks;
     } catch (error) {
       throw error instanceof ColdRead ? error : failure("read", this.#path, error);

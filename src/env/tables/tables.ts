@@ -8,7 +8,7 @@ export interface Tables {
   readonly cold: ColdReads;
   /** Starts to build a new table file. An unfinished file at the same path is replaced. */
   begin(path: string): TableBuilder;
-  open(path: string): Table;
+  open(path: string): TableReader;
   /**
    * Yields all blocks that can still be found in a damaged file, sorted by block number. Several blocks may have the same
    * number, and a block may be corrupt. Throws if the file cannot be opened.
@@ -27,7 +27,7 @@ export interface FoundBlock {
 }
 
 /** The SQLite page size of a table file, in bytes. */
-export const pageBytes = 4096;
+export const sqlitePageBytes = 4096;
 /** The size (bytes) of the largest block that fits into one page of the file. SQLite needs the rest of the page. */
 export const pageBlockBytes = 4056;
 
@@ -36,7 +36,7 @@ export const pageBlockBytes = 4056;
  * SQLite's overhead: 40 bytes for the block's first page, and 4 for each further (overflow) page.
  */
 export function blockBytesIn(fileBytes: number): number {
-  return fileBytes - (pageBytes - pageBlockBytes) - 4 * (Math.ceil(fileBytes / pageBytes) - 1);
+  return fileBytes - (sqlitePageBytes - pageBlockBytes) - 4 * (Math.ceil(fileBytes / sqlitePageBytes) - 1);
 }
 
 /**
@@ -59,7 +59,7 @@ export interface TableBuilder {
 export type MemoryFor = (bytes: number) => Bytes;
 
 /** A table file that is open for reading. It holds no transaction and no lock between reads. */
-export interface Table {
+export interface TableReader {
   /**
    * Returns the bytes of a block. The caller may keep and change them. Throws CORRUPTION when the file has no such
    * block.
@@ -69,8 +69,8 @@ export interface Table {
    * Returns between 1 and `most` consecutive blocks, starting with block `number`. Faster than reading them one by one. The
    * blocks may share a buffer, so holding on to one can keep all in memory.
    *
-   * `memoryFor` supplies the buffer to read into, which takes one SQLite page (`pageBytes`) for each block. By default a new
-   * buffer is allocated.
+   * `memoryFor` supplies the buffer to read into, which takes one SQLite page (`sqlitePageBytes`) for each block. By
+   * default a new buffer is allocated.
    */
   blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[];
   close(): void;

@@ -6,18 +6,18 @@ import type { Request } from "../../kv/users/permissions.ts";
 import { localDialer } from "../../port/local-dialer.ts";
 import type { Requester } from "../../service/attempts.ts";
 import { ServiceError } from "../../service/service-error.ts";
-import type { Call } from "../call.ts";
+import type { GrpcCall } from "../call.ts";
 
 /** Rejects unless the caller may make this request, according to this member's copy of the users. */
-export async function permit(call: Call, request: Request): Promise<void> {
-  const { gate } = call.host.gateway.parts;
-  if (gate.isJoining) await call.db.catchUp(call);
-  const problem = gate.refusalOf(call, request);
+export async function permit(call: GrpcCall, request: Request): Promise<void> {
+  const { authorizer } = call.host.gateway.parts;
+  if (authorizer.isJoining) await call.db.catchUp(call);
+  const problem = authorizer.refusalOf(call, request);
   if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
 }
 
 /** Returns a client of this server with the caller's login. It closes when the call ends. */
-export function clientOf(call: Call): KVClient {
+export function clientOf(call: GrpcCall): KVClient {
   const { clock, timeoutMs, host, login } = call;
   const env = {
     clock,
@@ -29,7 +29,7 @@ export function clientOf(call: Call): KVClient {
 }
 
 /** The call with all rights, for what the method has permitted by a rule of its own. */
-export function asServer(call: Call): Requester {
+export function asServer(call: GrpcCall): Requester {
   return {
     source: call.source,
     login: clusterLogin,
@@ -44,7 +44,7 @@ export function asServer(call: Call): Requester {
  * The leader answers a change before this member has applied it, and the client's next call may depend on it here.
  * The change is done also if this wait fails.
  */
-export async function awaitApplied(call: Call): Promise<void> {
+export async function awaitApplied(call: GrpcCall): Promise<void> {
   const requester = { ...asServer(call), timeoutMs: Math.min(call.timeoutMs / 2, appliedMsMax) };
   await call.db.catchUp(requester).catch((error: unknown) => {
     if (!(error instanceof ServiceError)) throw error;

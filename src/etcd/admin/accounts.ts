@@ -1,9 +1,9 @@
 /** What the methods about users and roles share. */
 import { type UserRefusal, userRefusalOf } from "../../kv/users/refusals.ts";
 import { adminRole, type UserChange } from "../../kv/users/user-change.ts";
-import type { Users } from "../../kv/users/user-table.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { ServiceError } from "../../service/service-error.ts";
-import type { Call } from "../call.ts";
+import type { GrpcCall } from "../call.ts";
 import { code, type EtcdError, errors, ownError } from "../errors.ts";
 import type { Draft } from "../wire/messages.ts";
 import { awaitApplied, permit } from "./access.ts";
@@ -11,19 +11,22 @@ import { awaitApplied, permit } from "./access.ts";
 /** etcd's name for the role that may do everything, and for its first user. */
 export const root = "root";
 
-export function usersOf({ host }: Call): Users {
+export function usersOf({ host }: GrpcCall): ReadonlyUserTable {
   return host.gateway.parts.machine.users;
 }
 
 /** Returns the users with every acknowledged change. Rejects unless the caller is an administrator, or `isOwn` holds. */
-export async function newestUsers(call: Call, isOwn?: (users: Users) => boolean): Promise<Users> {
+export async function newestUsers(
+  call: GrpcCall,
+  isOwn?: (users: ReadonlyUserTable) => boolean,
+): Promise<ReadonlyUserTable> {
   await call.db.catchUp(call);
   const users = usersOf(call);
   if (!isOwn?.(users)) await permit(call, { type: "list-users" });
   return users;
 }
 
-export function done(call: Call): Draft<"Done"> {
+export function done(call: GrpcCall): Draft<"Done"> {
   return { header: call.header(call.db.knownRevision) };
 }
 
@@ -31,7 +34,7 @@ export function done(call: Call): Draft<"Done"> {
  * Returns kvraft's name for a role. `root` means the built-in role, unless a stored role has that name. Both names are
  * refused where a client of etcd would mean another role than the one that it gets.
  */
-export function storedRole({ roles }: Users, name: string): string {
+export function storedRole({ roles }: ReadonlyUserTable, name: string): string {
   if (name === root && roles.has(root))
     throw ownError(
       code.failedPrecondition,
@@ -45,7 +48,7 @@ export function storedRole({ roles }: Users, name: string): string {
   return name === root ? adminRole : name;
 }
 
-export function shownRoles({ roles }: Users, names: Iterable<string>): string[] {
+export function shownRoles({ roles }: ReadonlyUserTable, names: Iterable<string>): string[] {
   return [...names].map((name) => (name === adminRole && !roles.has(root) ? root : name)).sort(byUtf8);
 }
 
@@ -64,7 +67,7 @@ const refusals: Partial<Record<UserRefusal, EtcdError>> = {
   noAdmin: errors.noRootRole,
 };
 
-export async function change(call: Call, wanted: UserChange): Promise<Draft<"Done">> {
+export async function change(call: GrpcCall, wanted: UserChange): Promise<Draft<"Done">> {
   try {
     const { revision } = await call.db.changeUsers(call, wanted);
     await awaitApplied(call);

@@ -2,7 +2,7 @@ import { adminRole, nameBytesMax } from "../../kv/users/user-change.ts";
 import { passwordBytesMax } from "../../kv/users/user-messages.ts";
 import { messageOf } from "../../lib/error.ts";
 import { ServiceError } from "../../service/service-error.ts";
-import { type Call, type Method, method } from "../call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, isTransient, ownError } from "../errors.ts";
 import { logIn } from "../logins.ts";
 import type { Draft, Message } from "../wire/messages.ts";
@@ -13,8 +13,8 @@ import { change, done, newestUsers, root, usersOf } from "./accounts.ts";
 const keyWaitsMax = 40;
 const keyWaitMs = 50;
 
-export const authMethods: readonly Method[] = [
-  method({
+export const authMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "etcdserverpb.Auth/Authenticate",
     routes: ["auth/authenticate"],
     input: "AuthenticateRequest",
@@ -28,7 +28,7 @@ export const authMethods: readonly Method[] = [
           : error;
       }),
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/AuthStatus",
     routes: ["auth/status"],
     input: "Nothing",
@@ -40,7 +40,7 @@ export const authMethods: readonly Method[] = [
       return { ...done(call), enabled: isEnabled, authRevision: BigInt(revision + 1) };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/AuthEnable",
     routes: ["auth/enable"],
     input: "Nothing",
@@ -54,7 +54,7 @@ export const authMethods: readonly Method[] = [
       return change(call, { type: "enable" });
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/AuthDisable",
     routes: ["auth/disable"],
     input: "Nothing",
@@ -67,7 +67,7 @@ export const authMethods: readonly Method[] = [
 ];
 
 async function authenticate(
-  call: Call,
+  call: GrpcCall,
   { name, password }: Message<"AuthenticateRequest">,
 ): Promise<Draft<"AuthenticateResponse">> {
   const users = usersOf(call);

@@ -1,13 +1,13 @@
 import type { MemberChange } from "../../client/cluster/member-calls.ts";
 import { KVError } from "../../client/kv-error.ts";
-import { type Call, type Method, method } from "../call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import type { HostMember } from "../etcd-host.ts";
 import type { Draft } from "../wire/messages.ts";
 import { awaitApplied, clientOf, permit } from "./access.ts";
 
-export const clusterMethods: readonly Method[] = [
-  method({
+export const clusterMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "etcdserverpb.Cluster/MemberList",
     routes: ["cluster/member/list"],
     input: "MemberListRequest",
@@ -15,10 +15,10 @@ export const clusterMethods: readonly Method[] = [
     async answer(call, { linearizable }) {
       if (linearizable) await call.db.catchUp(call);
       await permit(call, { type: "members" });
-      return listOf(call, membersOf(call));
+      return listOf(call, listedMembers(call));
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Cluster/MemberRemove",
     routes: ["cluster/member/remove"],
     input: "MemberRemoveRequest",
@@ -28,11 +28,11 @@ export const clusterMethods: readonly Method[] = [
       await change(call, { remove: [nodeId] });
       return listOf(
         call,
-        membersOf(call).filter((member) => member.nodeId !== nodeId),
+        listedMembers(call).filter((member) => member.nodeId !== nodeId),
       );
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Cluster/MemberPromote",
     routes: ["cluster/member/promote"],
     input: "MemberPromoteRequest",
@@ -43,11 +43,13 @@ export const clusterMethods: readonly Method[] = [
       await change(call, { promote: [nodeId] });
       return listOf(
         call,
-        membersOf(call).map((member) => (member.nodeId === nodeId ? { ...member, role: "voter" } : member)),
+        listedMembers(call).map((member) =>
+          member.nodeId === nodeId ? { ...member, role: "voter" } : member,
+        ),
       );
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Cluster/MemberAdd",
     routes: ["cluster/member/add"],
     input: "MemberAddRequest",
@@ -58,7 +60,7 @@ export const clusterMethods: readonly Method[] = [
       throw ownError(code.unimplemented, `a server adds itself, as a learner; ${way}`);
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Cluster/MemberUpdate",
     routes: ["cluster/member/update"],
     input: "MemberUpdateRequest",
@@ -71,7 +73,7 @@ export const clusterMethods: readonly Method[] = [
   }),
 ];
 
-export function membersOf({ host }: Call): readonly HostMember[] {
+export function listedMembers({ host }: GrpcCall): readonly HostMember[] {
   return host.gateway.parts.members.inForce.list;
 }
 
@@ -79,11 +81,11 @@ export function memberIdOf(nodeId: string): bigint {
   return BigInt(`0x${nodeId}`);
 }
 
-export function findMember(call: Call, id: bigint): HostMember | undefined {
-  return membersOf(call).find(({ nodeId }) => memberIdOf(nodeId) === id);
+export function findMember(call: GrpcCall, id: bigint): HostMember | undefined {
+  return listedMembers(call).find(({ nodeId }) => memberIdOf(nodeId) === id);
 }
 
-async function memberToChange(call: Call, id: bigint): Promise<HostMember> {
+async function memberToChange(call: GrpcCall, id: bigint): Promise<HostMember> {
   await call.db.catchUp(call);
   await permit(call, { type: "change-members" });
   const member = findMember(call, id);
@@ -91,7 +93,7 @@ async function memberToChange(call: Call, id: bigint): Promise<HostMember> {
   return member;
 }
 
-async function change(call: Call, wanted: MemberChange): Promise<void> {
+async function change(call: GrpcCall, wanted: MemberChange): Promise<void> {
   try {
     await clientOf(call).changeMembers(wanted);
     if (!wanted.remove?.includes(call.host.gateway.member!.nodeId)) await awaitApplied(call);
@@ -104,7 +106,7 @@ async function change(call: Call, wanted: MemberChange): Promise<void> {
   }
 }
 
-function listOf(call: Call, list: readonly HostMember[]): Draft<"MemberListResponse"> {
+function listOf(call: GrpcCall, list: readonly HostMember[]): Draft<"MemberListResponse"> {
   const { gateway, address: own } = call.host;
   const members = list
     .toSorted((one, other) => (one.nodeId < other.nodeId ? -1 : 1))

@@ -7,7 +7,7 @@ import { fromHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { type Call, type Method, method } from "../call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import type { EtcdHost } from "../etcd-host.ts";
 import { openQuery } from "../kv/range.ts";
@@ -20,22 +20,22 @@ import { findMember, memberIdOf } from "./cluster-methods.ts";
 const [anyAlarm, noSpace] = [0, 1];
 const [getAlarms, deactivate] = [0, 2];
 
-export const maintenanceMethods: readonly Method[] = [
-  method({
+export const maintenanceMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "etcdserverpb.Maintenance/Status",
     routes: ["maintenance/status"],
     input: "Nothing",
     output: "StatusResponse",
     answer: status,
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Maintenance/Alarm",
     routes: ["maintenance/alarm"],
     input: "AlarmRequest",
     output: "AlarmResponse",
     answer: alarm,
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Maintenance/Defragment",
     routes: ["maintenance/defragment"],
     input: "Nothing",
@@ -48,28 +48,28 @@ export const maintenanceMethods: readonly Method[] = [
       return {};
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Maintenance/Hash",
     routes: ["maintenance/hash"],
     input: "Nothing",
     output: "HashResponse",
     answer: (call) => hashKeys(call, 0).then(({ header, hash }) => ({ header, hash })),
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Maintenance/HashKV",
     routes: ["maintenance/hashkv"],
     input: "HashKVRequest",
     output: "HashKVResponse",
     answer: (call, { revision }) => hashKeys(call, numberOf(revision)),
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Maintenance/Snapshot",
     routes: ["maintenance/snapshot"],
     input: "Nothing",
     output: "SnapshotResponse",
     stream: snapshot,
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Maintenance/MoveLeader",
     routes: ["maintenance/transfer-leadership"],
     input: "MoveLeaderRequest",
@@ -84,7 +84,7 @@ export const maintenanceMethods: readonly Method[] = [
       return {};
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Maintenance/Downgrade",
     routes: ["maintenance/downgrade"],
     input: "DowngradeRequest",
@@ -97,7 +97,7 @@ export const maintenanceMethods: readonly Method[] = [
   }),
 ];
 
-async function status(call: Call): Promise<Draft<"StatusResponse">> {
+async function status(call: GrpcCall): Promise<Draft<"StatusResponse">> {
   await permit(call, { type: "status" });
   const { parts, member } = call.host.gateway;
   const { raft, driver, quota } = parts;
@@ -125,7 +125,7 @@ async function status(call: Call): Promise<Draft<"StatusResponse">> {
 
 /** An alarm is not stored: a member has NOSPACE exactly while it is over its quota. */
 async function alarm(
-  call: Call,
+  call: GrpcCall,
   { action, memberID, alarm: kind }: Message<"AlarmRequest">,
 ): Promise<Draft<"AlarmResponse">> {
   await permit(call, { type: action === getAlarms ? "status" : "compact" });
@@ -158,7 +158,7 @@ export async function membersOverQuota({ gateway }: EtcdHost): Promise<bigint[]>
  * Hashes this member's keys as they were at a revision; 0 is its newest. The history is left out: members may keep more or
  * less.
  */
-async function hashKeys(call: Call, wanted: number): Promise<Draft<"HashKVResponse">> {
+async function hashKeys(call: GrpcCall, wanted: number): Promise<Draft<"HashKVResponse">> {
   await permit(call, { type: "snapshot" });
   const revision = wanted || call.db.appliedRevision;
   const bytes = new ByteWriter();
@@ -186,7 +186,7 @@ async function hashKeys(call: Call, wanted: number): Promise<Draft<"HashKVRespon
 }
 
 /** Sends a backup of kvraft and then its SHA-256. etcdctl wants those 32 bytes after a multiple of 512. */
-async function snapshot(call: Call<"SnapshotResponse">): Promise<void> {
+async function snapshot(call: GrpcCall<"SnapshotResponse">): Promise<void> {
   await permit(call, { type: "snapshot" });
   const stream = await clientOf(call).snapshot({ fresh: true });
   const ended = new AbortController();

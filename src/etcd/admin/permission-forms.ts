@@ -2,7 +2,7 @@
 import { type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
 import type { Permission } from "../../kv/users/user-change.ts";
 import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
-import { rangeOf } from "../kv/translation.ts";
+import { keyRangeOf } from "../kv/translation.ts";
 import type { Draft, Message } from "../wire/messages.ts";
 
 const accesses = ["read", "write", "readwrite"] as const;
@@ -13,7 +13,7 @@ export function permittedRange(keys: {
   readonly key: Bytes;
   readonly rangeEnd: Bytes;
 }): KeyRange | undefined {
-  const { start, end } = rangeOf(keys);
+  const { start, end } = keyRangeOf(keys);
   if (end !== undefined && compareBytes(start, end) >= 0) return undefined;
   return { start: keys.rangeEnd.length > 0 && equalBytes(start, zero) ? emptyBytes : start, end };
 }

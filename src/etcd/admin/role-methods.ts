@@ -1,8 +1,8 @@
 import { rootRoleLevel } from "../../kv/feature-level.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
 import { adminRole } from "../../kv/users/user-change.ts";
-import type { Users } from "../../kv/users/user-table.ts";
-import { type Call, type Method, method } from "../call.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import { change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
 import { etcdPermissionOf, permissionOf, permittedRange } from "./permission-forms.ts";
@@ -12,8 +12,8 @@ const builtIn = ownError(
   "the role root is built in, and always may do everything; revoke it from its users instead",
 );
 
-export const roleMethods: readonly Method[] = [
-  method({
+export const roleMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "etcdserverpb.Auth/RoleAdd",
     routes: ["auth/role/add"],
     input: "AuthRoleAddRequest",
@@ -26,7 +26,7 @@ export const roleMethods: readonly Method[] = [
       return call.db.featureLevel < rootRoleLevel ? done(call) : change(call, { type: "add-root" });
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/RoleDelete",
     routes: ["auth/role/delete"],
     input: "AuthRoleDeleteRequest",
@@ -40,7 +40,7 @@ export const roleMethods: readonly Method[] = [
       return change(call, { type: "delete-root" });
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/RoleGet",
     routes: ["auth/role/get"],
     input: "AuthRoleGetRequest",
@@ -58,7 +58,7 @@ export const roleMethods: readonly Method[] = [
       return { ...done(call), perm: found.permissions.map(etcdPermissionOf) };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/RoleList",
     routes: ["auth/role/list"],
     input: "Nothing",
@@ -71,7 +71,7 @@ export const roleMethods: readonly Method[] = [
       };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/RoleGrantPermission",
     routes: ["auth/role/grant"],
     input: "AuthRoleGrantPermissionRequest",
@@ -86,7 +86,7 @@ export const roleMethods: readonly Method[] = [
       return role === adminRole ? done(call) : change(call, { type: "set-permission", role, ...permission });
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/RoleRevokePermission",
     routes: ["auth/role/revoke"],
     input: "AuthRoleRevokePermissionRequest",
@@ -105,7 +105,7 @@ export const roleMethods: readonly Method[] = [
 ];
 
 /** The built-in role shows once it was added, or while a user has it. */
-function hasRoot({ db }: Call, { meta, byName }: Users): boolean {
+function hasRoot({ db }: GrpcCall, { meta, byName }: ReadonlyUserTable): boolean {
   return (
     meta.hasRoot === true ||
     db.featureLevel < rootRoleLevel ||

@@ -1,12 +1,12 @@
 import { isBcrypt } from "../../kv/users/user-change.ts";
 import { passwordBytesMax } from "../../kv/users/user-messages.ts";
 import { ServiceError } from "../../service/service-error.ts";
-import { type Call, type Method, method } from "../call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import { byUtf8, change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";
 
-export const userMethods: readonly Method[] = [
-  method({
+export const userMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "etcdserverpb.Auth/UserAdd",
     routes: ["auth/user/add"],
     input: "AuthUserAddRequest",
@@ -19,7 +19,7 @@ export const userMethods: readonly Method[] = [
       return change(call, { type: "add-user", user: name, hash });
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/UserChangePassword",
     routes: ["auth/user/changepw"],
     input: "AuthUserChangePasswordRequest",
@@ -31,7 +31,7 @@ export const userMethods: readonly Method[] = [
       return change(call, { type: "set-password", user: name, hash });
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/UserDelete",
     routes: ["auth/user/delete"],
     input: "AuthUserDeleteRequest",
@@ -42,7 +42,7 @@ export const userMethods: readonly Method[] = [
       return change(call, { type: "delete-user", user: name });
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/UserGet",
     routes: ["auth/user/get"],
     input: "AuthUserGetRequest",
@@ -54,7 +54,7 @@ export const userMethods: readonly Method[] = [
       return { ...done(call), roles: shownRoles(users, user.roles) };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/UserList",
     routes: ["auth/user/list"],
     input: "Nothing",
@@ -64,7 +64,7 @@ export const userMethods: readonly Method[] = [
       return { ...done(call), users: [...byName.keys()].sort(byUtf8) };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/UserGrantRole",
     routes: ["auth/user/grant"],
     input: "AuthUserGrantRoleRequest",
@@ -74,7 +74,7 @@ export const userMethods: readonly Method[] = [
       return change(call, { type: "grant-role", user, role: storedRole(users, role) });
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.Auth/UserRevokeRole",
     routes: ["auth/user/revoke"],
     input: "AuthUserRevokeRoleRequest",
@@ -88,7 +88,7 @@ export const userMethods: readonly Method[] = [
 ];
 
 /** `hashed` is a bcrypt hash in base64. It counts if both are given. Without either, no password logs in. */
-async function hashOf(call: Call, password: string, hashed: string): Promise<string> {
+async function hashOf(call: GrpcCall, password: string, hashed: string): Promise<string> {
   if (hashed !== "") {
     const hash = Buffer.from(hashed, "base64").toString();
     if (isBcrypt(hash)) return hash;

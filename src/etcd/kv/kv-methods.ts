@@ -2,21 +2,15 @@ import type { Transaction } from "../../kv/transaction/transaction.ts";
 import type { KeyValues } from "../../service/key-values.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { awaitApplied } from "../admin/access.ts";
-import { type Call, type Method, method } from "../call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";
 import { answerRange, streamRange } from "./range.ts";
 import { numberOf, queryOfRange } from "./translation.ts";
-import {
-  always,
-  negativeRevision,
-  operationOfDelete,
-  operationsOfPut,
-  transactionOf,
-} from "./txn-request.ts";
+import { always, negativeRevision, operationOfDelete, operationsOfPut, translateTxn } from "./txn-request.ts";
 import { deleteResponseOf, putResponseOf, txnResponseOf } from "./txn-response.ts";
 
-export const kvMethods: readonly Method[] = [
-  method({
+export const kvMethods: readonly GrpcMethod[] = [
+  grpcMethod({
     name: "etcdserverpb.KV/Range",
     routes: ["kv/range"],
     input: "RangeRequest",
@@ -24,7 +18,7 @@ export const kvMethods: readonly Method[] = [
     kind: "range",
     answer: (call, request) => answerRange(call, queryOfRange(request), request.serializable),
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.KV/RangeStream",
     routes: [],
     input: "RangeRequest",
@@ -44,7 +38,7 @@ export const kvMethods: readonly Method[] = [
       await streamRange(call, query, request.serializable);
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.KV/Put",
     routes: ["kv/put"],
     input: "PutRequest",
@@ -60,7 +54,7 @@ export const kvMethods: readonly Method[] = [
       return { header: call.header(revision), ...putResponseOf(key, results[0]!) };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.KV/DeleteRange",
     routes: ["kv/deleterange"],
     input: "DeleteRangeRequest",
@@ -71,14 +65,14 @@ export const kvMethods: readonly Method[] = [
       return { header: call.header(revision), ...deleteResponseOf(request.key, results[0]!) };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.KV/Txn",
     routes: ["kv/txn"],
     input: "TxnRequest",
     output: "TxnResponse",
     kind: "transaction",
     async answer(call, request) {
-      const transaction = transactionOf(request, call.settings.transactionOperations);
+      const transaction = translateTxn(request, call.settings.transactionOperations);
       const result = await write(call, transaction).catch((error: unknown) => {
         throw error instanceof ServiceError && error.wantedRevision === negativeRevision
           ? errors.compacted
@@ -90,7 +84,7 @@ export const kvMethods: readonly Method[] = [
       };
     },
   }),
-  method({
+  grpcMethod({
     name: "etcdserverpb.KV/Compact",
     routes: ["kv/compaction"],
     input: "CompactionRequest",
@@ -106,11 +100,11 @@ export const kvMethods: readonly Method[] = [
   }),
 ];
 
-function checkSize(call: Call): void {
+function checkSize(call: GrpcCall): void {
   if (call.requestBytes > call.settings.requestBytes) throw errors.tooLarge;
 }
 
-function write(call: Call, transaction: Transaction): ReturnType<KeyValues["transact"]> {
+function write(call: GrpcCall, transaction: Transaction): ReturnType<KeyValues["transact"]> {
   checkSize(call);
   return call.db.transact(call, transaction);
 }

@@ -3,7 +3,7 @@ import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareRange } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { QueryReader } from "../../service/query-reader.ts";
-import type { Call } from "../call.ts";
+import type { GrpcCall } from "../call.ts";
 import { code, ownError } from "../errors.ts";
 import { tightConsumerBytes } from "../output-budget.ts";
 import { encode } from "../wire/encode.ts";
@@ -18,14 +18,14 @@ const stepBytes = 512 * 1024;
 const responseBytesMax = 2 ** 31 - 1;
 
 /** Returns a reader that closes when the call ends. */
-export function openQuery(call: Call, query: Query, isStale: boolean): QueryReader {
+export function openQuery(call: GrpcCall, query: Query, isStale: boolean): QueryReader {
   const reader = call.db.query(call, query, isStale);
   call.atEnd(() => reader.close());
   return reader;
 }
 
 export function answerRange(
-  call: Call<"RangeResponse">,
+  call: GrpcCall<"RangeResponse">,
   query: Query,
   isStale: boolean,
 ): Promise<Draft<"RangeResponse"> | undefined> {
@@ -38,7 +38,7 @@ export function answerRange(
 }
 
 async function ofOneKey(
-  call: Call,
+  call: GrpcCall,
   query: Query,
   isStale: boolean,
 ): Promise<Draft<"RangeResponse"> | undefined> {
@@ -58,7 +58,7 @@ async function ofOneKey(
  * A message of gRPC begins with its length. So a large list is measured first, without its values, and is then read again
  * from the same state, as fast as its client takes it.
  */
-async function sendList(call: Call<"RangeResponse">, query: Query, isStale: boolean): Promise<undefined> {
+async function sendList(call: GrpcCall<"RangeResponse">, query: Query, isStale: boolean): Promise<undefined> {
   const reader = openQuery(call, query, isStale);
   const rows = new RowEncoder(query, call.budget, collectedBytesMax);
   call.atEnd(() => rows.drop());
@@ -90,7 +90,7 @@ async function sendList(call: Call<"RangeResponse">, query: Query, isStale: bool
 }
 
 export async function streamRange(
-  call: Call<"RangeStreamResponse">,
+  call: GrpcCall<"RangeStreamResponse">,
   query: Query,
   isStale: boolean,
 ): Promise<void> {
@@ -104,7 +104,7 @@ export async function streamRange(
 }
 
 /** Sends the parts of a RangeResponse as field 1 of a response. */
-function sendNested(call: Call, parts: readonly Bytes[]): void {
+function sendNested(call: GrpcCall, parts: readonly Bytes[]): void {
   const start = new ByteWriter(16);
   start.u8(0x0a);
   start.varint(parts.reduce((sum, { length }) => sum + length, 0));

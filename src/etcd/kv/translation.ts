@@ -7,7 +7,7 @@ import { errors } from "../errors.ts";
 import type { Draft, Message } from "../wire/messages.ts";
 
 /** Without an end, the range is one key. The end "\0" is open. */
-export function rangeOf({ key, rangeEnd }: { readonly key: Bytes; readonly rangeEnd: Bytes }): KeyRange {
+export function keyRangeOf({ key, rangeEnd }: { readonly key: Bytes; readonly rangeEnd: Bytes }): KeyRange {
   if (rangeEnd.length === 0) return rangeOfKey(key);
   return { start: key, end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd };
 }
@@ -54,7 +54,7 @@ export function queryOfRange(request: Message<"RangeRequest">): Query {
   const hasBounds = (minCreateRevision | maxCreateRevision | minModRevision | maxModRevision) !== 0n;
   // No key has revision 1, so this bound admits none, as a negative one does.
   const maxOf = (bound: bigint) => (bound < 0n ? 1 : numberOf(bound));
-  return queryOf(rangeOf(request), {
+  return queryOf(keyRangeOf(request), {
     reads: request.countOnly ? "count" : request.keysOnly ? "heads" : "records",
     revision: numberOf(request.revision),
     limit,

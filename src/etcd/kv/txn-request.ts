@@ -1,17 +1,17 @@
 /** Checks etcd's transactions as etcd does, and translates them. All functions throw an EtcdError for an invalid request. */
 
 import { isInRange, type KeyRange, rangeOfKey } from "../../kv/key-range.ts";
-import { nameOf } from "../../kv/lease/lease-table.ts";
+import { keyAsMapKey } from "../../kv/lease/lease-table.ts";
 import { isPlain } from "../../kv/query.ts";
 import { transactionDepthMax } from "../../kv/state-limits.ts";
-import type { Comparison } from "../../kv/transaction/comparison.ts";
-import type { Operation, PutOperation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { TxnComparison } from "../../kv/transaction/comparison.ts";
+import type { PutOperation, Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { code, errors, ownError } from "../errors.ts";
 import type { Message } from "../wire/messages.ts";
-import { leaseOf, numberOf, queryOfRange, rangeOf } from "./translation.ts";
+import { keyRangeOf, leaseOf, numberOf, queryOfRange } from "./translation.ts";
 
-export function always(...ifTrue: Operation[]): Transaction {
+export function always(...ifTrue: TxnOperation[]): Transaction {
   return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
 }
 
@@ -51,15 +51,15 @@ export function operationsOfPut({
   return ignoreValue ? [touch] : [touch, { ...touch, value, returnsPrevious: false }];
 }
 
-export function operationOfDelete(request: Message<"DeleteRangeRequest">): Operation {
+export function operationOfDelete(request: Message<"DeleteRangeRequest">): TxnOperation {
   const { key, rangeEnd, prevKv: returnsPrevious } = request;
   if (key.length === 0) throw errors.emptyKey;
   return rangeEnd.length === 0
     ? { type: "delete", key, returnsPrevious }
-    : { type: "clear", range: rangeOf(request), returnsPrevious };
+    : { type: "clear", range: keyRangeOf(request), returnsPrevious };
 }
 
-export function transactionOf(request: Message<"TxnRequest">, operationsMax: number): Transaction {
+export function translateTxn(request: Message<"TxnRequest">, operationsMax: number): Transaction {
   const transaction = translate(request, operationsMax, 1);
   for (const branch of [request.success, request.failure]) writesOf(branch);
   return transaction;
@@ -82,7 +82,7 @@ function translate(
     requestPut,
     requestDeleteRange,
     requestTxn,
-  }: Message<"RequestOp">): Operation[] => {
+  }: Message<"RequestOp">): TxnOperation[] => {
     if (requestRange !== undefined) return [operationOfRange(requestRange)];
     if (requestPut !== undefined) return operationsOfPut(requestPut);
     if (requestDeleteRange !== undefined) return [operationOfDelete(requestDeleteRange)];
@@ -101,7 +101,7 @@ function translate(
 /** Stands for a negative revision, which etcd reports as compacted, but only if its branch runs. No real one is so high. */
 export const negativeRevision = Number.MAX_SAFE_INTEGER;
 
-function operationOfRange(request: Message<"RangeRequest">): Operation {
+function operationOfRange(request: Message<"RangeRequest">): TxnOperation {
   const query = queryOfRange(request);
   if (request.revision < 0n) return { type: "query", query: { ...query, revision: negativeRevision } };
   const isGet =
@@ -112,7 +112,7 @@ function operationOfRange(request: Message<"RangeRequest">): Operation {
 const relations = ["equal", "greater", "less", "not-equal"] as const;
 const subjects = ["count", "created", "modified", "value", "lease"] as const;
 
-function comparisonOf(compare: Message<"Compare">): Comparison {
+function comparisonOf(compare: Message<"Compare">): TxnComparison {
   if (compare.key.length === 0) throw errors.emptyKey;
   const [relation, subject] = [relations[compare.result], subjects[compare.target]];
   if (relation === undefined || subject === undefined)
@@ -120,7 +120,7 @@ function comparisonOf(compare: Message<"Compare">): Comparison {
       code.invalidArgument,
       "a comparison has an unknown result or target; use those of etcd 3.7",
     );
-  const keys = compare.rangeEnd.length === 0 ? compare.key : rangeOf(compare);
+  const keys = compare.rangeEnd.length === 0 ? compare.key : keyRangeOf(compare);
   if (subject === "value") return { subject, relation, keys, operand: compare.value };
   if (subject === "lease") return { subject, relation, keys, operand: leaseOf(compare.lease) };
   const operand =
@@ -144,7 +144,7 @@ interface Writes {
 function writesOf(branch: readonly Message<"RequestOp">[]): Writes {
   const { puts, deletions }: Writes = { puts: new Map(), deletions: [] };
   const add = (key: Bytes): void => {
-    const name = nameOf(key);
+    const name = keyAsMapKey(key);
     if (puts.has(name) || deletions.some((range) => isInRange(range, key))) throw errors.duplicateKey;
     puts.set(name, key);
   };

@@ -1,4 +1,4 @@
-import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { OperationResult, Row, TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Draft, Message } from "../wire/messages.ts";
@@ -57,7 +57,11 @@ export function txnResponseOf(
   return responseOf(request, transaction, result);
 }
 
-function rangeResponseOf(key: Bytes, operation: Operation, result: OperationResult): Draft<"RangeResponse"> {
+function rangeResponseOf(
+  key: Bytes,
+  operation: TxnOperation,
+  result: OperationResult,
+): Draft<"RangeResponse"> {
   const withLease = operation.type !== "query" || showsLease(operation.query);
   const kvs = rowsOf(key, result).map((row) => keyValueOf(row.key, row.record!, withLease));
   return { kvs, more: result.hasMore, count: BigInt(countOf(result)) };

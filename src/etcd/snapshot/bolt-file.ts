@@ -11,10 +11,10 @@ import type { DiskFile } from "../../env/disk/disk.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 
-export type ReadFile = Pick<DiskFile, "size" | "read">;
+export type ReadableFile = Pick<DiskFile, "size" | "read">;
 
 /** A stretch of the file. */
-export interface Place {
+export interface Extent {
   readonly at: number;
   readonly bytes: number;
 }
@@ -24,18 +24,18 @@ const headBytes = 16;
 const depthMax = 32;
 const itemBytesMax = 64 * 1024 * 1024;
 
-export function isBolt(file: ReadFile): boolean {
+export function isBolt(file: ReadableFile): boolean {
   const head = file.read(headBytes, 4);
   return head.length === 4 && Buffer.from(head).readUInt32LE() === magic;
 }
 
 export class BoltFile {
-  readonly #file: ReadFile;
+  readonly #file: ReadableFile;
   readonly #size: number;
   readonly #pageBytes: number;
-  readonly #buckets = new Map<string, Place>();
+  readonly #buckets = new Map<string, Extent>();
 
-  constructor(file: ReadFile) {
+  constructor(file: ReadableFile) {
     this.#file = file;
     this.#size = file.size();
     this.#pageBytes = this.read({ at: headBytes + 8, bytes: 4 }).readUInt32LE();
@@ -50,7 +50,7 @@ export class BoltFile {
       this.#buckets.set(name.toString(), place);
   }
 
-  read({ at, bytes }: Place): Buffer {
+  read({ at, bytes }: Extent): Buffer {
     const found = bytes <= itemBytesMax && at + bytes <= this.#size ? this.#file.read(at, bytes) : undefined;
     if (found?.length !== bytes) throw new DecodeError("it points beyond its end");
     return Buffer.from(found.buffer, found.byteOffset, bytes);
@@ -61,7 +61,7 @@ export class BoltFile {
   }
 
   /** Yields the keys of a bucket in order, each with the place of its value. */
-  *entries(bucket: string): Generator<readonly [Buffer, Place]> {
+  *entries(bucket: string): Generator<readonly [Buffer, Extent]> {
     const place = this.#buckets.get(bucket);
     if (place === undefined) return;
     const root = this.read({ at: place.at, bytes: 8 }).readBigUInt64LE();
@@ -78,7 +78,7 @@ export class BoltFile {
     return Number(id) * this.#pageBytes;
   }
 
-  *#walk(page: number, seen: Set<number>, depth: number): Generator<readonly [Buffer, Place]> {
+  *#walk(page: number, seen: Set<number>, depth: number): Generator<readonly [Buffer, Extent]> {
     if (seen.has(page) || depth > depthMax) throw new DecodeError("its pages form a cycle");
     seen.add(page);
     const head = this.read({ at: page, bytes: headBytes });

@@ -21,13 +21,13 @@ import { encodeUserRow, keyOfUserRow, type UserRow } from "../../kv/users/user-r
 import { emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import type { Progress } from "../../lib/examination.ts";
+import type { ExaminationProgress } from "../../lib/examination.ts";
 import { frameBodyBytesMax } from "../../rpc/wire-limits.ts";
 import { permissionOf } from "../admin/permission-forms.ts";
 import { leaseOf } from "../kv/translation.ts";
 import { decode } from "../wire/decode.ts";
 import type { Message, MessageName } from "../wire/messages.ts";
-import { BoltFile, type Place, type ReadFile } from "./bolt-file.ts";
+import { BoltFile, type Extent, type ReadableFile } from "./bolt-file.ts";
 
 const stepBytes = 1024 * 1024;
 /** A key with its value must fit into one reply. */
@@ -35,18 +35,18 @@ const dataBytesMax = frameBodyBytesMax - 4096;
 
 export class EtcdSnapshot {
   readonly #path: string;
-  readonly #file: ReadFile;
+  readonly #file: ReadableFile;
   #bolt!: BoltFile;
   /** The newest version of each key. Keys are Latin-1, which sorts as bytes do. */
   readonly #keys = new Map<
     string,
-    Place & { readonly lease: string | undefined; readonly dataBytes: number }
+    Extent & { readonly lease: string | undefined; readonly dataBytes: number }
   >();
   readonly #leases = new Map<string, OtherRow>();
   readonly #attached: OtherRow[] = [];
   #users: OtherRow[] = [];
 
-  constructor(path: string, file: ReadFile) {
+  constructor(path: string, file: ReadableFile) {
     this.#path = path;
     this.#file = file;
   }
@@ -123,7 +123,7 @@ export class EtcdSnapshot {
     yield* this.#users;
   }
 
-  *#checkHash(): Generator<Progress, string> {
+  *#checkHash(): Generator<ExaminationProgress, string> {
     const end = this.#file.size() - 32;
     if (end % 512 !== 0) throw new DecodeError('it lacks the checksum that "etcdctl snapshot save" appends');
     const sha = new Sha256();
@@ -137,7 +137,7 @@ export class EtcdSnapshot {
   }
 
   /** A row's key is its revision, "_" and a number, and "t" for a deletion. Returns the revision of the snapshot. */
-  *#readKeys(): Generator<Progress, number> {
+  *#readKeys(): Generator<ExaminationProgress, number> {
     const size = this.#file.size();
     let [revision, done] = [1n, 0];
     for (const [row, place] of this.#bolt.entries("key")) {
@@ -273,7 +273,7 @@ export class EtcdSnapshot {
     return name;
   }
 
-  #decode<Name extends MessageName>(name: Name, place: Place): Message<Name> {
+  #decode<Name extends MessageName>(name: Name, place: Extent): Message<Name> {
     try {
       return decode(name, this.#bolt.read(place));
     } catch (error) {

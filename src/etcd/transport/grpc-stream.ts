@@ -9,7 +9,7 @@ import { messageOf } from "../../lib/error.ts";
 import type { Source } from "../../service/caller.ts";
 import type { Calls } from "../calls.ts";
 import { code, EtcdError, ownError } from "../errors.ts";
-import type { Client } from "../logins.ts";
+import type { ClientIdentity } from "../logins.ts";
 import { type Metadata, metadataOf } from "../metadata.ts";
 import { methodsByPath } from "../methods.ts";
 import { Backlog, callBytesMax } from "../output-budget.ts";
@@ -22,7 +22,7 @@ import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts
 /** The connection of a stream. */
 export interface GrpcConnection extends Source {
   readonly calls: Calls;
-  readonly client: Client;
+  readonly client: ClientIdentity;
   lacksMemory(): boolean;
   queue(bytes: number, isAnswer: boolean): void;
 }
@@ -68,7 +68,7 @@ export class GrpcStream implements StreamHandler, Transport {
     if (this.#call !== undefined && "open" in method!) this.#respond();
   }
 
-  get client(): Client {
+  get client(): ClientIdentity {
     return this.source.client;
   }
 

@@ -7,7 +7,7 @@ import { receiveMsMax } from "../../port/http-limits.ts";
 import type { SocketStream } from "../../port/socket-stream.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { Calls } from "../calls.ts";
-import type { Client } from "../logins.ts";
+import type { ClientIdentity } from "../logins.ts";
 import { type Consumer, tightConsumerBytes } from "../output-budget.ts";
 import { type GrpcConnection, GrpcStream } from "./grpc-stream.ts";
 import { PlainStream } from "./plain-stream.ts";
@@ -23,7 +23,7 @@ const output = new ByteWriter();
 /** Connects a socket, its HTTP/2 session and its calls. It counts their memory, and holds them back for a slow client. */
 export class Http2Connection implements SessionHandler, GrpcConnection, Consumer {
   readonly calls: Calls;
-  readonly client: Client;
+  readonly client: ClientIdentity;
   readonly remote: string;
   readonly session: Http2Session;
   isOpen = true;

@@ -2,7 +2,7 @@ import type { JsonValue } from "@bufbuild/protobuf";
 import { type Bytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { HttpResponse } from "../../port/response.ts";
-import type { Method } from "../call.ts";
+import type { GrpcMethod } from "../call.ts";
 import type { Calls } from "../calls.ts";
 import { code, EtcdError, errors } from "../errors.ts";
 import { timeoutMsMax } from "../running-call.ts";
@@ -16,7 +16,11 @@ import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts
 const requestsMax = 1024;
 
 /** Answers a call whose requests and responses are JSON. A stream has one response on each line. */
-export async function answerJson(calls: Calls, method: Method, request: PlainRequest): Promise<HttpResponse> {
+export async function answerJson(
+  calls: Calls,
+  method: GrpcMethod,
+  request: PlainRequest,
+): Promise<HttpResponse> {
   const { settings } = calls.host;
   // Base64 makes the request a third larger.
   const body = await request.readBody(Math.ceil((messageBytesMax(settings) * 4) / 3));

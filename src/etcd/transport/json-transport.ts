@@ -2,15 +2,15 @@ import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { Queue } from "../../lib/queue.ts";
 import { ClientGone } from "../../port/socket-stream.ts";
 import type { Source } from "../../service/caller.ts";
-import type { Method } from "../call.ts";
+import type { GrpcMethod } from "../call.ts";
 import type { Calls } from "../calls.ts";
 import type { EtcdError } from "../errors.ts";
-import type { Client } from "../logins.ts";
+import type { ClientIdentity } from "../logins.ts";
 import { type Metadata, metadataOf } from "../metadata.ts";
 import { Backlog, type Consumer, callBytesMax } from "../output-budget.ts";
 import type { RunningCall, Transport } from "../running-call.ts";
 import { releaseChunk } from "../wire/chunk-pool.ts";
-import { jsonOf } from "../wire/json.ts";
+import { messageAsJson } from "../wire/json.ts";
 import type { PlainRequest } from "./plain-request.ts";
 
 /** A single answer is translated in pieces of about this many characters, one in a turn of the event loop. */
@@ -19,7 +19,7 @@ const pieceLength = 256 * 1024;
 /** Carries a call of the gateway. It translates each part of a response to JSON when the client has room for it. */
 export class JsonTransport implements Transport, Source, Consumer {
   readonly source = this;
-  readonly client: Client;
+  readonly client: ClientIdentity;
   readonly remote: string;
   readonly metadata: Metadata;
   /** Undefined if the call was refused. */
@@ -29,7 +29,7 @@ export class JsonTransport implements Transport, Source, Consumer {
   isInMessage = false;
   error: EtcdError | undefined;
   readonly #calls: Calls;
-  readonly #method: Method;
+  readonly #method: GrpcMethod;
   readonly #request: PlainRequest;
   readonly #backlog = new Backlog();
   readonly #parts = new Queue<{ readonly bytes: Bytes; readonly isLast: boolean }>();
@@ -39,7 +39,7 @@ export class JsonTransport implements Transport, Source, Consumer {
   #hasEnded = false;
   #wake: (() => void) | undefined;
 
-  constructor(calls: Calls, method: Method, request: PlainRequest) {
+  constructor(calls: Calls, method: GrpcMethod, request: PlainRequest) {
     this.#calls = calls;
     this.#method = method;
     this.#request = request;
@@ -135,7 +135,7 @@ export class JsonTransport implements Transport, Source, Consumer {
     const { bytes, isLast } = this.#parts.shift();
     const [start, end] = "answer" in this.#method ? ["{", "}"] : ['{"result":{', "}}\n"];
     let text = this.isInMessage ? "" : start;
-    for (const [name, value] of Object.entries(jsonOf(this.#method.output, bytes))) {
+    for (const [name, value] of Object.entries(messageAsJson(this.#method.output, bytes))) {
       const [last, json, isList] = [this.#field, JSON.stringify(value), Array.isArray(value)];
       if (last?.name === name) text += `,${json.slice(1, -1)}`;
       else

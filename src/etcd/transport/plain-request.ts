@@ -1,14 +1,14 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { EtcdError } from "../errors.ts";
-import type { Client } from "../logins.ts";
+import type { ClientIdentity } from "../logins.ts";
 
 /** A request of HTTP/1.1 or HTTP/2. */
 export interface PlainRequest {
   readonly method: string;
   readonly path: string;
   readonly query: string;
-  readonly client: Client;
+  readonly client: ClientIdentity;
   /** Aborted when the client is gone. */
   readonly signal: AbortSignal;
   header(name: string): string | undefined;

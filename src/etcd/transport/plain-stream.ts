@@ -6,7 +6,7 @@ import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { ByteQueue } from "../../port/byte-queue.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { ClientGone } from "../../port/socket-stream.ts";
-import type { Client } from "../logins.ts";
+import type { ClientIdentity } from "../logins.ts";
 import type { GrpcConnection } from "./grpc-stream.ts";
 import type { PlainRequest } from "./plain-request.ts";
 import { answerPlain } from "./plain-routes.ts";
@@ -16,7 +16,7 @@ export class PlainStream implements StreamHandler, PlainRequest {
   readonly method: string;
   readonly path: string;
   readonly query: string;
-  readonly client: Client;
+  readonly client: ClientIdentity;
   readonly #connection: GrpcConnection;
   readonly #stream: Http2Stream;
   readonly #headers: RequestHeaders;

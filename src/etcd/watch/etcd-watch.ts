@@ -4,14 +4,14 @@ import type { Login } from "../../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import type { RefusalFacts, Source } from "../../service/caller.ts";
 import type { Watcher, WatchSink } from "../../service/watch/watcher.ts";
-import type { Call } from "../call.ts";
+import type { GrpcCall } from "../call.ts";
 import { keyValueOf } from "../kv/translation.ts";
 import { encode } from "../wire/encode.ts";
 import type { Draft, Message } from "../wire/messages.ts";
 
 /** The stream to which a watch belongs. */
-export interface WatchOwner {
-  readonly call: Call<"WatchResponse">;
+export interface WatchResponder {
+  readonly call: GrpcCall<"WatchResponse">;
   began(watch: EtcdWatch): void;
   /** Called after each page. */
   moved(): void;
@@ -42,7 +42,7 @@ export class EtcdWatch implements WatchSink {
   hasBegun = false;
   /** Whether no event was sent since this was last set. */
   isQuiet = true;
-  readonly #owner: WatchOwner;
+  readonly #owner: WatchResponder;
   #upTo = 0;
   /** Whether the client has got a part of a revision as a fragment, or `#unsent` has one. */
   #isInRevision = false;
@@ -50,7 +50,7 @@ export class EtcdWatch implements WatchSink {
   readonly #unsent: Bytes[] = [];
   #unsentBytes = 0;
 
-  constructor(owner: WatchOwner, id: bigint, request: Message<"WatchCreateRequest">) {
+  constructor(owner: WatchResponder, id: bigint, request: Message<"WatchCreateRequest">) {
     const { source, login } = owner.call;
     this.#owner = owner;
     this.id = id;

@@ -4,13 +4,13 @@ import type { Status } from "../../kv/result-status.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import type { RefusalFacts } from "../../service/caller.ts";
 import { ServiceError } from "../../service/service-error.ts";
-import { type Call, type Method, method, type Receiver } from "../call.ts";
+import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "../call.ts";
 import { errors } from "../errors.ts";
-import { numberOf, rangeOf } from "../kv/translation.ts";
+import { keyRangeOf, numberOf } from "../kv/translation.ts";
 import type { Message } from "../wire/messages.ts";
-import { EtcdWatch, type WatchOwner } from "./etcd-watch.ts";
+import { EtcdWatch, type WatchResponder } from "./etcd-watch.ts";
 
-export const watchMethod: Method = method({
+export const watchMethod: GrpcMethod = grpcMethod({
   name: "etcdserverpb.Watch/Watch",
   routes: ["watch"],
   input: "WatchRequest",
@@ -26,8 +26,8 @@ const askAgainMs = 20;
 const createAgainMs = 100;
 
 /** One stream of etcd's Watch service, with any number of watches. */
-class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
-  readonly call: Call<"WatchResponse">;
+class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
+  readonly call: GrpcCall<"WatchResponse">;
   readonly #watches = new Map<bigint, EtcdWatch>();
   #nextId = 0n;
   /** The watch whose creation is not answered yet. Later requests wait for it, so that the answers keep their order. */
@@ -36,7 +36,7 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
   #progress: Timer | undefined;
   #notices: Timer | undefined;
 
-  constructor(call: Call<"WatchResponse">) {
+  constructor(call: GrpcCall<"WatchResponse">) {
     this.call = call;
     call.atEnd(() => {
       this.#progress?.cancel();
@@ -104,7 +104,7 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
   #create(request: Message<"WatchCreateRequest">, revision: number): Promise<boolean> | undefined {
     const { db } = this.call;
     const { startRevision, filters, prevKv, rangeEnd } = request;
-    const range = rangeOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd });
+    const range = keyRangeOf({ key: request.key.length === 0 ? Uint8Array.of(0) : request.key, rangeEnd });
     if (startRevision < 0n) return this.#refuse(errors.compacted.message);
     if (range.end !== undefined && compareBytes(range.start, range.end) >= 0)
       return this.#refuse("mvcc: watcher range is empty");
@@ -176,7 +176,7 @@ class WatchStream implements Receiver<"WatchRequest">, WatchOwner {
     });
   }
 
-  #header(): ReturnType<Call["header"]> {
+  #header(): ReturnType<GrpcCall["header"]> {
     return this.call.header(this.call.db.knownRevision);
   }
 }

@@ -66,7 +66,7 @@ export function decodeJson<Name extends MessageName>(name: Name, json: JsonValue
   return message as Message<Name>;
 }
 
-export function jsonOf(name: MessageName, encoded: Bytes): JsonObject {
+export function messageAsJson(name: MessageName, encoded: Bytes): JsonObject {
   const descriptor = descriptorOf(name);
   return toJson(descriptor, fromBinary(descriptor, encoded), { useProtoFieldName: true }) as JsonObject;
 }

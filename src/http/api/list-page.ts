@@ -1,5 +1,5 @@
 import type { HeaderFields, HttpResponse } from "../../port/response.ts";
-import { listBytesMax, listRowsDefault } from "../api-limits.ts";
+import { httpListBytesMax, listRowsDefault } from "../api-limits.ts";
 import { largeJsonResponse } from "./large-json.ts";
 import type { ApiCall } from "./route.ts";
 
@@ -25,7 +25,7 @@ export class ListPage<Row> {
 
   /** Adds a row whose keys and values have `bytes` bytes. Returns false, and adds nothing, when the page is full. */
   add(row: Row, bytes: number): boolean {
-    this.more ||= this.rows.length === this.rowsMax || this.#bytes >= listBytesMax;
+    this.more ||= this.rows.length === this.rowsMax || this.#bytes >= httpListBytesMax;
     if (this.more) return false;
     this.rows.push(row);
     this.#bytes += bytes;

@@ -7,7 +7,7 @@ import { badRequest } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import { atRevision, keyAfter } from "./key-routes.ts";
 import { ListPage } from "./list-page.ts";
-import type { Given } from "./parameters.ts";
+import type { GivenParameters } from "./parameters.ts";
 import { pathPrefixOf } from "./path-prefix.ts";
 import type { ApiCall, Route } from "./route.ts";
 
@@ -87,7 +87,7 @@ async function count({ client, given }: ApiCall): Promise<HttpResponse> {
   return jsonResponse(json, 200, { "Kvraft-Revision": `${revision}` });
 }
 
-function wantedRange({ prefix = emptyBytes, start = emptyBytes, end, after }: Given): KeyRange {
+function wantedRange({ prefix = emptyBytes, start = emptyBytes, end, after }: GivenParameters): KeyRange {
   const first = after !== undefined && compareBytes(after, start) >= 0 ? keyAfter(after) : start;
   return rangeOf({ prefix, ...boundsOf({ start: first, end }) });
 }
@@ -129,12 +129,12 @@ async function readRange(
 }
 
 /** Returns the key up to and including the first separator after the prefix. Undefined if there is no such separator. */
-function folderOf(key: Bytes, { prefix, separator }: Given): Bytes | undefined {
+function folderOf(key: Bytes, { prefix, separator }: GivenParameters): Bytes | undefined {
   const at = separator === undefined ? -1 : Buffer.from(key).indexOf(separator, prefix?.length ?? 0);
   return at < 0 ? undefined : new Uint8Array(key.subarray(0, at + separator!.length));
 }
 
-function queryOf({ after: _, ...given }: Given): string {
+function queryOf({ after: _, ...given }: GivenParameters): string {
   const pairs = Object.entries({ ...given, encoding: "hex" }).map(
     ([name, value]) => `${name}=${value instanceof Uint8Array ? toHex(value) : value}`,
   );

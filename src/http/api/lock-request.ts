@@ -7,7 +7,7 @@ import { HttpError } from "../../port/http-error.ts";
 import type { ApiCall } from "./route.ts";
 
 /** The place of a request in the queue, at `revision`. `ahead` is undefined for the holder. */
-interface Place {
+interface QueuePosition {
   readonly revision: number;
   readonly fence: number;
   readonly ahead: Bytes | undefined;
@@ -84,7 +84,7 @@ export class LockRequest {
     }
   }
 
-  async #place(): Promise<Place> {
+  async #place(): Promise<QueuePosition> {
     const scan = this.#client.scan({ prefix: this.#queue.prefix });
     const queue: { key: Bytes; created: number; modified: number }[] = [];
     for await (const record of scan) {

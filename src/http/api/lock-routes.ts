@@ -4,7 +4,7 @@ import { jsonField, recordJson } from "../../json/records.ts";
 import { type Bytes, compareBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { badRequest, HttpError } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
-import { listBytesMax } from "../api-limits.ts";
+import { httpListBytesMax } from "../api-limits.ts";
 import { ListPage } from "./list-page.ts";
 import { LockRequest } from "./lock-request.ts";
 import { lockLease } from "./parameters.ts";
@@ -107,7 +107,7 @@ async function listLocks(call: ApiCall): Promise<HttpResponse> {
 
 /**
  * Returns the records of a lock's holder and waiters, oldest first. Returns undefined if the keys and values under the
- * lock's prefix exceed `listBytesMax` bytes.
+ * lock's prefix exceed `httpListBytesMax` bytes.
  */
 async function readQueue(client: KVClient, name: Bytes): Promise<ScannedRecord[] | undefined> {
   const lock = new LockQueue(client, name);
@@ -115,7 +115,7 @@ async function readQueue(client: KVClient, name: Bytes): Promise<ScannedRecord[]
   let bytes = 0;
   for await (const record of client.scan({ prefix: lock.prefix })) {
     bytes += sizeOf([record]);
-    if (bytes > listBytesMax) return undefined;
+    if (bytes > httpListBytesMax) return undefined;
     if (lock.has(record.key, record)) queue.push(record);
   }
   return queue.sort((a, b) => a.created - b.created);

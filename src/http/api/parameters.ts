@@ -144,7 +144,7 @@ export const parameters = {
 export type ParameterName = keyof typeof parameters;
 
 /** The checked parameters of one request. */
-export type Given = {
+export type GivenParameters = {
   readonly [Name in ParameterName]?: NonNullable<ReturnType<(typeof parameters)[Name]["parse"]>>;
 };
 
@@ -156,7 +156,7 @@ export function parseParameters(
   ofPath: Readonly<Record<string, string>>,
   query: string,
   known: readonly ParameterName[],
-): Given {
+): GivenParameters {
   const texts = new Map(
     Object.entries(ofPath).map(([key, text]) => [key as ParameterName, withoutEscapes(text)]),
   );

@@ -4,14 +4,14 @@ import type { Exchange } from "../../port/exchange.ts";
 import type { HttpResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { HttpHost } from "../http-host.ts";
-import type { Counted, RequestGuard } from "../request-guard.ts";
-import type { Given, ParameterName } from "./parameters.ts";
+import type { ConnectionShare, RequestGuard } from "../request-guard.ts";
+import type { GivenParameters, ParameterName } from "./parameters.ts";
 import type { SchemaName } from "./schemas.ts";
 
 /** A request whose parameters are checked and whose body has arrived. */
 export interface ApiCall {
   readonly host: HttpHost;
-  readonly given: Given;
+  readonly given: GivenParameters;
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Bytes;
   readonly exchange: Exchange;
@@ -44,7 +44,7 @@ export interface Route {
    * The kind of work that a request to this route counts as. Each kind may use only a share of the HTTP connections
    * (`connectionShares`). Default: "requests".
    */
-  readonly counts?: Counted;
+  readonly counts?: ConnectionShare;
   /** The label under which the metrics count this route's requests. Only routes that read or write keys have one. */
   readonly kind?: "get" | "range" | "put" | "delete" | "transaction";
   /** Handles a request to this route. Fails with an HttpError or a KVError. */

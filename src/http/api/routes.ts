@@ -1,5 +1,5 @@
 import { HttpError, quoted } from "../../port/http-error.ts";
-import type { RequestHead } from "../../port/request-head.ts";
+import type { HttpRequestHead } from "../../port/request-head.ts";
 import { jsonResponse } from "../../port/response.ts";
 import { wrongMethod } from "../api-errors.ts";
 import { clusterRoutes } from "./cluster-routes.ts";
@@ -59,7 +59,10 @@ const patterns = routes.map(({ path }) => {
 });
 
 /** Returns the route of a request, and the parameters in its path. Throws an HttpError if there is no such route. */
-export function findRoute({ method, path }: RequestHead): { route: Route; ofPath: Record<string, string> } {
+export function findRoute({ method, path }: HttpRequestHead): {
+  route: Route;
+  ofPath: Record<string, string>;
+} {
   const allowed: string[] = [];
   for (const [at, route] of routes.entries()) {
     const match = patterns[at]!.exec(path);

@@ -15,7 +15,7 @@ import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { badRequest, HttpError, quoted } from "../../port/http-error.ts";
 import type { BodyStream, HttpResponse } from "../../port/response.ts";
 import { httpErrorOf } from "../api-errors.ts";
-import { callMsMax, keepAliveEveryMs } from "../api-limits.ts";
+import { callMsMax, streamKeepAliveMs } from "../api-limits.ts";
 import { asOneLine, isOnePiece, jsonLineStream } from "./large-json.ts";
 import type { ApiCall, Route } from "./route.ts";
 
@@ -127,7 +127,7 @@ class EventStream {
   }
 
   #askForProgressLater(): void {
-    this.#keepAlive = this.#call.host.env.clock.after(keepAliveEveryMs, () => {
+    this.#keepAlive = this.#call.host.env.clock.after(streamKeepAliveMs, () => {
       this.#watch.requestProgress();
       this.#askForProgressLater();
     });

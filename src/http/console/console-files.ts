@@ -4,7 +4,7 @@ import page from "../../../dist/console/page.txt";
 import script from "../../../dist/console/script.txt";
 import styleHash from "../../../dist/console/styleHash.txt";
 import version from "../../../dist/console/version.txt";
-import type { RequestHead } from "../../port/request-head.ts";
+import type { HttpRequestHead } from "../../port/request-head.ts";
 import { wrongMethod } from "../api-errors.ts";
 
 /**
@@ -35,7 +35,7 @@ const files = new Map([
  * `access` is the answer that `/v1/auth` gives to everybody. The page contains it, which saves a request at the start.
  */
 export function consoleFile(
-  { method, path, query }: RequestHead,
+  { method, path, query }: HttpRequestHead,
   access: { usersOn: boolean; writesAllowed: boolean },
 ): { body: string; headers: Record<string, string> } | undefined {
   const file = files.get(path);

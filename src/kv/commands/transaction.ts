@@ -19,10 +19,10 @@ import {
   wideLeaseKeyBytesMax,
   wideLeaseKeysMax,
 } from "../state-limits.ts";
-import type { Change, ChangeBuffer } from "../transaction/change-buffer.ts";
+import type { BufferedChange, ChangeBuffer } from "../transaction/change-buffer.ts";
 import type { LeaseLimits } from "../transaction/lease-changes.ts";
 import { decodeTransaction, encodeTransaction, type Transaction } from "../transaction/transaction.ts";
-import { type Circumstances, TransactionSteps } from "../transaction/transaction-steps.ts";
+import { type TransactionContext, TransactionSteps } from "../transaction/transaction-steps.ts";
 
 export class TransactionCommand extends CommandHead {
   readonly type = "transaction";
@@ -46,7 +46,7 @@ const readerLimits: LeaseLimits = { ...wideLimits, leases: readerLeasesMax };
 export class TransactionExecution implements Execution {
   readonly #state: State;
   readonly #transaction: Transaction;
-  #circumstances: Circumstances & { readonly overdue: Overdue | undefined };
+  #circumstances: TransactionContext & { readonly overdue: Overdue | undefined };
   #steps: TransactionSteps;
   #run: Generator<undefined, Status, undefined>;
   #status: Status | undefined;
@@ -124,7 +124,7 @@ export class TransactionExecution implements Execution {
 /** Updates the lease table and the expiry index with the new lease and expiry time of each changed key. */
 function noteLifetimes(
   { leases, expiries, revision, clockMs, wallOffsetMs }: State,
-  changes: readonly Change[],
+  changes: readonly BufferedChange[],
 ): void {
   for (const { userKey, lifetime } of changes) {
     const { lease, expires, isPinned } = lifetime;
@@ -135,7 +135,7 @@ function noteLifetimes(
 }
 
 /** Appends an event to the history for each key that a transaction has changed, all at the current revision. */
-function noteChanges({ events, revision }: State, changes: readonly Change[]): void {
+function noteChanges({ events, revision }: State, changes: readonly BufferedChange[]): void {
   for (let at = 0; at < changes.length; at++) {
     const { userKey, value } = changes[at]!;
     const kind = value === undefined ? "delete" : "put";
@@ -147,11 +147,11 @@ function noteChanges({ events, revision }: State, changes: readonly Change[]): v
 function* writeWithClearances(
   { store, leases, events, revision }: State,
   buffer: ChangeBuffer,
-  changes: readonly Change[],
+  changes: readonly BufferedChange[],
   changed: OnChange,
 ): Steps<void> {
   // An event is appended when the next one is known, because the last one is marked.
-  let last: Pick<Change, "userKey" | "value"> | undefined;
+  let last: Pick<BufferedChange, "userKey" | "value"> | undefined;
   const append = (next: typeof last): void => {
     if (last !== undefined)
       events.add(

@@ -2,7 +2,7 @@ import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import type { ExpireCommand } from "../commands/expire.ts";
 import { type Execution, type OnChange, type Steps, stepBytes } from "../execution.ts";
 import { expiryPrefix, userKey } from "../keys.ts";
-import { nameOf } from "../lease/lease-table.ts";
+import { keyAsMapKey } from "../lease/lease-table.ts";
 import type { Result } from "../result.ts";
 import { type State, wallMsAt } from "../state.ts";
 import { expireBytesMax } from "../state-limits.ts";
@@ -101,7 +101,7 @@ export class ExpireExecution implements Execution {
     this.#rows.push(row);
     this.readBytes += key.length + valueBytes;
     if (expires === undefined) return;
-    if (expires <= this.#upToMs) this.#expired.set(nameOf(key), key);
+    if (expires <= this.#upToMs) this.#expired.set(keyAsMapKey(key), key);
     else if (rowCovers(row, value, expires)) this.#early.push({ key, expires });
   };
 

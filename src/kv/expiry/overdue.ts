@@ -3,7 +3,7 @@ import type { OnChange, Steps } from "../execution.ts";
 import { overdueLevel } from "../feature-level.ts";
 import { endless } from "../key-record.ts";
 import { userKey } from "../keys.ts";
-import { nameOf } from "../lease/lease-table.ts";
+import { keyAsMapKey } from "../lease/lease-table.ts";
 import type { State } from "../state.ts";
 import { expireBytesMax, expireCountMax } from "../state-limits.ts";
 
@@ -52,7 +52,7 @@ export class Overdue {
     if (expiries.firstMs > this.#wallMs) return false;
     const { expires = Number.POSITIVE_INFINITY, valueBytes = 0 } = store.getHead(userKey(key)) ?? {};
     if (expires > this.#wallMs) return false;
-    const name = nameOf(key);
+    const name = keyAsMapKey(key);
     if (!this.#keys.has(name) && this.#spend(1, key.length + valueBytes)) this.#keys.set(name, key.slice());
     return true;
   }

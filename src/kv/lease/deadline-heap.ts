@@ -1,5 +1,5 @@
 /** An item of a DeadlineHeap. */
-export interface Deadline {
+export interface LeaseDeadline {
   readonly id: string;
   readonly deadlineMs: number;
   /** The index of this item in the heap's array. Only `DeadlineHeap` may change it. */
@@ -10,7 +10,7 @@ export interface Deadline {
  * A binary min-heap, ordered by deadline. Ties are broken by id, so that all replicas agree on the first item even if they
  * added the items in different orders, as happens after a restart.
  */
-export class DeadlineHeap<Item extends Deadline> {
+export class DeadlineHeap<Item extends LeaseDeadline> {
   readonly #items: Item[] = [];
 
   get first(): Item | undefined {
@@ -52,6 +52,6 @@ export class DeadlineHeap<Item extends Deadline> {
   }
 }
 
-function isBefore(one: Deadline, other: Deadline): boolean {
+function isBefore(one: LeaseDeadline, other: LeaseDeadline): boolean {
   return one.deadlineMs === other.deadlineMs ? one.id < other.id : one.deadlineMs < other.deadlineMs;
 }

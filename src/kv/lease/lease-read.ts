@@ -16,7 +16,7 @@ import { type Bytes, fromHex } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { rangeOfPrefix } from "../key-range.ts";
 import { pageEnd, type RangeRead, recordRow } from "../range-read.ts";
-import type { Lease } from "./lease-table.ts";
+import type { StoredLease } from "./lease-table.ts";
 
 export interface ListedLease {
   /** The id of the lease: 16 hexadecimal digits. */
@@ -57,7 +57,7 @@ export function leaseKeysRead(id: string): RangeRead {
  */
 export function encodeListedLease(
   output: ByteWriter,
-  { id, ttlMs, deadlineMs, keyCount }: Lease,
+  { id, ttlMs, deadlineMs, keyCount }: StoredLease,
   leaseMs: number,
 ): void {
   output.id(id);

@@ -19,7 +19,7 @@ import {
   pinnedMark,
 } from "./lease-rows.ts";
 
-export interface Lease extends LeaseTimes {
+export interface StoredLease extends LeaseTimes {
   /** The lease's id: 16 hexadecimal digits. */
   readonly id: string;
   readonly keyCount: number;
@@ -29,7 +29,7 @@ export interface Lease extends LeaseTimes {
   readonly keyBytes: number;
 }
 
-class HeldLease implements Lease {
+class HeldLease implements StoredLease {
   readonly id: string;
   readonly serial: number;
   ttlMs: number;
@@ -88,7 +88,7 @@ export class LeaseTable {
   }
 
   /** The lease with the earliest deadline. */
-  get first(): Lease | undefined {
+  get first(): StoredLease | undefined {
     return this.#deadlines.first;
   }
 
@@ -98,13 +98,13 @@ export class LeaseTable {
     return false;
   }
 
-  get(id: string): Lease | undefined {
+  get(id: string): StoredLease | undefined {
     return this.#byId.get(id);
   }
 
   /** Returns the id of the lease to which `key` is attached, or undefined if it has no lease. */
   leaseOf(key: Bytes): string | undefined {
-    return this.#filter.mayHave(key) ? this.#byKey.get(nameOf(key))?.id : undefined;
+    return this.#filter.mayHave(key) ? this.#byKey.get(keyAsMapKey(key))?.id : undefined;
   }
 
   /** Returns the keys attached to a lease, sorted. */
@@ -136,7 +136,7 @@ export class LeaseTable {
   /** Returns the lease to which `key` is pinned, if there is one (../transaction/put-operation.ts). */
   pinnedLeaseOf(key: Bytes): string | undefined {
     if (this.#pinned.size === 0 || !this.#filter.mayHave(key)) return undefined;
-    const name = nameOf(key);
+    const name = keyAsMapKey(key);
     return this.#pinned.has(name) ? this.#byKey.get(name)!.id : undefined;
   }
 
@@ -152,11 +152,11 @@ export class LeaseTable {
     this.#filter = new KeyFilter();
     this.#deadlines = new DeadlineHeap();
     this.#attachedBytes = 0;
-    for (const row of rowsOf(this.#store, leasePrefix)) {
+    for (const row of rowsWithPrefix(this.#store, leasePrefix)) {
       this.#add(leaseIdIn(row.key()), decodeLeaseTimes(row.value()));
       yield;
     }
-    for (const row of rowsOf(this.#store, attachedPrefix)) {
+    for (const row of rowsWithPrefix(this.#store, attachedPrefix)) {
       const lease = this.#byId.get(leaseIdIn(row.key()));
       if (lease === undefined) throw new DecodeError("a key belongs to a lease that does not exist");
       this.#link(lease, attachedKeyIn(row.key()), row.value().length > 0);
@@ -211,7 +211,7 @@ export class LeaseTable {
    */
   detach(key: Bytes, revision: number): void {
     if (!this.#filter.mayHave(key)) return;
-    const name = nameOf(key);
+    const name = keyAsMapKey(key);
     const lease = this.#byKey.get(name);
     if (lease === undefined) return;
     this.#byKey.delete(name);
@@ -233,7 +233,7 @@ export class LeaseTable {
   }
 
   #link(lease: HeldLease, key: Bytes, isPinned: boolean): void {
-    const name = nameOf(key);
+    const name = keyAsMapKey(key);
     this.#byKey.set(name, lease);
     if (isPinned) this.#pinned.add(name);
     this.#filter.count(key, 1);
@@ -262,7 +262,7 @@ export function attachedBytesOf(key: Bytes): number {
 }
 
 /** Converts a key to a Latin-1 string, for use in a Map or Set. The strings sort in the same order as the keys. */
-export function nameOf(key: Bytes): string {
+export function keyAsMapKey(key: Bytes): string {
   return Buffer.prototype.latin1Slice.call(key as Buffer, 0, key.length);
 }
 
@@ -276,7 +276,7 @@ function keyOf(name: string): Bytes {
  * Scans the rows whose key begins with the byte `prefix`, and skips deleted ones. For each row, it yields the same iterator
  * object, positioned on that row.
  */
-export function* rowsOf(store: StateStore, prefix: number): Generator<StoreIterator> {
+export function* rowsWithPrefix(store: StateStore, prefix: number): Generator<StoreIterator> {
   const iterator = store.newIterator({ showsDeletions: true });
   try {
     for (

@@ -13,7 +13,7 @@ export interface HeldLifetime extends Lifetime {
 }
 
 /** The latest pending put or deletion of one key in a running transaction. */
-export interface Change {
+export interface BufferedChange {
   /** The key as the store holds it: the client's key with the prefix that marks clients' data. */
   readonly key: Bytes;
   /** The key as the client sees it, without the store's prefix. */
@@ -34,9 +34,9 @@ export interface Change {
 
 /**
  * The deletion of many stored keys, which the buffer does not list one by one. It leaves alone the keys that have a
- * `Change`.
+ * `BufferedChange`.
  */
-export interface Clearance {
+export interface BulkDeletion {
   has(key: Bytes): boolean;
   /** Yields the keys in order, from the store as it is then. Undefined is a chance to pause. */
   keys(): Iterable<Bytes | undefined>;
@@ -63,7 +63,7 @@ export interface BufferOwner {
  */
 interface Undo {
   readonly key: Bytes;
-  readonly change: Change | undefined;
+  readonly change: BufferedChange | undefined;
 }
 
 /**
@@ -74,9 +74,9 @@ export class ChangeBuffer {
   /** The revision that the changes will have. */
   readonly #revision: number;
   readonly #owner: BufferOwner;
-  readonly clearances: Clearance[] = [];
+  readonly clearances: BulkDeletion[] = [];
   /** The changes so far, in the order of their keys. */
-  readonly #changes: Change[] = [];
+  readonly #changes: BufferedChange[] = [];
   readonly #undo: (Undo | "clearance")[] = [];
   #readBytes = 0;
   #changesMade = 0;
@@ -159,12 +159,12 @@ export class ChangeBuffer {
     );
   }
 
-  clear(clearance: Omit<Clearance, "order">): void {
+  clear(clearance: Omit<BulkDeletion, "order">): void {
     this.clearances.push({ ...clearance, order: ++this.#changesMade });
     this.#undo.push("clearance");
   }
 
-  /** Whether a clearance covers the key. A `Change` of the key takes precedence. */
+  /** Whether a clearance covers the key. A `BufferedChange` of the key takes precedence. */
   isCleared(key: Bytes): boolean {
     return this.clearances.length > 0 && this.clearances.some((clearance) => clearance.has(key));
   }
@@ -220,7 +220,7 @@ export class ChangeBuffer {
     }
   }
 
-  #keyIfLive({ userKey, value }: Change): Bytes | undefined {
+  #keyIfLive({ userKey, value }: BufferedChange): Bytes | undefined {
     if (value !== undefined) return userKey;
     this.#owner.passed("change");
     return undefined;
@@ -230,8 +230,8 @@ export class ChangeBuffer {
    * Writes the buffered changes to the store in key order, and calls `changed` for each. Returns the written changes in the
    * order in which the transaction made them.
    */
-  write(store: StateStore, changed: OnChange): readonly Change[] {
-    const written: Change[] = [];
+  write(store: StateStore, changed: OnChange): readonly BufferedChange[] {
+    const written: BufferedChange[] = [];
     for (const change of this.#changes) {
       const { key, value, lifetime, isNewLife, isStored } = change;
       // Skip a key that the transaction has created and then deleted: the store needs no change.
@@ -265,7 +265,7 @@ export class ChangeBuffer {
     return found;
   }
 
-  #become(next: Omit<Change, "order">, before: Change | undefined): void {
+  #become(next: Omit<BufferedChange, "order">, before: BufferedChange | undefined): void {
     const change = { ...next, order: ++this.#changesMade };
     const at = this.#placeOf(change.key);
     if (before === undefined) this.#changes.splice(at, 0, change);
@@ -273,7 +273,7 @@ export class ChangeBuffer {
     this.#undo.push({ key: change.key, change: before });
   }
 
-  #find(key: Bytes): Change | undefined {
+  #find(key: Bytes): BufferedChange | undefined {
     const change = this.#changes[this.#placeOf(key)];
     return change !== undefined && compareBytes(change.key, key) === 0 ? change : undefined;
   }

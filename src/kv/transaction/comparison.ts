@@ -15,7 +15,7 @@
  * Example: 02 01 01 01 61 00 tests that `created` of the key "a" equals 0, that is, that "a" does not exist.
  */
 
-import type { KeyRecord } from "../../leveldb/record.ts";
+import type { StoreRecord } from "../../leveldb/record.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
@@ -52,8 +52,8 @@ export interface LeaseComparison extends Compared {
   readonly operand: string;
 }
 
-export type Comparison = ValueComparison | NumberComparison | LeaseComparison;
-type Subject = Comparison["subject"];
+export type TxnComparison = ValueComparison | NumberComparison | LeaseComparison;
+type Subject = TxnComparison["subject"];
 
 const subjects: readonly (Subject | undefined)[] = [
   undefined,
@@ -66,7 +66,7 @@ const subjects: readonly (Subject | undefined)[] = [
 const relations: readonly (Relation | undefined)[] = [undefined, "equal", "not-equal", "less", "greater"];
 const [keyScope, rangeScope] = [1, 2];
 
-export function encodeComparison(writer: ByteWriter, comparison: Comparison): void {
+export function encodeComparison(writer: ByteWriter, comparison: TxnComparison): void {
   const { subject, relation, keys } = comparison;
   writer.u8(subjects.indexOf(subject));
   writer.u8(relations.indexOf(relation));
@@ -82,7 +82,7 @@ export function encodeComparison(writer: ByteWriter, comparison: Comparison): vo
   else writer.varint(comparison.operand);
 }
 
-export function decodeComparison(reader: ByteReader): Comparison {
+export function decodeComparison(reader: ByteReader): TxnComparison {
   const subject = decodeSubject(reader);
   const relation = decodeRelation(reader);
   const keys = decodeScope(reader) === keyScope ? reader.bytes() : decodeRange(reader);
@@ -111,7 +111,7 @@ function checkId(reader: ByteReader): void {
  * Returns whether a comparison is true for one key. `record` has at least the subject of the comparison, and is undefined
  * when there is no such key.
  */
-export function isTrueFor(comparison: Comparison, record: Partial<KeyRecord> | undefined): boolean {
+export function isTrueFor(comparison: TxnComparison, record: Partial<StoreRecord> | undefined): boolean {
   if (comparison.subject === "value") return isValueTrue(comparison, record?.value);
   if (comparison.subject === "lease") {
     const lease = record?.lease ?? noLease;
@@ -126,7 +126,7 @@ export function isTrueFor(comparison: Comparison, record: Partial<KeyRecord> | u
 
 /** Whether `relation` holds between a key's `value` and `operand`. False for a missing key (`value` is undefined). */
 function isValueTrue(
-  { relation, operand }: Comparison & { readonly subject: "value" },
+  { relation, operand }: TxnComparison & { readonly subject: "value" },
   value: Bytes | undefined,
 ): boolean {
   return value !== undefined && isRelated(relation, compareBytes(value, operand));

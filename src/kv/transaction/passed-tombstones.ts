@@ -2,7 +2,7 @@ import { type Span, SpanList } from "../../leveldb/read/span-list.ts";
 import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
 
 /** A span whose keys were all deleted by the revision `since`, and not put again. */
-interface Stretch extends Span {
+interface DeletedSpan extends Span {
   readonly since: number;
   lastUse: number;
 }
@@ -19,7 +19,7 @@ const bytesMax = 64 * 1024 * 1024;
  * late deletion makes a gap of any size useless for older revisions.
  */
 export class PassedTombstones {
-  readonly #list = new SpanList<Stretch>(bytesMax);
+  readonly #list = new SpanList<DeletedSpan>(bytesMax);
   #open: { readonly start: Bytes; since: number; count: number } | undefined;
 
   /** Notes the next tombstone of a walk. It and all keys since the previous one were deleted by the revision `since`. */

@@ -1,5 +1,5 @@
 /**
- * The encoding of a put inside a transaction. `PutOperation` and `Expiry` explain the fields.
+ * The encoding of a put inside a transaction. `PutOperation` and `PutExpiry` explain the fields.
  *
  *     put := flags u8, key bytes, [value bytes], [lease id], [ttlMs varint | atMs varint]
  *
@@ -28,7 +28,7 @@ import { decodeTtl } from "../lease/lease-rows.ts";
  * - `atMs`: at this wall time, in ms since 1970. If the time has passed, the put deletes the key.
  * - "keep": the key keeps its current expiry time.
  */
-export type Expiry = { readonly ttlMs: number } | { readonly atMs: number } | "keep";
+export type PutExpiry = { readonly ttlMs: number } | { readonly atMs: number } | "keep";
 
 export interface PutOperation {
   readonly type: "put";
@@ -50,7 +50,7 @@ export interface PutOperation {
    */
   readonly isPinned?: boolean | undefined;
   /** When the key expires. If omitted, the put removes the key's time to live. */
-  readonly expiry?: Expiry | undefined;
+  readonly expiry?: PutExpiry | undefined;
 }
 
 const returnsPreviousFlag = 1;
@@ -115,7 +115,7 @@ function decodeLease(reader: ByteReader, flags: number): string | undefined {
   return (flags & leaseFlag) === 0 ? undefined : reader.id();
 }
 
-function decodeExpiry(reader: ByteReader, flags: number): Expiry | undefined {
+function decodeExpiry(reader: ByteReader, flags: number): PutExpiry | undefined {
   const kind = flags & expiryFlags;
   if (kind === ttlFlag) return { ttlMs: decodeTtl(reader) };
   if (kind === atFlag) return { atMs: checkTime(reader.varint()) };

@@ -25,7 +25,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, DecodeError } from "../../lib/codec.ts";
 import { decodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { type Status, statusOf } from "../result-status.ts";
-import type { Operation, Transaction } from "./transaction.ts";
+import type { Transaction, TxnOperation } from "./transaction.ts";
 
 export const rowMark = 1;
 export const endMark = 0;
@@ -66,13 +66,13 @@ export function decodeTransactionResult(reader: ByteReader, transaction: Transac
   return { isTrue, results: operations.map((operation) => decodeOperationResult(reader, operation)) };
 }
 
-function decodeOperationResult(reader: ByteReader, operation: Operation): OperationResult {
+function decodeOperationResult(reader: ByteReader, operation: TxnOperation): OperationResult {
   const status = statusOf(reader.u8());
   if (status === undefined) throw new DecodeError("the result of an operation has an unknown status");
   return status === "OK" ? { status, ...decodeAnswer(reader, operation) } : { status };
 }
 
-function decodeAnswer(reader: ByteReader, operation: Operation): Omit<OperationResult, "status"> {
+function decodeAnswer(reader: ByteReader, operation: TxnOperation): Omit<OperationResult, "status"> {
   switch (operation.type) {
     case "get":
       return { record: decodeKeyRecord(reader) };

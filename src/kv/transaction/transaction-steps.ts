@@ -24,21 +24,21 @@ import {
 } from "../state-limits.ts";
 import type { AtSequence } from "../state-store.ts";
 import { type BufferOwner, ChangeBuffer, valueBytesOf } from "./change-buffer.ts";
-import { type Comparison, isTrueFor } from "./comparison.ts";
+import { isTrueFor, type TxnComparison } from "./comparison.ts";
 import { addToNumber } from "./decimal-number.ts";
 import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
-import type { Expiry } from "./put-operation.ts";
+import type { PutExpiry } from "./put-operation.ts";
 import { type Parts, StoredKeys } from "./stored-keys.ts";
 import type {
   AddOperation,
   DeleteOperation,
   DeleteRangeOperation,
   GetOperation,
-  Operation,
   PutOperation,
   RangeOperation,
   RevokeOperation,
   Transaction,
+  TxnOperation,
 } from "./transaction.ts";
 import { endMark, moreMark, rowMark } from "./transaction-result.ts";
 
@@ -46,7 +46,7 @@ import { endMark, moreMark, rowMark } from "./transaction-result.ts";
 class TooMuch extends Error {}
 
 /** What a transaction's result depends on, besides the state. */
-export interface Circumstances {
+export interface TransactionContext {
   /** The wall time of the transaction, in ms since 1970. */
   readonly wallMs: number;
   /** The revision that its changes will have. */
@@ -101,7 +101,7 @@ export class TransactionSteps {
   #wantedRevision = 0;
   #selector: Selector | undefined;
 
-  constructor(state: ReadState, { wallMs, revision, leaseLimits, effortMax, overdue }: Circumstances) {
+  constructor(state: ReadState, { wallMs, revision, leaseLimits, effortMax, overdue }: TransactionContext) {
     this.#state = state;
     this.#wallMs = wallMs;
     this.#effortMax = effortMax;
@@ -193,12 +193,12 @@ export class TransactionSteps {
     return "OK";
   }
 
-  *#areTrue(comparisons: readonly Comparison[]): Steps<boolean> {
+  *#areTrue(comparisons: readonly TxnComparison[]): Steps<boolean> {
     for (const comparison of comparisons) if (!(yield* this.#isTrue(comparison))) return false;
     return true;
   }
 
-  *#isTrue(comparison: Comparison): Steps<boolean> {
+  *#isTrue(comparison: TxnComparison): Steps<boolean> {
     const { keys } = comparison;
     const before = this.#before;
     const part = comparedParts[comparison.subject];
@@ -220,7 +220,7 @@ export class TransactionSteps {
     return !isEmpty || isTrueFor(comparison, undefined);
   }
 
-  *#operation(operation: Operation): Steps<Status> {
+  *#operation(operation: TxnOperation): Steps<Status> {
     yield;
     if (operation.type === "transaction") return yield* this.#transaction(operation.transaction);
     if (operation.type === "range") return yield* this.#range(operation);
@@ -267,7 +267,7 @@ export class TransactionSteps {
     key: Bytes,
     value: Bytes,
     wanted: string | undefined,
-    expiry: Expiry | undefined,
+    expiry: PutExpiry | undefined,
     pins = false,
   ): Status {
     const before = this.#leaseOf(key);
@@ -303,7 +303,7 @@ export class TransactionSteps {
   }
 
   /** Returns the wall time at which a key expires after a put, in ms. */
-  #expiresOf(key: Bytes, expiry: Expiry | undefined): number | undefined {
+  #expiresOf(key: Bytes, expiry: PutExpiry | undefined): number | undefined {
     if (expiry === undefined) return undefined;
     if (expiry !== "keep")
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
@@ -514,7 +514,7 @@ export class TransactionSteps {
  * Whether an operation's `status` counts as a failure. Do not call this with OK. All other statuses are failures, except a
  * missing key (ErrNoKey) in a get or a delete.
  */
-function hasFailed(operation: Operation, status: Status): boolean {
+function hasFailed(operation: TxnOperation, status: Status): boolean {
   return status !== "ErrNoKey" || (operation.type !== "get" && operation.type !== "delete");
 }
 

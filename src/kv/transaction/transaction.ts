@@ -33,7 +33,7 @@ import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-rang
 import { decodeTtl, noLease } from "../lease/lease-rows.ts";
 import { decodeQuery, encodeQuery, type Query } from "../query.ts";
 import { transactionDepthMax, transactionPartsMax } from "../state-limits.ts";
-import { type Comparison, checkComparison, decodeComparison, encodeComparison } from "./comparison.ts";
+import { checkComparison, decodeComparison, encodeComparison, type TxnComparison } from "./comparison.ts";
 import {
   checkPutOperation,
   decodePutOperation,
@@ -48,9 +48,9 @@ export interface Transaction {
    * the whole transaction fail.
    */
   readonly continuesAfterFailure: boolean;
-  readonly comparisons: readonly Comparison[];
-  readonly ifTrue: readonly Operation[];
-  readonly ifFalse: readonly Operation[];
+  readonly comparisons: readonly TxnComparison[];
+  readonly ifTrue: readonly TxnOperation[];
+  readonly ifFalse: readonly TxnOperation[];
 }
 
 /** Reads the record of one key. */
@@ -123,7 +123,7 @@ export interface NestedTransaction {
   readonly transaction: Transaction;
 }
 
-export type Operation =
+export type TxnOperation =
   | GetOperation
   | RangeOperation
   | QueryOperation
@@ -135,7 +135,7 @@ export type Operation =
   | RevokeOperation
   | NestedTransaction;
 
-type OperationType = Operation["type"];
+type OperationType = TxnOperation["type"];
 
 /** The types of operations. The position of a type in this list is its number in an encoded transaction. */
 const types: readonly (OperationType | undefined)[] = [
@@ -169,7 +169,7 @@ export function encodeTransaction(writer: ByteWriter, transaction: Transaction):
 export function decodeTransaction(reader: ByteReader, size = new Size()): Transaction {
   size.enter();
   const continuesAfterFailure = decodeFlags(reader, 1) === 1;
-  const comparisons: Comparison[] = [];
+  const comparisons: TxnComparison[] = [];
   for (let count = size.take(reader.varint()); count > 0; count--) comparisons.push(decodeComparison(reader));
   const transaction = {
     continuesAfterFailure,
@@ -186,7 +186,7 @@ export function isReadOnly({ ifTrue, ifFalse }: Transaction): boolean {
   return ifTrue.every(onlyReads) && ifFalse.every(onlyReads);
 }
 
-function onlyReads(operation: Operation): boolean {
+function onlyReads(operation: TxnOperation): boolean {
   const { type } = operation;
   return type === "transaction"
     ? isReadOnly(operation.transaction)
@@ -201,7 +201,7 @@ export function levelOfTransaction({ ifTrue, ifFalse }: Transaction): FeatureLev
   return level;
 }
 
-function levelOfOperation(operation: Operation): FeatureLevel {
+function levelOfOperation(operation: TxnOperation): FeatureLevel {
   if (operation.type === "transaction") return levelOfTransaction(operation.transaction);
   if (operation.type === "put") return levelOfPut(operation);
   if (operation.type === "query" || operation.type === "clear") return wideLevel;
@@ -249,7 +249,7 @@ class Size {
   }
 }
 
-function encodeOperation(writer: ByteWriter, operation: Operation): void {
+function encodeOperation(writer: ByteWriter, operation: TxnOperation): void {
   writer.u8(types.indexOf(operation.type));
   switch (operation.type) {
     case "get":
@@ -284,14 +284,14 @@ function encodeOperation(writer: ByteWriter, operation: Operation): void {
   }
 }
 
-function decodeOperations(reader: ByteReader, size: Size): Operation[] {
-  const operations: Operation[] = [];
+function decodeOperations(reader: ByteReader, size: Size): TxnOperation[] {
+  const operations: TxnOperation[] = [];
   for (let count = size.take(reader.varint()); count > 0; count--)
     operations.push(decodeOperation(reader, size));
   return operations;
 }
 
-function decodeOperation(reader: ByteReader, size: Size): Operation {
+function decodeOperation(reader: ByteReader, size: Size): TxnOperation {
   const type = decodeType(reader);
   switch (type) {
     case "get":
@@ -373,7 +373,7 @@ function checkOperation(reader: ByteReader, size: Size): void {
   }
 }
 
-function decodeLeaseOperation(type: "grant" | "revoke", reader: ByteReader): Operation {
+function decodeLeaseOperation(type: "grant" | "revoke", reader: ByteReader): TxnOperation {
   const lease = reader.id();
   if (type === "revoke") return { type, lease };
   if (lease === noLease) throw new DecodeError("a new lease has the id 0, which stands for no lease");

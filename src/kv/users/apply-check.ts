@@ -1,17 +1,17 @@
 import { branchesOf, goneResult } from "../branches.ts";
-import type { Command } from "../command.ts";
+import type { LogCommand } from "../command.ts";
 import { leaseLevel } from "../feature-level.ts";
 import type { Result } from "../result.ts";
 import { levelOfTransaction } from "../transaction/transaction.ts";
 import { isPermitted, type Rights } from "./permissions.ts";
 import { adminRole, type UserChange } from "./user-change.ts";
-import type { Users } from "./user-table.ts";
+import type { ReadonlyUserTable } from "./user-table.ts";
 
 /**
  * Rechecks a command's permissions when it is applied. The leader checked them before proposing the command, but entries
  * applied since then may have revoked a permission, or attached other keys to a lease that the command uses.
  */
-export function isStillPermitted(users: Users, command: Command): boolean {
+export function isStillPermitted(users: ReadonlyUserTable, command: LogCommand): boolean {
   const { type } = command;
   const dependsOnLeases = type === "transaction" && levelOfTransaction(command.transaction) >= leaseLevel;
   if (command.permissionRevision === users.meta.revision && !dependsOnLeases) return true;
@@ -26,7 +26,7 @@ export function isStillPermitted(users: Users, command: Command): boolean {
  * user has since lost the permission for the command, a successful result that contains data is withheld, and the answer is
  * ErrResultGone.
  */
-export function resultForRetry(kept: Result, command: Command, rights: Rights, level: number): Result {
+export function resultForRetry(kept: Result, command: LogCommand, rights: Rights, level: number): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;
   return goneResult(kept.revision, branchesOf(command, kept, level));
 }
@@ -38,7 +38,7 @@ export function resultForRetry(kept: Result, command: Command, rights: Rights, l
  * Sessions keep the results of commands, to answer retries. The caller must erase the data in these users' kept results.
  * Otherwise a user could retry an old command, and receive data that the user may no longer read.
  */
-export function principalsLosingRights(users: Users, change: UserChange): Set<number> {
+export function principalsLosingRights(users: ReadonlyUserTable, change: UserChange): Set<number> {
   const losing = [...users.byName.values()].filter(({ name, roles }) => {
     const isAdmin = roles.includes(adminRole);
     if (!users.meta.isEnabled) return change.type === "enable" && !isAdmin;

@@ -14,7 +14,7 @@ import {
 import { clusterLogin } from "./login.ts";
 import type { UserRefusal } from "./refusals.ts";
 import { accesses, adminRole, type UserChange } from "./user-change.ts";
-import type { Role, User } from "./user-rows.ts";
+import type { StoredRole, StoredUser } from "./user-rows.ts";
 import type { UserTable } from "./user-table.ts";
 
 /** Undefined if the change was made. */
@@ -123,7 +123,7 @@ function changeRole(state: State, change: Exclude<ChangeWith<"role">, ChangeWith
   return void users.remove(role, revision);
 }
 
-function changePermission({ users, revision }: State, role: Role, change: ChangeWith<"range">): Reason {
+function changePermission({ users, revision }: State, role: StoredRole, change: ChangeWith<"range">): Reason {
   const { range } = change;
   if (range.end !== undefined && compareBytes(range.start, range.end) >= 0) return "emptyRange";
   if (Math.max(range.start.length, (range.end?.length ?? 0) - 1) > boundBytesMax) return "keyTooLong";
@@ -152,10 +152,10 @@ function isSameRange(a: KeyRange, b: KeyRange): boolean {
   return equalBytes(a.start, b.start) && (a.end && b.end ? equalBytes(a.end, b.end) : a.end === b.end);
 }
 
-function holdersOf(users: UserTable, role: string): User[] {
+function holdersOf(users: UserTable, role: string): StoredUser[] {
   return [...users.byName.values()].filter(({ roles }) => roles.includes(role));
 }
 
-function withoutRole(user: User, role: string): User {
+function withoutRole(user: StoredUser, role: string): StoredUser {
   return { ...user, roles: user.roles.filter((each) => each !== role) };
 }

@@ -3,7 +3,7 @@ import { type Bytes, compareBytes, emptyBytes, toHex } from "../../lib/bytes.ts"
 import { type KeyRange, rangeOfPrefix } from "../key-range.ts";
 import { leaseIdBytes } from "../lease/lease-rows.ts";
 import { isList, type RangeRead } from "../range-read.ts";
-import type { Operation, Transaction } from "../transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../transaction/transaction.ts";
 import type { UserChange } from "./user-change.ts";
 
 /** For these requests, the permission check needs only the type and the sender. It does not look at the arguments. */
@@ -115,7 +115,7 @@ function mayRun({ comparisons, ifTrue, ifFalse }: Transaction, rights: Rights): 
   return true;
 }
 
-function mayDo(operation: Operation, rights: Rights): boolean {
+function mayDo(operation: TxnOperation, rights: Rights): boolean {
   switch (operation.type) {
     case "get":
       return rights.mayUse("read", operation.key);

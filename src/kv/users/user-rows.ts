@@ -36,7 +36,7 @@ export interface UsersMeta {
   readonly resets: readonly string[];
 }
 
-export interface User {
+export interface StoredUser {
   readonly kind: "user";
   readonly name: string;
   readonly principal: number;
@@ -47,7 +47,7 @@ export interface User {
   readonly roles: readonly string[];
 }
 
-export interface Role {
+export interface StoredRole {
   readonly kind: "role";
   readonly name: string;
   readonly permissions: readonly Permission[];
@@ -61,8 +61,8 @@ export interface SigningKey {
 
 export type UserRow =
   | UsersMeta
-  | User
-  | Role
+  | StoredUser
+  | StoredRole
   | { readonly kind: "keys"; readonly keys: readonly SigningKey[] };
 
 const prefixes = { meta: "um", user: "up", role: "ur", keys: "us" } as const;

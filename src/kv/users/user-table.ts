@@ -1,5 +1,5 @@
 import { usersPrefix } from "../keys.ts";
-import { type LeaseTable, rowsOf } from "../lease/lease-table.ts";
+import { type LeaseTable, rowsWithPrefix } from "../lease/lease-table.ts";
 import type { StateStore } from "../state-store.ts";
 import { adminRights, GrantedRights, noRights, serverRights } from "./granted-rights.ts";
 import { clusterLogin, type Login } from "./login.ts";
@@ -9,23 +9,23 @@ import {
   decodeUserRow,
   encodeUserRow,
   keyOfUserRow,
-  type Role,
   type SigningKey,
-  type User,
+  type StoredRole,
+  type StoredUser,
   type UserRow,
   type UsersMeta,
 } from "./user-rows.ts";
 
 /** A user and the user's cached rights, which are computed on first use. */
 interface Account {
-  readonly user: User;
+  readonly user: StoredUser;
   rights: Rights | undefined;
 }
 
 const emptyMeta: UsersMeta = { kind: "meta", isEnabled: false, revision: 0, lastPrincipal: 0, resets: [] };
 
 /** The user table without the methods that change it. */
-export type Users = Readonly<Omit<UserTable, "load" | "put" | "remove">>;
+export type ReadonlyUserTable = Readonly<Omit<UserTable, "load" | "put" | "remove">>;
 
 /** All users, roles and signing keys, in memory. Each change is also written to the store at once (user-rows.ts). */
 export class UserTable {
@@ -34,8 +34,8 @@ export class UserTable {
   signingKeys: readonly SigningKey[] = [];
   /** Replaced whenever users may have been turned off or reset. That ends the tokens which this member has prolonged. */
   tokenEpoch: object = {};
-  readonly #users = new Map<string, User>();
-  readonly #roles = new Map<string, Role>();
+  readonly #users = new Map<string, StoredUser>();
+  readonly #roles = new Map<string, StoredRole>();
   readonly #accounts = new Map<number, Account>();
   readonly #store: StateStore;
   readonly #leases: LeaseTable;
@@ -46,12 +46,12 @@ export class UserTable {
     this.#leases = leases;
   }
 
-  get byName(): ReadonlyMap<string, User> {
+  get byName(): ReadonlyMap<string, StoredUser> {
     return this.#users;
   }
 
   /** All roles by name, except the built-in role `admin`. */
-  get roles(): ReadonlyMap<string, Role> {
+  get roles(): ReadonlyMap<string, StoredRole> {
     return this.#roles;
   }
 
@@ -60,12 +60,12 @@ export class UserTable {
     return this.#bytes;
   }
 
-  withPrincipal(principal: number): User | undefined {
+  withPrincipal(principal: number): StoredUser | undefined {
     return this.#accounts.get(principal)?.user;
   }
 
   /** Returns the logged-in user. Returns undefined if the user was deleted or got a new password after the login. */
-  userOf(login: Login | undefined): User | undefined {
+  userOf(login: Login | undefined): StoredUser | undefined {
     const user = login && this.withPrincipal(login.principal);
     return user?.generation === login?.userGeneration ? user : undefined;
   }
@@ -88,7 +88,8 @@ export class UserTable {
     this.meta = emptyMeta;
     this.signingKeys = [];
     this.#bytes = 0;
-    for (const row of rowsOf(this.#store, usersPrefix)) this.#keep(decodeUserRow(row.key(), row.value()));
+    for (const row of rowsWithPrefix(this.#store, usersPrefix))
+      this.#keep(decodeUserRow(row.key(), row.value()));
     this.tokenEpoch = this.meta.revision === meta.revision ? tokenEpoch : {};
   }
 
@@ -105,7 +106,7 @@ export class UserTable {
   }
 
   /** Removes a user or a role. Before removing a role, the caller must revoke it from all users. */
-  remove(row: User | Role, revision: number): void {
+  remove(row: StoredUser | StoredRole, revision: number): void {
     this.#store.delete(keyOfUserRow(row), revision);
     this.#bytes -= bytesOf(row);
     (row.kind === "role" ? this.#roles : this.#users).delete(row.name);
@@ -126,7 +127,7 @@ export class UserTable {
     }
   }
 
-  #grantedTo({ roles }: User): Rights {
+  #grantedTo({ roles }: StoredUser): Rights {
     if (roles.includes(adminRole)) return adminRights;
     return new GrantedRights(
       roles.flatMap((name) => this.#roles.get(name)?.permissions ?? []),

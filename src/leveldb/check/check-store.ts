@@ -6,7 +6,7 @@ import type { Disk } from "../../env/disk/disk.ts";
 import type { Tables } from "../../env/tables/tables.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { type Finding, type Progress, problemOf } from "../../lib/examination.ts";
+import { type ExaminationProgress, type Finding, problemOf } from "../../lib/examination.ts";
 import {
   isRunName,
   lockPath,
@@ -57,7 +57,7 @@ export function* checkStore(
   env: CheckEnv,
   folder: string,
   acceptsRepaired = false,
-): Generator<Progress, StoreCheck> {
+): Generator<ExaminationProgress, StoreCheck> {
   const findings: Finding[] = [];
   const names = env.disk.list(folder);
   const manifest = findManifest(env.disk, folder, names, findings);
@@ -246,7 +246,7 @@ function* checkFiles(
   folder: string,
   manifest: Manifest,
   findings: Finding[],
-): Generator<Progress> {
+): Generator<ExaminationProgress> {
   const files = filesOf(manifest);
   const total = files.reduce((sum, file) => sum + file.bytes, 0);
   let before = 0;

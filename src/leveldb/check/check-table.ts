@@ -1,4 +1,4 @@
-import type { Table as TableBlocks, Tables } from "../../env/tables/tables.ts";
+import type { TableReader as TableBlocks, Tables } from "../../env/tables/tables.ts";
 import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
@@ -19,12 +19,12 @@ import { chainSeed, dataBlocksOf, decodeFooter, type TableFooter } from "../run/
 const blocksPerStep = 64;
 
 /** Where in a file damage was found. */
-type Place = Pick<Finding, "block" | "lastBlock" | "key">;
+type DamageLocation = Pick<Finding, "block" | "lastBlock" | "key">;
 
 /** An error that was found in `count` rows of a file. It is reported only once, with the location of the first row. */
 interface RowProblem {
   count: number;
-  readonly place: Place;
+  readonly place: DamageLocation;
   readonly found: string;
   readonly wanted: string;
 }
@@ -303,7 +303,7 @@ class TableCheck {
       this.#find(place, `a footer of keys from ${rangeOf(footer)}`, `${rangeOf(there)}, as in its blocks`);
   }
 
-  #find(place: Place, found: string, wanted: string, code: Finding["code"] = "CORRUPTION"): void {
+  #find(place: DamageLocation, found: string, wanted: string, code: Finding["code"] = "CORRUPTION"): void {
     this.#findings.push({ code, file: this.#path, ...place, found, wanted });
   }
 }

@@ -1,7 +1,7 @@
-import { pageBytes } from "../../env/tables/tables.ts";
+import { sqlitePageBytes } from "../../env/tables/tables.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
-import { stepBytes } from "../../lib/file-scrub.ts";
+import { scrubStepBytes } from "../../lib/file-scrub.ts";
 import { damagedRun } from "../corruption.ts";
 import { checkBlock } from "../run/block.ts";
 import { seedOfHeads } from "../run/heads.ts";
@@ -21,8 +21,11 @@ export function* scrubTable({ disk, tables }: CheckEnv, table: Table): Generator
     tables.cold.mayWait = false;
     let bytes = 0;
     try {
-      while (number < file.blocks && bytes < stepBytes)
-        for (const block of opened.blocks(number, Math.min(stepBytes / pageBytes, file.blocks - number))) {
+      while (number < file.blocks && bytes < scrubStepBytes)
+        for (const block of opened.blocks(
+          number,
+          Math.min(scrubStepBytes / sqlitePageBytes, file.blocks - number),
+        )) {
           const isOfHeads = number >= headsFrom && number < file.blocks - 1;
           checkBlock(block, isOfHeads ? seedOfHeads(file.number) : file.number, number++);
           bytes += block.length;

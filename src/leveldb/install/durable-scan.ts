@@ -2,15 +2,15 @@ import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { Merge, type MergeRules } from "../compaction/merge.ts";
 import { corruption } from "../corruption.ts";
 import type { Applied, Manifest, TableFile } from "../manifest.ts";
 import { View } from "../read/view.ts";
 import type { Retention } from "../retention.ts";
-import type { RowSink } from "../run/row-stream.ts";
+import type { RunRowSink } from "../run/row-stream.ts";
 import type { OpenPart, Run } from "../run/run.ts";
 import { RunSource } from "../run/run-source.ts";
 import type { Table } from "../run/table.ts";
-import { Merge, type MergeRules } from "../upkeep/merge.ts";
 import { RowChunkWriter } from "./row-chunk.ts";
 
 /**
@@ -21,7 +21,7 @@ const versionsPerReadMax = 4096;
 /** A CORRUPTION error of a scan lists at most this many file names. */
 const filesNamed = 16;
 
-export interface ScanOptions {
+export interface DurableScanOptions {
   /** Keys at or above this one are left out. */
   readonly limit?: Bytes | undefined;
   /**
@@ -59,7 +59,7 @@ export class DurableScan {
   readonly #parts: readonly (readonly OpenPart[])[];
   readonly #closed: (scan: DurableScan) => void;
   readonly #chunk = new RowChunkWriter();
-  readonly #sink: RowSink;
+  readonly #sink: RunRowSink;
   readonly #rules: MergeRules;
   #merge: Merge | undefined;
   #isAtLimit = false;
@@ -70,7 +70,7 @@ export class DurableScan {
     runs: readonly Run[],
     { applied, sequence, historyFloor }: Manifest,
     retention: Retention,
-    { limit, withHistory = false }: ScanOptions,
+    { limit, withHistory = false }: DurableScanOptions,
     closed: (scan: DurableScan) => void,
   ) {
     this.historyFloor = withHistory ? historyFloor : sequence;

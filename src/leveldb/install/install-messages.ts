@@ -29,7 +29,7 @@ export type InstallOrder =
 
 /**
  * The worker's report on the progress or failure of an install (the replacement of the store's whole state). Success has a
- * separate message: `installed` in upkeep-messages.ts.
+ * separate message: `installed` in compactor-messages.ts.
  */
 export type InstallReport = { readonly install: number } & (
   | { readonly step: "taken"; readonly bytes: number }

@@ -20,7 +20,7 @@
 import { type Bytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { decodeRecord } from "../record.ts";
-import type { RowSink, RowSource } from "../run/row-stream.ts";
+import type { RowSource, RunRowSink } from "../run/row-stream.ts";
 
 /** The maximum size of a row's header, in bytes. The header consists of three varints. */
 const rowHeaderBytesMax = 24;
@@ -140,7 +140,7 @@ export function oldestIsTombstone(): DecodeError {
 }
 
 /** Collects rows in chunks. The rows must be added in ascending order of their keys. */
-export class RowChunkWriter implements RowSink {
+export class RowChunkWriter implements RunRowSink {
   #bytes: Bytes = emptyBytes;
   #length = 0;
   /** The offset of the end of each row in `#bytes`. */

@@ -4,7 +4,7 @@ import type { Cursor } from "../read/cursor.ts";
 import type { ShownRow } from "../read/shown-row.ts";
 import type { MutableLife } from "../record.ts";
 import type { Memtable } from "./memtable.ts";
-import type { Place } from "./memtable-index.ts";
+import type { LeafPosition } from "./memtable-index.ts";
 
 /**
  * A cursor over a snapshot of a memtable. Call `Memtable.pin` first, and pass its result as `stamp`. The cursor ignores
@@ -17,7 +17,7 @@ export class MemtableCursor implements Cursor {
   readonly #stamp: number;
   readonly #sequence: number;
   #epoch = 0;
-  #place: Place = { leaf: 0, place: -1 };
+  #place: LeafPosition = { leaf: 0, place: -1 };
   #address = -1;
   #isBlind = false;
   #key: Bytes | undefined;
@@ -133,7 +133,7 @@ export class MemtableCursor implements Cursor {
     this.#go(this.#memtable.index.placeOf(key, this.#stamp, this.#sequence));
   }
 
-  #go(place: Place): void {
+  #go(place: LeafPosition): void {
     this.#place = place;
     this.#epoch = this.#memtable.index.epoch;
   }

@@ -31,7 +31,7 @@ export interface IndexParts {
  * A position in a memtable's index: the number of a leaf, and a slot (`place`) in that leaf. Any insertion into the index
  * invalidates the position.
  */
-export interface Place {
+export interface LeafPosition {
   leaf: number;
   place: number;
 }
@@ -82,7 +82,7 @@ export class MemtableIndex {
   }
 
   /** Searches as `find` does, but returns a position in the index: that of the match, or else where it would be inserted. */
-  placeOf(key: Bytes, stamp: number, sequence: number): Place {
+  placeOf(key: Bytes, stamp: number, sequence: number): LeafPosition {
     this.#seek(key, stamp, sequence);
     return this.#normalized({ leaf: this.#leaf, place: this.#place });
   }
@@ -125,23 +125,23 @@ export class MemtableIndex {
    * Returns the address of the entry at the position `place` in the index. Returns -1 if `place` is before the first entry
    * or after the last one.
    */
-  at(place: Place): number {
+  at(place: LeafPosition): number {
     const leaf = this.#leaves[place.leaf];
     if (leaf === undefined || place.place < 0 || place.place >= leaf.count) return -1;
     return leaf.addresses[place.place]!;
   }
 
-  first(): Place {
+  first(): LeafPosition {
     return this.#normalized({ leaf: 0, place: 0 });
   }
 
-  last(): Place {
+  last(): LeafPosition {
     const leaf = this.#leaves.length - 1;
     return { leaf, place: this.#leaves[leaf]!.count - 1 };
   }
 
   /** Moves `place` to the next entry of the index, or past the last one. */
-  forward(place: Place): void {
+  forward(place: LeafPosition): void {
     place.place++;
     if (place.place < this.#leaves[place.leaf]!.count || place.leaf + 1 >= this.#leaves.length) return;
     place.leaf++;
@@ -149,7 +149,7 @@ export class MemtableIndex {
   }
 
   /** Moves `place` to the previous entry of the index, or before the first one. */
-  backward(place: Place): void {
+  backward(place: LeafPosition): void {
     if (place.place > 0 || place.leaf === 0) place.place--;
     else {
       place.leaf--;
@@ -186,7 +186,7 @@ export class MemtableIndex {
    * Returns `place` unchanged, unless it is past the end of a leaf that is not the last one. In that case, returns the start
    * of the next leaf.
    */
-  #normalized(place: Place): Place {
+  #normalized(place: LeafPosition): LeafPosition {
     if (place.place < this.#leaves[place.leaf]!.count || place.leaf + 1 >= this.#leaves.length) return place;
     return { leaf: place.leaf + 1, place: 0 };
   }

@@ -9,14 +9,14 @@
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import {
-  type Life,
+  type Generation,
   type Lifetime,
   type MutableLife,
   putHeaderBytes,
   tombstoneRecord,
   writePutHeader,
 } from "../record.ts";
-import { isInRange, type VersionedRange } from "../retention.ts";
+import { isKeyBetween, type VersionedRange } from "../retention.ts";
 import { Arena, ChunkPool, offsetBits, offsetMask } from "./arena.ts";
 import { LeafPool } from "./leaf-slab.ts";
 import { EntryMemory, entryHeaderBytes } from "./memtable-entry.ts";
@@ -236,7 +236,7 @@ export class Memtable {
     return (
       this.#versioned !== undefined &&
       sequence > this.memory.sequence(address) &&
-      isInRange(this.#versioned, key)
+      isKeyBetween(this.#versioned, key)
     );
   }
 
@@ -245,7 +245,7 @@ export class Memtable {
    * (`count`). Reads both from the key's previous version, which is at the address `older`. If that version has the same
    * `sequence`, `count` leaves it out, because two puts with the same sequence number count as one version.
    */
-  #nextLife(older: number, sequence: number): Life {
+  #nextLife(older: number, sequence: number): Generation {
     const olderSequence = this.memory.sequence(older);
     assert(sequence >= olderSequence, "sequence numbers of a key never go back");
     // Copy `created` and `count` from the previous version into `life`. For a tombstone, `count` becomes 0, as for a key

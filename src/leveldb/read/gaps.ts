@@ -16,14 +16,14 @@ interface KnownGap extends Gap {
 }
 
 /** The state that an iterator shows. */
-export interface Moment {
+export interface ReadPoint {
   /** The value of `Gaps.changes` when its view was taken. */
   readonly changes: number;
   readonly sequence: number;
 }
 
 /** An iterator over the present state that shows every tombstone. */
-export interface Surveyor {
+export interface TombstoneIterator {
   seek(target: Bytes): void;
   seekBefore(target: Bytes): void;
   next(): void;
@@ -47,9 +47,9 @@ export class Gaps {
   /** Counts the writes of the store, and the rises of its history floor. */
   changes = 0;
   readonly #list = new SpanList<KnownGap>(bytesMax);
-  readonly #open: () => Surveyor;
+  readonly #open: () => TombstoneIterator;
 
-  constructor(open: () => Surveyor) {
+  constructor(open: () => TombstoneIterator) {
     this.#open = open;
   }
 
@@ -82,7 +82,7 @@ export class Gaps {
    * An iterator has met only tombstones from the key `first` to the key `last`, in either direction. Returns a span that
    * has `last` and that the iterator may jump over, if there is one.
    */
-  around(first: Bytes, last: Bytes, moment: Moment): Gap | undefined {
+  around(first: Bytes, last: Bytes, moment: ReadPoint): Gap | undefined {
     const list = this.#list;
     const isWhole = list.find(last) !== undefined && list.find(last) === list.find(first);
     if (!isWhole && moment.changes === this.changes) this.#survey(first, compareBytes(first, last) < 0);

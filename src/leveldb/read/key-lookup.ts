@@ -1,13 +1,13 @@
 /** Reads of one key. They ask the layers, newest first, and read values only from the layer that answers. */
-import { pageBytes } from "../../env/tables/tables.ts";
+import { sqlitePageBytes } from "../../env/tables/tables.ts";
 import { type Bytes, copyBetween, emptyBytes } from "../../lib/bytes.ts";
 import { hashKey } from "../key-hash.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import {
   foldLife,
+  type Generation,
   type KeyHead,
-  type KeyRecord,
-  type Life,
+  type StoreRecord,
   type WholeHead,
   withLifetime,
 } from "../record.ts";
@@ -34,7 +34,7 @@ export function recordIn(
   key: Bytes,
   sequence: number,
   fillCache: boolean,
-): KeyRecord | undefined {
+): StoreRecord | undefined {
   const layer = find(layers, 0, key, sequence, "rows", fillCache);
   if (layer === -1 || row.isDeleted) return undefined;
   const value = keptValue(layer < layers.memory.length);
@@ -60,8 +60,14 @@ function foundHead(): KeyHead {
 }
 
 /** Completes `created` and `count` of the found version with the versions in the layers below `layer`. */
-function wholeLife(layers: Layers, layer: number, key: Bytes, sequence: number, fillCache: boolean): Life {
-  let life: Life = { created: row.created, count: row.count, isComplete: row.isComplete };
+function wholeLife(
+  layers: Layers,
+  layer: number,
+  key: Bytes,
+  sequence: number,
+  fillCache: boolean,
+): Generation {
+  let life: Generation = { created: row.created, count: row.count, isComplete: row.isComplete };
   for (let at = layer; !life.isComplete; ) {
     at = find(layers, at + 1, key, sequence, "heads", fillCache);
     if (at === -1) break;
@@ -103,7 +109,7 @@ function find(
 /** Memtables and single pages are used again, so their bytes are copied. A larger block belongs to its reader. */
 function keptValue(isInMemtable: boolean): Bytes {
   const { bytes, valueStart, valueEnd, valueBytes } = row;
-  if (isInMemtable || valueBytes <= pageBytes) return copyBetween(bytes, valueStart, valueEnd);
+  if (isInMemtable || valueBytes <= sqlitePageBytes) return copyBetween(bytes, valueStart, valueEnd);
   row.bytes = emptyBytes;
   return bytes.subarray(valueStart, valueEnd);
 }

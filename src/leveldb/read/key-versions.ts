@@ -1,12 +1,12 @@
 import { type Bytes, copyBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { foldLife, type Life, type Lifetime, withLifetime } from "../record.ts";
+import { foldLife, type Generation, type Lifetime, withLifetime } from "../record.ts";
 import type { Cursor } from "./cursor.ts";
 import { ShownRow } from "./shown-row.ts";
 import type { View } from "./view.ts";
 
 /** One version of a key. For a deletion, `value` is empty, and `created` and `count` are 0. */
-export interface KeyVersion extends Lifetime {
+export interface StoredVersion extends Lifetime {
   readonly sequence: number;
   readonly isDeleted: boolean;
   readonly value: Bytes;
@@ -24,7 +24,7 @@ export interface VersionBounds {
 }
 
 /** The newest version of the key in one layer (a memtable or a run). */
-interface NewestInLayer extends Life {
+interface NewestInLayer extends Generation {
   readonly sequence: number;
   readonly isTombstone: boolean;
 }
@@ -38,7 +38,7 @@ interface NewestInLayer extends Life {
  *
  * The iterator holds memtables and files until it is exhausted, a loop over it exits, or `close` is called.
  */
-export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
+export class KeyVersions implements IterableIterator<StoredVersion, undefined> {
   readonly #view: View;
   readonly #key: Bytes;
   readonly #bounds: VersionBounds;
@@ -55,8 +55,8 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
   /** Deletions that were read but not returned yet. The iterator returns them only if it also finds an older put. */
-  readonly #waiting: KeyVersion[] = [];
-  readonly #ready: KeyVersion[] = [];
+  readonly #waiting: StoredVersion[] = [];
+  readonly #ready: StoredVersion[] = [];
   #previous = Infinity;
   #state: "open" | "ended" | "closed" = "open";
 
@@ -72,7 +72,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     return this;
   }
 
-  next(): IteratorResult<KeyVersion, undefined> {
+  next(): IteratorResult<StoredVersion, undefined> {
     if (this.#state === "ended") return { done: true, value: undefined };
     if (this.#state === "closed")
       throw new KvraftError(
@@ -90,7 +90,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   }
 
   /** Closes the iterator. A `for...of` loop calls this when it exits early. */
-  return(): IteratorResult<KeyVersion, undefined> {
+  return(): IteratorResult<StoredVersion, undefined> {
     this.close();
     this.#state = "ended";
     return { done: true, value: undefined };
@@ -119,7 +119,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     return cursors;
   }
 
-  #nextShown(cursors: Cursor[]): KeyVersion | undefined {
+  #nextShown(cursors: Cursor[]): StoredVersion | undefined {
     while (this.#ready.length === 0) {
       const version = this.#nextKept(cursors);
       if (version === undefined) return undefined;
@@ -130,7 +130,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   }
 
   /** Returns the next older version of the key, or undefined at the end of its readable history. */
-  #nextKept(cursors: Cursor[]): KeyVersion | undefined {
+  #nextKept(cursors: Cursor[]): StoredVersion | undefined {
     while (cursors.length > 0 && this.#previous > this.#bounds.floor) {
       const cursor = cursors[0]!;
       const { sequence } = cursor;
@@ -147,7 +147,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     return undefined;
   }
 
-  #versionAt(cursor: Cursor): KeyVersion {
+  #versionAt(cursor: Cursor): StoredVersion {
     const { sequence } = cursor;
     if (cursor.isTombstone()) return { sequence, isDeleted: true, value: emptyBytes, created: 0, count: 0 };
     const row = new ShownRow();
@@ -157,7 +157,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   }
 }
 
-function lifeOf(cursor: Cursor): Life {
+function lifeOf(cursor: Cursor): Generation {
   const life = { created: 0, count: 0, isComplete: false };
   cursor.readLife(life);
   return life;

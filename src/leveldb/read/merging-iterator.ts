@@ -1,10 +1,10 @@
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { foldLife, type KeyRecord, type Life, type MutableLife, withLifetime } from "../record.ts";
+import { foldLife, type Generation, type MutableLife, type StoreRecord, withLifetime } from "../record.ts";
 import type { VersionedRange } from "../retention.ts";
 import type { Cursor } from "./cursor.ts";
-import type { Gap, Gaps, Moment } from "./gaps.ts";
+import type { Gap, Gaps, ReadPoint } from "./gaps.ts";
 import { ScanMemory } from "./scan-memory.ts";
 import { ShownRow } from "./shown-row.ts";
 import type { View } from "./view.ts";
@@ -60,7 +60,7 @@ export class MergingIterator {
   readonly #memory: ScanMemory | undefined;
   #failure: KvraftError | undefined;
   readonly #gaps: Gaps | undefined;
-  readonly #moment: Moment;
+  readonly #moment: ReadPoint;
   /** The first of the tombstones that the iterator has met since its last live key or its last seek. */
   #firstTombstone: Bytes | undefined;
   /** After this many more tombstones, the iterator looks for a gap. */
@@ -187,7 +187,7 @@ export class MergingIterator {
    * The current value with its metadata, as `Store.getRecord` returns it. The caller may keep it and must not change
    * its bytes. Requires a key that is not deleted.
    */
-  record(): KeyRecord {
+  record(): StoreRecord {
     const value = this.value();
     const row = this.row();
     return withLifetime({ value, created: row.created, modified: row.modified, count: row.count }, row);
@@ -224,7 +224,7 @@ export class MergingIterator {
    * may know only a part of the key's history. `newest` holds the values from the newest memtable or run that has the key.
    * This method combines them with the values from older memtables and runs, until the result is complete.
    */
-  #foldOlder(current: Cursor, newest: Life): Life {
+  #foldOlder(current: Cursor, newest: Generation): Generation {
     const cursors = this.#openCursors();
     const { key } = current;
     let life = newest;

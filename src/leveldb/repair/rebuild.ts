@@ -1,12 +1,12 @@
 import type { CheckEnv } from "../check/check-store.ts";
+import { Merge } from "../compaction/merge.ts";
 import { runName, runPath } from "../folder-names.ts";
 import { emptyManifest, filesOf, type Manifest, type RunPart, type RunState } from "../manifest.ts";
 import { Memtable, MemtablePool } from "../memtable/memtable.ts";
 import { MemtableSource } from "../memtable/memtable-source.ts";
 import { RunWriter } from "../run/run-writer.ts";
 import { Table } from "../run/table.ts";
-import type { Settings } from "../settings.ts";
-import { Merge } from "../upkeep/merge.ts";
+import type { StoreSettings } from "../settings.ts";
 import type { WriteBatch } from "../write-batch.ts";
 import { newestRows } from "./newest-rows.ts";
 import type { DamagedFile } from "./repair-report.ts";
@@ -22,13 +22,13 @@ export class Rebuild {
   readonly damagedFiles: DamagedFile[] = [];
   readonly #env: CheckEnv;
   readonly #folder: string;
-  readonly #settings: Settings;
+  readonly #settings: StoreSettings;
   #manifest = emptyManifest;
   #nextNumber: number;
   /** The highest sequence number found so far in the old MANIFEST or in the recovered rows. */
   #sequence = 0;
 
-  constructor(env: CheckEnv, folder: string, settings: Settings, firstNumber: number) {
+  constructor(env: CheckEnv, folder: string, settings: StoreSettings, firstNumber: number) {
     this.#env = env;
     this.#folder = folder;
     this.#settings = settings;

@@ -6,7 +6,7 @@ import { filesOf, type Manifest, readManifest } from "../manifest.ts";
 import type { StoreOptions } from "../options.ts";
 import { holdsRun } from "../run/own-runs.ts";
 import { type StoreEnv, takeLock } from "../run/run-folder.ts";
-import { type Settings, settingsOf } from "../settings.ts";
+import { type StoreSettings, settingsOf } from "../settings.ts";
 import { isBadSector } from "./bad-sectors.ts";
 import { type LoggedWrite, Rebuild } from "./rebuild.ts";
 import { RepairFiles } from "./repair-files.ts";
@@ -73,7 +73,7 @@ export function repairStore(
   }
 }
 
-function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog): RepairReport {
+function repair(env: StoreEnv, folder: string, settings: StoreSettings, log: OwnerLog): RepairReport {
   const { manifest, problems } = examine(env, folder);
   const isManifestLost = manifest === undefined;
   const unreadableLogFiles = log.unreadableNames();

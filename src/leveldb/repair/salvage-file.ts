@@ -9,7 +9,7 @@ import type { RunPart, TableFile } from "../manifest.ts";
 import { decodeRecord } from "../record.ts";
 import { checksumBytes, openBlock, type RowBlock, RowPointer } from "../run/block.ts";
 import { rowsOf } from "../run/packed-block.ts";
-import type { RowSink } from "../run/row-stream.ts";
+import type { RunRowSink } from "../run/row-stream.ts";
 import { chainSeed, dataBlocksOf, decodeFooter } from "../run/table-footer.ts";
 import type { DamagedFile, LostKeys } from "./repair-report.ts";
 
@@ -30,7 +30,7 @@ export function salvageFile(
   folder: string,
   number: number,
   part: RunPart | undefined,
-  sink: RowSink,
+  sink: RunRowSink,
 ): Omit<DamagedFile, "name" | "problem"> {
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());

@@ -1,4 +1,4 @@
-import { pageBlockBytes, pageBytes } from "../../env/tables/tables.ts";
+import { pageBlockBytes, sqlitePageBytes } from "../../env/tables/tables.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { RowBlock } from "./block.ts";
 
@@ -74,7 +74,7 @@ export class BlockCache {
     const set = this.#setOf(file, block);
     const at = set * ways + this.#next[set]!;
     if (this.#blocks[at] !== undefined && ++this.#misses % missesPerAdmission !== 0) return undefined;
-    const page = this.#pages[at] ?? new Uint8Array(pageBytes);
+    const page = this.#pages[at] ?? new Uint8Array(sqlitePageBytes);
     this.#empty(at);
     return page;
   }

@@ -1,4 +1,4 @@
-import type { MemoryFor, Table } from "../../env/tables/tables.ts";
+import type { MemoryFor, TableReader } from "../../env/tables/tables.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
 /** Maximum number of blocks in one read-ahead. Reading them together is about three times faster than one by one. */
@@ -6,7 +6,7 @@ const aheadMax = 8;
 
 /** A read-ahead buffer for one reader that goes through the blocks of a file in order. */
 export class BlocksAhead {
-  #table: Pick<Table, "blocks"> | undefined;
+  #table: Pick<TableReader, "blocks"> | undefined;
   #first = 0;
   #blocks: readonly Bytes[] = [];
   readonly #memoryFor: MemoryFor | undefined;
@@ -17,7 +17,7 @@ export class BlocksAhead {
   }
 
   /** Returns block `number` of `table`. Read-ahead stops before block `end`. */
-  read(table: Pick<Table, "blocks">, number: number, end: number): Bytes {
+  read(table: Pick<TableReader, "blocks">, number: number, end: number): Bytes {
     const at = number - this.#first;
     const isSameTable = table === this.#table;
     if (!isSameTable || at < 0 || at >= this.#blocks.length) {

@@ -18,6 +18,6 @@ export interface RowSource {
  * Receives rows in the order of their keys. In `bytes`, the key is at [keyStart, keyEnd), and the record follows up to
  * `recordEnd`. `add` copies these bytes.
  */
-export interface RowSink {
+export interface RunRowSink {
   add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void;
 }

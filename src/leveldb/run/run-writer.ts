@@ -4,7 +4,7 @@ import { runPath } from "../folder-names.ts";
 import type { TableFile } from "../manifest.ts";
 import type { DroppedRows } from "../retention.ts";
 import type { FileSample } from "./key-sample.ts";
-import type { RowSink } from "./row-stream.ts";
+import type { RunRowSink } from "./row-stream.ts";
 import type { TableLayout } from "./table-layout.ts";
 import { TableWriter } from "./table-writer.ts";
 
@@ -34,7 +34,7 @@ export interface RunWriterOptions {
  * Writes rows into the files of a run. Rows must be added in sorted order. When a file is complete, its content is synced to
  * disk. The caller must still sync the folder, to make the file's directory entry durable.
  */
-export class RunWriter implements RowSink {
+export class RunWriter implements RunRowSink {
   readonly outputs: BuiltFile[] = [];
   readonly #env: Pick<WorkerEnv, "disk" | "tables">;
   readonly #options: RunWriterOptions;

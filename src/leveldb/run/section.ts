@@ -1,4 +1,4 @@
-import { pageBytes, type Table as TableBlocks } from "../../env/tables/tables.ts";
+import { sqlitePageBytes, type TableReader as TableBlocks } from "../../env/tables/tables.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -18,10 +18,10 @@ import type { TableFooter } from "./table-footer.ts";
  * A reusable buffer for a block that is read for a single-key lookup and will not be cached. All tables of a thread share
  * it.
  */
-const sharedPage = new Uint8Array(pageBytes);
+const sharedPage = new Uint8Array(sqlitePageBytes);
 const lendSharedPage = (): Bytes => sharedPage;
 
-/** What a section needs of its `Table`. */
+/** What a section needs of its `TableReader`. */
 interface SectionOwner extends Pick<TableBlocks, "block" | "blocks"> {
   readonly file: TableFile;
   readonly footer: TableFooter;
@@ -204,7 +204,7 @@ export class Section {
     const bytes = this.table.blocks(place, 1, page === undefined ? lendSharedPage : () => page)[0]!;
     const rows = this.#checkRows(block, bytes);
     if (page !== undefined)
-      this.#cache?.add(number, place, rows, rows.bytes.length > pageBytes ? undefined : page);
+      this.#cache?.add(number, place, rows, rows.bytes.length > sqlitePageBytes ? undefined : page);
     return rows;
   }
 }

@@ -1,4 +1,4 @@
-import type { MemoryFor, Table as TableBlocks, Tables } from "../../env/tables/tables.ts";
+import type { MemoryFor, TableReader as TableBlocks, Tables } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";

@@ -12,7 +12,7 @@ import type { Replies, ReplyTo } from "../replies.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberProgress, type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
-import type { Refusal, Successions } from "./successions.ts";
+import type { RejoinRefusal, Successions } from "./successions.ts";
 
 export interface JoinsOptions extends MemberProgressOptions {
   readonly clusterId: string;
@@ -95,7 +95,7 @@ export class Joins {
    * member's configuration file. An existing member, however, may move to another member's address, because the two still
    * have different node ids.
    */
-  #whyNotLetIn(nodeId: NodeId, profile: Profile): Refusal | undefined {
+  #whyNotLetIn(nodeId: NodeId, profile: Profile): RejoinRefusal | undefined {
     const { members, raft } = this.#options;
     if (wasRemoved(members(), nodeId)) {
       const text = `Node ${nodeId} was removed from the cluster; start with an empty folder`;
@@ -128,7 +128,7 @@ export class Joins {
    * and has announced an address other than the requested one. Otherwise returns undefined. This prevents a server that runs
    * on a copy of the member's data folder from replacing the real member.
    */
-  #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
+  #whyNotMoved(member: MemberProgress, profile: Profile): RejoinRefusal | undefined {
     // Find the member's current address. Normally that is the address that the member announced when it connected. But an
     // active member has no announced address if it is the leader itself, or if it is reconnecting. In that case, use its
     // address from the list of members.

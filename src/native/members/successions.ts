@@ -36,7 +36,7 @@ export interface SuccessionsOptions extends MemberProgressOptions {
 }
 
 /** After ErrBusy the server asks again. ErrMembers ends it. */
-export interface Refusal {
+export interface RejoinRefusal {
   readonly status: "ErrBusy" | "ErrMembers" | "ErrLevel";
   readonly text: string;
 }
@@ -63,7 +63,7 @@ export class Successions {
   }
 
   /** Returns the members with the rejoining server as a learner, or why that is not possible. */
-  withNewcomer(nodeId: NodeId, profile: Profile, rejoin: Rejoin): Members | Refusal {
+  withNewcomer(nodeId: NodeId, profile: Profile, rejoin: Rejoin): Members | RejoinRefusal {
     const { members, clock } = this.#options;
     if (rejoin.mayBeNew && placesOf(members(), rejoin.oldId, profile).length === 0)
       return withLearner(members(), nodeId, profile);
@@ -164,7 +164,7 @@ export class Successions {
   }
 
   /** Returns the member whose place the server claims, or why it cannot have one now. */
-  #placeOf(nodeId: NodeId, profile: Profile, { oldId, perDay }: Rejoin): Member | Refusal {
+  #placeOf(nodeId: NodeId, profile: Profile, { oldId, perDay }: Rejoin): Member | RejoinRefusal {
     const { members, clock } = this.#options;
     if (this.#configurations.isChanging) return busy("another change of the members is under way");
     if (members().removed.some((gone) => gone.nodeId === oldId && gone.wasReplaced === undefined))
@@ -225,10 +225,10 @@ export class Successions {
   }
 }
 
-function busy(text: string): Refusal {
+function busy(text: string): RejoinRefusal {
   return { status: "ErrBusy", text };
 }
 
-function final(text: string): Refusal {
+function final(text: string): RejoinRefusal {
   return { status: "ErrMembers", text };
 }

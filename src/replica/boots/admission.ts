@@ -4,7 +4,7 @@ import type { BootList } from "./boot-list.ts";
 import type { BootMemory } from "./boot-memory.ts";
 import type { BootMessage, ReleaseAnswer } from "./boot-messages.ts";
 import { type BootProblem, bootsToProve, problemOfStart, type Remembered } from "./boot-rules.ts";
-import { duplicateText, nameOf, refusalText } from "./boot-texts.ts";
+import { bootName, duplicateText, refusalText } from "./boot-texts.ts";
 import { askEveryMs, type LifeCheckOptions } from "./life-check.ts";
 import {
   type Applicant,
@@ -307,7 +307,7 @@ export class Admission {
     const node = this.#nodes.get(from);
     for (const life of [node?.life, node?.applicant?.life]) if (life?.bootId === bootId) life.answered();
     if (node?.applicant?.phase !== "earlier" || node.admitted?.boot.id !== bootId) return;
-    this.#tellToWait(from, node.applicant, `This member has admitted ${nameOf(node.admitted.boot)}`);
+    this.#tellToWait(from, node.applicant, `This member has admitted ${bootName(node.admitted.boot)}`);
   }
 
   #tellToWait(nodeId: NodeId, applicant: Applicant, reason: string): void {

@@ -2,7 +2,7 @@ import type { NodeId } from "../../raft/types.ts";
 import type { Boot } from "../../rpc/hello.ts";
 import type { BootProblem } from "./boot-rules.ts";
 
-export function nameOf({ number, id }: Boot): string {
+export function bootName({ number, id }: Boot): string {
   return `its start ${number} (${id})`;
 }
 
@@ -12,14 +12,14 @@ export function nameOf({ number, id }: Boot): string {
 export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): string {
   const what =
     problem.kind === "boot"
-      ? `does not know ${nameOf(problem.boot)}, which this cluster has seen`
+      ? `does not know ${bootName(problem.boot)}, which this cluster has seen`
       : problem.kind === "term"
         ? `was at term ${problem.found} when it was started, and node ${nodeId} had already acted in term ` +
           `${problem.remembered}`
         : `had the log up to entry ${problem.found} when it was started, and node ${nodeId} had already acknowledged ` +
           `entry ${problem.remembered}`;
   return (
-    `The data folder of node ${nodeId}, ${nameOf(boot)}, ${what}: it is a copy of the node's folder, or was set back ` +
+    `The data folder of node ${nodeId}, ${bootName(boot)}, ${what}: it is a copy of the node's folder, or was set back ` +
     "to an earlier state, and has lost what the node promised"
   );
 }
@@ -30,7 +30,7 @@ export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): s
  */
 export function duplicateText(nodeId: NodeId, waiting: Boot, reason: string): string {
   return (
-    `Two processes say that they are node ${nodeId}, and both answer. ${reason}, and ${nameOf(waiting)} waits until ` +
+    `Two processes say that they are node ${nodeId}, and both answer. ${reason}, and ${bootName(waiting)} waits until ` +
     "that one has ended. If neither ends by itself, one of their data folders is a copy of the other: stop the server " +
     "that you do not want, and never start it again"
   );

@@ -8,7 +8,7 @@ import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type KvraftError, LostFolder } from "../../lib/error.ts";
 import { isQuorum, isRefused, isVoter } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { Configuration, Index, Message, NodeId } from "../../raft/types.ts";
+import type { Configuration, Index, NodeId, RaftMessage } from "../../raft/types.ts";
 import type { Boot, ProcessStart, RefusalCode } from "../../rpc/hello.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
 import type { Driver } from "../driver.ts";
@@ -210,7 +210,7 @@ export class MemberBoots {
    *   writes the term to disk, and then passes the message to `later`. If the sender ever restarts with a lower term, this
    *   node then knows that the sender's data folder was rolled back.
    */
-  mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
+  mayStep(message: RaftMessage, bootId: string, later: (message: RaftMessage) => void): boolean {
     const { memory } = this.#options.folder;
     const { from, term } = message;
     // For a pre-vote request, call `isAdmitted` instead of `counts`. Both check that this node has accepted the sender's
@@ -239,7 +239,7 @@ export class MemberBoots {
    * Before this node votes for a peer or acknowledges its entries, it saves that peer's term to disk.
    * If the peer ever restarts with a lower term, this node knows that the peer's data folder was rolled back.
    */
-  maySend(message: Message, later: (message: Message) => void): boolean {
+  maySend(message: RaftMessage, later: (message: RaftMessage) => void): boolean {
     const { memory } = this.#options.folder;
     if (!isPromise(message) || memory.noteTerm(message.to, message.term)) return true;
     memory.whenDurable(() => later(message));
@@ -341,7 +341,7 @@ export class MemberBoots {
         boots: encodeBoots(boots),
       });
       // An overloaded leader refuses the proposal. The next tick retries it.
-      if (!driver().start(writer.take()).ok) return;
+      if (!driver().propose(writer.take()).ok) return;
     }
     this.#isProposalDue = false;
     this.#proposedTerm = raft.term;
@@ -406,12 +406,12 @@ export class MemberBoots {
 }
 
 /** Whether the message shows that its sender is a candidate or the leader in `message.term`. */
-function isOwnTerm(message: Message): boolean {
+function isOwnTerm(message: RaftMessage): boolean {
   return (message.kind === "request-vote" && !message.preVote) || message.kind === "append-entries";
 }
 
 /** Whether the message is a promise that its sender must not forget: a vote, or an acceptance of entries. */
-function isPromise(message: Message): boolean {
+function isPromise(message: RaftMessage): boolean {
   if (message.kind === "request-vote-reply") return message.granted && !message.preVote;
   return message.kind === "append-entries-reply" && message.accepted;
 }

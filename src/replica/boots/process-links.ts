@@ -5,7 +5,7 @@ import type { Peers } from "../peers/peers.ts";
 import { type BootMessage, encodeBootMessage } from "./boot-messages.ts";
 
 /** The incoming connections from other nodes. */
-export interface AcceptedPeers {
+export interface InboundPeers {
   /**
    * Sends a message to a peer, on a connection that the peer has opened. `bootId` selects one process of that peer: each
    * start has a new id. Returns false if there is no such connection, or its send queue is full.
@@ -31,9 +31,9 @@ export interface AcceptedPeers {
  */
 export class ProcessLinks {
   readonly #peers: () => Peers;
-  readonly #accepted: AcceptedPeers;
+  readonly #accepted: InboundPeers;
 
-  constructor(peers: () => Peers, accepted: AcceptedPeers) {
+  constructor(peers: () => Peers, accepted: InboundPeers) {
     this.#peers = peers;
     this.#accepted = accepted;
   }

@@ -154,7 +154,7 @@ export class DataFolder {
   }
 
   /** Writes a marker file with the reason `why`, which prevents any server from starting on this folder again. */
-  condemn(what: Condemned, why: string): void {
+  condemn(what: UnusableReason, why: string): void {
     const name = what === "state" ? condemnedName : rolledBackName;
     try {
       replaceFile(this.#env.disk, this.#config.dataDir, name, toUtf8(why));
@@ -209,7 +209,7 @@ export class DataFolder {
  * - `state`: the replicated state in the folder differs from that of a majority of the cluster.
  * - `boots`: the folder is a copy or was rolled back, so it may lack votes and log entries on which other members rely.
  */
-export type Condemned = "state" | "boots";
+export type UnusableReason = "state" | "boots";
 
 /**
  * Opens the data folder. If it is empty, initializes it for a new node. `isJoining` is true if the server was started with
@@ -266,7 +266,10 @@ export function followStore(log: Persister, { logStart, applied }: Store): void 
 }
 
 /** Returns the reason if `DataFolder.condemn` has marked this folder as unusable, otherwise undefined. */
-export function condemnationOf(disk: Disk, dataDir: string): { what: Condemned; why: string } | undefined {
+export function condemnationOf(
+  disk: Disk,
+  dataDir: string,
+): { what: UnusableReason; why: string } | undefined {
   for (const [what, name] of [
     ["state", condemnedName],
     ["boots", rolledBackName],

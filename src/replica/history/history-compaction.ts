@@ -8,7 +8,7 @@ import { DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { Message, NodeId } from "../../raft/types.ts";
+import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import type { ClusterTime } from "../cluster-time.ts";
 import type { Driver } from "../driver.ts";
 import { RevisionsInUse } from "./revisions-in-use.ts";
@@ -24,7 +24,7 @@ export interface HistoryCompactionOptions {
   readonly quota?: { readonly staysExceeded: boolean };
   readonly machine: StateMachine;
   readonly raft: Pick<Raft, "term">;
-  readonly driver: Pick<Driver, "isReady" | "start" | "sealUpTo" | "applied">;
+  readonly driver: Pick<Driver, "isReady" | "propose" | "sealUpTo" | "applied">;
   readonly time: Pick<ClusterTime, "leaseMs" | "isRunning" | "prepare" | "nextStampMs">;
   readonly log: (line: string) => void;
 }
@@ -85,14 +85,14 @@ export class HistoryCompaction {
    * clients still read. This asks the leader to keep that revision. Does nothing at feature level 1, where the reply has no
    * such field.
    */
-  stamp(message: Message): void {
+  stamp(message: RaftMessage): void {
     if (message.kind !== "heartbeat-reply" || this.#options.machine.featureLevel < historyLevel) return;
     const { oldest } = this.inUse;
     if (oldest !== Number.POSITIVE_INFINITY) message.revisionInUse = oldest;
   }
 
   /** Records what a follower reports in a heartbeat reply: the oldest revision that clients are reading on that node. */
-  heard(message: Message): void {
+  heard(message: RaftMessage): void {
     const { raft, clock } = this.#options;
     const { term } = raft;
     if (message.kind !== "heartbeat-reply" || message.term !== term) return;
@@ -125,7 +125,7 @@ export class HistoryCompaction {
       const step = search.next();
       if (step.done !== true) this.#search = search;
       else if (step.value > machine.compactRevision && time.prepare())
-        driver.start(compactCommand(step.value, time.nextStampMs()));
+        driver.propose(compactCommand(step.value, time.nextStampMs()));
     } catch (error) {
       this.#cannotRead(error);
     }

@@ -16,7 +16,7 @@ export type ChangePlan =
  * A node's role as `planChange` sees it. During a joint configuration, a member that is becoming a voter already counts as
  * `voter`, and a voter that is leaving as `removed`.
  */
-type Standing = "voter" | "learner" | "removed" | "unknown";
+type EffectiveRole = "voter" | "learner" | "removed" | "unknown";
 
 type NodeIdOf = VoterChange["promote"][number];
 
@@ -24,7 +24,7 @@ export function planChange(members: Members, change: ChangeMembers): ChangePlan 
   const text = namedTwice(members, change) ?? problemOf(members, change);
   if (text !== undefined) return { kind: "refused", text };
   const isIn =
-    (...wanted: readonly Standing[]) =>
+    (...wanted: readonly EffectiveRole[]) =>
     (named: NamedMember) =>
       wanted.includes(standingOf(members, named));
   const coming = [...change.promote, ...change.replace.map((pair) => pair.new)];
@@ -34,7 +34,7 @@ export function planChange(members: Members, change: ChangeMembers): ChangePlan 
   return promote.length + remove.length === 0 ? { kind: "done" } : { kind: "change", promote, remove };
 }
 
-function standingOf(members: Members, { nodeId }: NamedMember): Standing {
+function standingOf(members: Members, { nodeId }: NamedMember): EffectiveRole {
   const role = members.list.find((member) => member.nodeId === nodeId)?.role;
   if (role === "learner") return "learner";
   if (role === "voter" || role === "incoming") return "voter";
@@ -137,7 +137,7 @@ function problemOfPair(members: Members, old: NamedMember, next: NamedMember): s
   return undefined;
 }
 
-const standingNames: Readonly<Record<Standing, string>> = {
+const standingNames: Readonly<Record<EffectiveRole, string>> = {
   voter: "a voter",
   learner: "a learner",
   removed: "removed",

@@ -77,7 +77,7 @@ const roles: readonly MemberRole[] = ["voter", "incoming", "outgoing", "learner"
  */
 const recordBytesMax = 16_384;
 
-export function writeRecord(writer: ByteWriter, record: MemberRecord): void {
+export function writeMemberRecord(writer: ByteWriter, record: MemberRecord): void {
   const { nodeId, address, peerAddress, role, level, name, etcdUrl, laterFields } = record;
   const fields = new ByteWriter(64);
   const write = (tag: number, value: Bytes | undefined) => {
@@ -101,7 +101,7 @@ export function writeRecord(writer: ByteWriter, record: MemberRecord): void {
 }
 
 /** Decodes one entry of the list of members. Throws a DecodeError if it is malformed. */
-export function readRecord(reader: ByteReader): MemberRecord {
+export function readMemberRecord(reader: ByteReader): MemberRecord {
   const fields = new ByteReader(reader.bytes(recordBytesMax));
   const values = new Map<number, Bytes>();
   const later: Bytes[] = [];

@@ -14,7 +14,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { Configuration } from "../../raft/types.ts";
-import { type MemberRecord, type MemberRole, readRecord, writeRecord } from "./member-record.ts";
+import { type MemberRecord, type MemberRole, readMemberRecord, writeMemberRecord } from "./member-record.ts";
 
 export interface Member extends MemberRecord {
   readonly role: MemberRole;
@@ -70,7 +70,7 @@ export function writeMembers(writer: ByteWriter, { list, removed }: Members): vo
   writer.u8(version);
   for (const records of [list, removed]) {
     writer.varint(records.length);
-    for (const record of records) writeRecord(writer, record);
+    for (const record of records) writeMemberRecord(writer, record);
   }
 }
 
@@ -79,13 +79,13 @@ export function readMembers(reader: ByteReader): Members {
   if (found !== version) throw new DecodeError(`the members have version ${found}, ${version} is known`);
   const list: Member[] = [];
   for (let count = reader.varint(); count > 0; count--) {
-    const record = readRecord(reader);
+    const record = readMemberRecord(reader);
     if (record.role === undefined) throw new DecodeError(`the member ${record.nodeId} has no role`);
     list.push({ ...record, role: record.role });
   }
   const removed: RemovedMember[] = [];
   for (let count = reader.varint(); count > 0; count--) {
-    const record = readRecord(reader);
+    const record = readMemberRecord(reader);
     if (record.role !== undefined) throw new DecodeError(`the removed member ${record.nodeId} has a role`);
     removed.push(record);
   }

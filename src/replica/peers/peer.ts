@@ -5,7 +5,7 @@ import { type Address, formatAddress, parseAddress } from "../../lib/address.ts"
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import { Histogram } from "../../lib/histogram.ts";
-import type { Chance, Message, NodeId } from "../../raft/types.ts";
+import type { NodeId, RaftMessage, Randomness } from "../../raft/types.ts";
 import { ClientEnd, type DialFailure } from "../../rpc/client-end.ts";
 import type { Frame } from "../../rpc/frame.ts";
 import { type HelloReply, makeHello, type ProcessStart } from "../../rpc/hello.ts";
@@ -13,7 +13,7 @@ import type { CallFailure, CallResult, PendingCall } from "../../rpc/pending-cal
 import type { Traffic } from "../../rpc/traffic.ts";
 import { titleOf } from "../members/profile.ts";
 import { ExitDetector } from "./exit-detector.ts";
-import { encodeMessage, methodOf, type PeerPurpose, purposeOf } from "./raft-messages.ts";
+import { encodeMessage, type PeerPurpose, purposeOf, raftMethods } from "./raft-messages.ts";
 
 export interface PeerOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
@@ -34,7 +34,7 @@ export interface PeerOptions {
   readonly start?: ProcessStart;
   /** The highest feature level that this node supports. The default is 1. */
   readonly level?: FeatureLevel;
-  readonly chance: Chance;
+  readonly chance: Randomness;
   readonly log: (line: string) => void;
   /**
    * Called for each message that the peer sends on a connection that this node has dialled. The callback throws a
@@ -118,17 +118,17 @@ export class Peer {
     this.#ends = { control: this.#dial("control", parsed), bulk: this.#dial("bulk", parsed) };
   }
 
-  send(message: Message): boolean {
+  send(message: RaftMessage): boolean {
     const purpose = purposeOf(message);
     if (!this.#mayUse(purpose)) return false;
-    const body = this.#ends[purpose].beginMessage(methodOf[message.kind]);
+    const body = this.#ends[purpose].beginMessage(raftMethods[message.kind]);
     if (body === undefined) return false;
     encodeMessage(body, message);
     this.#ends[purpose].endMessage();
     return true;
   }
 
-  isConnected(message: Message): boolean {
+  isConnected(message: RaftMessage): boolean {
     return this.#mayUse(purposeOf(message));
   }
 

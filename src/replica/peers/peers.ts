@@ -1,5 +1,5 @@
 import type { ByteWriter } from "../../lib/codec.ts";
-import type { Message, NodeId } from "../../raft/types.ts";
+import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { Traffic } from "../../rpc/traffic.ts";
 import { notConnected, Peer, type PeerOptions } from "./peer.ts";
@@ -58,12 +58,12 @@ export class Peers {
    * Puts the message into the queue of a connection to its receiver. The next `flush` sends it. Returns false, and drops the
    * message, when no connection can take it or the queue is full.
    */
-  send(message: Message): boolean {
+  send(message: RaftMessage): boolean {
     return this.#peers.get(message.to)?.send(message) ?? false;
   }
 
   /** Whether the outgoing connection for this message (`control` or `bulk`, depending on its kind) is ready for use. */
-  isConnected(message: Message): boolean {
+  isConnected(message: RaftMessage): boolean {
     return this.#peers.get(message.to)?.isConnected(message) ?? false;
   }
 

@@ -29,14 +29,21 @@ import { commandTimeMsMax } from "../../kv/state-limits.ts";
 import { unreachable } from "../../lib/assert.ts";
 import { copyBytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { type Entry, type EntryId, indexMax, type Message, type NodeId, termMax } from "../../raft/types.ts";
+import {
+  type Entry,
+  type EntryId,
+  indexMax,
+  type NodeId,
+  type RaftMessage,
+  termMax,
+} from "../../raft/types.ts";
 import { EntryReader, writeEntry } from "../../raftlog/records.ts";
 import { method } from "../../rpc/method.ts";
 
 /** The connection that a message takes. Large messages take the bulk connection, so that they do not delay a heartbeat. */
 export type PeerPurpose = "control" | "bulk";
 
-export const methodOf = {
+export const raftMethods = {
   "request-vote": method.requestVote,
   "request-vote-reply": method.requestVoteReply,
   "append-entries": method.appendEntries,
@@ -47,11 +54,11 @@ export const methodOf = {
   "timeout-now": method.timeoutNow,
 } as const;
 
-export function purposeOf(message: Message): PeerPurpose {
+export function purposeOf(message: RaftMessage): PeerPurpose {
   return message.kind === "append-entries" || message.kind === "append-entries-reply" ? "bulk" : "control";
 }
 
-export function encodeMessage(body: ByteWriter, message: Message): void {
+export function encodeMessage(body: ByteWriter, message: RaftMessage): void {
   body.varint(message.term);
   switch (message.kind) {
     case "request-vote":
@@ -100,7 +107,7 @@ export function encodeMessage(body: ByteWriter, message: Message): void {
  * Decodes a Raft message. `number` is the method number from its frame. Decoded entries may share memory with `reader`.
  * Throws a DecodeError if the body is malformed, or the method is not a Raft message.
  */
-export function decodeMessage(number: number, reader: ByteReader, from: NodeId, to: NodeId): Message {
+export function decodeMessage(number: number, reader: ByteReader, from: NodeId, to: NodeId): RaftMessage {
   const message = decodeBody(number, reader, { from, to, term: readTerm(reader) });
   reader.end();
   return message;
@@ -108,7 +115,7 @@ export function decodeMessage(number: number, reader: ByteReader, from: NodeId, 
 
 type Envelope = { readonly from: NodeId; readonly to: NodeId; readonly term: number };
 
-function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Message {
+function decodeBody(number: number, reader: ByteReader, envelope: Envelope): RaftMessage {
   const { from, to, term } = envelope;
   switch (number) {
     case method.requestVote:

@@ -10,9 +10,10 @@ export function problemOfOwn(
 ): string | undefined {
   for (const each of [own, ...issuers]) {
     const title = each === own ? "it" : titleOfIssuer(each);
-    if (nowMs > each.notAfterMs) return `${title} has expired at ${timeOf(each.notAfterMs)}; issue a new one`;
+    if (nowMs > each.notAfterMs)
+      return `${title} has expired at ${formatValidityTime(each.notAfterMs)}; issue a new one`;
     if (nowMs < each.notBeforeMs)
-      return `${title} is not valid before ${timeOf(each.notBeforeMs)}; check the clock of this machine`;
+      return `${title} is not valid before ${formatValidityTime(each.notBeforeMs)}; check the clock of this machine`;
   }
   if (own.isForServers) return problemOfUsage(issuers, "serverAuth");
   return 'it is for a client, or names no host (subjectAltName); make one with "kvraft cert server"';
@@ -48,7 +49,7 @@ export function warningsOfHosts(own: Certificate, host: string): string[] {
   return warnings;
 }
 
-export function timeOf(ms: number): string {
+export function formatValidityTime(ms: number): string {
   return new Date(ms).toISOString();
 }
 

@@ -14,7 +14,7 @@ import type { Hello, HelloRole } from "../../rpc/hello.ts";
 import type { PortSecurity } from "../../rpc/port-guard.ts";
 import { ClusterKeyFiles, type ReadFile } from "./cluster-key-files.ts";
 import { problemOfName } from "./member-names.ts";
-import { problemAsPeer, problemOfOwn, timeOf, warningsOfHosts } from "./own-certificate.ts";
+import { formatValidityTime, problemAsPeer, problemOfOwn, warningsOfHosts } from "./own-certificate.ts";
 
 /** How often the certificate and key files are checked for changes, in ms. */
 const reloadEveryMs = 1000;
@@ -232,7 +232,7 @@ export class ServerSecurity {
       if (notAfterMs - this.env.clock.wallMs() < expiresSoonMs)
         this.#log(
           "warn",
-          `A certificate of ${use} is valid only until ${timeOf(notAfterMs)}; issue a new one`,
+          `A certificate of ${use} is valid only until ${formatValidityTime(notAfterMs)}; issue a new one`,
         );
   }
 }

@@ -2,7 +2,7 @@ import type { Clock } from "../../env/clock.ts";
 import type { Append } from "../../env/disk/appended-file.ts";
 import type { UsersListener } from "../../kv/state.ts";
 import { boundBytesMax } from "../../kv/state-limits.ts";
-import type { Users } from "../../kv/users/user-table.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { auditBacklogMax, auditedRefusalsMax } from "./access-limits.ts";
 import { describeKeys } from "./missing-right.ts";
 
@@ -70,7 +70,7 @@ export class AuditLog {
    * and each denied command. They record only selected fields of a change, because it may contain a password hash or a
    * signing key.
    */
-  listenerFor(users: Users): UsersListener {
+  listenerFor(users: ReadonlyUserTable): UsersListener {
     return {
       changed: ({ change }, user) =>
         this.record({

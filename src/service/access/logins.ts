@@ -1,23 +1,23 @@
 import type { Login } from "../../kv/users/login.ts";
 import { isPermitted } from "../../kv/users/permissions.ts";
 import type { Credential, Grant, UsersView } from "../../kv/users/user-messages.ts";
-import type { User } from "../../kv/users/user-rows.ts";
-import type { Users } from "../../kv/users/user-table.ts";
+import type { StoredUser } from "../../kv/users/user-rows.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { abridged } from "../../lib/text.ts";
 import type { ClusterTime } from "../../replica/cluster-time.ts";
 import type { Asker, Source } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
-import type { KvService } from "../kv-service.ts";
+import type { RequestProcessor } from "../request-processor.ts";
 import { tokenLifeMs } from "./access-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
-import { expiredText } from "./gate.ts";
+import { expiredText } from "./authorizer.ts";
 import type { PasswordChecks } from "./password-checks.ts";
 import { claimsOf, signToken } from "./tokens.ts";
-import { viewOf } from "./users-view.ts";
+import { usersViewOf } from "./users-view.ts";
 
 export interface LoginsOptions {
-  readonly users: Users;
-  readonly service: Pick<KvService, "gate" | "afterBarrier">;
+  readonly users: ReadonlyUserTable;
+  readonly service: Pick<RequestProcessor, "authorizer" | "afterBarrier">;
   readonly time: Pick<ClusterTime, "wallMs">;
   readonly checks: PasswordChecks;
   readonly audit: AuditLog | undefined;
@@ -27,7 +27,7 @@ export interface LoginsOptions {
 }
 
 /** Where a login comes from. `certificateName` is the name in the client's certificate, if that was verified. */
-export interface Origin extends Pick<Source, "remote"> {
+export interface LoginOrigin extends Pick<Source, "remote"> {
   readonly certificateName?: string | undefined;
   /** The life of a new token, if the port has a setting for it. */
   readonly tokenLifeMs?: number | undefined;
@@ -64,16 +64,16 @@ export class Logins {
    * - A failed login is reported as retryable.
    * - An old password may be accepted. That login ends when this node applies the password change.
    */
-  login(credential: Credential, origin: Origin, done: (verdict: Verdict) => void): void {
+  login(credential: Credential, origin: LoginOrigin, done: (verdict: Verdict) => void): void {
     const { service, users, audit } = this.#options;
-    const atOnce = credential.type === "token" ? this.#byToken(credential.token) : undefined;
-    if (atOnce !== undefined && "login" in atOnce) return done(atOnce);
+    const withoutHashing = credential.type === "token" ? this.#byToken(credential.token) : undefined;
+    if (withoutHashing !== undefined && "login" in withoutHashing) return done(withoutHashing);
     service.afterBarrier((isCurrent) => {
       const name = credential.type === "password" ? credential.user : origin.certificateName;
       const user = name === undefined || credential.type === "token" ? undefined : users.byName.get(name);
       const settle = (verdict: Verdict) => {
         if ("login" in verdict) return done(verdict);
-        if (user === undefined && !service.gate.isEnabled)
+        if (user === undefined && !service.authorizer.isEnabled)
           return done({ ...anonymous, isUnsure: !isCurrent });
         // Log the name only if the user exists: an unknown name is often a password typed into the wrong field.
         audit?.refused({ request: "login", user: user?.name, from: origin.remote, reason: verdict.text });
@@ -82,7 +82,8 @@ export class Logins {
       };
       if (credential.type === "token") settle(this.#byToken(credential.token));
       else if (credential.type === "certificate") settle(byCertificate(name, user));
-      else if (user === undefined && !service.gate.isEnabled) done({ ...anonymous, isUnsure: !isCurrent });
+      else if (user === undefined && !service.authorizer.isEnabled)
+        done({ ...anonymous, isUnsure: !isCurrent });
       else
         this.#options.checks.check({
           name: credential.user,
@@ -104,7 +105,7 @@ export class Logins {
     const { service, checks } = this.#options;
     if (password === "") return done({ status: "NoKeyValue", text: "A password must not be empty" });
     service.afterBarrier((isCurrent) => {
-      const problem = isCurrent ? service.gate.refusalOf(asker, { type: "hash-password" }) : notCurrent;
+      const problem = isCurrent ? service.authorizer.refusalOf(asker, { type: "hash-password" }) : notCurrent;
       if (problem !== undefined) done(problem);
       else checks.hash(password, hostOf(asker.source), done);
     });
@@ -122,14 +123,17 @@ export class Logins {
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
       // Accept a client without a login, but refuse one whose login has expired. To get this result, choose the request type
       // for the permission check: `users-status` is always permitted, and `status` needs a valid login.
-      const problem = service.gate.refusalOf(asker, {
+      const problem = service.authorizer.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });
       if (problem !== undefined) return done(problem);
-      const isComplete = isPermitted({ type: "list-users" }, service.gate.rightsOf(asker.login));
-      done({ ...viewOf(users, users.userOf(asker.login), isComplete), ...(isComplete && { checksPeers }) });
+      const isComplete = isPermitted({ type: "list-users" }, service.authorizer.rightsOf(asker.login));
+      done({
+        ...usersViewOf(users, users.userOf(asker.login), isComplete),
+        ...(isComplete && { checksPeers }),
+      });
     };
-    if (isStale && !service.gate.isJoining) answer(true);
+    if (isStale && !service.authorizer.isJoining) answer(true);
     else service.afterBarrier(answer);
   }
 
@@ -137,7 +141,7 @@ export class Logins {
    * Called after a password check. Returns a new token, or a refusal. `user` is undefined if the name or password was wrong.
    * The check takes time: if the user was deleted or got a new password meanwhile, the login is refused too.
    */
-  #byPassword(user: User | undefined, lifeMs = tokenLifeMs): Verdict {
+  #byPassword(user: StoredUser | undefined, lifeMs = tokenLifeMs): Verdict {
     const { users, time } = this.#options;
     if (user === undefined || users.userOf(loginOf(user)) === undefined)
       return refusal("The name or the password is wrong");
@@ -149,7 +153,7 @@ export class Logins {
     return { name: user.name, token, lifeMs, login };
   }
 
-  #warnOfRefusal(user: User | undefined, { remote }: Origin, { text }: Problem): void {
+  #warnOfRefusal(user: StoredUser | undefined, { remote }: LoginOrigin, { text }: Problem): void {
     const name = user === undefined ? "an unknown user" : JSON.stringify(user.name);
     this.#options.warn(`Refused a login of ${name} from ${remote}: ${text}`);
   }
@@ -169,7 +173,7 @@ export class Logins {
 }
 
 /** Logs a user in by client certificate. Issues no token, because a token would outlive a revoked certificate. */
-function byCertificate(name: string | undefined, user: User | undefined): Verdict {
+function byCertificate(name: string | undefined, user: StoredUser | undefined): Verdict {
   if (user !== undefined) return { name: user.name, token: "", lifeMs: 0, login: loginOf(user) };
   if (name === undefined)
     return refusal("The connection has no verified client certificate; log in with a password");
@@ -178,7 +182,7 @@ function byCertificate(name: string | undefined, user: User | undefined): Verdic
   );
 }
 
-function loginOf({ principal, generation }: User): Login {
+function loginOf({ principal, generation }: StoredUser): Login {
   return { principal, userGeneration: generation, expiresMs: undefined };
 }
 
@@ -186,6 +190,6 @@ function refusal(text: string): Problem {
   return { status: "ErrUnauthenticated", text };
 }
 
-function hostOf({ remote = "" }: Origin): string {
+function hostOf({ remote = "" }: LoginOrigin): string {
   return remote.replace(/:\d+$/, "");
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { Passwords } from "../../env/crypto/passwords.ts";
-import type { User } from "../../kv/users/user-rows.ts";
+import type { StoredUser } from "../../kv/users/user-rows.ts";
 import { type Bytes, toHex, toUtf8 } from "../../lib/bytes.ts";
 import type { Problem } from "../command-limits.ts";
 import { addressHashesMax, followingLoginsMax } from "./access-limits.ts";
@@ -11,7 +11,7 @@ import { LoginDelays } from "./login-delays.ts";
 export interface PasswordAttempt {
   readonly name: string;
   /** Undefined if no user has this name. */
-  readonly user: User | undefined;
+  readonly user: StoredUser | undefined;
   readonly password: string;
   /** The client's address without the port. */
   readonly host: string;
@@ -51,9 +51,9 @@ export class PasswordChecks {
   readonly #delays = { real: new LoginDelays(), invented: new LoginDelays() };
   /**
    * Caches a fast, salted hash of each user's password after a successful check, because argon2id is slow. A password change
-   * replaces the `User` object, which is the cache key. So the cache never accepts an old password.
+   * replaces the `StoredUser` object, which is the cache key. So the cache never accepts an old password.
    */
-  readonly #digests = new WeakMap<User, Bytes>();
+  readonly #digests = new WeakMap<StoredUser, Bytes>();
 
   constructor(clock: Clock, passwords: Passwords) {
     this.#clock = clock;

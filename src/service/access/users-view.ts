@@ -1,18 +1,22 @@
 import { allKeys } from "../../kv/users/permissions.ts";
 import { adminRole } from "../../kv/users/user-change.ts";
 import type { UsersView } from "../../kv/users/user-messages.ts";
-import type { Role, User } from "../../kv/users/user-rows.ts";
-import type { Users } from "../../kv/users/user-table.ts";
+import type { StoredRole, StoredUser } from "../../kv/users/user-rows.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { toHex } from "../../lib/bytes.ts";
 
-const builtIn: Role = {
+const builtIn: StoredRole = {
   kind: "role",
   name: adminRole,
   permissions: [{ access: "readwrite", range: allKeys }],
 };
 
 /** Lists all users and roles if `isComplete` is set, and otherwise only the user `own` and that user's roles. */
-export function viewOf(table: Users, own: User | undefined, isComplete: boolean): UsersView {
+export function usersViewOf(
+  table: ReadonlyUserTable,
+  own: StoredUser | undefined,
+  isComplete: boolean,
+): UsersView {
   const seen = { isEnabled: table.meta.isEnabled, user: own?.name ?? "", isComplete };
   const users = isComplete ? [...table.byName.values()] : own === undefined ? [] : [own];
   const roles = isComplete
@@ -32,6 +36,6 @@ export function viewOf(table: Users, own: User | undefined, isComplete: boolean)
   };
 }
 
-function byName(a: User | Role, b: User | Role): number {
+function byName(a: StoredUser | StoredRole, b: StoredUser | StoredRole): number {
   return a.name < b.name ? -1 : 1;
 }

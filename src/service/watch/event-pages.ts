@@ -6,7 +6,7 @@ import type { KeyRecord } from "../../kv/key-record.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
-import { placeOf, type RecentEvents } from "./recent-events.ts";
+import { indexOfRevision, type RecentEvents } from "./recent-events.ts";
 import { SharedPages, type Step } from "./shared-pages.ts";
 import {
   eventPageBytes,
@@ -61,7 +61,7 @@ export class EventPages {
     pageBytes = watcher.scale * eventPageBytes,
   ): Step | undefined {
     const { revision, passed, bucket } = watcher;
-    const start = placeOf(events, revision) + passed;
+    const start = indexOfRevision(events, revision) + passed;
     if (start >= events.length) {
       const position =
         revision > end.revision
@@ -92,7 +92,7 @@ export class EventPages {
     const { events } = this.#recent;
     const untilMs = this.#clock.monotonicMs() + preserveMs;
     let bytes = 0;
-    for (let at = placeOf(events, revision + 1) - 1; at >= 0 && bytes < recentBytesMax / 2; at--) {
+    for (let at = indexOfRevision(events, revision + 1) - 1; at >= 0 && bytes < recentBytesMax / 2; at--) {
       if (
         this.#withRecords(events[at]!, { withPrevious: true }, true) === undefined ||
         this.#clock.monotonicMs() >= untilMs
@@ -148,7 +148,7 @@ export class EventPages {
       page: { events: chosen, upTo: revision - 1 },
       revision,
       part: isAtEnd ? end.part : revision === watcher.revision ? watcher.part : 0,
-      passed: isAtEnd ? 0 : at - placeOf(events, revision),
+      passed: isAtEnd ? 0 : at - indexOfRevision(events, revision),
       bytes,
       isNewest: isAtEnd && events === bucket.recent,
     };

@@ -15,7 +15,7 @@ export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketC
 }
 
 /** Returns the index of the first event at or after `revision`, or `events.length` if none. `events` must be sorted. */
-export function placeOf(events: readonly KeptEvent[], revision: number): number {
+export function indexOfRevision(events: readonly KeptEvent[], revision: number): number {
   let low = 0;
   for (let high = events.length; low < high; ) {
     const middle = (low + high) >>> 1;
@@ -66,9 +66,10 @@ export class RecentEvents {
 
   /** Drops the events up to this revision. A watcher that still needs them reads them from the store. */
   dropUpTo(revision: number): void {
-    for (const { bytes } of this.events.splice(0, placeOf(this.events, revision + 1))) this.#bytes -= bytes;
+    for (const { bytes } of this.events.splice(0, indexOfRevision(this.events, revision + 1)))
+      this.#bytes -= bytes;
     for (const bucket of this.#buckets) {
-      const last = bucket.recent.splice(0, placeOf(bucket.recent, revision + 1)).at(-1);
+      const last = bucket.recent.splice(0, indexOfRevision(bucket.recent, revision + 1)).at(-1);
       if (last !== undefined) bucket.since = last.revision + 1;
       if (bucket.recent.length === 0) this.#buckets.delete(bucket);
     }

@@ -1,6 +1,6 @@
 import type { EventPage, Selection } from "../../kv/history/watch-messages.ts";
 import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
-import { objectBytes, sharedBytesMax, sharedMs } from "./watch-limits.ts";
+import { objectBytes, sharedMs, sharedPageBytesMax } from "./watch-limits.ts";
 import type { Position, Watcher } from "./watcher.ts";
 
 /** A page of events for a watcher, and the position at which the watcher's next page starts. */
@@ -32,7 +32,7 @@ export class SharedPages {
 
   keep(watcher: Watcher, step: Step, atMs: number): void {
     if (watcher.bucket.watcherCount === 1) return;
-    if (this.#bytes >= sharedBytesMax) this.clear();
+    if (this.#bytes >= sharedPageBytesMax) this.clear();
     this.#bytes += step.bytes + objectBytes * (1 + step.page.events.length);
     this.#steps.set(nameOf(watcher), { selection: watcher.selection, step, atMs, scale: watcher.scale });
   }

@@ -14,7 +14,7 @@ export const eventPageBytes = 64 * 1024;
 /** The pages of a watcher that falls behind grow up to this factor, and all such watchers share the next. */
 export const scaleMax = 128;
 export const totalScaleMax = 256;
-/** The time for a page, and the size of a stretch, grow only up to this factor. */
+/** The time for a page, and the size of a window, grow only up to this factor. */
 export const timeScaleMax = 16;
 /** About how many bytes an event takes in a page besides its key and its values. */
 export const pageEventBytes = 24;
@@ -26,7 +26,7 @@ export const objectBytes = 128;
  * When a watcher needs events that are not in memory, the server loads about this many bytes of them from the store. That is
  * about 2000 events with short keys.
  */
-export const stretchBytes = 256 * 1024;
+export const windowBytes = 256 * 1024;
 /**
  * Just before the history is compacted, the server copies the values of recent events into its event cache, because slow
  * watchers may still need them. This is the approximate time limit for that copying, in ms.
@@ -36,11 +36,11 @@ export const preserveMs = 10;
  * The interval between cleanups (`Watches.sweep`), in ms. A cleanup drops the events that were cached before the previous
  * cleanup. So an event stays cached for one to two intervals.
  */
-export const sweepEveryMs = 1_000;
+export const watchSweepEveryMs = 1_000;
 /**
- * The server sends the current revision to idle watches every `sweepsPerProgress` × `sweepEveryMs` ms. After a reconnect, a
- * client resumes its watch from the last revision that it received. Without these updates, that revision could be so old
- * that compaction has discarded it.
+ * The server sends the current revision to idle watches every `sweepsPerProgress` × `watchSweepEveryMs` ms. After a
+ * reconnect, a client resumes its watch from the last revision that it received. Without these updates, that revision could
+ * be so old that compaction has discarded it.
  */
 export const sweepsPerProgress = 5;
 /**
@@ -53,7 +53,7 @@ export const restMs = 10;
  * The cache of event pages (`SharedPages`) is cleared when it reaches this many bytes. It uses about twice as much memory,
  * because it also holds encoded copies of the pages.
  */
-export const sharedBytesMax = 4 * 1024 * 1024;
+export const sharedPageBytesMax = 4 * 1024 * 1024;
 /**
  * How long, in ms, a cached page (batch of events) may be reused for other watchers, if the page ends with the newest event.
  * This is about enough time to send the page to many watchers.

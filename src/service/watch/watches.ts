@@ -11,21 +11,21 @@ import { KvraftError } from "../../lib/error.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
 import type { Driver } from "../../replica/driver.ts";
 import type { RevisionsInUse } from "../../replica/history/revisions-in-use.ts";
-import type { Gate } from "../access/gate.ts";
+import type { Authorizer } from "../access/authorizer.ts";
 import type { AfterBarrier } from "../access/read-barrier.ts";
 import type { RefusalFacts, Source } from "../caller.ts";
 import { BucketIndex } from "./bucket-index.ts";
 import { EventPages } from "./event-pages.ts";
+import { HistoryWindow } from "./history-window.ts";
 import { keptEvent, RecentEvents } from "./recent-events.ts";
 import type { Step } from "./shared-pages.ts";
-import { Stretch } from "./stretch.ts";
 import {
   crowdMin,
   restMs,
-  sweepEveryMs,
   sweepsPerProgress,
   watcherBytes,
   watchesMax,
+  watchSweepEveryMs,
   watchTurnMs,
 } from "./watch-limits.ts";
 import { type Bucket, Watcher, type WatchSink } from "./watcher.ts";
@@ -33,7 +33,7 @@ import { type Bucket, Watcher, type WatchSink } from "./watcher.ts";
 export interface WatchesOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly afterBarrier: (run: AfterBarrier) => void;
   readonly driver: Pick<Driver, "schedule">;
   /** Records the revisions that watchers still need, so that the leader does not compact them yet. */
@@ -80,7 +80,7 @@ export class Watches implements HistoryListener {
   /** The watchers whose pages are larger than usual. */
   readonly #grown = new Set<Watcher>();
   #rest: Timer | undefined;
-  #stretch: Stretch | undefined;
+  #window: HistoryWindow | undefined;
   #count = 0;
   #isServing = false;
   /** The last periodic cleanup (`sweep`): its serial number, its monotonic time in ms, and the revision at that time. */
@@ -88,8 +88,8 @@ export class Watches implements HistoryListener {
   /** True if old revisions were discarded since the last `sweep`. The next `sweep` then runs even if it is not due. */
   #wasCompacted = false;
   /**
-   * The value of `gate.revision` when the permissions of all watches were last checked. A different value means that the
-   * permissions have changed, so the watches must be checked again.
+   * The value of `authorizer.revision` when the permissions of all watches were last checked. A different value means that
+   * the permissions have changed, so the watches must be checked again.
    */
   #checkedRevision = 0;
 
@@ -129,11 +129,11 @@ export class Watches implements HistoryListener {
    */
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
-    const { gate, afterBarrier } = this.#options;
+    const { authorizer, afterBarrier } = this.#options;
     const { revision } = this.#options.machine;
     const first = Math.max(from, firstChange);
     const refusal: Ending | undefined =
-      gate.earlyRefusalOf(sink, { type: "watch", range: selection.range }) ??
+      authorizer.earlyRefusalOf(sink, { type: "watch", range: selection.range }) ??
       this.#refusalOf(source, selection, first);
     if (refusal !== undefined) {
       sink.ended(refusal.status, refusal.text, refusal);
@@ -146,7 +146,8 @@ export class Watches implements HistoryListener {
     this.#sources.get(source)!.all.add(watcher);
     this.#count++;
     source.hold(bytesOf(watcher));
-    if (gate.isEnabled || gate.isJoining) afterBarrier((isCurrent) => this.#admit(watcher, isCurrent));
+    if (authorizer.isEnabled || authorizer.isJoining)
+      afterBarrier((isCurrent) => this.#admit(watcher, isCurrent));
     else this.#begin(watcher);
     return watcher;
   }
@@ -164,7 +165,7 @@ export class Watches implements HistoryListener {
 
   /** Returns true if the watch's user may read the watched range. Otherwise ends the watch with an error. */
   #keepIfPermitted(watcher: Watcher): boolean {
-    const problem = this.#options.gate.refusalOf(watcher.sink, {
+    const problem = this.#options.authorizer.refusalOf(watcher.sink, {
       type: "watch",
       range: watcher.selection.range,
     });
@@ -173,7 +174,7 @@ export class Watches implements HistoryListener {
   }
 
   #checkPermissions(): void {
-    this.#checkedRevision = this.#options.gate.revision;
+    this.#checkedRevision = this.#options.authorizer.revision;
     this.#each((watcher) => watcher.hasBegun && this.#keepIfPermitted(watcher));
   }
 
@@ -241,7 +242,7 @@ export class Watches implements HistoryListener {
   /** Sends events to the waiting watchers for a limited time. If work is left, schedules another event loop turn. */
   turnEnds(): void {
     // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
-    if (this.#checkedRevision !== this.#options.gate.revision) this.#checkPermissions();
+    if (this.#checkedRevision !== this.#options.authorizer.revision) this.#checkPermissions();
     if (!this.#hasWork) return;
     const { clock, driver } = this.#options;
     this.#isServing = true;
@@ -251,7 +252,7 @@ export class Watches implements HistoryListener {
     const untilMs = clock.monotonicMs() + watchTurnMs;
     while (clock.monotonicMs() < untilMs) {
       if (this.#catchingUp.first !== undefined) this.#serve(this.#catchingUp.first);
-      else if (this.#behind.first !== undefined) this.#readStretch(this.#behind.first);
+      else if (this.#behind.first !== undefined) this.#readWindow(this.#behind.first);
       else break;
     }
     this.#isServing = false;
@@ -269,16 +270,16 @@ export class Watches implements HistoryListener {
     const { clock, machine, revisionsInUse } = this.#options;
     const { revision, compactRevision } = machine;
     const atMs = clock.monotonicMs();
-    const isDue = atMs - this.#sweep.atMs >= sweepEveryMs;
+    const isDue = atMs - this.#sweep.atMs >= watchSweepEveryMs;
     if (!isDue && !this.#wasCompacted) return;
     this.#wasCompacted = false;
     if (isDue) {
       // Recheck the watches even if no permission has changed, because a login token may have expired.
-      if (this.#options.gate.isEnabled) this.#checkPermissions();
+      if (this.#options.authorizer.isEnabled) this.#checkPermissions();
       this.#pages.shared.clear();
       this.#recent.dropUpTo(this.#sweep.revision);
       this.#sweep = { number: this.#sweep.number + 1, atMs, revision };
-      if (this.#catchingUp.first === undefined) this.#stretch = undefined;
+      if (this.#catchingUp.first === undefined) this.#window = undefined;
     }
     const toldMin = isDue && this.#sweep.number % sweepsPerProgress === 0 ? revision : compactRevision;
     let oldest = revision;
@@ -365,7 +366,7 @@ export class Watches implements HistoryListener {
   #serve(watcher: Watcher): void {
     const { bucket, sink } = watcher;
     if (sink.source.isBacklogged()) return watcher.moveTo(this.#sources.get(sink.source)!.blocked);
-    if (watcher.revision < bucket.since && !this.#stretch?.serves(watcher))
+    if (watcher.revision < bucket.since && !this.#window?.serves(watcher))
       return watcher.moveTo(this.#behind);
     try {
       const step = this.#read(this.#nextPage, watcher);
@@ -378,7 +379,7 @@ export class Watches implements HistoryListener {
   readonly #nextPage = (watcher: Watcher): Step | undefined => {
     const { bucket } = watcher;
     if (watcher.revision < bucket.since)
-      return this.#pages.next(watcher, this.#stretch!.eventsOf(bucket), this.#stretch!.end);
+      return this.#pages.next(watcher, this.#window!.eventsOf(bucket), this.#window!.end);
     return this.#pages.next(watcher, bucket.recent, {
       revision: this.#options.machine.revision + 1,
       part: 0,
@@ -388,7 +389,7 @@ export class Watches implements HistoryListener {
   /** Runs `read`. If it would wait for the disk, the watcher is set aside until the bytes are there. */
   #read<Found>(read: (watcher: Watcher) => Found, watcher: Watcher): Found | ColdRead {
     const found =
-      watcher.coldReads < coldReadsMax ? this.#options.machine.atOnce(read, watcher) : read(watcher);
+      watcher.coldReads < coldReadsMax ? this.#options.machine.withoutBlocking(read, watcher) : read(watcher);
     if (!(found instanceof ColdRead)) {
       watcher.coldReads = 0;
       return found;
@@ -431,21 +432,21 @@ export class Watches implements HistoryListener {
    * Loads from the store the next events for the lagging watcher `first`. These events are too old to be still in memory.
    * Then moves every watcher that needs these events from the queue `#behind` to the queue `#catchingUp`.
    */
-  #readStretch(first: Watcher): void {
+  #readWindow(first: Watcher): void {
     const { machine } = this.#options;
     if (!this.#canServe(first.selection, first.revision))
       return this.#end(first, this.#compacted(first.revision));
     try {
-      const stretch = this.#stretch?.serves(first)
-        ? this.#stretch
-        : this.#read((from) => new Stretch(machine, this.#index, from), first);
-      if (stretch instanceof ColdRead) return;
-      this.#stretch = stretch;
+      const window = this.#window?.serves(first)
+        ? this.#window
+        : this.#read((from) => new HistoryWindow(machine, this.#index, from), first);
+      if (window instanceof ColdRead) return;
+      this.#window = window;
     } catch (error) {
       return this.#endUnreadable(first, error);
     }
     for (const watcher of [...this.#behind])
-      if (this.#stretch.serves(watcher)) watcher.moveTo(this.#catchingUp);
+      if (this.#window.serves(watcher)) watcher.moveTo(this.#catchingUp);
   }
 
   #each(visit: (watcher: Watcher) => void): void {

@@ -9,7 +9,7 @@ import {
   usersCommand,
 } from "../../../src/kv/command.ts";
 import { leaseKeysRead, leasesRead } from "../../../src/kv/lease/lease-read.ts";
-import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { clusterLogin } from "../../../src/kv/users/login.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { method, methodName } from "../../../src/rpc/method.ts";
@@ -66,7 +66,7 @@ test("CVE-2026-33413: members, status, leases and compaction are closed to a str
 
 test("CVE-2026-33343: a nested transaction is checked at every depth", async () => {
   let allowed = put("app/a");
-  let forbidden: Operation = { type: "get", key: secret };
+  let forbidden: TxnOperation = { type: "get", key: secret };
   for (let depth = 2; depth <= 8; depth++) {
     allowed = { type: "transaction", transaction: transactionOf([allowed]) };
     forbidden = { type: "transaction", transaction: transactionOf([forbidden]) };
@@ -88,7 +88,7 @@ test("lesson: the comparisons and both branches are checked, also the branch tha
 test("CVE-2026-44283, lesson: a previous value is a read, and so is the sum of an addition", async () => {
   const key = toUtf8("drop/a");
   for (const returnsPrevious of [true, false]) {
-    const operations: Operation[] = [
+    const operations: TxnOperation[] = [
       put("drop/a", { returnsPrevious }),
       { type: "delete", key, returnsPrevious },
       { type: "delete-range", range: prefix("drop/"), returnsPrevious },

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { argon2 } from "../../../src/env/crypto/passwords.ts";
 import { checkCommand, usersCommand } from "../../../src/kv/command.ts";
-import type { User } from "../../../src/kv/users/user-rows.ts";
+import type { StoredUser } from "../../../src/kv/users/user-rows.ts";
 import {
   addressFailuresMax,
   addressHashesMax,
@@ -11,7 +11,7 @@ import { PasswordChecks } from "../../../src/service/access/password-checks.ts";
 import { ManualClock } from "../../unit/rpc/memory-net.ts";
 import { quickHash, quickPasswords } from "../server/quick-passwords.ts";
 
-const ann: User = {
+const ann: StoredUser = {
   kind: "user",
   name: "ann",
   principal: 1,
@@ -45,7 +45,7 @@ function scene() {
 test("real argon2id makes hashes that the log accepts, and checks names without a password, too", async () => {
   const checks = new PasswordChecks(new ManualClock(), argon2);
   const hash = String(await new Promise((done) => checks.hash("rïght", "a", done)));
-  const check = (password: string, user?: User) =>
+  const check = (password: string, user?: StoredUser) =>
     new Promise((done) => checks.check({ name: "ann", user, password, host: password, done }));
   const user = { ...ann, hash };
   expect(

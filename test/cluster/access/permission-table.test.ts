@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { leaseKeysRead, leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { queryOf } from "../../../src/kv/query.ts";
 import type { RangeRead } from "../../../src/kv/range-read.ts";
-import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { allKeys, isPermitted, type Request } from "../../../src/kv/users/permissions.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { prefix, put, transactionOf } from "./users-stage.ts";
@@ -11,12 +11,12 @@ import { prefix, put, transactionOf } from "./users-stage.ts";
 // demand an example for every request and operation. `UPDATE=1 bun test test/cluster/access/permission-table` rewrites the table.
 
 const [key, range, lease] = [toUtf8("k"), prefix("k"), "0000000000000001"];
-const run = (parts: Partial<Transaction> | Operation[]) => ({ transaction: transactionOf(parts) });
+const run = (parts: Partial<Transaction> | TxnOperation[]) => ({ transaction: transactionOf(parts) });
 const page = (reads: RangeRead["reads"], keys: RangeRead["keys"]) => ({
   range: { ...leasesRead(), reads, keys },
 });
 
-const operations: Record<Operation["type"], Record<string, Operation>> = {
+const operations: Record<TxnOperation["type"], Record<string, TxnOperation>> = {
   get: { get: { type: "get", key } },
   range: { "read a range": { type: "range", range, reads: "count", limit: 0 } },
   query: { "read a range over etcd's API": { type: "query", query: queryOf(range, {}) } },

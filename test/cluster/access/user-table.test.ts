@@ -150,7 +150,7 @@ test("the leader makes a new signing key every day, and a token outlives one suc
   const parts = [
     { env, config: { dataDir: "data" } },
     { machine, time: { isRunning: true } },
-    { gate: {}, propose },
+    { authorizer: {}, propose },
   ];
   const leader = new NodeUsers(...(parts as unknown as ConstructorParameters<typeof NodeUsers>));
   const strangers = { sweep: () => {} };

@@ -4,7 +4,7 @@ import type { ServerConfig } from "../../../src/config/config.ts";
 import { encodeCommand, usersCommand } from "../../../src/kv/command.ts";
 import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import { type KeyRange, rangeOfPrefix } from "../../../src/kv/key-range.ts";
-import type { Operation, PutOperation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import type { PutOperation, Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import type { Access, UserChange } from "../../../src/kv/users/user-change.ts";
 import { type Credential, decodeGrant, encodeCredential } from "../../../src/kv/users/user-messages.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -27,16 +27,16 @@ export const passwordOf = (user: string, password = `secret of ${user}`): Creden
   password,
 });
 
-export function put(key: string, more: Partial<PutOperation> = {}): Operation {
+export function put(key: string, more: Partial<PutOperation> = {}): TxnOperation {
   return { type: "put", key: toUtf8(key), value: toUtf8("value"), returnsPrevious: false, ...more };
 }
 
-export function transactionOf(parts: Partial<Transaction> | Operation[]): Transaction {
+export function transactionOf(parts: Partial<Transaction> | TxnOperation[]): Transaction {
   const given = Array.isArray(parts) ? { ifTrue: parts } : parts;
   return { continuesAfterFailure: false, comparisons: [], ifTrue: [], ifFalse: [], ...given };
 }
 
-export function commandOf(parts: Partial<Transaction> | Operation[], session?: SessionStamp): Bytes {
+export function commandOf(parts: Partial<Transaction> | TxnOperation[], session?: SessionStamp): Bytes {
   const transaction = transactionOf(parts);
   return encoded((writer) =>
     encodeCommand(writer, { type: "transaction", timeMs: 0, session, ...nobody, transaction }),
@@ -98,7 +98,7 @@ export class UsersStage {
   }
 
   /** Runs a transaction, and returns its status. */
-  run(client: RawClient, parts: Partial<Transaction> | Operation[]): Promise<RawReply["status"]> {
+  run(client: RawClient, parts: Partial<Transaction> | TxnOperation[]): Promise<RawReply["status"]> {
     return this.status(client.propose(commandOf(parts), mayForward));
   }
 

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { defaultHistory } from "../../../src/config/config.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
-import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { needsSpace } from "../../../src/service/needs-space.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { isReady, metric } from "./scrape.ts";
@@ -95,7 +95,7 @@ test("a quota that a shorter log can meet costs no history", async () => {
 });
 
 test("a put cannot hide from the quota in an inner branch of a transaction", () => {
-  const around = (operation: Operation) => ({
+  const around = (operation: TxnOperation) => ({
     type: "transaction" as const,
     transaction: { continuesAfterFailure: false, comparisons: [], ifTrue: [], ifFalse: [operation] },
   });

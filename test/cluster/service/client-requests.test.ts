@@ -17,18 +17,18 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { Listener } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { KvService } from "../../../src/service/kv-service.ts";
 import { RequestMeter } from "../../../src/service/request-meter.ts";
+import { RequestProcessor } from "../../../src/service/request-processor.ts";
 import { MapStore } from "../../unit/kv/map-store.ts";
 import { ManualClock, MemoryNet } from "../../unit/rpc/memory-net.ts";
 
 /** The part of the driver that the service uses. It gives each proposal the next index, and decides nothing. */
-class PlayedDriver implements Pick<Driver, "isReady" | "applied" | "start" | "readIndex" | "schedule"> {
+class PlayedDriver implements Pick<Driver, "isReady" | "applied" | "propose" | "readIndex" | "schedule"> {
   isReady = true;
   proposed = 0;
   readonly applied = { index: 0, term: 0 };
 
-  start() {
+  propose() {
     return { ok: true, index: ++this.proposed, term: 7 } as const;
   }
 
@@ -60,7 +60,7 @@ class Scene {
     markDirty: (connection: Connection<ConnectionInfo>) => connection.flush(),
   });
   readonly forwarder = new Forwarder({ leader: () => undefined, request: () => {} });
-  readonly service = new KvService({
+  readonly service = new RequestProcessor({
     isJoining: () => false,
     quota: { isExceeded: false, problem: "" },
     clock: this.clock,

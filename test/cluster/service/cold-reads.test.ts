@@ -155,7 +155,7 @@ test("a cold read counts as a request and as memory while it waits, and no longe
 test("a read and a command end although their fetched bytes are always gone again", async () => {
   const { world } = await started();
   const client = world.client(1_000);
-  using _ = spyOn(Store.prototype, "atOnce").mockImplementation(() => {
+  using _ = spyOn(Store.prototype, "withoutBlocking").mockImplementation(() => {
     const cold = new ColdRead();
     world.clock.after(1, () => cold.fetched());
     return cold;

@@ -4,7 +4,7 @@ import { decodeKeyRecord } from "../../../src/kv/key-record.ts";
 import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts";
 import { decodePage } from "../../../src/kv/range-read.ts";
 import { renewalsMax, ttlMsMax } from "../../../src/kv/state-limits.ts";
-import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
@@ -50,7 +50,7 @@ async function answer(reply: RawReply): Promise<RawReply> {
   return reply;
 }
 
-async function run(client: RawClient, ...operations: Operation[]): Promise<RawReply["status"]> {
+async function run(client: RawClient, ...operations: TxnOperation[]): Promise<RawReply["status"]> {
   return (await answer(client.propose(commandOf(operations)))).status;
 }
 

@@ -58,7 +58,7 @@ test.each([
   "a long transaction on a %s of level %d enters no log, and shows one revision beside writes",
   async (role, levelMax) => {
     const { client, db } = await started(role, { levelMax });
-    using proposed = spyOn(Driver.prototype, "start");
+    using proposed = spyOn(Driver.prototype, "propose");
     const read = db.transact(
       me,
       transactionOf([...times(40, () => count("conf/", { revision: 1 })), count("conf/")]),
@@ -135,7 +135,7 @@ test("a client's transaction that only reads keeps its place among the writes, a
     [[read, write], [3, 4], 1],
     [[write, read, write, read], [5, 5, 6, 6], 3],
   ]) {
-    using proposed = spyOn(Driver.prototype, "start");
+    using proposed = spyOn(Driver.prototype, "propose");
     expect(await world.wait(Promise.all(calls.map((call) => call())))).toEqual(revisions);
     expect(proposed).toHaveBeenCalledTimes(entries);
   }

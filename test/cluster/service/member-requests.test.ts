@@ -54,7 +54,7 @@ test("the number of waiting changes is limited, and so is the number of members 
     clock: { monotonicMs: () => 0 },
     levelInLog: () => 1,
     members: () => membersOf([{ nodeId: "1".repeat(16) as NodeId, address: "sim:7001", role: "voter" }], []),
-    gate: { refusalOf: () => undefined },
+    authorizer: { refusalOf: () => undefined },
     raft: { isSettled: false, progress: new Map() },
     driver: confirming(contexts),
     replies: {

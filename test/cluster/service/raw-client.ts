@@ -1,4 +1,4 @@
-import { type Command, encodeCommand } from "../../../src/kv/command.ts";
+import { encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { encodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
@@ -47,7 +47,7 @@ export class RawClient {
     });
   }
 
-  put(key: string, value: string, session?: Command["session"], remainingMs = 5000): RawReply {
+  put(key: string, value: string, session?: LogCommand["session"], remainingMs = 5000): RawReply {
     return this.call(method.put, remainingMs, (body) =>
       encodeCommand(body, {
         type: "put",

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { RevisionsInUse } from "../../../src/replica/history/revisions-in-use.ts";
-import { Gate } from "../../../src/service/access/gate.ts";
+import { Authorizer } from "../../../src/service/access/authorizer.ts";
 import type { PageRead } from "../../../src/service/caller.ts";
 import { ReadyReads } from "../../../src/service/ready-reads.ts";
 import { Replica } from "../../unit/kv/replica.ts";
@@ -10,7 +10,7 @@ test("a page is not read for a client that has stopped waiting, so that many cli
   const [clock, replica] = [new ManualClock(), new Replica()];
   const reads = new ReadyReads({
     postpone: () => {},
-    gate: new Gate(replica.machine.users),
+    authorizer: new Authorizer(replica.machine.users),
     ...{ clock, machine: replica.machine, driver: { applied: { index: 0, term: 0 } } },
     ...{ time: { leaseMs: 0 }, freshness: { ageMs: 0 }, revisionsInUse: new RevisionsInUse(clock, 60_000) },
   });

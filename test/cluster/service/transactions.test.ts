@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { type Command, encodeCommand } from "../../../src/kv/command.ts";
+import { encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { visitedKeysMax } from "../../../src/kv/state-limits.ts";
-import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
@@ -30,22 +30,22 @@ async function answered(world: World, ...replies: RawReply[]): Promise<string[]>
   return replies.map((reply) => reply.status!);
 }
 
-function transactionOf(...ifTrue: Operation[]): Transaction {
+function transactionOf(...ifTrue: TxnOperation[]): Transaction {
   return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
 }
 
-function commandOf(transaction: Transaction, session?: Command["session"]): Bytes {
+function commandOf(transaction: Transaction, session?: LogCommand["session"]): Bytes {
   const writer = new ByteWriter();
   encodeCommand(writer, { type: "transaction", timeMs: 0, session, ...nobody, transaction });
   return writer.take();
 }
 
-const put = (key: string, value: string): Operation => ({
+const put = (key: string, value: string): TxnOperation => ({
   ...{ type: "put", key: toUtf8(key), value: toUtf8(value), returnsPrevious: false },
 });
-const add = (key: string, by: bigint): Operation => ({ type: "add", key: toUtf8(key), by });
-const remove = (key: string): Operation => ({ type: "delete", key: toUtf8(key), returnsPrevious: false });
-const get = (key: string): Operation => ({ type: "get", key: toUtf8(key) });
+const add = (key: string, by: bigint): TxnOperation => ({ type: "add", key: toUtf8(key), by });
+const remove = (key: string): TxnOperation => ({ type: "delete", key: toUtf8(key), returnsPrevious: false });
+const get = (key: string): TxnOperation => ({ type: "get", key: toUtf8(key) });
 
 async function lastIndex(world: World, machine: Machine): Promise<number> {
   const status = new RawClient(world, machine).call(method.status, 1000, () => {});
@@ -72,7 +72,7 @@ test("a transaction is applied as a whole and returns the results of its operati
 test("a failure that apply decides is done: it has a status, and the repeated command gets the same one", async () => {
   const { world, client } = await started(1);
   await answered(world, client.put("text", "x"), client.put("big", "9223372036854775807"));
-  const cases: [Operation, string][] = [
+  const cases: [TxnOperation, string][] = [
     [add("text", 1n), "ErrNotNumber"],
     [add("big", 1n), "ErrOverflow"],
     [{ type: "put", key: toUtf8("no"), value: undefined, returnsPrevious: false }, "ErrNoKey"],

@@ -4,11 +4,11 @@ import type { Prng } from "../../../src/env/prng.ts";
 import { compactCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { EventPage } from "../../../src/kv/history/watch-messages.ts";
-import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { Gate } from "../../../src/service/access/gate.ts";
+import { Authorizer } from "../../../src/service/access/authorizer.ts";
 import { crowdMin, recentBytesMax, restMs } from "../../../src/service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../../src/service/watch/watcher.ts";
 import { Watches } from "../../../src/service/watch/watches.ts";
@@ -54,7 +54,7 @@ class Scene {
       },
     },
     revisionsInUse: { note: () => {} },
-    gate: new Gate(this.node.machine.users),
+    authorizer: new Authorizer(this.node.machine.users),
     afterBarrier: () => {},
   });
 
@@ -72,7 +72,7 @@ class Scene {
   /** Changes keys in one revision. An undefined value deletes its key. */
   write(values: Iterable<readonly [string, string | undefined]>): void {
     const revision = this.leader.machine.revision + 1;
-    const operations: Operation[] = [];
+    const operations: TxnOperation[] = [];
     for (const [key, value] of new Map(values)) {
       const previous = this.values.get(key);
       if ((value ?? previous) === undefined) continue;

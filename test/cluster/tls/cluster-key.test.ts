@@ -8,7 +8,7 @@ import { withCredentials } from "../../../src/rpc/dial-credentials.ts";
 import { type FrameKind, frameKind } from "../../../src/rpc/frame.ts";
 import { type HelloPurpose, makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { tryConnect } from "../../../src/rpc/try-connect.ts";
+import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { helloTimeoutMs } from "../../../src/rpc/wire-limits.ts";
 import { type Machine, World } from "../server/world.ts";
 
@@ -51,7 +51,7 @@ async function dial(
   const net: Dialer = { connect: (host, _, ...rest) => world.net.connect(host, port, ...rest) };
   const env = { clock: world.clock, net: withCredentials(net, { keys }) };
   const hello = makeHello({ clusterId: noId, nodeId: "00000000000000aa", role: "peer", purpose });
-  const result = await world.wait(tryConnect(env, { host: "sim", port: wanted }, hello, 1000));
+  const result = await world.wait(connectAll(env, { host: "sim", port: wanted }, hello, 1000));
   return result.ok ? "accepted" : result.text;
 }
 

@@ -10,7 +10,7 @@ import { realClientEnv } from "../../../src/env/client-env.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { withCredentials } from "../../../src/rpc/dial-credentials.ts";
 import { type Hello, makeHello, noId } from "../../../src/rpc/hello.ts";
-import { tryConnect } from "../../../src/rpc/try-connect.ts";
+import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import { until } from "../../e2e/wait.ts";
@@ -71,7 +71,7 @@ export class Stage {
     const { clock, net } = realClientEnv();
     const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client", ...fields });
     const env = { clock, net: withCredentials(net, tls && credentialsOf(tls)) };
-    const result = await tryConnect(env, { host, port }, hello, 30_000);
+    const result = await connectAll(env, { host, port }, hello, 30_000);
     if (!result.ok) return result.text;
     this.#clients.push(result.end);
     return result.end;

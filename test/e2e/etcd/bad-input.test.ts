@@ -4,7 +4,7 @@ import { status } from "@grpc/grpc-js";
 import { Prng } from "../../../src/env/prng.ts";
 import { methodsByPath } from "../../../src/etcd/methods.ts";
 import { encode } from "../../../src/etcd/wire/encode.ts";
-import { jsonOf } from "../../../src/etcd/wire/json.ts";
+import { messageAsJson } from "../../../src/etcd/wire/json.ts";
 import { sampleIn } from "../../cluster/server/scrape.ts";
 import { randomValue } from "../../unit/etcd/random-message.ts";
 import { frame, framed, greeting, requestBlock } from "../../unit/http2/frames.ts";
@@ -276,7 +276,7 @@ test(`every method takes random fields and random bytes (seed ${seed})`, async (
     for (let round = 0; round < 4 && !mayWait && method.routes.length > 0; round++) {
       const response = await post(
         method.routes[0],
-        JSON.stringify(jsonOf(method.input, encode(method.input, draft()))),
+        JSON.stringify(messageAsJson(method.input, encode(method.input, draft()))),
       );
       expect(await response.text(), path).not.toContain("bug");
     }

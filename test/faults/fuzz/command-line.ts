@@ -6,7 +6,7 @@ import { parseCommandLine } from "../../../src/cli/args.ts";
 import { commands, groups } from "../../../src/cli/commands.ts";
 import { parseEndpointList } from "../../../src/cli/endpoints.ts";
 import { complete } from "../../../src/cli/prompt/completion.ts";
-import { History, historyLinesMax, historyMark, isKept } from "../../../src/cli/prompt/history-file.ts";
+import { historyLinesMax, historyMark, isKept, PromptHistory } from "../../../src/cli/prompt/history-file.ts";
 import { quoteWord, showBytes, splitWords } from "../../../src/cli/prompt/quoting.ts";
 import { ReplSession } from "../../../src/cli/prompt/repl-session.ts";
 import { KVError } from "../../../src/client/kv-error.ts";
@@ -300,12 +300,12 @@ function checkHistory(content: Bytes): void {
   writeFileSync(path, `${historyMark}\n`);
   appendFileSync(path, content);
   const warnings: string[] = [];
-  const history = new History(path, (text) => warnings.push(text));
+  const history = new PromptHistory(path, (text) => warnings.push(text));
   const lines = history.load();
   ensure(lines.length <= historyLinesMax && lines.every(isKept), "a history is lines that are kept");
   const added = "get the-last-line";
   history.add(added);
-  const again = new History(path, (text) => warnings.push(text)).load();
+  const again = new PromptHistory(path, (text) => warnings.push(text)).load();
   ensureEqual(again[0], added, "the line that was added last is the newest");
   ensure(again.length <= historyLinesMax, "a history stays bounded");
   // An invalid byte becomes U+FFFD, which has three bytes.
@@ -319,7 +319,7 @@ function checkForeign(content: Bytes): void {
   if (fromUtf8(content).startsWith(`${historyMark}\n`)) return;
   const path = join(scratchFolder(), "foreign");
   writeFileSync(path, content);
-  const history = new History(path, () => {});
+  const history = new PromptHistory(path, () => {});
   ensureEqual(history.load(), [], "another's file has no lines for the prompt");
   history.add("get a");
   ensure(equalBytes(readFileSync(path), content), "another's file stays as it is");

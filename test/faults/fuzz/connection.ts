@@ -8,7 +8,7 @@ import { type Bytes, concatBytes, copyBytes, emptyBytes, toHex } from "../../../
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
-import { decodeMessage, encodeMessage, methodOf } from "../../../src/replica/peers/raft-messages.ts";
+import { decodeMessage, encodeMessage, raftMethods } from "../../../src/replica/peers/raft-messages.ts";
 import type { Connection } from "../../../src/rpc/connection.ts";
 import { type Frame, FrameParser, frameKind } from "../../../src/rpc/frame.ts";
 import { encodeHello, type Hello, noId } from "../../../src/rpc/hello.ts";
@@ -90,7 +90,7 @@ export function drawFrame(prng: Prng): Bytes {
     case 2: {
       const message = randomMessage(prng, other, own);
       const bytes = body(() => encoded((writer) => encodeMessage(writer, message)));
-      return frameOf(frameKind.message, methodOf[message.kind], 0, bytes);
+      return frameOf(frameKind.message, raftMethods[message.kind], 0, bytes);
     }
     case 3: {
       const bytes = body(() => encoded((writer) => encodeFormRequest(writer, randomFormRequest(prng))));

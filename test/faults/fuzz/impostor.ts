@@ -7,9 +7,9 @@ import type { Prng } from "../../../src/env/prng.ts";
 import { encodeCommand } from "../../../src/kv/command.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../../src/lib/bytes.ts";
-import type { Entry, Message, NodeId } from "../../../src/raft/types.ts";
+import type { Entry, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { encodeMembers } from "../../../src/replica/members/members.ts";
-import { encodeMessage, methodOf, purposeOf } from "../../../src/replica/peers/raft-messages.ts";
+import { encodeMessage, purposeOf, raftMethods } from "../../../src/replica/peers/raft-messages.ts";
 import { FrameParser, frameKind } from "../../../src/rpc/frame.ts";
 import { decodeHelloReply, encodeHello, type HelloReply, makeHello, noId } from "../../../src/rpc/hello.ts";
 import { method } from "../../../src/rpc/method.ts";
@@ -81,7 +81,7 @@ class Impostor {
 }
 
 /** Draws a message whose term and indexes are equal or close to those of the node. */
-function drawMessage(prng: Prng, to: NodeId, term: number, last: number): Message {
+function drawMessage(prng: Prng, to: NodeId, term: number, last: number): RaftMessage {
   const message = randomMessage(prng, other, to);
   const nearTerm = prng.pick([term, term, term, term + 1, Math.max(0, term - 1), message.term]);
   const near = () => Math.max(0, prng.pick([last, last, last + 1, last - 1, 0]));
@@ -148,7 +148,10 @@ async function run(prng: Prng): Promise<void> {
   for (let count = prng.int(1, 8); count > 0; count--) {
     const message = drawMessage(prng, nodeId as NodeId, term, lastIndex);
     const body = encoded((writer) => encodeMessage(writer, message));
-    impostors[purposeOf(message)].say(methodOf[message.kind], prng.chance(1, 5) ? mutate(prng, body) : body);
+    impostors[purposeOf(message)].say(
+      raftMethods[message.kind],
+      prng.chance(1, 5) ? mutate(prng, body) : body,
+    );
     if (prng.chance(1, 10))
       impostors.control.say(
         method.stateHash,

@@ -35,7 +35,7 @@ import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord, valueOfRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, concatBytes, copyBytes, emptyBytes } from "../../../src/lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../../src/lib/codec.ts";
-import { indexMax, type Message, type NodeId } from "../../../src/raft/types.ts";
+import { indexMax, type NodeId, type RaftMessage } from "../../../src/raft/types.ts";
 import { RecordReader, writeEntry, writeHardState } from "../../../src/raftlog/records.ts";
 import {
   type BootMessage,
@@ -43,7 +43,7 @@ import {
   encodeBootMessage,
 } from "../../../src/replica/boots/boot-messages.ts";
 import { decodeMembers, encodeMembers } from "../../../src/replica/members/members.ts";
-import { decodeMessage, encodeMessage, methodOf } from "../../../src/replica/peers/raft-messages.ts";
+import { decodeMessage, encodeMessage, raftMethods } from "../../../src/replica/peers/raft-messages.ts";
 import {
   type Boot,
   decodeHello,
@@ -137,9 +137,9 @@ const raftMessage = pair(
   (bytes) => decodeMessage(bytes[0] ?? 0, new ByteReader(bytes, Math.min(1, bytes.length)), from, to),
 );
 
-function encodeRaftMessage(message: Message): Bytes {
+function encodeRaftMessage(message: RaftMessage): Bytes {
   return encoded((writer) => {
-    writer.u8(methodOf[message.kind]);
+    writer.u8(raftMethods[message.kind]);
     encodeMessage(writer, message);
   });
 }

@@ -1,6 +1,6 @@
 /** Random valid values of all types that have an encoding. */
 import type { Prng } from "../../../src/env/prng.ts";
-import type { Command } from "../../../src/kv/command.ts";
+import type { LogCommand } from "../../../src/kv/command.ts";
 import type { SessionStamp } from "../../../src/kv/command-head.ts";
 import type { RangeRead } from "../../../src/kv/range-read.ts";
 import { commandTimeMsMax, sessionNameBytesMax } from "../../../src/kv/state-limits.ts";
@@ -11,8 +11,8 @@ import {
   type EntryId,
   type EntryKind,
   indexMax,
-  type Message,
   type NodeId,
+  type RaftMessage,
 } from "../../../src/raft/types.ts";
 import type { FolderIdentity } from "../../../src/replica/folder/identity.ts";
 import { type Member, type Members, membersOf } from "../../../src/replica/members/members.ts";
@@ -75,7 +75,7 @@ export function randomHelloReply(prng: Prng): HelloReply {
   };
 }
 
-export function randomCommand(prng: Prng): Command {
+export function randomCommand(prng: Prng): LogCommand {
   const head = {
     timeMs: Math.min(randomNumber(prng), commandTimeMsMax),
     principal: prng.u32(),
@@ -158,7 +158,7 @@ function randomPlace(prng: Prng): number {
   return Math.min(randomNumber(prng), indexMax);
 }
 
-export function randomMessage(prng: Prng, from: NodeId, to: NodeId): Message {
+export function randomMessage(prng: Prng, from: NodeId, to: NodeId): RaftMessage {
   const envelope = { from, to, term: randomPlace(prng) };
   const id = (): EntryId => ({ term: randomPlace(prng), index: randomPlace(prng) });
   const optional = () => prng.pick([undefined, prng.int(1, 1_000_000)]);

@@ -1,7 +1,7 @@
 import type { KeyRange } from "../../../src/kv/key-range.ts";
 import type { KeyRecord } from "../../../src/kv/key-record.ts";
-import type { Comparison } from "../../../src/kv/transaction/comparison.ts";
-import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnComparison } from "../../../src/kv/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import type { OperationResult, TransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import type {
@@ -37,7 +37,7 @@ export function modelOfRecord({ value, created, modified, count }: KeyRecord): M
   return { value: fromUtf8(value), created, modified, count };
 }
 
-function comparisonOf({ subject, relation, keys, operand }: Comparison): ModelComparison {
+function comparisonOf({ subject, relation, keys, operand }: TxnComparison): ModelComparison {
   if (subject === "lease") throw new Error("the model has no leases");
   return {
     subject,
@@ -47,7 +47,7 @@ function comparisonOf({ subject, relation, keys, operand }: Comparison): ModelCo
   };
 }
 
-function operationOf(operation: Operation): ModelOperation {
+function operationOf(operation: TxnOperation): ModelOperation {
   const { type } = operation;
   switch (type) {
     case "range":

@@ -48,12 +48,12 @@ export function withLosses(plan: Plan, prng: Prng, wanted: readonly LossKind[] |
   ] as const);
   const kinds = wanted ?? (rare.length > 0 ? rare : [...some, "wipe" as const]);
   // A set-back folder is recognised only while the members that remember it are present.
-  const isCalm = kinds.includes("old-copy");
+  const isIdle = kinds.includes("old-copy");
   const count = kinds.some((kind) => !usual.includes(kind)) ? 1 : prng.int(1, 5);
   const losses = Array.from({ length: count }, () => loss(prng.pick(kinds)));
   // Of two damaged members that restart, both may be unable to open their stores. They cannot vote then.
   const mayRestart = !kinds.includes("two-rots");
-  const own = [...companions, ...(mayRestart ? restarts : [])].filter(() => !isCalm && prng.chance(1, 3));
+  const own = [...companions, ...(mayRestart ? restarts : [])].filter(() => !isIdle && prng.chance(1, 3));
   const incidents = Array.from({ length: own.length === 0 ? 0 : prng.int(1, 6) }, (): Incident => {
     const atMs = prng.int(0, faultsMs);
     return { atMs, ...drawIncident(prng, prng.pick(own), founders, plan.clients.length) };
@@ -69,7 +69,7 @@ export function withLosses(plan: Plan, prng: Prng, wanted: readonly LossKind[] |
     losses: losses.sort((a, b) => a.atMs - b.atMs),
     incidents: incidents.sort((a, b) => a.atMs - b.atMs),
     limits,
-    weather: isCalm ? { ...plan.weather, lossPerMille: 0, delayPerMille: 0 } : plan.weather,
+    weather: isIdle ? { ...plan.weather, lossPerMille: 0, delayPerMille: 0 } : plan.weather,
     isFormationDisturbed: false,
   };
 }

@@ -1,8 +1,8 @@
 import { decodeCommand } from "../../../src/kv/command.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import type { Entry, Message, Term } from "../../../src/raft/types.ts";
+import type { Entry, RaftMessage, Term } from "../../../src/raft/types.ts";
 
-type Heartbeat = Extract<Message, { kind: "heartbeat" }>;
+type Heartbeat = Extract<RaftMessage, { kind: "heartbeat" }>;
 
 /**
  * Checks that a change of the leader costs a lease nothing. Lease time stands still from the last heartbeat or command of the
@@ -23,7 +23,7 @@ export class LeaderChangeChecker {
     this.#logMs = leaseMs;
   }
 
-  sent(messages: readonly Message[]): void {
+  sent(messages: readonly RaftMessage[]): void {
     for (const message of messages)
       if (message.kind === "heartbeat") this.#heartbeats.set(message.term, message);
   }
@@ -37,7 +37,7 @@ export class LeaderChangeChecker {
     }
   }
 
-  heard(message: Message, nowMs: number): void {
+  heard(message: RaftMessage, nowMs: number): void {
     if (message.kind !== "heartbeat") return;
     const { term, timeMs = 0 } = message;
     const { atMs, logMs } = this.#starts.get(term) ?? { atMs: nowMs, logMs: this.#logMs };

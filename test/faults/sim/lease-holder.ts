@@ -2,7 +2,7 @@ import type { LoginOptions } from "../../../src/client/client-options.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { renewCommand } from "../../../src/kv/command.ts";
 import { statusOf } from "../../../src/kv/result-status.ts";
-import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import type { Address } from "../../../src/lib/address.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -149,7 +149,7 @@ export class LeaseHolder {
     return `${timedPrefix}${this.#prng.int(0, 4)}`;
   }
 
-  #put(lease: string | undefined): Operation {
+  #put(lease: string | undefined): TxnOperation {
     const prng = this.#prng;
     const ttl = { ttlMs: prng.pick([10, 300, 1_500, 4_000]) };
     const expiry = lease === undefined ? ttl : prng.pick([undefined, "keep", ttl] as const);

@@ -1,4 +1,4 @@
-import { type Command, levelOf } from "../../../src/kv/command.ts";
+import { type LogCommand, levelOf } from "../../../src/kv/command.ts";
 import type { ExpireCommand } from "../../../src/kv/commands/expire.ts";
 import type { RenewCommand } from "../../../src/kv/commands/renew.ts";
 import { leaseLevel, overdueLevel } from "../../../src/kv/feature-level.ts";
@@ -60,7 +60,7 @@ export class LifetimeChecker {
    */
   applied(
     machine: StateMachine,
-    command: Command,
+    command: LogCommand,
     result: Result,
     usersAreOn: boolean,
   ): Map<string, ModelRecord | undefined> | undefined {
@@ -94,7 +94,7 @@ export class LifetimeChecker {
    * Call this before `applied`, also for a command that was not done. Follows what a client's command has ended before its
    * own work, and returns the deleted keys.
    */
-  endedFirst(machine: StateMachine, command: Command): Map<string, undefined> {
+  endedFirst(machine: StateMachine, command: LogCommand): Map<string, undefined> {
     const model = this.#model;
     const ended = new Map<string, undefined>();
     const isOfClient = command.type === "put" || command.type === "delete" || command.type === "transaction";
@@ -122,7 +122,7 @@ export class LifetimeChecker {
   }
 
   /** A command must find what it would find if everything overdue had ended. */
-  #checkUnseen(command: Command, { status, payload }: Result): void {
+  #checkUnseen(command: LogCommand, { status, payload }: Result): void {
     const { leases, records, clockMs, wallMs } = this.#model;
     const model = Object.assign(new TransactionModel(), this.#model);
     model.leases = new Map([...leases].filter(([, { deadlineMs }]) => deadlineMs > clockMs));

@@ -8,16 +8,16 @@ import type {
   Configuration,
   Entry,
   EntryId,
-  Message,
   NodeId,
-  ReadState,
+  RaftMessage,
+  ReadIndexState,
   Write,
 } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { isForwarded } from "../../../src/rpc/request.ts";
 import type { IndexRead, Read } from "../../../src/service/caller.ts";
-import { KvService } from "../../../src/service/kv-service.ts";
+import { RequestProcessor } from "../../../src/service/request-processor.ts";
 import { EventPages } from "../../../src/service/watch/event-pages.ts";
 import { describeMessage } from "../../unit/raft/describe.ts";
 
@@ -33,19 +33,19 @@ export interface Observer {
   /** Called before a tick. */
   ticked(raft: Raft): void;
   /** Called before the core gets a message. */
-  heard(raft: Raft, message: Message): void;
+  heard(raft: Raft, message: RaftMessage): void;
   /** Called before the core learns that its write is durable. */
   writeEnded(raft: Raft): void;
   /** Called after a call into the core that may have changed its state. */
   stepped(raft: Raft): void;
   /** Called when these messages leave the core. */
-  sent(raft: Raft, messages: readonly Message[]): void;
+  sent(raft: Raft, messages: readonly RaftMessage[]): void;
   /** Called when this write leaves the core. */
   writeBegan(raft: Raft, write: Write): void;
   /** Called before a read begins. */
   readAsked(raft: Raft, context: number): void;
   /** Called when these reads may be answered. */
-  readsConfirmed(raft: Raft, reads: readonly ReadState[]): void;
+  readsConfirmed(raft: Raft, reads: readonly ReadIndexState[]): void;
   /** Called when these entries leave the core, to be applied. */
   committed(raft: Raft, entries: readonly Entry[]): void;
   /** Called before the core learns that the process of its leader has ended. */
@@ -76,9 +76,9 @@ export interface Observer {
 }
 
 const { propose, readIndex: askIndex } = Forwarder.prototype;
-const { read: readKey } = KvService.prototype;
+const { read: readKey } = RequestProcessor.prototype;
 
-KvService.prototype.read = function (this: KvService, read: Read): void {
+RequestProcessor.prototype.read = function (this: RequestProcessor, read: Read): void {
   if (read.type === "index") observer()?.indexWanted(read);
   readKey.call(this, read);
 };
@@ -119,7 +119,7 @@ function meet(raft: Raft): Observer | undefined {
 // A server creates its nodes deep inside, so the methods of their classes are wrapped here, once for this process. The
 // production code has no hook for this.
 
-const { tick, overslept, step, start, readIndex, wrote } = Raft.prototype;
+const { tick, overslept, step, propose: start, readIndex, wrote } = Raft.prototype;
 const { changeConfiguration, transferLeadership, reportGone, installSnapshot, forget } = Raft.prototype;
 const { takeMessages, takeWrite, takeCommitted, takeReads } = Raft.prototype;
 
@@ -135,7 +135,7 @@ Raft.prototype.overslept = function (this: Raft, ticks: number): void {
   observer()?.stepped(this);
 };
 
-Raft.prototype.step = function (this: Raft, message: Message): string | undefined {
+Raft.prototype.step = function (this: Raft, message: RaftMessage): string | undefined {
   const by = meet(this);
   by?.heard(this, message);
   const problem = step.call(this, message);
@@ -145,7 +145,7 @@ Raft.prototype.step = function (this: Raft, message: Message): string | undefine
   return problem;
 };
 
-Raft.prototype.start = function (this: Raft, command: Bytes) {
+Raft.prototype.propose = function (this: Raft, command: Bytes) {
   meet(this);
   const result = start.call(this, command);
   observer()?.stepped(this);
@@ -194,7 +194,7 @@ Raft.prototype.wrote = function (this: Raft, id: number): void {
   observer()?.stepped(this);
 };
 
-Raft.prototype.takeMessages = function (this: Raft): readonly Message[] {
+Raft.prototype.takeMessages = function (this: Raft): readonly RaftMessage[] {
   meet(this);
   const messages = takeMessages.call(this);
   if (messages.length > 0) observer()?.sent(this, messages);
@@ -218,7 +218,7 @@ Raft.prototype.readIndex = function (this: Raft, context: number) {
   return readIndex.call(this, context);
 };
 
-Raft.prototype.takeReads = function (this: Raft): readonly ReadState[] {
+Raft.prototype.takeReads = function (this: Raft): readonly ReadIndexState[] {
   const reads = takeReads.call(this);
   if (reads.length > 0) observer()?.readsConfirmed(this, reads);
   return reads;

@@ -1,7 +1,7 @@
-import type { Command } from "../../../src/kv/command.ts";
+import type { LogCommand } from "../../../src/kv/command.ts";
 import type { KeyRange } from "../../../src/kv/key-range.ts";
 import type { Result } from "../../../src/kv/result.ts";
-import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import type { UserChange } from "../../../src/kv/users/user-change.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Bytes, fromUtf8 } from "../../../src/lib/bytes.ts";
@@ -60,7 +60,7 @@ export class PermissionChecker {
   }
 
   /** Call this once for each command that has a result. */
-  applied(index: number, command: Command, { status, revision }: Result): void {
+  applied(index: number, command: LogCommand, { status, revision }: Result): void {
     const guest = this.sessions.get(command.session?.name ?? "");
     if (guest !== undefined && status === "ErrPermissionLost") this.counts.forbiddenAtApply++;
     else if (guest !== undefined) {
@@ -125,7 +125,7 @@ function change(rules: Rules, made: UserChange): void {
   }
 }
 
-function needsOfCommand(command: Command): Right[] {
+function needsOfCommand(command: LogCommand): Right[] {
   if (command.type === "put" || command.type === "delete") return rightsOn("write", command.key);
   return command.type === "transaction" ? needsOfTransaction(command.transaction) : ["write the users"];
 }
@@ -137,7 +137,7 @@ function needsOfTransaction({ comparisons, ifTrue, ifFalse }: Transaction): Righ
   ];
 }
 
-function needsOfOperation(operation: Operation): Right[] {
+function needsOfOperation(operation: TxnOperation): Right[] {
   if (operation.type === "transaction") return needsOfTransaction(operation.transaction);
   if (operation.type === "grant" || operation.type === "revoke") return [];
   const keys = "key" in operation ? operation.key : operation.range;

@@ -7,9 +7,9 @@ import type {
   Entry,
   EntryId,
   Index,
-  Message,
   NodeId,
-  ReadState,
+  RaftMessage,
+  ReadIndexState,
   Term,
   Write,
 } from "../../../src/raft/types.ts";
@@ -259,7 +259,7 @@ export class RaftChecker {
     this.#diskOf(id).restored(snapshot, goesOn);
   }
 
-  heard(raft: Raft, message: Message): void {
+  heard(raft: Raft, message: RaftMessage): void {
     if (this.#forgetful.has(raft)) return;
     const life = this.#lifeOf(raft);
     const isAnswer = message.kind === "append-entries-reply" || message.kind === "heartbeat-reply";
@@ -269,7 +269,7 @@ export class RaftChecker {
   /**
    * Checks messages that promise something about a node's state. They may leave only after the disk holds that state.
    */
-  sent(raft: Raft, messages: readonly Message[]): void {
+  sent(raft: Raft, messages: readonly RaftMessage[]): void {
     if (messages.some(({ kind }) => kind === "heartbeat")) {
       const { id, durable, commit } = raft.getState();
       const before = this.#toldHeld.get(id)?.last ?? 0;
@@ -334,7 +334,7 @@ export class RaftChecker {
    * Checks that a linearizable read sees every entry that any node knew to be committed when the read began (thesis
    * 6.4).
    */
-  readsConfirmed(raft: Raft, reads: readonly ReadState[]): void {
+  readsConfirmed(raft: Raft, reads: readonly ReadIndexState[]): void {
     if (this.#forgetful.has(raft)) return;
     const life = this.#lifeOf(raft);
     for (const { context, index } of reads) {
@@ -428,7 +428,7 @@ export class RaftChecker {
 
   #granted(
     disk: DurableLog,
-    message: Extract<Message, { kind: "request-vote-reply" }>,
+    message: Extract<RaftMessage, { kind: "request-vote-reply" }>,
     holds: (ok: boolean, why: string) => void,
   ): void {
     const { from, to, term } = message;
@@ -443,7 +443,7 @@ export class RaftChecker {
     this.#voted(from, term, to, message);
   }
 
-  #voted(voter: NodeId, term: Term, candidate: NodeId, message: Message): void {
+  #voted(voter: NodeId, term: Term, candidate: NodeId, message: RaftMessage): void {
     const key = `${voter} ${term}`;
     const other = this.#votes.get(key);
     if (other !== undefined && other !== candidate)
@@ -560,7 +560,7 @@ export class RaftChecker {
    * Checks that a leader transfers its leadership only to a node with the whole log on its disk (thesis 3.10). A
    * removed leader asks the node that has most of the log.
    */
-  #checkHandOver(raft: Raft, message: Message): void {
+  #checkHandOver(raft: Raft, message: RaftMessage): void {
     this.#asked.add(`${message.to} ${message.term + 1}`);
     this.coverage.asked++;
     const { role, last } = raft.getState();

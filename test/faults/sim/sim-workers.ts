@@ -1,6 +1,6 @@
 import type { Workers, WorkerThread } from "../../../src/env/workers.ts";
-import { Upkeep } from "../../../src/leveldb/upkeep/upkeep.ts";
-import type { UpkeepOrder, UpkeepReport } from "../../../src/leveldb/upkeep/upkeep-messages.ts";
+import { Compactor } from "../../../src/leveldb/compaction/compactor.ts";
+import type { CompactorOrder, CompactorReport } from "../../../src/leveldb/compaction/compactor-messages.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import type { SimDisk } from "./sim-disk.ts";
@@ -58,7 +58,7 @@ class SimThread implements WorkerThread {
   readonly #timeline: Timeline;
   readonly #owner: SimProcess;
   readonly #thread: SimProcess;
-  readonly #service: Upkeep;
+  readonly #service: Compactor;
   readonly #done: StoreWork;
   readonly #receive: (message: unknown) => void;
   /** Messages to the worker, and messages from the worker, that were not delivered yet, oldest first. */
@@ -88,11 +88,11 @@ class SimThread implements WorkerThread {
       monotonicMs: () => this.#thread.monotonicMs(),
       sleep: () => assert(false, "a simulated disk never lacks a descriptor"),
     };
-    this.#service = new Upkeep(env, (report) => this.#send(report));
+    this.#service = new Compactor(env, (report) => this.#send(report));
   }
 
   post(message: unknown): void {
-    const order = message as UpkeepOrder;
+    const order = message as CompactorOrder;
     if (order.kind === "begin" && order.manifest.merges.length > 0) this.#done.resumedMerges++;
     this.#inbox.push(message);
     this.#timeline.at(this.#owner.nowMs, this.#thread, () => this.#work());
@@ -145,7 +145,7 @@ class SimThread implements WorkerThread {
     for (const message of this.#inbox.splice(0)) this.#service.receive(message);
   }
 
-  #send(report: UpkeepReport): void {
+  #send(report: CompactorReport): void {
     if (report.kind === "installed") this.#count(report.isFlush, report.manifest.merges.length);
     this.#outbox.push(report);
     this.#timeline.at(this.#thread.nowMs, this.#owner, () => this.#deliver());

@@ -12,9 +12,9 @@ import type {
   Configuration,
   Entry,
   EntryId,
-  Message,
   NodeId,
-  ReadState,
+  RaftMessage,
+  ReadIndexState,
   Write,
 } from "../../../src/raft/types.ts";
 import type { Persister } from "../../../src/raftlog/persister.ts";
@@ -862,7 +862,7 @@ export class Simulation implements Observer {
     this.#raft.ticked(raft);
   }
 
-  heard(raft: Raft, message: Message): void {
+  heard(raft: Raft, message: RaftMessage): void {
     this.#raft.heard(raft, message);
     this.#leaderChanges.heard(message, this.timeline.nowMs);
   }
@@ -876,7 +876,7 @@ export class Simulation implements Observer {
     this.#raft.stepped(raft);
   }
 
-  sent(raft: Raft, messages: readonly Message[]): void {
+  sent(raft: Raft, messages: readonly RaftMessage[]): void {
     for (const message of messages) this.trace.add(() => this.#named(describeMessage(message)));
     this.#raft.sent(raft, messages);
     this.#leaderChanges.sent(messages);
@@ -892,7 +892,7 @@ export class Simulation implements Observer {
     this.#raft.readAsked(raft, context);
   }
 
-  readsConfirmed(raft: Raft, reads: readonly ReadState[]): void {
+  readsConfirmed(raft: Raft, reads: readonly ReadIndexState[]): void {
     this.#raft.readsConfirmed(raft, reads);
   }
 

@@ -1,4 +1,4 @@
-import { type Command, decodeCommand } from "../../../src/kv/command.ts";
+import { decodeCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { historyLevel } from "../../../src/kv/feature-level.ts";
 import { decodePage } from "../../../src/kv/range-read.ts";
 import type { Result } from "../../../src/kv/result.ts";
@@ -236,7 +236,7 @@ export class StateChecker {
       this.#notePut(index, operation);
   }
 
-  #commit({ type }: Pick<Command, "type">, changes: Ran["changes"]): void {
+  #commit({ type }: Pick<LogCommand, "type">, changes: Ran["changes"]): void {
     if (changes.size === 0) return;
     this.versions.commit(++this.#revision, changes);
     if (type === "transaction") this.transactions++;
@@ -245,7 +245,7 @@ export class StateChecker {
   }
 
   /** Whether the command was applied before. Then its result must be that of the first time. */
-  #isDuplicate(index: number, { session }: Command, found: Applied): boolean {
+  #isDuplicate(index: number, { session }: LogCommand, found: Applied): boolean {
     if (session === undefined) return false;
     const name = `${session.name} ${session.bornMs} ${session.sequence}`;
     const first = this.#results.get(name);
@@ -263,7 +263,7 @@ export class StateChecker {
   }
 
   /** The database must find what the model finds. */
-  #compare(index: number, command: Command, ran: Ran, { status, revision, payload }: Result): void {
+  #compare(index: number, command: LogCommand, ran: Ran, { status, revision, payload }: Result): void {
     const wanted = this.#revision + (ran.changes.size > 0 ? 1 : 0);
     const [only] = ran.answer.results ?? [];
     const wantedStatus = command.type === "transaction" ? ran.status : (only?.status ?? ran.status);
@@ -293,7 +293,7 @@ export class StateChecker {
 }
 
 /** Returns the command of a client in the words of the model, or undefined for another command. */
-function transactionOf(command: Command): ModelTransaction | undefined {
+function transactionOf(command: LogCommand): ModelTransaction | undefined {
   const only = (operation: ModelOperation) => ({ comparisons: [], ifTrue: [operation], ifFalse: [] });
   switch (command.type) {
     case "put":

@@ -18,7 +18,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/cli/output/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
     because: "no server writes an export",
   },
-  "src/env/shelf/folder-shelf.ts: disk.syncFolder(this.folder);": {
+  "src/env/storage/folder-storage.ts: disk.syncFolder(this.folder);": {
     because: "no simulated server makes backups",
   },
   "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
@@ -41,9 +41,10 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
     because: "no node repairs its store; test/unit/leveldb/repair.test.ts",
   },
   "src/leveldb/run/table-writer.ts: this.#table.finish();": { canary: "sync-run-removed" },
-  "src/leveldb/upkeep/upkeep.ts: if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);": {
-    canary: "sync-run-folder-removed",
-  },
+  "src/leveldb/compaction/compactor.ts: if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);":
+    {
+      canary: "sync-run-folder-removed",
+    },
   "src/replica/folder/data-folder.ts: env.disk.syncFolder(dataDir);": {
     because:
       "the process must die between the rename of a file and the sync of its folder, and a power cut must follow soon; " +

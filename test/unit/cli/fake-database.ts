@@ -5,7 +5,7 @@ import { KeyVersion, ScannedRecord } from "../../../src/client/reads/scanned-rec
 import type { SendChange } from "../../../src/client/writes/change.ts";
 import { type TransactionCommand, TransactionExecution } from "../../../src/kv/commands/transaction.ts";
 import { emptyState, type State } from "../../../src/kv/state.ts";
-import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, compareBytes, emptyBytes, toHex } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { MapStore } from "../kv/map-store.ts";
@@ -53,7 +53,7 @@ export class FakeDatabase {
     return read(new ByteReader(payload), { term: 1, revision });
   };
 
-  async run(...ifTrue: Operation[]): Promise<number> {
+  async run(...ifTrue: TxnOperation[]): Promise<number> {
     const transaction = { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
     return this.send(
       "write",

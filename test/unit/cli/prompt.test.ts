@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { History, historyPath } from "../../../src/cli/prompt/history-file.ts";
+import { historyPath, PromptHistory } from "../../../src/cli/prompt/history-file.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kvraft-prompt-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -342,7 +342,7 @@ describe("the history", () => {
         "/home/u/.local/state/kvraft/history",
       );
     const told: string[] = [];
-    const history = new History("~/kvraft-test/history", (warning) => told.push(warning));
+    const history = new PromptHistory("~/kvraft-test/history", (warning) => told.push(warning));
     expect(history.load()).toEqual([]);
     history.add("get a");
     const made = existsSync("~");
@@ -353,11 +353,11 @@ describe("the history", () => {
 
   test("keeps the newest thousand lines and the mode of the file, and no line twice in a row", () => {
     const path = join(folder, "long");
-    new History(path, noWarning).add("get first");
+    new PromptHistory(path, noWarning).add("get first");
     expect(statSync(path).mode & 0o777).toBe(0o600);
     appendFileSync(path, Array.from({ length: 1500 }, (_, index) => `get ${index}\n`).join(""));
     chmodSync(path, 0o640);
-    const history = new History(path, noWarning);
+    const history = new PromptHistory(path, noWarning);
     const lines = history.load();
     expect([lines.length, lines[0], lines.at(-1)]).toEqual([1000, "get 1499", "get 500"]);
     expect(statSync(path).mode & 0o777).toBe(0o640);
@@ -368,7 +368,7 @@ describe("the history", () => {
   test("continues on a new line when the last line of the file has no line feed", () => {
     const path = join(folder, "unfinished");
     writeFileSync(path, "#kvraft-history\nget a\nget b");
-    const history = new History(path, noWarning);
+    const history = new PromptHistory(path, noWarning);
     expect(history.load()).toEqual(["get b", "get a"]);
     history.add("get c");
     expect(readFileSync(path, "utf8")).toBe("#kvraft-history\nget a\nget b\nget c\n");
@@ -380,7 +380,7 @@ describe("the history", () => {
     writeFileSync(mine, text, { mode });
     const link = join(folder, "link");
     const history = join(folder, "history of another");
-    new History(history, noWarning).add("get a");
+    new PromptHistory(history, noWarning).add("get a");
     symlinkSync(history, link);
     const pipe = join(folder, "pipe");
     Bun.spawnSync(["mkfifo", pipe]);
@@ -388,7 +388,7 @@ describe("the history", () => {
     writeFileSync(empty, "");
     const told: string[] = [];
     for (const path of [mine, link, pipe, empty, folder, "/dev/zero"]) {
-      const one = new History(path, (warning) => told.push(warning));
+      const one = new PromptHistory(path, (warning) => told.push(warning));
       expect(one.load()).toEqual([]);
       one.add("get b");
     }
@@ -414,14 +414,14 @@ describe("the history", () => {
     const limited = ["sh", "-c", 'ulimit -f 0; exec "$0" -e "$1"', process.execPath, program];
     expect(Bun.spawnSync(limited).exitCode).toBe(7);
     expect(existsSync(path)).toBe(false);
-    const history = new History(path, noWarning);
+    const history = new PromptHistory(path, noWarning);
     history.add("get b");
     expect(readFileSync(path, "utf8")).toBe("#kvraft-history\nget b\n");
   });
 
   test("reports its first failure only, and the prompt continues", () => {
     const warnings: string[] = [];
-    const history = new History(join(folder, "long/below-a-file"), (text) => warnings.push(text));
+    const history = new PromptHistory(join(folder, "long/below-a-file"), (text) => warnings.push(text));
     expect(history.load()).toEqual([]);
     history.add("x");
     history.add("y");

@@ -38,7 +38,7 @@ class Chaos {
   readonly #prng: Prng;
   #index = 0;
   #aheadMs = 0;
-  isCalm = false;
+  isIdle = false;
 
   constructor(seed: number) {
     this.#prng = new Prng(seed);
@@ -56,7 +56,7 @@ class Chaos {
   #handle(request: Request): void {
     const prng = this.#prng;
     const server = prng.pick(this.cluster.servers);
-    if (this.isCalm) return this.#answer(request);
+    if (this.isIdle) return this.#answer(request);
     if (prng.chance(1, 300)) this.#aheadMs += sessionLifeMs + 1;
     switch (prng.int(0, 24)) {
       case 0:
@@ -141,7 +141,7 @@ async function runOnce(seed: number): Promise<Map<string, number>> {
     await cluster.run(prng.pick([0, 1, 5, 40, 150]));
   }
   await cluster.run(1300);
-  chaos.isCalm = true;
+  chaos.isIdle = true;
   await cluster.run(3500);
   await cluster.close();
 

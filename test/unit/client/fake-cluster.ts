@@ -2,7 +2,7 @@ import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import type { Clock } from "../../../src/env/clock.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { type Command, decodeCommand } from "../../../src/kv/command.ts";
+import { decodeCommand, type LogCommand } from "../../../src/kv/command.ts";
 import type { Result } from "../../../src/kv/result.ts";
 import { isRetryable, type Status, statusNumber } from "../../../src/kv/result-status.ts";
 import { formatAddress } from "../../../src/lib/address.ts";
@@ -28,7 +28,7 @@ export class Request {
   /** Empty for a request that names no key. */
   readonly key: string = "";
   /** Undefined for a request that is not a write. */
-  readonly command: Command | undefined;
+  readonly command: LogCommand | undefined;
   /** The bytes after the head of a request that is neither a read nor a write of a key. */
   readonly arguments: ByteReader | undefined;
   readonly #requestId: number;

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { bucketUrlOf, s3AccessOf } from "../../../src/env/shelf/s3-access.ts";
+import { bucketUrlOf, s3AccessOf } from "../../../src/env/storage/s3-access.ts";
 
 const HOME = mkdtempSync(`${tmpdir()}/kvraft-home-`);
 afterAll(() => rmSync(HOME, { recursive: true }));

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Disk } from "../../../src/env/disk/disk.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import type { Table, Tables } from "../../../src/env/tables/tables.ts";
+import type { TableReader, Tables } from "../../../src/env/tables/tables.ts";
 import { type Bytes, equalBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { buildRun } from "./build-run.ts";
@@ -209,7 +209,7 @@ export function failureOf(run: () => unknown): KvraftError {
   throw new Error("nothing was thrown");
 }
 
-function built({ tables, path }: TablesPlace, blocks: Iterable<Bytes>): Table {
+function built({ tables, path }: TablesPlace, blocks: Iterable<Bytes>): TableReader {
   buildRun(tables, path, blocks);
   return tables.open(path);
 }
@@ -221,7 +221,7 @@ function readAll(
 ): { codes: Set<string>; others: number } {
   const codes = new Set<string>();
   let others = 0;
-  let table: Table | undefined;
+  let table: TableReader | undefined;
   try {
     table = tables.open(path);
   } catch (error) {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type Command, checkCommand, decodeCommand, encodeCommand } from "../../../src/kv/command.ts";
+import { checkCommand, decodeCommand, encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { nobody, writeHead } from "../../../src/kv/command-head.ts";
 import type { DeleteCommand } from "../../../src/kv/commands/delete.ts";
 import type { PutCommand } from "../../../src/kv/commands/put.ts";
@@ -24,7 +24,7 @@ const inSession: DeleteCommand = {
   session: { name: "s", sequence: 300, acknowledged: 299, bornMs: 5 },
 };
 
-function encode(command: Command): Bytes {
+function encode(command: LogCommand): Bytes {
   const writer = new ByteWriter();
   encodeCommand(writer, command);
   return writer.take();
@@ -55,7 +55,7 @@ function decodes(bytes: Bytes): boolean {
 
 test("the bytes of a command are as its grammar says", () => {
   const head = { timeMs: 1, session: undefined, ...nobody };
-  const clock: Command = { type: "clock", ...head, wallMs: 300 };
+  const clock: LogCommand = { type: "clock", ...head, wallMs: 300 };
   expect(toHex(encode(clock))).toBe(`0303${"0100000000000000"}${"00".repeat(16)}00ac02`);
   expect(decodeCommand(encode(clock))).toEqual(clock);
   expect(toHex(encode(put))).toBe(`0301${"00".repeat(24)}000161026263`);
@@ -67,7 +67,7 @@ test("the bytes of a command are as its grammar says", () => {
 
 test("an encoded command is decoded again, also with the largest numbers and an empty key", () => {
   const most = Number.MAX_SAFE_INTEGER;
-  const large: Command = {
+  const large: LogCommand = {
     ...put,
     timeMs: commandTimeMsMax,
     session: { name: "x".repeat(64), sequence: most, acknowledged: most - 1, bornMs: most },

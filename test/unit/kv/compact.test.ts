@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type Command, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
+import { encodeCommand, featureLevelCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { metaKey } from "../../../src/kv/keys.ts";
 import { readMeta } from "../../../src/kv/meta.ts";
@@ -18,7 +18,7 @@ class State {
   machine = new StateMachine(this.store, 0);
   #index = 0;
 
-  apply(command: Command): Result {
+  apply(command: LogCommand): Result {
     const writer = new ByteWriter();
     encodeCommand(writer, command);
     return this.machine.applyCommand(++this.#index, writer.take())!;

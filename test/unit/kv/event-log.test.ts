@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { type Command, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
+import { encodeCommand, featureLevelCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { Replica } from "./replica.ts";
 
-function encoded(command: Command): Bytes {
+function encoded(command: LogCommand): Bytes {
   const writer = new ByteWriter();
   encodeCommand(writer, command);
   return writer.take();

@@ -1,9 +1,14 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { type Command, compactCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
+import {
+  compactCommand,
+  encodeCommand,
+  featureLevelCommand,
+  type LogCommand,
+} from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { userKey } from "../../../src/kv/keys.ts";
-import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { eachSeed } from "../leveldb/seed.ts";
@@ -52,7 +57,7 @@ class Model {
   }
 }
 
-function encoded(command: Command): Bytes {
+function encoded(command: LogCommand): Bytes {
   const writer = new ByteWriter();
   encodeCommand(writer, command);
   return writer.take();
@@ -76,7 +81,7 @@ function commandOf(changes: readonly Change[], timeMs: number, prng: Prng): Byte
     if (first.value === undefined) return encoded({ type: "delete", ...head, key });
     return encoded({ type: "put", ...head, key, value: toUtf8(first.value) });
   }
-  const operations = changes.map(({ key, value }): Operation => {
+  const operations = changes.map(({ key, value }): TxnOperation => {
     const plain = { key: toUtf8(key), returnsPrevious: false };
     return value === undefined
       ? { type: "delete", ...plain }

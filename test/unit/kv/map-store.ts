@@ -43,7 +43,7 @@ export class MapStore implements StateStore {
     return { count: keys.length, end };
   }
 
-  atOnce(read, given) {
+  withoutBlocking(read, given) {
     return read(given);
   }
 

@@ -1,8 +1,8 @@
 import type { Prng } from "../../../src/env/prng.ts";
 import type { KeyRange } from "../../../src/kv/key-range.ts";
 import { queryOf } from "../../../src/kv/query.ts";
-import type { Comparison } from "../../../src/kv/transaction/comparison.ts";
-import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnComparison } from "../../../src/kv/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 
 /** Random transactions use few keys, so that their operations often meet at the same key. */
@@ -36,7 +36,7 @@ function randomRange(prng: Prng, drawn: Drawn): KeyRange {
   };
 }
 
-function randomComparison(prng: Prng, drawn: Drawn): Comparison {
+function randomComparison(prng: Prng, drawn: Drawn): TxnComparison {
   const relation = prng.pick(["equal", "not-equal", "less", "greater"] as const);
   const keys = prng.chance(1, 4) ? randomRange(prng, drawn) : drawn.key();
   const subject = prng.pick(["value", "created", "modified", "count", "lease"] as const);
@@ -50,7 +50,7 @@ function randomTimedOperation(
   prng: Prng,
   drawn: Drawn,
   { lease, ttlMs, atMs }: NonNullable<Drawn["timed"]>,
-): Operation {
+): TxnOperation {
   if (prng.chance(1, 5)) return { type: "grant", lease: lease(), ttlMs: ttlMs() };
   if (prng.chance(1, 10)) return { type: "revoke", lease: lease() };
   return {
@@ -61,7 +61,7 @@ function randomTimedOperation(
   };
 }
 
-function randomOperation(prng: Prng, drawn: Drawn, depth: number): Operation {
+function randomOperation(prng: Prng, drawn: Drawn, depth: number): TxnOperation {
   if (drawn.timed !== undefined && prng.chance(1, 2)) return randomTimedOperation(prng, drawn, drawn.timed);
   const type = prng.pick([
     "get",
@@ -115,7 +115,7 @@ export function fewKeys(prng: Prng, revision: () => number): Drawn {
 }
 
 /** Returns a query, a clear or a revocation: the operations that can meet very many keys. */
-export function randomWideOperation(prng: Prng, drawn: Required<Drawn>): Operation {
+export function randomWideOperation(prng: Prng, drawn: Required<Drawn>): TxnOperation {
   const range = {
     start: prng.chance(1, 2) ? new Uint8Array(0) : drawn.key(),
     end: prng.chance(1, 2) ? undefined : drawn.key(),

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { type Command, encodeCommand } from "../../../src/kv/command.ts";
+import { encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import { metaKey, sessionKey, sessionNameOf } from "../../../src/kv/keys.ts";
 import { plainResult } from "../../../src/kv/result.ts";
@@ -15,7 +15,7 @@ import { Replica } from "./replica.ts";
 
 const t0 = 1_700_000_000_000;
 
-function encoded(command: Command): Bytes {
+function encoded(command: LogCommand): Bytes {
   const writer = new ByteWriter();
   encodeCommand(writer, command);
   return writer.take();

@@ -1,8 +1,8 @@
 import {
-  type Command,
   encodeCommand,
   expireCommand,
   featureLevelCommand,
+  type LogCommand,
   renewCommand,
 } from "../../../src/kv/command.ts";
 import { nobody, writeHead } from "../../../src/kv/command-head.ts";
@@ -15,14 +15,14 @@ import {
 } from "../../../src/kv/lease/lease-read.ts";
 import { decodePage, decodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
 import type { Result } from "../../../src/kv/result.ts";
-import type { Operation, PutOperation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import type { PutOperation, Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { Replica } from "./replica.ts";
 
 export const head = { ...nobody, timeMs: 0, session: undefined };
 
-export function bytesOf(command: Command): Bytes {
+export function bytesOf(command: LogCommand): Bytes {
   const writer = new ByteWriter();
   encodeCommand(writer, command);
   return writer.take();
@@ -32,11 +32,11 @@ export function leaseId(number: number): string {
   return number.toString(16).padStart(16, "0");
 }
 
-export function transactionOf(ifTrue: readonly Operation[]): Transaction {
+export function transactionOf(ifTrue: readonly TxnOperation[]): Transaction {
   return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
 }
 
-export function commandOf(operations: readonly Operation[]): Bytes {
+export function commandOf(operations: readonly TxnOperation[]): Bytes {
   return bytesOf({ type: "transaction", ...head, transaction: transactionOf(operations) });
 }
 
@@ -44,7 +44,7 @@ export function put(key: string, fields: Partial<PutOperation> = {}): PutOperati
   return { type: "put", key: toUtf8(key), value: toUtf8("v"), returnsPrevious: false, ...fields };
 }
 
-export function grant(lease: string, ttlMs: number): Operation {
+export function grant(lease: string, ttlMs: number): TxnOperation {
   return { type: "grant", lease, ttlMs };
 }
 
@@ -81,7 +81,7 @@ export class TimedReplica extends Replica {
     this.propose(bytesOf({ type: "clock", ...head, wallMs }));
   }
 
-  run(...operations: Operation[]): Result {
+  run(...operations: TxnOperation[]): Result {
     return this.propose(commandOf(operations));
   }
 

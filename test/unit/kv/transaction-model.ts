@@ -7,8 +7,8 @@ import type { KeyRange } from "../../../src/kv/key-range.ts";
 import type { KeyRecord, Lifetime } from "../../../src/kv/key-record.ts";
 import type { LeaseTimes } from "../../../src/kv/lease/lease-rows.ts";
 import type { Status } from "../../../src/kv/result-status.ts";
-import type { Comparison } from "../../../src/kv/transaction/comparison.ts";
-import type { Operation, Transaction } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnComparison } from "../../../src/kv/transaction/comparison.ts";
+import type { Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import type { OperationResult, TransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 
@@ -93,7 +93,7 @@ class Run {
     return { isTrue, results };
   }
 
-  #isTrue({ subject, relation, keys, operand }: Comparison): boolean {
+  #isTrue({ subject, relation, keys, operand }: TxnComparison): boolean {
     const names = keys instanceof Uint8Array ? [fromUtf8(keys)] : namesIn(this.#before, keys);
     return (names.length === 0 ? [""] : names).every((name) => {
       const record = this.#before.get(name);
@@ -111,7 +111,7 @@ class Run {
     });
   }
 
-  #operation(operation: Operation): OperationResult {
+  #operation(operation: TxnOperation): OperationResult {
     switch (operation.type) {
       case "get": {
         const record = this.records.get(fromUtf8(operation.key));

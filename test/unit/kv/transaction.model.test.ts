@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
-import { type Command, encodeCommand } from "../../../src/kv/command.ts";
+import { encodeCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import type { Result } from "../../../src/kv/result.ts";
@@ -19,7 +19,7 @@ import { TransactionModel } from "./transaction-model.ts";
 
 const t0 = 1_000_000;
 
-function encoded(command: Command): Bytes {
+function encoded(command: LogCommand): Bytes {
   const writer = new ByteWriter();
   encodeCommand(writer, command);
   return writer.take();

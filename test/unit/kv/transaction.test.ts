@@ -13,8 +13,8 @@ import { StateMachine } from "../../../src/kv/state-machine.ts";
 import {
   decodeTransaction,
   encodeTransaction,
-  type Operation,
   type Transaction,
+  type TxnOperation,
 } from "../../../src/kv/transaction/transaction.ts";
 import { decodeTransactionResult } from "../../../src/kv/transaction/transaction-result.ts";
 import { type Bytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -27,11 +27,11 @@ import { applyWhole, Replica } from "./replica.ts";
 const t0 = 1_000_000;
 const everything = { start: emptyBytes, end: undefined };
 
-function transactionOf(...ifTrue: Operation[]): Transaction {
+function transactionOf(...ifTrue: TxnOperation[]): Transaction {
   return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
 }
 
-function put(key: string, value: string | Bytes): Operation {
+function put(key: string, value: string | Bytes): TxnOperation {
   const bytes = typeof value === "string" ? toUtf8(value) : value;
   return { type: "put", key: toUtf8(key), value: bytes, returnsPrevious: false };
 }
@@ -273,7 +273,7 @@ test("add works only on signed 64-bit decimal numbers", () => {
   const machine = new StateMachine(new MapStore(), 0);
   let index = 0;
   const add = (value: string | undefined, by: bigint) => {
-    const operations: Operation[] = [{ type: "add", key: toUtf8("n"), by }];
+    const operations: TxnOperation[] = [{ type: "add", key: toUtf8("n"), by }];
     if (value !== undefined) operations.unshift(put("n", value));
     const { status } = applyWhole(machine, ++index, encoded(transactionOf(...operations)));
     return status === "OK" ? fromUtf8(machine.get(toUtf8("n"))!) : status;

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Prng } from "../../../src/env/prng.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import type { Snapshot } from "../../../src/leveldb/options.ts";
+import type { StoreSnapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
 import { Store } from "../../../src/leveldb/store.ts";
@@ -31,7 +31,7 @@ type ClassicIterator = ReturnType<Classic["iterator"]>;
 type Pair = readonly [Bytes, Bytes];
 
 interface Snapshots {
-  readonly ours: Snapshot;
+  readonly ours: StoreSnapshot;
   readonly theirs: ClassicSnapshot;
 }
 

@@ -1,14 +1,14 @@
 /** Reads of the past: the state at a sequence number, from the history floor on. */
 import { describe, expect, test } from "bun:test";
-import type { ReadOptions } from "../../../src/leveldb/options.ts";
-import type { KeyRecord } from "../../../src/leveldb/record.ts";
+import type { StoreReadOptions } from "../../../src/leveldb/options.ts";
+import type { StoreRecord } from "../../../src/leveldb/record.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { eachSeed } from "./seed.ts";
 import { failureOf, TextStore, text } from "./text-store.ts";
 
 const versioned = { start: toUtf8("a"), end: toUtf8("x") };
 
-function read(db: TextStore, key: string, options: ReadOptions): string | undefined {
+function read(db: TextStore, key: string, options: StoreReadOptions): string | undefined {
   return text(db.store.get(toUtf8(key), options));
 }
 
@@ -212,7 +212,7 @@ describe("the history of versioned keys", () => {
         runsMax: prng.int(1, 5),
       });
       /** The state after the last write of each sequence number. */
-      const states: Map<string, KeyRecord>[] = [new Map()];
+      const states: Map<string, StoreRecord>[] = [new Map()];
       for (let round = 0; round < 120; round++) {
         const sequence = db.store.sequence + prng.pick([0, 1, 1, 1, 4]);
         const state = new Map(states[db.store.sequence]!);
@@ -246,7 +246,7 @@ describe("the history of versioned keys", () => {
         }
       }
 
-      function change(state: Map<string, KeyRecord>, key: string, sequence: number): void {
+      function change(state: Map<string, StoreRecord>, key: string, sequence: number): void {
         if (prng.chance(1, 4)) {
           db.store.delete(toUtf8(key), sequence);
           state.delete(key);

@@ -9,7 +9,7 @@ import type { DurableScan } from "../../../src/leveldb/install/durable-scan.ts";
 import type { Install } from "../../../src/leveldb/install/install.ts";
 import type { InstallState } from "../../../src/leveldb/install/install-messages.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
-import type { Snapshot, StoreOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions, StoreSnapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import { decodeRecord } from "../../../src/leveldb/record.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
@@ -30,7 +30,7 @@ interface Stored {
 }
 
 interface Reader {
-  readonly snapshot: Snapshot;
+  readonly snapshot: StoreSnapshot;
   readonly iterator: MergingIterator;
   readonly shown: string;
   readonly keys: readonly Bytes[];

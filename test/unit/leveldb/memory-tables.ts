@@ -1,6 +1,6 @@
 import type { Disk, DiskFile } from "../../../src/env/disk/disk.ts";
-import type { FoundBlock, Table, TableBuilder, Tables } from "../../../src/env/tables/tables.ts";
-import { pageBytes } from "../../../src/env/tables/tables.ts";
+import type { FoundBlock, TableBuilder, TableReader, Tables } from "../../../src/env/tables/tables.ts";
+import { sqlitePageBytes } from "../../../src/env/tables/tables.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
@@ -41,7 +41,7 @@ export class MemoryTables implements Tables {
     }
   }
 
-  open(path: string): Table {
+  open(path: string): TableReader {
     const bytes = this.#disk.read(path);
     if (bytes === undefined) throw new KvraftError("IO_ERROR", `Cannot open run "${path}": it is missing`);
     const blocks = decodeBlocks(bytes, path);
@@ -65,12 +65,12 @@ export class MemoryTables implements Tables {
       block: read,
       blocks: (number, most, memoryFor) => {
         const count = this.fetchLater === undefined ? Math.max(1, Math.min(most, blocks.length - number)) : 1;
-        const memory = memoryFor?.(count * pageBytes).fill(0xee);
+        const memory = memoryFor?.(count * sqlitePageBytes).fill(0xee);
         return Array.from({ length: count }, (_, at) => {
           const block = read(number + at);
-          if (memory === undefined || block.length > pageBytes) return block;
-          memory.set(block, at * pageBytes);
-          return memory.subarray(at * pageBytes, at * pageBytes + block.length);
+          if (memory === undefined || block.length > sqlitePageBytes) return block;
+          memory.set(block, at * sqlitePageBytes);
+          return memory.subarray(at * sqlitePageBytes, at * sqlitePageBytes + block.length);
         });
       },
       close: () => {

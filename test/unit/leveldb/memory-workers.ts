@@ -1,7 +1,7 @@
 import type { Disk } from "../../../src/env/disk/disk.ts";
 import type { Tables } from "../../../src/env/tables/tables.ts";
 import type { Workers, WorkerThread } from "../../../src/env/workers.ts";
-import { Upkeep } from "../../../src/leveldb/upkeep/upkeep.ts";
+import { Compactor } from "../../../src/leveldb/compaction/compactor.ts";
 import { assert } from "../../../src/lib/assert.ts";
 
 /** Each look at a worker's clock advances it by this much, so that a slice of work ends at its first look. */
@@ -58,7 +58,7 @@ function copyOf(value: unknown): unknown {
 }
 
 class MemoryThread implements WorkerThread {
-  readonly #service: Upkeep;
+  readonly #service: Compactor;
   readonly #receive: (message: unknown) => void;
   readonly #later: ((run: () => void) => void) | undefined;
   /** Messages to the worker and from the worker that were not received yet. */
@@ -78,7 +78,7 @@ class MemoryThread implements WorkerThread {
     this.#later = later;
     const clock = { ...env, monotonicMs: () => (this.#nowMs += lookMs), sleep: () => {} };
     // Copies the message, as real threads do.
-    this.#service = new Upkeep(clock, (report) => this.#outbox.push(copyOf(report)));
+    this.#service = new Compactor(clock, (report) => this.#outbox.push(copyOf(report)));
   }
 
   post(message: unknown): void {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type MergeGoals, pickMerge, type RunSize } from "../../../src/leveldb/upkeep/merge-policy.ts";
+import { type MergeGoals, pickMerge, type RunSize } from "../../../src/leveldb/compaction/merge-policy.ts";
 import { eachSeed } from "./seed.ts";
 
 const aims: MergeGoals = { runsMax: 100, spaceRatio: 1, spaceRatioMax: 1.5 };

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
+import { Merge, type MergeRules } from "../../../src/leveldb/compaction/merge.ts";
 import { decodeRecord, foldLife } from "../../../src/leveldb/record.ts";
 import type { RowSource } from "../../../src/leveldb/run/row-stream.ts";
-import { Merge, type MergeRules } from "../../../src/leveldb/upkeep/merge.ts";
 import { concatBytes, emptyBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import { randomKey } from "./random-keys.ts";

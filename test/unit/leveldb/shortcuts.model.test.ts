@@ -75,7 +75,7 @@ test("reads with heads, gaps and remembered counts agree with a list of all vers
     /** A read may be cut short by a cold block first. What it has learnt until then must be right, too. */
     const read = (work) => {
       text.tables.fetchLater = () => prng.chance(1, 10);
-      const found = store.atOnce(work);
+      const found = store.withoutBlocking(work);
       text.tables.fetchLater = undefined;
       if (found instanceof ColdRead) seen.cold++;
       return found instanceof ColdRead ? work() : found;

@@ -1,6 +1,6 @@
-import type { KeyVersion } from "../../../src/leveldb/read/key-versions.ts";
+import type { StoredVersion } from "../../../src/leveldb/read/key-versions.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
-import type { KeyRecord } from "../../../src/leveldb/record.ts";
+import type { StoreRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, compareBytes } from "../../../src/lib/bytes.ts";
 
 interface Change {
@@ -46,12 +46,12 @@ export class StoreModel {
     return length;
   }
 
-  record(view: number, key: Bytes): KeyRecord | undefined {
+  record(view: number, key: Bytes): StoreRecord | undefined {
     return recordOf(this.#keys.get(textOf(key))?.changes ?? [], view);
   }
 
   /** The versions of a key, newest first, down to the one that a read at `floor` sees. */
-  versions(view: number, key: Bytes, floor: number): KeyVersion[] {
+  versions(view: number, key: Bytes, floor: number): StoredVersion[] {
     const changes = (this.#keys.get(textOf(key))?.changes ?? []).filter(({ place }) => place < view);
     const last = changes.filter(({ sequence }, at) => changes[at + 1]?.sequence !== sequence);
     const kept = last.filter((_, at) => at === last.length - 1 || last[at + 1]!.sequence > floor);
@@ -63,8 +63,8 @@ export class StoreModel {
   }
 
   /** All keys that exist, in order, with their metadata. */
-  state(view = this.length): [Bytes, KeyRecord][] {
-    const live: [Bytes, KeyRecord][] = [];
+  state(view = this.length): [Bytes, StoreRecord][] {
+    const live: [Bytes, StoreRecord][] = [];
     for (const { key, changes } of this.#keys.values()) {
       const record = recordOf(changes, view);
       if (record !== undefined) live.push([key, record]);
@@ -73,8 +73,8 @@ export class StoreModel {
   }
 }
 
-function recordOf(changes: readonly Change[], view: number): KeyRecord | undefined {
-  let record: KeyRecord | undefined;
+function recordOf(changes: readonly Change[], view: number): StoreRecord | undefined {
+  let record: StoreRecord | undefined;
   for (const { place, sequence, value } of changes) {
     if (place >= view) break;
     if (value === undefined) {

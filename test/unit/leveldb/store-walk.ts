@@ -6,10 +6,10 @@
 import { expect } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import { hashKey } from "../../../src/leveldb/key-hash.ts";
-import type { ReadOptions, Snapshot, StoreOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions, StoreReadOptions, StoreSnapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
-import type { KeyRecord } from "../../../src/leveldb/record.ts";
-import { isInRange, type VersionedRange } from "../../../src/leveldb/retention.ts";
+import type { StoreRecord } from "../../../src/leveldb/record.ts";
+import { isKeyBetween, type VersionedRange } from "../../../src/leveldb/retention.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { WriteBatch } from "../../../src/leveldb/write-batch.ts";
@@ -20,7 +20,7 @@ import { failureOf } from "./text-store.ts";
 interface HeldIterator {
   readonly iterator: MergingIterator;
   readonly keys: readonly Bytes[];
-  readonly records: readonly KeyRecord[];
+  readonly records: readonly StoreRecord[];
   /** The place of the iterator in the model. Outside of the keys the iterator is invalid. */
   place: number;
 }
@@ -37,7 +37,7 @@ interface Flushed {
 /** A read: the part of the model that it must see, and the options for the store. */
 interface Reading {
   readonly view: number;
-  readonly options: ReadOptions | undefined;
+  readonly options: StoreReadOptions | undefined;
 }
 
 const heldMax = 5;
@@ -56,7 +56,7 @@ export class StoreWalk {
   readonly #versioned: VersionedRange | undefined;
   /** The history floor that the walk has set. */
   #raisedFloor = 0;
-  readonly #snapshots: { snapshot: Snapshot; view: number; floor: number }[] = [];
+  readonly #snapshots: { snapshot: StoreSnapshot; view: number; floor: number }[] = [];
   readonly #iterators: HeldIterator[] = [];
   #options: StoreOptions;
   #store: Store;
@@ -180,7 +180,7 @@ export class StoreWalk {
     const isKept = sequence >= floor || sequence === present;
     for (let count = 0; count < 4; count++) {
       const key = this.#key();
-      if (sequence === present || (isKept && isInRange(this.#versioned!, key)))
+      if (sequence === present || (isKept && isKeyBetween(this.#versioned!, key)))
         this.#compare(key, { view, options });
       else
         for (const use of [() => this.#store.get(key, options), () => this.#store.getRecord(key, options)])
@@ -194,7 +194,7 @@ export class StoreWalk {
     const held = this.#prng.chance(1, 3) ? this.#anySnapshot() : undefined;
     const options = held && { snapshot: held.snapshot };
     for (const key of this.#keys) {
-      const floor = this.#versioned && isInRange(this.#versioned, key) ? this.#floor : Infinity;
+      const floor = this.#versioned && isKeyBetween(this.#versioned, key) ? this.#floor : Infinity;
       const expected = this.#model.versions(held?.view ?? this.#model.length, key, floor);
       expect([...this.#store.versions(key, options)]).toEqual(expected);
     }
@@ -227,7 +227,7 @@ export class StoreWalk {
     this.#store.releaseSnapshot(held!.snapshot);
   }
 
-  #anySnapshot(): { snapshot: Snapshot; view: number; floor: number } | undefined {
+  #anySnapshot(): { snapshot: StoreSnapshot; view: number; floor: number } | undefined {
     return this.#snapshots.length === 0 ? undefined : this.#prng.pick(this.#snapshots);
   }
 
@@ -242,7 +242,7 @@ export class StoreWalk {
     const iterator = this.#store.newIterator(options);
     const present = options?.snapshot?.sequence ?? this.#store.sequence;
     const isPast = options?.sequence !== undefined && options.sequence < present;
-    const state = this.#model.state(view).filter(([key]) => !isPast || isInRange(this.#versioned!, key));
+    const state = this.#model.state(view).filter(([key]) => !isPast || isKeyBetween(this.#versioned!, key));
     expect(iterator.valid()).toBe(false);
     const keys = state.map(([key]) => key);
     const records = state.map(([, record]) => record);

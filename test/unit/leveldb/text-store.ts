@@ -1,4 +1,4 @@
-import type { Snapshot, StoreOptions } from "../../../src/leveldb/options.ts";
+import type { StoreOptions, StoreSnapshot } from "../../../src/leveldb/options.ts";
 import type { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -52,7 +52,7 @@ export class TextStore {
     this.store.delete(toUtf8(key));
   }
 
-  get(key: string, snapshot?: Snapshot): string | undefined {
+  get(key: string, snapshot?: StoreSnapshot): string | undefined {
     return text(this.store.get(toUtf8(key), snapshot && { snapshot }));
   }
 

@@ -6,9 +6,9 @@ import type {
   Entry,
   EntryId,
   Index,
-  Message,
   NodeId,
-  ReadState,
+  RaftMessage,
+  ReadIndexState,
   Term,
 } from "../../../src/raft/types.ts";
 import type { Node } from "./cluster.ts";
@@ -106,7 +106,7 @@ export class ClusterChecker {
   }
 
   /** Checks that a message which vouches for a node's state leaves only when the disk holds that state. */
-  sent(node: Node, message: Message): void {
+  sent(node: Node, message: RaftMessage): void {
     const { term, vote } = node.hardState;
     const holds = (ok: boolean, why: string) => assert(ok, `${why}: ${describeMessage(message)}`);
     holds(message.from === node.id, "a node speaks for itself");
@@ -141,7 +141,7 @@ export class ClusterChecker {
   }
 
   /** Checks that a linearizable read sees every entry that was committed on any node when the read was asked for. */
-  readConfirmed(id: NodeId, read: ReadState): void {
+  readConfirmed(id: NodeId, read: ReadIndexState): void {
     const wanted = this.#reads.get(`${id} ${read.context}`);
     assert(wanted !== undefined, `a read is answered where it was asked, once: ${id} read ${read.context}`);
     assert(
@@ -151,7 +151,7 @@ export class ClusterChecker {
     this.#reads.delete(`${id} ${read.context}`);
   }
 
-  #checkAcceptance(node: Node, index: Index, message: Message): void {
+  #checkAcceptance(node: Node, index: Index, message: RaftMessage): void {
     const { raft, disk, hardState } = node;
     assert(hardState.term >= message.term, `an acceptance's term is durable: ${describeMessage(message)}`);
     assert(disk.lastIndex >= index, `what is accepted is on the disk: ${describeMessage(message)}`);

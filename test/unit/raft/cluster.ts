@@ -3,14 +3,14 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { Raft } from "../../../src/raft/raft.ts";
 import type { RaftOptions } from "../../../src/raft/raft-options.ts";
 import type {
-  Chance,
   Configuration,
   Entry,
   HardState,
   Index,
-  Message,
   NodeId,
-  ReadState,
+  RaftMessage,
+  Randomness,
+  ReadIndexState,
   Write,
 } from "../../../src/raft/types.ts";
 import { ClusterChecker } from "./cluster-checker.ts";
@@ -34,7 +34,7 @@ export interface Node {
    * log.
    */
   founding: Configuration;
-  reads: ReadState[];
+  reads: ReadIndexState[];
   /** Whether the core was offered a snapshot that the node has not begun to fetch. */
   isOffered: boolean;
   /** The entries of a snapshot that was fetched from another node and is not on disk yet. */
@@ -66,7 +66,7 @@ export interface ClusterOptions {
    * The source of a node's random election timeouts. By default n1 has the shortest timeout, n2 the next one, and so
    * on.
    */
-  readonly chance?: (id: NodeId) => Chance;
+  readonly chance?: (id: NodeId) => Randomness;
   /** Whether the test itself sends the messages of some nodes. These messages need not match the disks of the nodes. */
   readonly isManual?: boolean;
   /** Whether a node may refuse messages. Needed by tests that damage the state of a node. */
@@ -74,7 +74,7 @@ export interface ClusterOptions {
   /** Called with one line for each event that is not a message. */
   readonly onEvent?: (line: () => string) => void;
   /** Called with each message that leaves a node. */
-  readonly onMessage?: (message: Message) => void;
+  readonly onMessage?: (message: RaftMessage) => void;
 }
 
 /** The content of a node's disk at its first start. */
@@ -101,7 +101,7 @@ const tuningDefault = {
 export class Cluster {
   readonly nodes = new Map<NodeId, Node>();
   /** The messages that are neither delivered nor lost, oldest first. */
-  network: Message[] = [];
+  network: RaftMessage[] = [];
   readonly checker: ClusterChecker;
   readonly #options: ClusterOptions;
   /** The broken links, as `from→to`. They lose every message. */
@@ -174,8 +174,8 @@ export class Cluster {
   }
 
   /** Proposes a command. Delivers no message and finishes no write. */
-  propose(id: NodeId, text: string): ReturnType<Raft["start"]> {
-    const result = this.run(id, (raft) => raft.start(toUtf8(text)));
+  propose(id: NodeId, text: string): ReturnType<Raft["propose"]> {
+    const result = this.run(id, (raft) => raft.propose(toUtf8(text)));
     return result;
   }
 
@@ -224,7 +224,7 @@ export class Cluster {
   }
 
   /** Whether the message would arrive now. */
-  isConnected(message: Message): boolean {
+  isConnected(message: RaftMessage): boolean {
     const receiver = this.nodes.get(message.to)?.raft;
     return !this.#cut.has(`${message.from}→${message.to}`) && receiver !== undefined;
   }
@@ -233,7 +233,7 @@ export class Cluster {
    * Takes a message out of the network and delivers it, if the link and the receiver are up. Returns whether it was
    * delivered.
    */
-  deliver(message: Message): boolean {
+  deliver(message: RaftMessage): boolean {
     const at = this.network.indexOf(message);
     if (at >= 0) this.network.splice(at, 1);
     if (!this.isConnected(message)) return false;

@@ -4,9 +4,9 @@ import type { RaftState } from "../../../src/raft/raft-options.ts";
 import type {
   Entry,
   EntryId,
-  Message,
   NodeId,
-  ReadState,
+  RaftMessage,
+  ReadIndexState,
   RequestVote,
   Write,
 } from "../../../src/raft/types.ts";
@@ -15,7 +15,7 @@ import type {
  * Describes a message in one line: `n1→n2 append-entries term 2 prev 4/1 entries 5..7 commit 3`. Here `4/1` is the
  * entry with index 4 and term 1.
  */
-export function describeMessage(message: Message): string {
+export function describeMessage(message: RaftMessage): string {
   const head = `${message.from}→${message.to} ${message.kind} term ${message.term}`;
   switch (message.kind) {
     case "request-vote":
@@ -77,7 +77,7 @@ export function describeState(state: RaftState): string {
 }
 
 /** Describes a confirmed read. `read 7 at 4` means: the read with id 7 may be answered once entry 4 is applied. */
-export function describeRead(read: ReadState): string {
+export function describeRead(read: ReadIndexState): string {
   return `read ${read.context} at ${read.index}`;
 }
 

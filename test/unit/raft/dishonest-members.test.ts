@@ -6,8 +6,8 @@ import type { RaftState } from "../../../src/raft/raft-options.ts";
 import {
   type HardState,
   indexMax,
-  type Message,
   type NodeId,
+  type RaftMessage,
   termMax,
   type Write,
 } from "../../../src/raft/types.ts";
@@ -132,7 +132,7 @@ function runOnce(prng: Prng, counts: { refused: number; led: number }): void {
     if (prng.chance(1, 3))
       for (let ticks = prng.int(1, 12); ticks > 0; ticks--) victim.run((raft) => raft.tick());
     if (prng.chance(1, 4)) victim.run((raft) => raft.readIndex(step + 1));
-    if (prng.chance(1, 4)) victim.run((raft) => raft.start(toUtf8("x")));
+    if (prng.chance(1, 4)) victim.run((raft) => raft.propose(toUtf8("x")));
     if (prng.chance(1, 20)) victim.restore(prng);
     hasLed ||= victim.raft.isLeader;
   }
@@ -142,7 +142,7 @@ function runOnce(prng: Prng, counts: { refused: number; led: number }): void {
 const unknownNode = "strange" as NodeId;
 
 /** Returns a random message of valid form. Its numbers are close to those of the node, or at the limits. */
-function drawMessage(prng: Prng, state: RaftState): Message {
+function drawMessage(prng: Prng, state: RaftState): RaftMessage {
   const { term: own, last, commit } = state;
   const term = Math.max(0, prng.pick([own, own, own, own, own + 1, own - 1, own + 2 ** 24, termMax]));
   const near = (value: number): number =>
@@ -170,7 +170,7 @@ function drawMessage(prng: Prng, state: RaftState): Message {
   }
 }
 
-function drawEntries(prng: Prng, term: number, prev: { index: number; term: number }): Message {
+function drawEntries(prng: Prng, term: number, prev: { index: number; term: number }): RaftMessage {
   const terms: number[] = [];
   let floor = prev.term;
   for (let count = prng.int(0, 3); count > 0; count--) {

@@ -1,7 +1,7 @@
 import { assert } from "../../../src/lib/assert.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
 import type { RaftState } from "../../../src/raft/raft-options.ts";
-import type { Message, NodeId } from "../../../src/raft/types.ts";
+import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Cluster, logOf, type Tuning } from "./cluster.ts";
 import { describeMessage } from "./describe.ts";
 import { n1, voteReply } from "./messages.ts";
@@ -30,7 +30,7 @@ export class ManualNode {
   }
 
   /** Delivers a message to n1. Returns the messages that n1 sends at once, as text. */
-  step(message: Message): string[] {
+  step(message: RaftMessage): string[] {
     this.cluster.run(n1, (raft) => raft.step(message));
     return this.take();
   }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { indexMax, type Message, type NodeId, termMax } from "../../../src/raft/types.ts";
+import { indexMax, type NodeId, type RaftMessage, termMax } from "../../../src/raft/types.ts";
 import { ManualNode } from "./manual-node.ts";
 import { accepted, appendEntries, heartbeat, heartbeatReply, n1, n2, requestVote } from "./messages.ts";
 
@@ -7,8 +7,8 @@ import { accepted, appendEntries, heartbeat, heartbeatReply, n1, n2, requestVote
 // reason, changes nothing, and reaches no assertion.
 
 const unknownNode = "strange" as NodeId;
-const timeoutNow = (term: number): Message => ({ kind: "timeout-now", from: n2, to: n1, term });
-const installSnapshot = (term: number, index: number): Message => ({
+const timeoutNow = (term: number): RaftMessage => ({ kind: "timeout-now", from: n2, to: n1, term });
+const installSnapshot = (term: number, index: number): RaftMessage => ({
   kind: "install-snapshot",
   from: n2,
   to: n1,
@@ -16,7 +16,7 @@ const installSnapshot = (term: number, index: number): Message => ({
   start: { index, term },
 });
 
-function refusalOf(node: ManualNode, message: Message): string | undefined {
+function refusalOf(node: ManualNode, message: RaftMessage): string | undefined {
   const before = JSON.stringify(node.state);
   const refusal = node.cluster.run(n1, (raft) => raft.step(message));
   if (refusal !== undefined) expect(JSON.stringify(node.state)).toBe(before);

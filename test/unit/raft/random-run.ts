@@ -1,7 +1,7 @@
 import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { members } from "../../../src/raft/quorum.ts";
-import type { EntryId, Index, Message, NodeId } from "../../../src/raft/types.ts";
+import type { EntryId, Index, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Cluster, type Node, type Tuning } from "./cluster.ts";
 import { describeConfiguration } from "./configuration-text.ts";
 import { describeMessage, describeState } from "./describe.ts";
@@ -142,7 +142,7 @@ export class RandomRun {
     this.#snapshots = new RandomSnapshots(prng, this.#cluster, this.coverage, note);
   }
 
-  #sent(message: Message): void {
+  #sent(message: RaftMessage): void {
     this.#lines.push(() => describeMessage(message));
     if (message.kind === "request-vote" && message.isTransfer)
       this.#transfers.add(`${message.from} ${message.term}`);

@@ -1,5 +1,5 @@
 import { assert } from "../../../src/lib/assert.ts";
-import type { Message, NodeId } from "../../../src/raft/types.ts";
+import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Cluster, entriesOf, logOf, type Tuning } from "./cluster.ts";
 import { describeConfiguration } from "./configuration-text.ts";
 import { describeEntry, describeMessage, describeState } from "./describe.ts";
@@ -47,7 +47,7 @@ class Script {
   /** Nodes whose stores take no committed entries. */
   #hanging: readonly string[] = [];
   /** The messages that `deliver copy` has kept. */
-  readonly #copies: Message[] = [];
+  readonly #copies: RaftMessage[] = [];
   #isQuiet = false;
   #leadersOnly = false;
 
@@ -144,7 +144,7 @@ class Script {
       this.#hand(message, words[0]);
   }
 
-  #hand(message: Message, how: string | undefined): void {
+  #hand(message: RaftMessage, how: string | undefined): void {
     const { cluster } = this;
     if (how === "drop") {
       this.print(`lost: ${describeMessage(message)}`);

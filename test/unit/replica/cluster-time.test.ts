@@ -3,7 +3,7 @@ import { decodeCommand } from "../../../src/kv/command.ts";
 import type { ClockCommand } from "../../../src/kv/commands/clock.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import type { StartResult } from "../../../src/raft/raft-options.ts";
-import type { Configuration, Message, NodeId } from "../../../src/raft/types.ts";
+import type { Configuration, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { ClusterTime } from "../../../src/replica/cluster-time.ts";
 import { medianOffset } from "../../../src/replica/median-offset.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
@@ -66,7 +66,7 @@ class Scene {
       term: this.raft.term,
       timeMs: new ManualClockNow(this.clock).ms + offMs,
     };
-    const reply: Message =
+    const reply: RaftMessage =
       kind === "heartbeat-reply"
         ? { kind, ...envelope, context: 0 }
         : { kind, ...envelope, preVote: false, granted: true };
@@ -83,7 +83,7 @@ class Scene {
   lead(term: number, isReady = true): number | undefined {
     Object.assign(this.raft, { leader: own, term });
     this.isReady = isReady;
-    const heartbeat: Message = { kind: "heartbeat", from: own, to: b, term, commit: 0, context: 0 };
+    const heartbeat: RaftMessage = { kind: "heartbeat", from: own, to: b, term, commit: 0, context: 0 };
     this.time.stamp(heartbeat);
     return heartbeat.timeMs;
   }

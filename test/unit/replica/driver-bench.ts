@@ -9,7 +9,7 @@ import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { Raft } from "../../../src/raft/raft.ts";
-import type { EntryId, Message, NodeId } from "../../../src/raft/types.ts";
+import type { EntryId, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { LogCompaction } from "../../../src/replica/log-compaction.ts";
@@ -44,7 +44,7 @@ export class Bench {
   readonly driver: Driver;
   /** The callbacks that the driver has called, in order. */
   readonly events: string[] = [];
-  readonly sent: Message[] = [];
+  readonly sent: RaftMessage[] = [];
   failure: KvraftError | undefined;
   /**
    * If this is set, the worker of the store finishes nothing until `releaseWorker`. It reports progress unless it

@@ -10,7 +10,7 @@ test("a refused command or change of the members schedules no turn, because it i
   bench.run(1);
   bench.events.length = 0;
   expect(bench.driver.changeConfiguration(emptyBytes)).toMatchObject({ ok: false });
-  expect(bench.driver.start(put("a"))).toMatchObject({ ok: false });
+  expect(bench.driver.propose(put("a"))).toMatchObject({ ok: false });
   bench.clock.run(0);
   expect(bench.events).toEqual([]);
 });
@@ -31,8 +31,8 @@ test("each entry is applied once and in order, when it is committed and durable 
   bench.run(5);
   bench.acknowledge();
   bench.run(5);
-  expect(bench.driver.start(put("a")).ok).toBe(true);
-  expect(bench.driver.start(put("b")).ok).toBe(true);
+  expect(bench.driver.propose(put("a")).ok).toBe(true);
+  expect(bench.driver.propose(put("b")).ok).toBe(true);
   bench.run(5, true);
   bench.acknowledge();
   bench.run(5, true);
@@ -52,7 +52,7 @@ test("nothing is applied while a snapshot replaces the state, and waiting entrie
   const { index } = bench.driver.applied;
   expect(bench.driver.beginInstall(index)).toBe(false);
   expect(bench.driver.beginInstall(index + 100)).toBe(true);
-  bench.driver.start(put("a"));
+  bench.driver.propose(put("a"));
   bench.run(50);
   expect(bench.driver.applied.index).toBe(index);
   bench.driver.abandonInstall();
@@ -67,7 +67,7 @@ test("messages leave in the turn that begins the write, and heartbeats leave dur
   bench.acknowledge();
   bench.run(5);
   bench.sent.length = 0;
-  bench.driver.start(put("a"));
+  bench.driver.propose(put("a"));
   bench.run(1, true);
   expect(
     bench.sent.some((message) => message.kind === "append-entries" && message.entries.length === 1),
@@ -89,7 +89,7 @@ function withUnreadableRead(): Bench {
   bench.run(5);
   bench.acknowledge();
   bench.run(5);
-  bench.driver.start(put("a"));
+  bench.driver.propose(put("a"));
   bench.run(2, true);
   for (const message of [...bench.sent]) bench.sent.push({ ...message, to: peer });
   bench.acknowledge();
@@ -148,7 +148,7 @@ test("applying entries takes some milliseconds of a turn, and continues in the n
   const disk = new CrashDisk();
   const first = new Bench(1, disk, 64 << 20);
   first.run(700);
-  for (let at = 0; at < 64; at++) first.driver.start(put(`k${at}`, 64 * 1024));
+  for (let at = 0; at < 64; at++) first.driver.propose(put(`k${at}`, 64 * 1024));
   first.run(20);
   expect(first.raft.getState().commit).toBe(65);
   first.driver.stop();
@@ -173,16 +173,16 @@ test("a full memtable is sealed and flushed while entries are applied, and a res
   const bench = new Bench(1, disk, 200_000);
   bench.run(700);
   bench.isWorkerHeld = true;
-  for (let at = 0; at < 8; at++) bench.driver.start(put(`k${at}`, 50_000));
+  for (let at = 0; at < 8; at++) bench.driver.propose(put(`k${at}`, 50_000));
   bench.run(20);
   // One or two memtables wait for the worker. Nothing in them is durable, but all entries were applied.
   expect(bench.store.isSealed).toBe(true);
   expect(bench.store.applied.index).toBe(0);
   expect(bench.driver.applied.index).toBe(9);
   bench.releaseWorker();
-  for (let at = 8; at < 20; at++) bench.driver.start(put(`k${at}`, 50_000));
+  for (let at = 8; at < 20; at++) bench.driver.propose(put(`k${at}`, 50_000));
   bench.run(50);
-  bench.driver.start(put("last"));
+  bench.driver.propose(put("last"));
   bench.run(50);
   expect(bench.driver.applied.index).toBe(22);
   expect(bench.store.applied.index).toBeGreaterThan(10);
@@ -212,7 +212,7 @@ test("many sessions are saved in many turns, and a restart finds the state of th
   const perTurn: number[] = [];
   bench.turnEnded = () => perTurn.push(saved - perTurn.reduce((sum, count) => sum + count, 0));
   const open = (at: number) =>
-    bench.driver.start(put(`k${at % 10}`, 0, { name: `s${at}`, sequence: 1, acknowledged: 0, bornMs: at }));
+    bench.driver.propose(put(`k${at % 10}`, 0, { name: `s${at}`, sequence: 1, acknowledged: 0, bornMs: at }));
   let at = 0;
   while (at < 10_000) {
     for (let count = 0; count < 500; count++) open(++at);
@@ -244,11 +244,11 @@ test("a disk error while the store is flushed stops the driver, and nothing is a
   bench.run(700);
   disk.failure = (action, path) =>
     action === "create" && path.startsWith("store/") ? new KvraftError("NO_SPACE", "full") : undefined;
-  for (let at = 0; at < 20; at++) bench.driver.start(put(`k${at}`, 50_000));
+  for (let at = 0; at < 20; at++) bench.driver.propose(put(`k${at}`, 50_000));
   bench.run(50);
   expect(bench.failure).toMatchObject({ code: "NO_SPACE" });
   const count = bench.events.length;
-  bench.driver.start(put("late"));
+  bench.driver.propose(put("late"));
   bench.run(500);
   expect(bench.events.length).toBe(count);
   expect(bench.store.applied.index).toBe(0);
@@ -258,7 +258,7 @@ test("a failed write stops the driver, and the entries that waited for it are ne
   const bench = new Bench(1);
   bench.run(700);
   bench.take();
-  bench.driver.start(put("a"));
+  bench.driver.propose(put("a"));
   bench.run(1, true);
   bench.disk.failOne(new KvraftError("IO_ERROR", "broken"));
   expect(bench.failure).toMatchObject({ code: "IO_ERROR", message: "broken" });

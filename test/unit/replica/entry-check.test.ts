@@ -3,11 +3,11 @@ import { encodeCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
-import type { Message, NodeId } from "../../../src/raft/types.ts";
+import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { checkEntries } from "../../../src/replica/entry-check.ts";
 
 /** Returns a message with one entry, which holds the command `test`. */
-function messageWith(change: (command: Uint8Array) => void = () => {}): Message {
+function messageWith(change: (command: Uint8Array) => void = () => {}): RaftMessage {
   const writer = new ByteWriter();
   encodeCommand(writer, { type: "test", timeMs: 0, session: undefined, ...nobody });
   const data = writer.take();
@@ -15,7 +15,7 @@ function messageWith(change: (command: Uint8Array) => void = () => {}): Message 
   return {
     ...{ kind: "append-entries", from: "1".repeat(16) as NodeId, to: "2".repeat(16) as NodeId, term: 1 },
     ...{ prev: { index: 6, term: 1 }, commit: 6, entries: [{ kind: "command", index: 7, term: 1, data }] },
-  } as Message;
+  } as RaftMessage;
 }
 
 test("a command of a higher level than the server supports does not enter the log, known or unknown", () => {

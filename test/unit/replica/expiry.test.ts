@@ -15,7 +15,7 @@ test("expiry keeps up with clients that put more keys in each commit than one co
   };
   const expiry = new Expiry({
     machine: replica.machine,
-    driver: { start: (command) => ({ ok: true, index: log.push(command), term: 1 }), schedule: () => {} },
+    driver: { propose: (command) => ({ ok: true, index: log.push(command), term: 1 }), schedule: () => {} },
     time,
   });
   // The clients put 8000 keys a second. The leader commits once a second.
@@ -46,7 +46,7 @@ test.each([
     const log: Bytes[] = [];
     const time = { isRunning: true, prepare: () => true, nextStampMs: () => replica.nowMs };
     const driver = {
-      start: (command) => ({ ok: true, index: log.push(command), term: 1 }),
+      propose: (command) => ({ ok: true, index: log.push(command), term: 1 }),
       schedule: () => {},
     };
     const expiry = new Expiry({ machine: replica.machine, driver, time });

@@ -44,7 +44,7 @@ class Leader {
           return leader.isReady;
         },
         applied: { index: 40, term: 5 },
-        start: take,
+        propose: take,
         sealUpTo: (index) => void this.sealed.push(index),
       },
       members: () => membersOf(this.#list, []),
@@ -63,7 +63,9 @@ class Leader {
     }));
   }
 
-  #start(command: Bytes): ReturnType<ConstructorParameters<typeof FeatureLevelRaiser>[0]["driver"]["start"]> {
+  #start(
+    command: Bytes,
+  ): ReturnType<ConstructorParameters<typeof FeatureLevelRaiser>[0]["driver"]["propose"]> {
     if (this.isBusy) return { ok: false, reason: "busy", leader: one };
     this.proposed.push((decodeCommand(command) as FeatureLevelCommand).level);
     return { ok: true, index: 41, term: this.raft.term };

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Clock } from "../../../src/env/clock.ts";
-import type { Message, NodeId } from "../../../src/raft/types.ts";
+import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { Freshness } from "../../../src/replica/freshness.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
@@ -8,7 +8,7 @@ import { ManualClock } from "../rpc/memory-net.ts";
 
 const ids = { from: "a" as NodeId, to: "b" as NodeId, term: 1 };
 
-function heartbeat(commit: number, held = commit): Message {
+function heartbeat(commit: number, held = commit): RaftMessage {
   return { kind: "heartbeat", ...ids, commit, held, context: 0 };
 }
 

@@ -7,7 +7,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { HeartbeatReply, NodeId } from "../../../src/raft/types.ts";
 import { HistoryCompaction } from "../../../src/replica/history/history-compaction.ts";
-import { decodeMessage, encodeMessage, methodOf } from "../../../src/replica/peers/raft-messages.ts";
+import { decodeMessage, encodeMessage, raftMethods } from "../../../src/replica/peers/raft-messages.ts";
 import { Replica } from "../kv/replica.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
@@ -34,7 +34,7 @@ class Leader {
         isReady: true,
         applied: { index: 7, term: 3 },
         sealUpTo: () => void this.seals++,
-        start: (command) => {
+        propose: (command) => {
           this.compacted.push((decodeCommand(command) as CompactCommand).revision);
           this.replica.apply(command);
           return { ok: true, index: 1, term: 3 };
@@ -180,7 +180,7 @@ test("followers tell the leader what their clients are reading, and members of l
   const writer = new ByteWriter();
   encodeMessage(writer, reply);
   const reader = new ByteReader(writer.take());
-  expect(decodeMessage(methodOf["heartbeat-reply"], reader, reply.from, reply.to)).toEqual(replyWith(240));
+  expect(decodeMessage(raftMethods["heartbeat-reply"], reader, reply.from, reply.to)).toEqual(replyWith(240));
   const old = new Replica();
   const { clock, history } = leader;
   const before = new HistoryCompaction({
@@ -189,7 +189,7 @@ test("followers tell the leader what their clients are reading, and members of l
       isReady: true,
       applied: { index: 7, term: 3 },
       sealUpTo: () => {},
-      start: () => ({ ok: true, index: 1, term: 3 }),
+      propose: () => ({ ok: true, index: 1, term: 3 }),
     },
     time: { leaseMs: 5, isRunning: true, prepare: () => true, nextStampMs: () => 5 },
     log: () => {},

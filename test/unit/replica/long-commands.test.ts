@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
-import type { Operation } from "../../../src/kv/transaction/transaction.ts";
+import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { Replica } from "../kv/replica.ts";
@@ -10,7 +10,7 @@ import { Bench, ids, put } from "./driver-bench.ts";
 // Goal: a transaction that takes longer than a turn of the event loop holds up neither heartbeats nor a state transfer, and
 // what stands behind it in the log is applied after it.
 
-function transaction(...ifTrue: Operation[]): Bytes {
+function transaction(...ifTrue: TxnOperation[]): Bytes {
   const writer = new ByteWriter();
   const body = { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
   encodeCommand(writer, { type: "transaction", ...nobody, timeMs: 1, session: undefined, transaction: body });
@@ -35,14 +35,14 @@ function benchWithLongCommand(): Bench {
   const bench = new Bench(1, undefined, 16 << 20);
   bench.lead();
   bench.run(5);
-  bench.driver.start(manyPuts(5_000));
+  bench.driver.propose(manyPuts(5_000));
   bench.run(20);
   expect(bench.machine.revision).toBe(2);
   bench.take();
   // Each look at the clock takes so long that a turn has time for two slices.
   bench.clock.costMs = 4;
-  bench.driver.start(clear);
-  bench.driver.start(put("after"));
+  bench.driver.propose(clear);
+  bench.driver.propose(put("after"));
   bench.clock.run(0);
   bench.disk.run();
   return bench;
@@ -113,7 +113,7 @@ test("another state takes the place of one in which a long transaction was not f
   expect(bench.take().filter((event) => event.startsWith("applied"))).toEqual([]);
   bench.clock.costMs = 0;
   bench.run(2_000);
-  expect(bench.driver.start(put("next"))).toMatchObject({ ok: true });
+  expect(bench.driver.propose(put("next"))).toMatchObject({ ok: true });
   bench.run(20);
   expect(bench.machine.get(toUtf8("next"))).toBeDefined();
   scan.close();
@@ -143,14 +143,14 @@ function benchWithLargeDeletion(meanwhile: (bench: Bench) => void): Bench {
   const bench = new Bench(1, undefined, 16 << 20);
   bench.lead();
   bench.run(5);
-  for (const command of [featureLevelCommand(5), manyPuts(9_000)]) bench.driver.start(command);
+  for (const command of [featureLevelCommand(5), manyPuts(9_000)]) bench.driver.propose(command);
   bench.run(20);
   bench.clock.costMs = 4;
   let turns = 0;
   bench.turnEnded = () => {
     if (bench.machine.isWriting && ++turns === 3) meanwhile(bench);
   };
-  bench.driver.start(
+  bench.driver.propose(
     transaction({ type: "clear", range: { start: emptyBytes, end: undefined }, returnsPrevious: false }),
   );
   bench.run(1_000);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import type { Message, NodeId } from "../../../src/raft/types.ts";
+import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { encodeBootMessage } from "../../../src/replica/boots/boot-messages.ts";
 import { MemberBoots, type MemberBootsOptions } from "../../../src/replica/boots/member-boots.ts";
 import type { Boot, ProcessStart } from "../../../src/rpc/hello.ts";
@@ -78,8 +78,8 @@ test("a vote or an acceptance takes effect, and leaves, only when its term is du
   clock.run(0);
   expect(boots.isAdmitted(n2, boot(1, "b").id)).toBe(true);
   const head = { from: n2, to: n1, term: 6 };
-  const vote = { ...head, kind: "request-vote-reply", preVote: false, granted: true } as Message;
-  const acceptance = { ...head, kind: "append-entries-reply", accepted: true } as Message;
+  const vote = { ...head, kind: "request-vote-reply", preVote: false, granted: true } as RaftMessage;
+  const acceptance = { ...head, kind: "append-entries-reply", accepted: true } as RaftMessage;
   for (const message of [vote, acceptance]) {
     const later: string[] = [];
     durable(false);

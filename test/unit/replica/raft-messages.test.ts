@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../../src/lib/codec.ts";
-import type { Entry, EntryKind, Message, NodeId } from "../../../src/raft/types.ts";
+import type { Entry, EntryKind, NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import {
   decodeMembers,
   encodeMembers,
@@ -12,8 +12,8 @@ import {
 import {
   decodeMessage,
   encodeMessage,
-  methodOf,
   purposeOf,
+  raftMethods,
 } from "../../../src/replica/peers/raft-messages.ts";
 import { method } from "../../../src/rpc/method.ts";
 import {
@@ -29,7 +29,7 @@ import { eachSeed } from "../leveldb/seed.ts";
 const [from, to] = ["0000000000000001" as NodeId, "0000000000000002" as NodeId];
 const envelope = { from, to, term: 3 };
 
-const examples: [Message, string][] = [
+const examples: [RaftMessage, string][] = [
   [
     { ...envelope, kind: "request-vote", preVote: true, isTransfer: false, last: { term: 2, index: 300 } },
     "03010002ac02",
@@ -60,20 +60,20 @@ const examples: [Message, string][] = [
   ],
 ];
 
-function encode(message: Message): Bytes {
+function encode(message: RaftMessage): Bytes {
   const writer = new ByteWriter();
   encodeMessage(writer, message);
   return writer.take();
 }
 
-function decode(number: number, bytes: Bytes): Message {
+function decode(number: number, bytes: Bytes): RaftMessage {
   return decodeMessage(number, new ByteReader(bytes), from, to);
 }
 
 test("messages have the bytes of their grammar, and can be read back", () => {
   for (const [message, hex] of examples) {
     expect(toHex(encode(message))).toBe(hex);
-    expect(decode(methodOf[message.kind], encode(message))).toEqual(message);
+    expect(decode(raftMethods[message.kind], encode(message))).toEqual(message);
   }
 });
 
@@ -88,7 +88,7 @@ test("entries and their acknowledgements do not delay a heartbeat", () => {
 test("a message that is cut off or followed by other bytes is refused", () => {
   for (const [message] of examples) {
     const bytes = encode(message);
-    const number = methodOf[message.kind];
+    const number = raftMethods[message.kind];
     for (let length = 0; length < bytes.length; length++)
       expect(() => decode(number, bytes.subarray(0, length))).toThrow(DecodeError);
     expect(() => decode(number, new Uint8Array([...bytes, 0]))).toThrow(DecodeError);
@@ -109,7 +109,7 @@ test("flipped and random bytes throw only a DecodeError", () => {
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const flipped = bytes.slice();
       flipped[bit >> 3]! ^= 1 << (bit & 7);
-      check(methodOf[message.kind], flipped);
+      check(raftMethods[message.kind], flipped);
     }
   }
   eachSeed(3, (prng) => {
@@ -124,7 +124,7 @@ test("entries with falling terms, or with higher terms than the sender's, are re
     index: at + 1,
     data: toUtf8(""),
   });
-  const append = (prevTerm: number, ...terms: number[]): Message => ({
+  const append = (prevTerm: number, ...terms: number[]): RaftMessage => ({
     ...envelope,
     kind: "append-entries",
     prev: { term: prevTerm, index: 0 },
@@ -139,7 +139,7 @@ test("entries with falling terms, or with higher terms than the sender's, are re
 });
 
 test("entries whose indexes do not follow each other are refused", () => {
-  const append = (...indexes: number[]): Message => ({
+  const append = (...indexes: number[]): RaftMessage => ({
     ...envelope,
     kind: "append-entries",
     prev: { term: 1, index: 4 },
@@ -168,7 +168,7 @@ test("random messages can be read back", () => {
   });
 });
 
-function drawAppend(prng: Prng): Message {
+function drawAppend(prng: Prng): RaftMessage {
   const prev = { term: prng.int(0, 5), index: prng.int(0, 1000) };
   const entries: Entry[] = [];
   for (let count = prng.int(0, 5), term = prev.term; count > 0; count--) {

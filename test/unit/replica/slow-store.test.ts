@@ -9,7 +9,7 @@ test("entries are applied more and more slowly while the worker of the store is 
   const { term } = bench.raft;
   // From now on a tick comes at the beginning of each ten milliseconds.
   while (bench.clock.monotonicMs() % 10 !== 9) bench.run(1);
-  for (let at = 0; at < count; at++) expect(bench.driver.start(put(`k${at}`, entryBytes)).ok).toBe(true);
+  for (let at = 0; at < count; at++) expect(bench.driver.propose(put(`k${at}`, entryBytes)).ok).toBe(true);
   const perTick: { readonly pressure: number; readonly entries: number }[] = [];
   const events: string[] = [];
   let heartbeats = 0;
@@ -53,7 +53,7 @@ test("entries are applied more and more slowly while the worker of the store is 
 test("a node that applies entries from the disk under pressure reads a whole number of bytes", () => {
   const before = leaderWithHeldWorker(16 << 20);
   for (let turn = 0; turn < 100; turn++) {
-    for (let at = 0; at < 8; at++) before.driver.start(put(`k${turn}/${at}`, 8000));
+    for (let at = 0; at < 8; at++) before.driver.propose(put(`k${turn}/${at}`, 8000));
     before.run(3);
     before.acknowledge();
   }
@@ -81,7 +81,7 @@ test("values that are larger than a memtable do not block the store for ever", (
   // Two full memtables wait. The next value alone is large enough for the store to block all entries.
   const sizes = [20_000, 20_000, 100_000, 10];
   for (const [at, size] of sizes.entries()) {
-    bench.driver.start(put(`k${at}`, size));
+    bench.driver.propose(put(`k${at}`, size));
     for (let ticks = 0; ticks < 5; ticks++) tick();
   }
   expect(bench.store.pressure).toBe(1);
@@ -98,7 +98,7 @@ test("a leader transfers the leadership when its store hangs while entries wait,
     const events: string[] = [];
     const asked: number[] = [];
     const { term } = bench.raft;
-    for (let at = 0; at < 12; at++) bench.driver.start(put(`k${at}`, 50_000));
+    for (let at = 0; at < 12; at++) bench.driver.propose(put(`k${at}`, 50_000));
     const beganMs = bench.clock.monotonicMs();
     while (bench.clock.monotonicMs() < beganMs + 3000) {
       bench.run(10);
@@ -134,7 +134,7 @@ test("a leader transfers the leadership when its store hangs while entries wait,
 test("a leader whose store hangs transfers the leadership in time, although some ticks come before the driver's turn", () => {
   const bench = leaderWithHeldWorker(100_000);
   bench.isWorkerHanging = true;
-  for (let at = 0; at < 12; at++) bench.driver.start(put(`k${at}`, 50_000));
+  for (let at = 0; at < 12; at++) bench.driver.propose(put(`k${at}`, 50_000));
   const beganMs = bench.clock.monotonicMs();
   let askedMs = Number.POSITIVE_INFINITY;
   while (askedMs > 3000 && bench.clock.monotonicMs() < beganMs + 3000) {
@@ -150,7 +150,7 @@ test("a leader whose store hangs transfers the leadership in time, although some
 
 test("a read with an index that is not applied waits for as long as the store blocks entries", () => {
   const bench = leaderWithHeldWorker(100_000);
-  for (let at = 0; at < 12; at++) bench.driver.start(put(`k${at}`, 50_000));
+  for (let at = 0; at < 12; at++) bench.driver.propose(put(`k${at}`, 50_000));
   for (let round = 0; round < 10; round++) {
     bench.run(10);
     bench.acknowledge();

@@ -32,10 +32,10 @@ test("a resting node gets all its ticks in a fifth of the wakes", () => {
   expect(restingTicker().after(1000)).toEqual({ wakes: 20, ticks: 100, overslept: 0 });
 });
 
-test("a roused node gets each tick in time, and rests again later", () => {
+test("a woken node gets each tick in time, and rests again later", () => {
   const { ticker, after } = restingTicker();
   after(23);
-  ticker.rouse();
+  ticker.wake();
   expect(after(10)).toMatchObject({ wakes: 1, ticks: 1 });
   expect(after(490)).toMatchObject({ wakes: 49, ticks: 49 });
   expect(after(500)).toMatchObject({ wakes: 10, ticks: 50 });
@@ -46,15 +46,15 @@ test("a rest is no suspension, and a message after a suspension does not hide it
   after(49);
   expect(ticker.workedAtMs).toBe(clock.monotonicMs());
   suspend(400);
-  ticker.rouse();
+  ticker.wake();
   expect(clock.monotonicMs() - ticker.workedAtMs).toBe(449);
   expect(after(2)).toEqual({ wakes: 1, ticks: 1, overslept: 45 });
 });
 
-test("a stopped ticker cannot be roused", () => {
+test("a stopped ticker cannot be woken", () => {
   const { ticker, after } = restingTicker();
   ticker.stop();
-  ticker.rouse();
+  ticker.wake();
   expect(after(1000)).toMatchObject({ wakes: 0 });
 });
 

@@ -6,7 +6,7 @@ import { ClientEnd, type ClientEndOptions } from "../../../src/rpc/client-end.ts
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import type { CallResult } from "../../../src/rpc/pending-calls.ts";
-import { tryConnect } from "../../../src/rpc/try-connect.ts";
+import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
 import { chance, clientHello, EchoService, env, peerHello, until } from "./echo-service.ts";
 import { ManualClock, MemoryNet } from "./memory-net.ts";
@@ -502,14 +502,14 @@ test("close fails waiting calls, sends the queue, and makes later calls fail", a
 
 test("tryConnect resolves with a connected end or with the reason of the failure", async () => {
   const service = serve();
-  const result = await tryConnect(env, service.address, clientHello, 1000);
+  const result = await connectAll(env, service.address, clientHello, 1000);
   if (!result.ok) throw new Error(result.text);
   ends.push(result.end);
   expect(result.end.isConnected).toBe(true);
   expect(result.end.helloReply?.leader).toBe("127.0.0.1:5001");
   await result.end.close();
   await service.listener.close();
-  expect(await tryConnect(env, service.address, clientHello, 1000)).toEqual({
+  expect(await connectAll(env, service.address, clientHello, 1000)).toEqual({
     ok: false,
     reason: "unreachable",
     text: `Cannot reach 127.0.0.1:${service.address.port}: the connection was refused, nothing listens there`,

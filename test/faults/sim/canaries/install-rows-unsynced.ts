@@ -10,7 +10,7 @@ export const canary: Canary = {
       to: "",
     },
     {
-      file: "src/leveldb/upkeep/upkeep.ts",
+      file: "src/leveldb/compaction/compactor.ts",
       from: "    if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);",
       to: `    if (install === undefined)
       for (const { file } of build.outputs) this.#env.disk.open(runPath(this.#folder, file.number), "write").sync();

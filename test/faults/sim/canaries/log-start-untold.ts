@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "After a state was fetched, MANIFEST does not say where the log begins.",
   edits: [
     {
-      file: "src/leveldb/upkeep/upkeep.ts",
+      file: "src/leveldb/compaction/compactor.ts",
       from: "historyFloor, logStart: applied, runs",
       to: "historyFloor, runs",
     },

@@ -9,7 +9,7 @@ export const canary: Canary = {
       to: "",
     },
     {
-      file: "src/leveldb/upkeep/upkeep.ts",
+      file: "src/leveldb/compaction/compactor.ts",
       from: "    writeManifest(this.#env.disk, this.#folder, installed);\n",
       to: `    writeManifest(this.#env.disk, this.#folder, installed);
     for (const { file } of build.outputs)

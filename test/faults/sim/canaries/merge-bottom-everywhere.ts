@@ -5,7 +5,7 @@ export const canary: Canary = {
     "A merge treats the oldest run that it reads as the oldest run of the store, and drops tombstones too early.",
   edits: [
     {
-      file: "src/leveldb/upkeep/upkeep.ts",
+      file: "src/leveldb/compaction/compactor.ts",
       from: "      isBottom: range.to === runs.length,",
       to: "      isBottom: true,",
     },

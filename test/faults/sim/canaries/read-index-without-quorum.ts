@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A leader tells a follower the index for its reads without asking a quorum whether it still leads.",
   edits: [
     {
-      file: "src/service/kv-service.ts",
+      file: "src/service/request-processor.ts",
       from: `    if (this.#isFull) return read.refused("ErrBusy", busyText);
     read.source.hold`,
       to: `    if (read.type === "index" && driver.isReady) return read.index(driver.applied.index);

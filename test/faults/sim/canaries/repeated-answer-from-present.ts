@@ -5,7 +5,7 @@ export const canary: Canary = {
     "The leader answers a repeated transaction from the present state, and not with the original result.",
   edits: [
     {
-      file: "src/service/kv-service.ts",
+      file: "src/service/request-processor.ts",
       from: 'if (verdict.kind === "duplicate")',
       to: `if (verdict.kind === "duplicate")
       caller.done({ ...verdict.result, revision: this.#options.machine.revision });

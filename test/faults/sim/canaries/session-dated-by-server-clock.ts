@@ -5,7 +5,7 @@ export const canary: Canary = {
     "Servers tell clients their own wall clocks instead of lease time, and a refused session gets such a date again.",
   edits: [
     {
-      file: "src/server/reception.ts",
+      file: "src/server/connection-router.ts",
       from: "this.node?.replica.time.leaseMs ?? 0",
       to: "this.#options.env.clock.wallMs()",
     },

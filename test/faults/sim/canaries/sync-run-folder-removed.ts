@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "The file names of a run are not durable when MANIFEST names them.",
   edits: [
     {
-      file: "src/leveldb/upkeep/upkeep.ts",
+      file: "src/leveldb/compaction/compactor.ts",
       from: "    if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);\n",
       to: "",
     },

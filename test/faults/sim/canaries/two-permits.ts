@@ -12,7 +12,7 @@ export const canary: Canary = {
 `,
     },
     {
-      file: "src/server/tenure.ts",
+      file: "src/server/node-lifecycle.ts",
       from: `          if (own !== undefined && wasVoter === 1 && own.mayLeave === undefined) return ask();
 `,
       to: ``,

@@ -9,7 +9,7 @@ export interface Counted {
 }
 
 /** A span whose live keys were counted. Writes keep `count` right. */
-interface District extends Span {
+interface CountedSpan extends Span {
   count: number;
   /** `count` holds from this sequence number on. */
   since: number;
@@ -20,7 +20,7 @@ interface District extends Span {
   lastUse: number;
 }
 
-export interface CensusSource {
+export interface KeyCounterSource {
   readonly sequence: () => number;
   /** Returns an iterator over heads that stops at tombstones. */
   readonly open: (sequence: number) => MergingIterator;
@@ -29,23 +29,23 @@ export interface CensusSource {
 }
 
 const bytesMax = 16 * 1024 * 1024;
-const districtKeys = 256;
-const districtKeysMin = districtKeys / 8;
-const districtKeysMax = districtKeys * 4;
+const spanKeys = 256;
+const spanKeysMin = spanKeys / 8;
+const spanKeysMax = spanKeys * 4;
 /** One scan ends after this many keys and tombstones. */
 const visitsMax = 1024;
-/** One call adds up at most this many districts. */
-const districtsMax = 1024;
-/** A write into a district costs a lookup. This many cost as much as counting it anew. */
+/** One call adds up at most this many counted spans. */
+const spansMax = 1024;
+/** A write into a counted span costs a lookup. This many cost as much as counting it anew. */
 const unusedWritesMax = 64;
 const pastCountsMax = 8;
 
-/** Counts live keys, and remembers the counts of districts. So a count reads rows only at the two ends of its range. */
-export class Census {
-  readonly #list = new SpanList<District>(bytesMax);
-  readonly #source: CensusSource;
+/** Counts live keys, and remembers the counts of counted spans. So a count reads rows only at the two ends of its range. */
+export class KeyCounter {
+  readonly #list = new SpanList<CountedSpan>(bytesMax);
+  readonly #source: KeyCounterSource;
 
-  constructor(source: CensusSource) {
+  constructor(source: KeyCounterSource) {
     this.#source = source;
   }
 
@@ -61,7 +61,7 @@ export class Census {
       return this.#countInside(next, span, sequence);
     const present = this.#source.sequence();
     const found = this.#scan(start, lower(end, next?.start ?? end), present);
-    const district = {
+    const countedSpan = {
       start: copyBytes(start),
       end: copyBytes(found.end),
       count: found.count,
@@ -70,53 +70,58 @@ export class Census {
       writes: 0,
       lastUse: 0,
     };
-    if (found.count >= districtKeysMin) list.replace(district, district);
-    return sequence >= present ? found : this.#countInside(district, span, sequence);
+    if (found.count >= spanKeysMin) list.replace(countedSpan, countedSpan);
+    return sequence >= present ? found : this.#countInside(countedSpan, span, sequence);
   }
 
   /** Call this before each write. */
   willWrite(key: Bytes, isPut: boolean, sequence: number): void {
-    const district = this.#list.items.length === 0 ? undefined : this.#list.find(key);
-    if (district === undefined) return;
-    const existed = ++district.writes > unusedWritesMax ? undefined : this.#source.has(key);
+    const countedSpan = this.#list.items.length === 0 ? undefined : this.#list.find(key);
+    if (countedSpan === undefined) return;
+    const existed = ++countedSpan.writes > unusedWritesMax ? undefined : this.#source.has(key);
     if (existed === isPut) return;
-    district.count += isPut ? 1 : -1;
-    district.since = sequence;
-    if (existed === undefined || district.count < districtKeysMin || district.count > districtKeysMax)
-      this.#list.replace(district);
+    countedSpan.count += isPut ? 1 : -1;
+    countedSpan.since = sequence;
+    if (existed === undefined || countedSpan.count < spanKeysMin || countedSpan.count > spanKeysMax)
+      this.#list.replace(countedSpan);
   }
 
   clear(): void {
     this.#list.clear();
   }
 
-  /** Adds up the districts that follow each other from the start of `span` on, as long as their counts are known. */
+  /** Adds up the counted spans that follow each other from the start of `span` on, as long as their counts are known. */
   #known(place: number, { start, end }: Span, sequence: number): Counted {
     const list = this.#list;
     let [count, reached] = [0, start];
-    for (let at = place; at < Math.min(list.items.length, place + districtsMax); at++) {
-      const district = list.items[at]!;
-      const own = sequence >= district.since ? district.count : district.past?.get(sequence);
-      if (own === undefined || !equalBytes(district.start, reached) || compareBytes(district.end, end) > 0)
+    for (let at = place; at < Math.min(list.items.length, place + spansMax); at++) {
+      const countedSpan = list.items[at]!;
+      const own = sequence >= countedSpan.since ? countedSpan.count : countedSpan.past?.get(sequence);
+      if (
+        own === undefined ||
+        !equalBytes(countedSpan.start, reached) ||
+        compareBytes(countedSpan.end, end) > 0
+      )
         break;
-      list.use(district);
-      district.writes = 0;
+      list.use(countedSpan);
+      countedSpan.writes = 0;
       count += own;
-      reached = district.end;
+      reached = countedSpan.end;
     }
     return { count, end: reached };
   }
 
-  #countInside(district: District, { start, end }: Span, sequence: number): Counted {
-    const found = this.#scan(start, lower(end, district.end), sequence, visitsMax);
-    const isWhole = equalBytes(start, district.start) && equalBytes(found.end, district.end);
-    if (!isWhole || sequence >= district.since) return found;
-    if (district.past === undefined || district.past.size >= pastCountsMax) district.past = new Map();
-    district.past.set(sequence, found.count);
+  #countInside(countedSpan: CountedSpan, { start, end }: Span, sequence: number): Counted {
+    const found = this.#scan(start, lower(end, countedSpan.end), sequence, visitsMax);
+    const isWhole = equalBytes(start, countedSpan.start) && equalBytes(found.end, countedSpan.end);
+    if (!isWhole || sequence >= countedSpan.since) return found;
+    if (countedSpan.past === undefined || countedSpan.past.size >= pastCountsMax)
+      countedSpan.past = new Map();
+    countedSpan.past.set(sequence, found.count);
     return found;
   }
 
-  #scan(start: Bytes, end: Bytes, sequence: number, keysMax = districtKeys): Counted {
+  #scan(start: Bytes, end: Bytes, sequence: number, keysMax = spanKeys): Counted {
     const iterator = this.#source.open(sequence);
     try {
       let count = 0;

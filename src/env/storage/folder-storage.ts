@@ -2,10 +2,10 @@ import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { BunDisk } from "../disk/bun-disk.ts";
 import { codeOf } from "../error-code.ts";
-import { checkFree, type Shelf, type ShelvedFile } from "./shelf.ts";
+import { type BackupStorage, checkFree, type StoredFile } from "./storage.ts";
 
 /** Its calls block, so a server must not make them in its own process. */
-export class FolderShelf implements Shelf {
+export class FolderStorage implements BackupStorage {
   readonly folder: string;
 
   constructor(folder: string) {
@@ -16,7 +16,7 @@ export class FolderShelf implements Shelf {
     return `${this.folder.replace(/\/+$/, "")}/${name}`;
   }
 
-  async list(): Promise<ShelvedFile[]> {
+  async list(): Promise<StoredFile[]> {
     try {
       return readdirSync(this.folder).flatMap((name) => {
         const status = statSync(this.addressOf(name), { throwIfNoEntry: false });

@@ -5,10 +5,10 @@ import { AwsFailure } from "./aws-http.ts";
 import type { S3Access } from "./s3-access.ts";
 import { S3Bucket } from "./s3-bucket.ts";
 import { hasObject, listObjects, objectParts, putObject, removeObject } from "./s3-objects.ts";
-import { checkFree, type Moved, type Shelf, type ShelvedFile } from "./shelf.ts";
+import { type BackupStorage, checkFree, type Moved, type StoredFile } from "./storage.ts";
 import { inTemporaryFolder } from "./temporary-folder.ts";
 
-export class S3Shelf implements Shelf {
+export class S3Storage implements BackupStorage {
   readonly folder = undefined;
   readonly #bucket: S3Bucket;
   /** Empty, or it ends with a slash. */
@@ -26,7 +26,7 @@ export class S3Shelf implements Shelf {
     return `s3://${this.#bucket.name}/${this.#prefix}${name}`;
   }
 
-  async list(): Promise<ShelvedFile[]> {
+  async list(): Promise<StoredFile[]> {
     const sizes = await listObjects(this.#bucket, this.#prefix).catch(this.#fail("list", ""));
     sizes.delete(this.#prefix);
     return [...sizes].map(([key, bytes]) => ({ name: key.slice(this.#prefix.length), bytes }));

@@ -1,6 +1,6 @@
 import type { Limits } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
-import { type Command, levelOf, transactionCommand } from "../kv/command.ts";
+import { type LogCommand, levelOf, transactionCommand } from "../kv/command.ts";
 import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
 import type { RenewCommand } from "../kv/commands/renew.ts";
 import type { TransactionCommand } from "../kv/commands/transaction.ts";
@@ -21,7 +21,7 @@ import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { Quota } from "../replica/quota.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { AuditLog } from "./access/audit-log.ts";
-import { Gate } from "./access/gate.ts";
+import { Authorizer } from "./access/authorizer.ts";
 import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
 import type { Caller, Proposer, Read, Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
@@ -35,10 +35,10 @@ import { TransactionRequest } from "./transaction-request.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 import { Watches } from "./watch/watches.ts";
 
-export interface KvServiceOptions {
+export interface RequestProcessorOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
-  readonly driver: Pick<Driver, "isReady" | "applied" | "readIndex" | "start" | "schedule" | "isRetired">;
+  readonly driver: Pick<Driver, "isReady" | "applied" | "readIndex" | "propose" | "schedule" | "isRetired">;
   readonly time: Pick<
     ClusterTime,
     "prepare" | "isAhead" | "nextStampMs" | "leaseMs" | "wallMs" | "correctedIndex"
@@ -51,7 +51,7 @@ export interface KvServiceOptions {
   readonly audit?: AuditLog | undefined;
   /**
    * Whether this node is a new server that is still applying the log entries from before it joined. Its users and roles are
-   * then outdated. See `Gate.isJoining`.
+   * then outdated. See `Authorizer.isJoining`.
    */
   readonly isJoining: () => boolean;
   readonly quota: Pick<Quota, "isExceeded" | "problem">;
@@ -79,10 +79,10 @@ interface Behind {
  * All reads of one turn of the event loop share one ReadIndex round. The service spends only a few ms of each turn on
  * answering reads.
  */
-export class KvService {
+export class RequestProcessor {
   readonly watches: Watches;
-  readonly gate: Gate;
-  readonly #options: KvServiceOptions;
+  readonly authorizer: Authorizer;
+  readonly #options: RequestProcessorOptions;
   readonly #waiters = new Waiters<Proposer>();
   /**
    * Reads that wait until a quorum has confirmed that this node leads. The reads of one turn of the event loop form a batch.
@@ -108,17 +108,17 @@ export class KvService {
   #waitingRenewals = 0;
   #barrier: ReadBarrier | undefined;
 
-  constructor(options: KvServiceOptions) {
+  constructor(options: RequestProcessorOptions) {
     this.#options = options;
-    const gate = new Gate(options.machine.users, options.audit, options.isJoining);
-    this.gate = gate;
+    const authorizer = new Authorizer(options.machine.users, options.audit, options.isJoining);
+    this.authorizer = authorizer;
     this.#postponed = new PostponedReads(options.clock);
     const postpone: PostponedReads["add"] = (read, keys) => {
       this.#postponed.add(read, keys);
       options.driver.schedule();
     };
-    this.#ready = new ReadyReads({ ...options, gate, postpone });
-    this.watches = new Watches({ ...options, gate, afterBarrier: (run) => this.afterBarrier(run) });
+    this.#ready = new ReadyReads({ ...options, authorizer, postpone });
+    this.watches = new Watches({ ...options, authorizer, afterBarrier: (run) => this.afterBarrier(run) });
   }
 
   /**
@@ -128,14 +128,14 @@ export class KvService {
    * `bytes` is the encoded command, a view into the receive buffer `chunk`. If `chunk` is much larger, the command is
    * copied, so that the log entry does not keep the whole buffer in memory.
    */
-  propose(caller: Caller, command: Command, bytes: Bytes, chunk: Bytes): void {
+  propose(caller: Caller, command: LogCommand, bytes: Bytes, chunk: Bytes): void {
     const { driver, clock, forwarder } = this.#options;
     if (!isForClients(command))
       return caller.refused("NoKeyValue", `Clients cannot propose a ${command.type} command`);
     if (command.type === "transaction" && this.#isRead(command, bytes))
       return this.read(new TransactionRequest(caller, command, bytes, chunk));
     if (!driver.isReady) {
-      const early = this.gate.earlyRefusalOf(caller, command);
+      const early = this.authorizer.earlyRefusalOf(caller, command);
       if (early !== undefined) return caller.refused(early.status, early.text);
       if (caller.mayForward && this.#isFull) return caller.refused("ErrBusy", busyText);
       return forwarder.propose(caller, bytes, chunk);
@@ -143,13 +143,14 @@ export class KvService {
     const deadlineMs = clock.monotonicMs() + caller.remainingMs;
     const { session } = command;
     const { login } = caller;
-    if (this.gate.isEnabled && !this.gate.rightsOf(login).is("user")) return this.#turnAway(caller, command);
+    if (this.authorizer.isEnabled && !this.authorizer.rightsOf(login).is("user"))
+      return this.#turnAway(caller, command);
     // Check for a duplicate first: a retry of an applied command must get its original result, even if a limit would refuse
     // the command now.
     if (session !== undefined && this.#isDecided(caller, command, session)) return;
     if (this.#isFull) return caller.refused("ErrBusy", busyText);
     if (session !== undefined && this.#waiters.join(session, caller, deadlineMs, login?.principal)) return;
-    const problem = this.gate.refusalOf(caller, command) ?? this.#problemOf(command, bytes.length);
+    const problem = this.authorizer.refusalOf(caller, command) ?? this.#problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") return this.#renew(caller, command);
     // A revocation must not overtake the renewals that have arrived before it.
@@ -173,12 +174,12 @@ export class KvService {
    * Exception: a retry of an applied command gets the original result, if that result contains no data. For example, an
    * anonymous client enables authentication, and the reply is lost. Its retry has no login, but must still report success.
    */
-  #turnAway(caller: Caller, command: Command): void {
+  #turnAway(caller: Caller, command: LogCommand): void {
     const earlier =
       command.session && this.#options.machine.admit(command.session, caller.login?.principal ?? 0);
     if (earlier?.kind === "duplicate" && earlier.result.payload.length === 0)
       return caller.done(earlier.result);
-    const { status, text } = this.gate.refusalOf(caller, command)!;
+    const { status, text } = this.authorizer.refusalOf(caller, command)!;
     caller.refused(status, text);
   }
 
@@ -231,8 +232,8 @@ export class KvService {
     const { driver, expiry } = this.#options;
     if (!this.#options.time.prepare()) return caller.refused("ErrBusy", busyText);
     expiry.proposeIfDue();
-    writeHead(owned, this.#options.time.nextStampMs(), this.gate.authorOf(login));
-    const started = driver.start(owned);
+    writeHead(owned, this.#options.time.nextStampMs(), this.authorizer.authorOf(login));
+    const started = driver.propose(owned);
     if (started.ok)
       this.#waiters.add(started.index, started.term, session, caller, deadlineMs, login?.principal);
     else if (started.reason === "busy") caller.refused("ErrBusy", leaderBusyText);
@@ -245,7 +246,7 @@ export class KvService {
     if (read.type !== "key" && read.type !== "index")
       read.deadlineMs = clock.monotonicMs() + read.remainingMs;
     const problem =
-      this.gate.earlyRefusalOf(read, read) ??
+      this.authorizer.earlyRefusalOf(read, read) ??
       (read.type === "key" ? keyProblemOf(read.key, limits) : undefined);
     if (problem !== undefined) return read.refused(problem.status, problem.text);
     const isReady = this.#hasStateFor(read);
@@ -446,7 +447,7 @@ export class KvService {
    * Replies to `caller` at once if the command was already applied, or if its session has ended or is invalid. Returns true
    * after such a reply; the command must then not be proposed.
    */
-  #isDecided(caller: Caller, command: Command, session: SessionStamp): boolean {
+  #isDecided(caller: Caller, command: LogCommand, session: SessionStamp): boolean {
     // Reject a session whose creation time (`bornMs`) is in the future. Only the leader checks this. A follower's copy of
     // the cluster's clock may be behind, so a follower could reject a valid session.
     if (this.#options.time.isAhead(session.bornMs, bornAheadMsMax)) {
@@ -460,7 +461,7 @@ export class KvService {
         resultForRetry(
           verdict.result,
           command,
-          this.gate.rightsOf(caller.login),
+          this.authorizer.rightsOf(caller.login),
           this.#options.machine.featureLevel,
         ),
       );
@@ -498,10 +499,10 @@ export class KvService {
     if (read.type === "query" && !read.isStale) return false;
     // With authentication enabled, only a stale read may skip ReadIndex. Other reads need up-to-date permissions: the user
     // may have just lost one, and this node may not have applied that change yet.
-    if (this.gate.isEnabled && !read.isStale) return false;
+    if (this.authorizer.isEnabled && !read.isStale) return false;
     const revision = read.type === "page" || read.type === "query" ? read.range.revision : 0;
     const hasState = revision === 0 ? read.isStale : revision <= this.#options.machine.revision;
-    return hasState && !this.gate.isJoining;
+    return hasState && !this.authorizer.isJoining;
   }
 
   #mayForward(read: Read): boolean {
@@ -582,10 +583,10 @@ const leaderBusyText = "The leader transfers its leadership, or too many writes 
  */
 const behindMsMax = 200;
 
-const clientCommands: ReadonlySet<Command["type"]> = new Set<KeyCommand["type"]>([
+const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type"]>([
   ...(["put", "delete", "transaction", "compact", "renew", "users", "test"] as const),
 ]);
 
-function isForClients(command: Command): command is KeyCommand {
+function isForClients(command: LogCommand): command is KeyCommand {
   return clientCommands.has(command.type);
 }

@@ -21,22 +21,22 @@ import {
   type FormRequest,
 } from "./formation-messages.ts";
 import { Gateway } from "./gateway.ts";
-import { refusalOf } from "./hello-refusal.ts";
+import { helloRefusalOf } from "./hello-refusal.ts";
 import type { Node } from "./node.ts";
+import type { NodeLifecycle } from "./node-lifecycle.ts";
 import { PeerSlots } from "./peer-slots.ts";
 import { refusesJoin } from "./security/join-check.ts";
 import type { ServerSecurity } from "./security/server-security.ts";
 import { ServerPorts } from "./server-ports.ts";
-import type { Tenure } from "./tenure.ts";
 
-export interface ReceptionOptions {
+export interface ConnectionRouterOptions {
   readonly env: Env;
   readonly config: ServerConfig;
   /** The highest feature level that this server supports. */
   readonly level: FeatureLevel;
   readonly log: (level: LogLevel, line: string) => void;
   readonly security: ServerSecurity;
-  readonly tenure: Tenure;
+  readonly lifecycle: NodeLifecycle;
   /** Answers a server that wants to form a cluster. Without a reply, that server gets no answer. */
   readonly formReply: (request: FormRequest) => FormReply | undefined;
 }
@@ -44,7 +44,7 @@ export interface ReceptionOptions {
 /**
  * The native ports of a server. It accepts or refuses each connection, and passes its frames to the part that they are for.
  */
-export class Reception {
+export class ConnectionRouter {
   readonly ports: ServerPorts;
   readonly gateway: Gateway;
   /** Whether frames that arrive are ignored, because the server is stopping. */
@@ -54,16 +54,16 @@ export class Reception {
     closeWhere: (mustClose, text) => this.ports.closeWhere("peer", mustClose, text),
   });
   readonly #peerSlots = new PeerSlots();
-  readonly #options: ReceptionOptions;
+  readonly #options: ConnectionRouterOptions;
 
-  constructor(options: ReceptionOptions) {
+  constructor(options: ConnectionRouterOptions) {
     this.#options = options;
     this.ports = this.#openPorts();
-    this.gateway = new Gateway(this.ports, () => options.tenure.servingNode);
+    this.gateway = new Gateway(this.ports, () => options.lifecycle.servingNode);
   }
 
   get node(): Node | undefined {
-    return this.#options.tenure.node;
+    return this.#options.lifecycle.node;
   }
 
   membersChanged(removed: readonly NodeId[]): void {
@@ -117,7 +117,7 @@ export class Reception {
   #greet(hello: Hello, connection: Connection<ConnectionInfo>): Greeting {
     const distrust = this.#options.security.problemOf(connection, hello);
     if (distrust !== undefined) return refuse("credentials", distrust);
-    const { nodeId, clusterId } = this.#options.tenure.identity;
+    const { nodeId, clusterId } = this.#options.lifecycle.identity;
     const { keyBytes, valueBytes } = this.#options.config.limits;
     const leader = this.node?.replica.leaderAddress ?? "";
     const timeMs = this.node?.replica.time.leaseMs ?? 0;
@@ -128,11 +128,11 @@ export class Reception {
       keyBytesMax: keyBytes,
       valueBytesMax: valueBytes,
       leader,
-      bootId: this.#options.tenure.bootId,
+      bootId: this.#options.lifecycle.bootId,
       servers: this.node?.replica.serverAddresses.join(" ") ?? "",
       ...(this.node && { start: this.node.replica.boots.start }),
     };
-    const refusal = refusalOf(hello, this.node?.replica);
+    const refusal = helloRefusalOf(hello, this.node?.replica);
     if (refusal !== undefined) return { ...welcome, refusal };
     const isPeer = hello.purpose === "control" || hello.purpose === "bulk";
     const peer = isPeer ? (hello.nodeId as NodeId) : undefined;
@@ -198,12 +198,12 @@ export class Reception {
   }
 
   #request(connection: Connection<ConnectionInfo>, frame: Frame): void {
-    const { security, tenure, config, level } = this.#options;
+    const { security, lifecycle, config, level } = this.#options;
     if (isOfJoin(frame.method) && refusesJoin(security, connection, frame)) return;
-    const node = tenure.servingNode;
+    const node = lifecycle.servingNode;
     if (node !== undefined) return node.native.handle(connection, frame);
-    if (frame.method === method.formCluster) tenure.allowFormation();
-    answerUnformed(connection, frame, tenure.identity, ownProfile(config, level), tenure);
+    if (frame.method === method.formCluster) lifecycle.allowFormation();
+    answerUnformed(connection, frame, lifecycle.identity, ownProfile(config, level), lifecycle);
   }
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {

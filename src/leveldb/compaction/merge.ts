@@ -20,8 +20,8 @@ import {
   readLife,
   tombstoneRecord,
 } from "../record.ts";
-import { isInRange, type Retention } from "../retention.ts";
-import type { RowSink, RowSource } from "../run/row-stream.ts";
+import { isKeyBetween, type Retention } from "../retention.ts";
+import type { RowSource, RunRowSink } from "../run/row-stream.ts";
 
 export interface MergeRules extends Retention {
   /**
@@ -145,7 +145,7 @@ export class Merge {
    * Merges versions of one key into `sink`, and returns how many versions it read. A key with many versions takes several
    * calls: see `isBetweenKeys`. Throws DecodeError if a record is damaged. Do not call this after the merge is done.
    */
-  step(sink: RowSink): number {
+  step(sink: RunRowSink): number {
     if (this.#open !== undefined) return this.#continueKey(sink, this.#open);
     const heap = this.#heap;
     const head = heap[0]!;
@@ -170,7 +170,7 @@ export class Merge {
 
   /** Handles a key that has only one version in all sources. This is the common case. */
   #addSingle(
-    sink: RowSink,
+    sink: RunRowSink,
     bytes: Bytes,
     keyStart: number,
     keyEnd: number,
@@ -216,7 +216,7 @@ export class Merge {
   ): OpenKey {
     const { versioned, historyFloor, isBottom } = this.#rules;
     const floor =
-      versioned === undefined || isInRange(versioned, bytes, start, end) ? historyFloor : Infinity;
+      versioned === undefined || isKeyBetween(versioned, bytes, start, end) ? historyFloor : Infinity;
     const newest = [newestOf(layer, bytes, end, recordEnd, sequence)];
     for (const entry of this.#heap) {
       if (entry.layer === layer || !isSameKey(entry, bytes, start, end)) continue;
@@ -243,7 +243,7 @@ export class Merge {
    * Continues to merge the key `open.key`, of which only some versions have been merged so far. Reads at most
    * `versionsPerStepMax` more versions, and returns how many it read.
    */
-  #continueKey(sink: RowSink, open: OpenKey): number {
+  #continueKey(sink: RunRowSink, open: OpenKey): number {
     for (let count = 0; ; count++) {
       const head = this.#heap[0];
       if (head === undefined || !isSameKey(head, open.key, 0, open.key.length)) {
@@ -262,7 +262,7 @@ export class Merge {
    * have a version with the same sequence number, only the one from the newer input is kept.
    */
   #addVersion(
-    sink: RowSink,
+    sink: RunRowSink,
     open: OpenKey,
     layer: number,
     bytes: Bytes,
@@ -300,7 +300,7 @@ export class Merge {
     return this.#scratch;
   }
 
-  #addWaiting(sink: RowSink, { key, waiting }: OpenKey): void {
+  #addWaiting(sink: RunRowSink, { key, waiting }: OpenKey): void {
     const row = concatBytes([key, tombstoneRecord]);
     for (const sequence of waiting) sink.add(row, 0, key.length, row.length, sequence);
     waiting.length = 0;

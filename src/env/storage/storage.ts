@@ -1,16 +1,16 @@
 import { KvraftError } from "../../lib/error.ts";
 
 /** A place that keeps whole files by name: a folder, or a prefix of an S3 bucket. Its methods reject with KvraftErrors. */
-export interface Shelf {
+export interface BackupStorage {
   /** The folder, if the files can be opened where they are. */
   readonly folder: string | undefined;
   /** Returns the path or the `s3://` address of a file. */
   addressOf(name: string): string;
   /** Lists the files. Those of subfolders are left out. */
-  list(): Promise<ShelvedFile[]>;
+  list(): Promise<StoredFile[]>;
   has(name: string): Promise<boolean>;
   /**
-   * Stores the local file `path` durably. The name appears only when the file is whole. If the shelf is a folder, `path`
+   * Stores the local file `path` durably. The name appears only when the file is whole. If the storage is a folder, `path`
    * must be in it.
    */
   put(path: string, name: string): Promise<void>;
@@ -19,7 +19,7 @@ export interface Shelf {
   remove(name: string): Promise<void>;
 }
 
-export interface ShelvedFile {
+export interface StoredFile {
   readonly name: string;
   readonly bytes: number;
 }
@@ -28,10 +28,11 @@ export interface ShelvedFile {
 export type Moved = (progress: { readonly done: number; readonly total: number }) => void;
 
 /** Rejects with EXISTS if the name is taken. */
-export async function checkFree(shelf: Shelf, name: string): Promise<void> {
-  if (!(await shelf.has(name))) return;
+export async function checkFree(storage: BackupStorage, name: string): Promise<void> {
+  if (!(await storage.has(name))) return;
   throw new KvraftError(
     "EXISTS",
-    `Cannot write the backup "${shelf.addressOf(name)}": it exists, and no backup is ever overwritten; choose another name`,
+    `Cannot write the backup "${storage.addressOf(name)}": it exists, and no backup is ever overwritten; ` +
+      "choose another name",
   );
 }

@@ -2,14 +2,15 @@ import type { RowPlace } from "../../kv/history/event-row.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { BucketIndex } from "./bucket-index.ts";
 import { keptEvent } from "./recent-events.ts";
-import { objectBytes, stretchBytes, timeScaleMax } from "./watch-limits.ts";
+import { objectBytes, timeScaleMax, windowBytes } from "./watch-limits.ts";
 import type { Bucket, KeptEvent, Watcher } from "./watcher.ts";
 
 /**
- * A part of the event history, loaded from the store for watchers that are behind. These watchers share one `Stretch`, so
- * 10,000 watches that resume together read the history only once. The events are grouped by watched key prefix.
+ * A part of the event history, loaded from the store for watchers that are behind. These watchers share one
+ * `HistoryWindow`, so 10,000 watches that resume together read the history only once. The events are grouped by watched key
+ * prefix.
  */
-export class Stretch {
+export class HistoryWindow {
   readonly #from: RowPlace;
   /** The first place that is not loaded. It lies inside of a revision only if that revision is very large. */
   readonly end: RowPlace;
@@ -21,11 +22,11 @@ export class Stretch {
   readonly #events = new Map<Bucket, KeptEvent[]>();
 
   /**
-   * Loads about `stretchBytes` of events from the store, starting at `from`. The events of that revision must exist. Throws
+   * Loads about `windowBytes` of events from the store, starting at `from`. The events of that revision must exist. Throws
    * a KvraftError if the store cannot be read.
    */
   constructor(machine: StateMachine, index: BucketIndex, from: Watcher) {
-    const bytesMax = Math.min(from.scale, timeScaleMax) * stretchBytes;
+    const bytesMax = Math.min(from.scale, timeScaleMax) * windowBytes;
     this.#from = { revision: from.revision, part: from.part };
     this.#lastBucket = index.lastNumber;
     let [revision, part, bytes] = [from.revision, from.part, 0];

@@ -6,8 +6,8 @@ import type { Retention } from "../retention.ts";
 import type { TableLayout } from "../run/table-layout.ts";
 import type { CompactedRange } from "./compacted-range.ts";
 
-/** Options of the worker: the thread that writes and merges the files of a store (upkeep.ts). */
-export interface UpkeepOptions extends Retention {
+/** Options of the worker: the thread that writes and merges the files of a store (compactor.ts). */
+export interface CompactorOptions extends Retention {
   /** The worker finishes a table file once the file reaches this many bytes. Large merges use a higher limit. */
   readonly tableBytesMax: number;
   /** If there are more runs (sorted sets of rows on disk) than this, the worker merges some of them. */
@@ -16,7 +16,7 @@ export interface UpkeepOptions extends Retention {
 }
 
 /** A message from the store to its worker thread. It may contain only plain data and shared memory. */
-export type UpkeepOrder =
+export type CompactorOrder =
   /** The first message to the worker. From now on only the worker changes the folder. `manifest` is the current MANIFEST. */
   | {
       readonly kind: "begin";
@@ -24,7 +24,7 @@ export type UpkeepOrder =
       /** The `Disk.fileId` of the file LOCK when the store was opened. */
       readonly lockId: string | undefined;
       readonly manifest: Manifest;
-      readonly options: UpkeepOptions;
+      readonly options: CompactorOptions;
     }
   /**
    * Write a sealed (immutable) memtable to disk as a new run. `sequence` and `applied` are the store's last sequence
@@ -52,7 +52,7 @@ export type UpkeepOrder =
   | ({ readonly kind: "install" } & InstallOrder);
 
 /** Cumulative statistics of flushes and merges since the worker thread started. */
-export interface UpkeepWork {
+export interface CompactorWork {
   readonly flushes: number;
   readonly merges: number;
   readonly flushMs: number;
@@ -62,7 +62,7 @@ export interface UpkeepWork {
   readonly mergeWrittenBytes: number;
 }
 
-export const noWork: UpkeepWork = {
+export const noWork: CompactorWork = {
   flushes: 0,
   merges: 0,
   flushMs: 0,
@@ -73,7 +73,7 @@ export const noWork: UpkeepWork = {
 };
 
 /** A report from the worker to its store. */
-export type UpkeepReport =
+export type CompactorReport =
   /**
    * The worker has completed a new file, which MANIFEST does not list yet. The store opens the file now, so that it need not
    * open many files at once later.
@@ -91,7 +91,7 @@ export type UpkeepReport =
       readonly manifest: Manifest;
       readonly isFlush: boolean;
       readonly install: number | undefined;
-      readonly work: UpkeepWork;
+      readonly work: CompactorWork;
       /** Estimated size of all files divided by the size of the live data. At 1.5, a third of the bytes is garbage. */
       readonly spaceRatio: number;
       /** Size of the data that the unfinished merges still have to read, in bytes. */

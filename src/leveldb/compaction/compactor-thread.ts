@@ -11,14 +11,14 @@ import type { Applied, TableFile } from "../manifest.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import type { RunFolder, StoreEnv } from "../run/run-folder.ts";
 import { type CompactedRange, touchesRange } from "./compacted-range.ts";
-import { descriptorRetryMs, waitingLine } from "./patient-env.ts";
 import {
+  type CompactorOptions,
+  type CompactorOrder,
+  type CompactorReport,
+  type CompactorWork,
   noWork,
-  type UpkeepOptions,
-  type UpkeepOrder,
-  type UpkeepReport,
-  type UpkeepWork,
-} from "./upkeep-messages.ts";
+} from "./compactor-messages.ts";
+import { descriptorRetryMs, waitingLine } from "./patient-env.ts";
 
 /**
  * A sealed (immutable) memtable that waits for its flush. `sequence` and `applied` are the store's last sequence number and
@@ -32,7 +32,7 @@ export interface Sealed {
   readonly historyFloor: number;
 }
 
-export interface UpkeepThreadOptions extends UpkeepOptions {
+export interface CompactorThreadOptions extends CompactorOptions {
   readonly folder: string;
   readonly report: (line: string) => void;
   /**
@@ -48,10 +48,10 @@ export interface UpkeepThreadOptions extends UpkeepOptions {
  * use, sends it work, and applies the results. It keeps each sealed (immutable) memtable readable until MANIFEST lists the
  * memtable's run.
  */
-export class UpkeepThread {
+export class CompactorThread {
   readonly runs: RunFolder;
   readonly #env: StoreEnv;
-  #options: UpkeepThreadOptions;
+  #options: CompactorThreadOptions;
   readonly #lockId: string | undefined;
   #thread: WorkerThread | undefined;
   /** The sealed memtables, newest first, because reads begin with the newest. */
@@ -67,7 +67,7 @@ export class UpkeepThread {
   /** Number of reports from the worker so far. If it rises, the worker is making progress. */
   #reports = 0;
   /** The reports that wait, because the first one names a file for which no descriptor is free. */
-  readonly #unhandled: UpkeepReport[] = [];
+  readonly #unhandled: CompactorReport[] = [];
   #retry: Timer | undefined;
   /** Queue of pending `compactRange` requests. Only the first one has been sent to the worker. */
   readonly #compacted: CompactedRange[] = [];
@@ -80,7 +80,7 @@ export class UpkeepThread {
   constructor(
     env: StoreEnv,
     openRuns: (unneeded: (number: number) => void) => RunFolder,
-    options: UpkeepThreadOptions,
+    options: CompactorThreadOptions,
   ) {
     this.#env = env;
     this.#options = options;
@@ -105,7 +105,7 @@ export class UpkeepThread {
     return this.#thread?.slices ?? 0;
   }
 
-  get work(): UpkeepWork {
+  get work(): CompactorWork {
     return this.#work;
   }
 
@@ -235,22 +235,22 @@ export class UpkeepThread {
     this.pause(waitMs);
   }
 
-  #send(order: UpkeepOrder): void {
+  #send(order: CompactorOrder): void {
     if (this.#thread === undefined) {
       const { folder, report, failed, flushed, ...options } = this.#options;
-      this.#thread = this.#env.workers.start((message) => this.#receive(message as UpkeepReport));
+      this.#thread = this.#env.workers.start((message) => this.#receive(message as CompactorReport));
       this.#thread.post({
         kind: "begin",
         folder,
         lockId: this.#lockId,
         manifest: this.runs.manifest,
         options,
-      } satisfies UpkeepOrder);
+      } satisfies CompactorOrder);
     }
     this.#thread.post(order);
   }
 
-  #receive(report: UpkeepReport): void {
+  #receive(report: CompactorReport): void {
     this.#reports++;
     this.#unhandled.push(report);
     this.#handleAll();
@@ -278,7 +278,7 @@ export class UpkeepThread {
     return lacksDescriptor(error) && this.#env.clock !== undefined;
   }
 
-  #handle(report: UpkeepReport): void {
+  #handle(report: CompactorReport): void {
     switch (report.kind) {
       case "installed":
         return this.#installed(report);
@@ -318,7 +318,7 @@ export class UpkeepThread {
     work,
     spaceRatio,
     mergeDebtBytes,
-  }: UpkeepReport & { kind: "installed" }): void {
+  }: CompactorReport & { kind: "installed" }): void {
     if (this.#failure !== undefined) return;
     this.#work = work;
     this.#spaceRatio = spaceRatio;

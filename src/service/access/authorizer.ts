@@ -2,21 +2,21 @@ import { type Author, nobody } from "../../kv/command-head.ts";
 import { noRights } from "../../kv/users/granted-rights.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { isPermitted, type Request, type Rights } from "../../kv/users/permissions.ts";
-import type { Users } from "../../kv/users/user-table.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import type { Asker } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { missingRight } from "./missing-right.ts";
 
 /** Authorizes requests against this node's copy of the users and roles, and builds the error messages for denied ones. */
-export class Gate {
+export class Authorizer {
   /** The cluster's wall time in ms, used to detect expired tokens. A timer updates it, so requests need not read a clock. */
   wallMs = 0;
-  readonly #users: Users;
+  readonly #users: ReadonlyUserTable;
   readonly #audit: AuditLog | undefined;
   readonly #isJoining: () => boolean;
 
-  constructor(users: Users, audit?: AuditLog, isJoining = () => false) {
+  constructor(users: ReadonlyUserTable, audit?: AuditLog, isJoining = () => false) {
     this.#users = users;
     this.#audit = audit;
     this.#isJoining = isJoining;

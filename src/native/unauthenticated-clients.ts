@@ -1,7 +1,7 @@
 import type { Clock } from "../env/clock.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { loginMsMax } from "../service/access/access-limits.ts";
-import type { Gate } from "../service/access/gate.ts";
+import type { Authorizer } from "../service/access/authorizer.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
@@ -11,17 +11,17 @@ export type EachClient = (visit: (connection: Connection<ConnectionInfo>) => voi
  * With authentication enabled, restricts clients without a valid login: refuses their large requests, and disconnects them
  * after a timeout.
  */
-export class Strangers {
+export class UnauthenticatedClients {
   readonly #clock: Clock;
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   readonly #replies: Replies;
   /** For each connection that has no valid login: the time at which the server first noticed this, in monotonic ms. */
   readonly #sinceMs = new WeakMap<Connection<ConnectionInfo>, number>();
   #sweptAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Clock, gate: Gate, replies: Replies) {
+  constructor(clock: Clock, authorizer: Authorizer, replies: Replies) {
     this.#clock = clock;
-    this.#gate = gate;
+    this.#authorizer = authorizer;
     this.#replies = replies;
   }
 
@@ -32,7 +32,7 @@ export class Strangers {
   refuseLarge(replyTo: ReplyTo): boolean {
     const { connection } = replyTo;
     if (connection.context?.purpose !== "client") return false;
-    const problem = this.#gate.refusalOf(
+    const problem = this.#authorizer.refusalOf(
       { source: connection, login: connection.context.login },
       { type: "large-request" },
     );
@@ -45,11 +45,11 @@ export class Strangers {
   /** Closes the connections that have been without a valid login for `loginMsMax`. Checks at most once a second. */
   sweep(eachClient: EachClient): void {
     const nowMs = this.#clock.monotonicMs();
-    if (!this.#gate.isEnabled || nowMs - this.#sweptAtMs < 1000) return;
+    if (!this.#authorizer.isEnabled || nowMs - this.#sweptAtMs < 1000) return;
     this.#sweptAtMs = nowMs;
     eachClient((connection) => {
       const sinceMs = this.#sinceMs.get(connection) ?? nowMs;
-      if (this.#gate.rightsOf(connection.context?.login).is("user")) this.#sinceMs.delete(connection);
+      if (this.#authorizer.rightsOf(connection.context?.login).is("user")) this.#sinceMs.delete(connection);
       else if (nowMs - sinceMs < loginMsMax) this.#sinceMs.set(connection, sinceMs);
       else connection.close(`the client has not logged in within ${loginMsMax} ms`);
     });

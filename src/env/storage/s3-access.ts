@@ -33,10 +33,10 @@ export interface ContainerEndpoint {
 }
 
 /** Instance metadata is no source: every program on a machine would get the rights of the machine unasked. */
-export type CredentialSource = ({ readonly kind: "keys" } & S3Keys) | WebIdentity | ContainerEndpoint;
+export type AwsCredentialSource = ({ readonly kind: "keys" } & S3Keys) | WebIdentity | ContainerEndpoint;
 
 export interface S3Access extends S3Service {
-  readonly source: CredentialSource;
+  readonly source: AwsCredentialSource;
   readonly region: string;
   /** Whether the bucket is a part of the host name, where its name allows that. */
   readonly isVirtualHosted: boolean;
@@ -98,7 +98,7 @@ function regionOf(endpoint: string | undefined): string {
   return /[.-]([a-z]{2}(?:-[a-z]+)+-\d+)\./.exec(host ?? "")?.[1] ?? "us-east-1";
 }
 
-function sourceOf(variables: Variables, profile: AwsProfile, region: string): CredentialSource {
+function sourceOf(variables: Variables, profile: AwsProfile, region: string): AwsCredentialSource {
   const keys = [
     ...["S3", "AWS"].map((prefix) => keysOf((key) => variables[`${prefix}_${key}`])),
     ...profile.sections.map((section) => keysOf((key) => section.get(`aws_${key.toLowerCase()}`))),

@@ -7,7 +7,7 @@ import { KvraftError, messageOf } from "../../lib/error.ts";
 import { certificateProblemOf } from "../crypto/tls-problems.ts";
 import { codeOf } from "../error-code.ts";
 
-export interface Answer {
+export interface AwsResponse {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Bytes;
@@ -54,13 +54,13 @@ export class AwsHttp {
   }
 
   /** Rejects with an AwsFailure, unless the status is 2xx. A redirect is one, because it would carry tokens elsewhere. */
-  async send(url: string, request: BunFetchRequestInit, timeoutMs: number): Promise<Answer> {
+  async send(url: string, request: BunFetchRequestInit, timeoutMs: number): Promise<AwsResponse> {
     if (new URL(url).protocol === "https:")
       this.#cas ??= [
         ...new Set([...this.#privateCas, ...getCACertificates("system"), ...getCACertificates()]),
       ];
     const signal = AbortSignal.timeout(timeoutMs);
-    let answer: Answer;
+    let answer: AwsResponse;
     try {
       const tls = this.#cas && { tls: { ca: this.#cas } };
       const response = await fetch(url, { ...request, ...tls, signal, redirect: "manual" });
@@ -115,19 +115,19 @@ function connectionFailure(error: unknown): AwsFailure {
   );
 }
 
-function failureIn(answer: Answer): AwsFailure {
+function failureIn(answer: AwsResponse): AwsFailure {
   const { status, headers } = answer;
   const document = xmlOf(answer);
   const error = childOf(childOf(document, "ErrorResponse") ?? document, "Error");
-  const code = textOf(error, "Code") ?? `HTTP ${status}`;
+  const code = elementText(error, "Code") ?? `HTTP ${status}`;
   const isPassing = passingStatuses.includes(status) || passingCodes.includes(code);
-  const failure = new AwsFailure(code, textOf(error, "Message") ?? "", isPassing);
-  failure.region = headers.get("x-amz-bucket-region") ?? textOf(error, "Region");
+  const failure = new AwsFailure(code, elementText(error, "Message") ?? "", isPassing);
+  failure.region = headers.get("x-amz-bucket-region") ?? elementText(error, "Region");
   return failure;
 }
 
 /** Returns the root element, which must be `name`. S3 may send an error after the status 200. */
-export function rootOf(answer: Answer, name: string): unknown {
+export function rootOf(answer: AwsResponse, name: string): unknown {
   const document = xmlOf(answer);
   if (childOf(document, "Error") !== undefined) throw failureIn(answer);
   const root = childOf(document, name);
@@ -136,7 +136,7 @@ export function rootOf(answer: Answer, name: string): unknown {
   throw new AwsFailure("", `the answer is no ${name}`, document === undefined);
 }
 
-function xmlOf({ body }: Answer): unknown {
+function xmlOf({ body }: AwsResponse): unknown {
   // S3 sends blanks while it works, and lists keys with control characters. XML 1.0 allows neither.
   const text = fromUtf8(body)
     .trim()
@@ -152,7 +152,7 @@ export function childOf(element: unknown, name: string): unknown {
   return (element as Record<string, unknown> | null | undefined)?.[name];
 }
 
-export function textOf(element: unknown, name: string): string | undefined {
+export function elementText(element: unknown, name: string): string | undefined {
   const child = childOf(element, name);
   const text = childOf(child, "#text") ?? child;
   return typeof text === "string" ? text : undefined;

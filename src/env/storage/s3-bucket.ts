@@ -3,7 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { isRegion } from "../../lib/s3-address.ts";
 import { abridged } from "../../lib/text.ts";
-import { type Answer, AwsFailure, AwsHttp } from "./aws-http.ts";
+import { AwsFailure, AwsHttp, type AwsResponse } from "./aws-http.ts";
 import { bucketUrlOf, type S3Access } from "./s3-access.ts";
 import { S3Credentials } from "./s3-credentials.ts";
 
@@ -49,7 +49,7 @@ export class S3Bucket {
   }
 
   /** `read` is a part of each attempt, so it can ask for another one by an AwsFailure. */
-  async ask<T>(request: S3Request, read: (answer: Answer) => T): Promise<T> {
+  async ask<T>(request: S3Request, read: (answer: AwsResponse) => T): Promise<T> {
     const deadlineMs = performance.now() + retryMsMax;
     for (let attempt = 1; ; attempt++) {
       this.#attempting();
@@ -87,7 +87,7 @@ export class S3Bucket {
     return true;
   }
 
-  async #send({ method, key, query = {}, headers, body }: S3Request): Promise<Answer> {
+  async #send({ method, key, query = {}, headers, body }: S3Request): Promise<AwsResponse> {
     const search = Object.entries(query)
       .map((pair) => pair.map(encoded).join("="))
       .join("&");

@@ -33,12 +33,17 @@ import {
   divideRuns,
   joinOldest,
 } from "./compacted-range.ts";
+import {
+  type CompactorOptions,
+  type CompactorOrder,
+  type CompactorReport,
+  noWork,
+} from "./compactor-messages.ts";
 import type { MergeRules } from "./merge.ts";
 import { type MergeRange, pickMerge } from "./merge-policy.ts";
 import { patientEnv } from "./patient-env.ts";
 import { RunBuild } from "./run-build.ts";
-import { bytesOf, bytesOfRun, estimateSpace } from "./space-estimate.ts";
-import { noWork, type UpkeepOptions, type UpkeepOrder, type UpkeepReport } from "./upkeep-messages.ts";
+import { bytesOfRun, estimateSpace, totalFileBytes } from "./space-estimate.ts";
 
 /** A merge saves its progress in MANIFEST after at most this many keys, even if its output file is not full yet. */
 const keysPerStepMax = 1_000_000;
@@ -79,12 +84,12 @@ interface MergeStep {
  * crash. Flushes normally take priority, even in the middle of a step. After an error the worker stops, because the state
  * of the disk is unknown.
  */
-export class Upkeep implements WorkerService {
+export class Compactor implements WorkerService {
   readonly #env: WorkerEnv;
-  readonly #send: (report: UpkeepReport) => void;
+  readonly #send: (report: CompactorReport) => void;
   #folder = "";
   #lockId: string | undefined;
-  #options: UpkeepOptions = { tableBytesMax: 0, runsMax: 0, layout: defaultLayout };
+  #options: CompactorOptions = { tableBytesMax: 0, runsMax: 0, layout: defaultLayout };
   #manifest: Manifest | undefined;
   #nextNumber = 0;
   /** A sample of the keys of each file in MANIFEST, by file number. Used to estimate how much space merges can free. */
@@ -108,15 +113,15 @@ export class Upkeep implements WorkerService {
   #hasFailed = false;
   readonly #work = { ...noWork };
 
-  constructor(env: WorkerEnv, send: (report: UpkeepReport) => void) {
+  constructor(env: WorkerEnv, send: (report: CompactorReport) => void) {
     const checked = checkedEnv(env, () => checkOwnFolder(env.disk, this.#folder, this.#lockId));
     this.#env = patientEnv(checked, (text) => send({ kind: "line", text }));
     this.#send = send;
   }
 
   receive(message: unknown): void {
-    // The cast is safe: only `UpkeepThread` posts messages to this worker.
-    const order = message as UpkeepOrder;
+    // The cast is safe: only `CompactorThread` posts messages to this worker.
+    const order = message as CompactorOrder;
     this.#guard(() => this.#receive(order));
   }
 
@@ -154,7 +159,7 @@ export class Upkeep implements WorkerService {
     this.#incoming = undefined;
   }
 
-  #receive(order: UpkeepOrder): void {
+  #receive(order: CompactorOrder): void {
     switch (order.kind) {
       case "begin":
         this.#lockId = order.lockId;
@@ -180,7 +185,7 @@ export class Upkeep implements WorkerService {
     }
   }
 
-  #begin(folder: string, manifest: Manifest, options: UpkeepOptions): void {
+  #begin(folder: string, manifest: Manifest, options: CompactorOptions): void {
     this.#folder = folder;
     this.#options = options;
     this.#manifest = manifest;
@@ -218,11 +223,11 @@ export class Upkeep implements WorkerService {
     const files = build.outputs.map(({ file }) => file);
     const run = { id: this.#nextNumber++, parts: files.map((file) => ({ file, from: undefined })) };
     this.#work.flushes++;
-    this.#work.flushedBytes += bytesOf(files);
+    this.#work.flushedBytes += totalFileBytes(files);
     const { sequence, applied, historyFloor } = flush;
     const changed = { ...this.#known, sequence, applied, historyFloor };
     this.#install({ ...changed, runs: files.length === 0 ? runs : [run, ...runs] }, build, true);
-    if (this.#isShortOfSpace) this.#mergeFirstBytes += mergedBytesPerFlushedByte * bytesOf(files);
+    if (this.#isShortOfSpace) this.#mergeFirstBytes += mergedBytesPerFlushedByte * totalFileBytes(files);
   }
 
   #beginFlush(flush: Flush): { flush: Flush; build: RunBuild } {
@@ -373,7 +378,9 @@ export class Upkeep implements WorkerService {
     this.#step = undefined;
     for (const source of sources) source.close();
     const outputs = build.outputs.map(({ file }) => ({ file, from: undefined }));
-    const before = bytesOf(this.#runsOf(merge.inputs).flatMap((run) => run.parts.map(({ file }) => file)));
+    const before = totalFileBytes(
+      this.#runsOf(merge.inputs).flatMap((run) => run.parts.map(({ file }) => file)),
+    );
     const isDone = nextKey === undefined;
     const runs: RunState[] = [];
     for (const run of this.#known.runs) {
@@ -385,12 +392,12 @@ export class Upkeep implements WorkerService {
     }
     const merges = isDone ? this.#known.merges.filter((other) => other !== merge) : this.#known.merges;
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
-    const readBytes = before - bytesOf(inputs.map(({ file }) => file));
+    const readBytes = before - totalFileBytes(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
     // Subtract this step's bytes from `#mergeFirstBytes`, the bytes that merges must still process before the next flush may
     // start. Use the larger of `readBytes` and `writtenBytes`: `readBytes` counts only files that were read to the end, so
     // it may be 0.
-    const writtenBytes = bytesOf(outputs.map(({ file }) => file));
+    const writtenBytes = totalFileBytes(outputs.map(({ file }) => file));
     if (this.#mergeFirstBytes > 0) this.#mergeFirstBytes -= Math.max(readBytes, writtenBytes);
     this.#work.mergeWrittenBytes += writtenBytes;
     if (isDone) this.#work.merges++;

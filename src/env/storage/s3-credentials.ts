@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
-import { AwsFailure, type AwsHttp, childOf, rootOf, textOf } from "./aws-http.ts";
-import type { ContainerEndpoint, CredentialSource, S3Keys, WebIdentity } from "./s3-access.ts";
+import { AwsFailure, type AwsHttp, childOf, elementText, rootOf } from "./aws-http.ts";
+import type { AwsCredentialSource, ContainerEndpoint, S3Keys, WebIdentity } from "./s3-access.ts";
 
 const requestMsMax = 15_000;
 /** Temporary keys are renewed this long before they end, which covers a request and a clock that is a little behind. */
@@ -15,12 +15,12 @@ const advice = {
 
 /** The keys of one source. If that source fails, no other one is tried. */
 export class S3Credentials {
-  readonly #source: CredentialSource;
+  readonly #source: AwsCredentialSource;
   readonly #http: AwsHttp;
   readonly #secrets = new Set<string | undefined>();
   #fetched: { keys: S3Keys; endsMs: number } | undefined;
 
-  constructor(source: CredentialSource, http: AwsHttp) {
+  constructor(source: AwsCredentialSource, http: AwsHttp) {
     this.#source = source;
     this.#http = http;
   }
@@ -50,11 +50,14 @@ export class S3Credentials {
       return this.#fetched.keys;
     try {
       const given = await (source.kind === "container" ? this.#askAgent(source) : this.#assumeRole(source));
-      const [accessKeyId, secretAccessKey] = [textOf(given, "AccessKeyId"), textOf(given, "SecretAccessKey")];
+      const [accessKeyId, secretAccessKey] = [
+        elementText(given, "AccessKeyId"),
+        elementText(given, "SecretAccessKey"),
+      ];
       if (!accessKeyId || !secretAccessKey) throw new Error("the answer has no keys");
-      const sessionToken = textOf(given, "SessionToken") ?? textOf(given, "Token");
+      const sessionToken = elementText(given, "SessionToken") ?? elementText(given, "Token");
       const keys = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
-      this.#fetched = { keys, endsMs: Date.parse(textOf(given, "Expiration") ?? "") || Infinity };
+      this.#fetched = { keys, endsMs: Date.parse(elementText(given, "Expiration") ?? "") || Infinity };
       return keys;
     } catch (error) {
       const { code, message, isPassing, wayOut } =

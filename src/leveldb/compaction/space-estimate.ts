@@ -28,7 +28,7 @@ export interface SpaceEstimate {
 export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, FileSample>): SpaceEstimate {
   const { runs, historyFloor } = manifest;
   const files = filesOf(manifest);
-  const total = bytesOf(files);
+  const total = totalFileBytes(files);
   const aging = files.reduce((sum, file) => sum + agedBytes(file.aging, Infinity), 0);
   const aged = files.reduce((sum, file) => sum + agedBytes(file.aging, historyFloor), 0);
   const newestFirst = files.map((file) => samples.get(file.number)!);
@@ -62,10 +62,10 @@ function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<nu
   return sum - largestHidden;
 }
 
-export function bytesOf(files: readonly TableFile[]): number {
+export function totalFileBytes(files: readonly TableFile[]): number {
   return files.reduce((sum, file) => sum + file.bytes, 0);
 }
 
 export function bytesOfRun(run: RunState): number {
-  return bytesOf(run.parts.map(({ file }) => file));
+  return totalFileBytes(run.parts.map(({ file }) => file));
 }

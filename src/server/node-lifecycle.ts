@@ -34,7 +34,7 @@ import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { type Joined, Joining, type JoiningOptions } from "./joining.ts";
 import type { Node, NodeOptions } from "./node.ts";
 
-export interface TenureOptions {
+export interface NodeLifecycleOptions {
   readonly env: Env;
   readonly config: ServerConfig;
   readonly level: FeatureLevel;
@@ -60,9 +60,9 @@ const searchAgainMs = 10_000;
  *
  * A node that finds damage while it runs keeps running while it asks for the permit.
  */
-export class Tenure {
+export class NodeLifecycle {
   node: Node | undefined;
-  readonly #options: TenureOptions;
+  readonly #options: NodeLifecycleOptions;
   #lock: DiskLock;
   /** Undefined while the folder is lost. */
   #folder: DataFolder | undefined;
@@ -77,7 +77,7 @@ export class Tenure {
   #isStopped = false;
 
   /** Locks and opens the folder. Throws a KvraftError if it cannot be used. */
-  constructor(options: TenureOptions) {
+  constructor(options: NodeLifecycleOptions) {
     const { env, config } = options;
     this.#options = options;
     this.#lock = lockFolder(env, config.dataDir);

@@ -1,7 +1,7 @@
-/** The calls of the S3 API that a shelf needs. They reject with AwsFailures. */
+/** The calls of the S3 API that a storage needs. They reject with AwsFailures. */
 import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { codeOf } from "../error-code.ts";
-import { AwsFailure, childOf, rootOf, textOf } from "./aws-http.ts";
+import { AwsFailure, childOf, elementText, rootOf } from "./aws-http.ts";
 import type { S3Bucket } from "./s3-bucket.ts";
 
 /** A file travels in parts of this size, so that memory is bounded, and a failure costs only one part. */
@@ -20,9 +20,9 @@ export async function listObjects(bucket: S3Bucket, prefix: string): Promise<Map
       rootOf(answer, "ListBucketResult"),
     );
     for (const item of [childOf(page, "Contents") ?? []].flat())
-      sizes.set(textOf(item, "Key") ?? "", Number(textOf(item, "Size") ?? 0));
-    if (textOf(page, "IsTruncated") !== "true") return sizes;
-    const next = textOf(page, "NextContinuationToken");
+      sizes.set(elementText(item, "Key") ?? "", Number(elementText(item, "Size") ?? 0));
+    if (elementText(page, "IsTruncated") !== "true") return sizes;
+    const next = elementText(page, "NextContinuationToken");
     if (!next || next === token) throw new AwsFailure("", "the list does not go on");
     token = next;
   }
@@ -44,7 +44,7 @@ export async function putObject(
   if (file.size <= partBytes)
     return bucket.ask({ method: "PUT", key, headers, body: await file.bytes() }, ignore);
   const uploadId = await bucket.ask({ method: "POST", key, headers, query: { uploads: "" } }, (answer) =>
-    textOf(rootOf(answer, "InitiateMultipartUploadResult"), "UploadId"),
+    elementText(rootOf(answer, "InitiateMultipartUploadResult"), "UploadId"),
   );
   if (!uploadId) throw new AwsFailure("", "the answer has no UploadId");
   try {
