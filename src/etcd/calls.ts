@@ -4,9 +4,9 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
 import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
+import type { EtcdHost } from "../service/port-host.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
 import { code, type EtcdError, errors, ownError } from "./errors.ts";
-import type { EtcdHost } from "./etcd-host.ts";
 import { CallLogins } from "./logins.ts";
 import { OutputBudget } from "./output-budget.ts";
 import { Readiness } from "./readiness.ts";
@@ -38,7 +38,7 @@ export class Calls implements CallOwner {
     this.budget = new OutputBudget(host.env.clock, host.limits);
     this.readiness = new Readiness(host);
     this.#bugs = new RateLimitedLog(host.env.clock, (line) => host.log("error", line));
-    host.gateway.atChange(() => {
+    host.services.atChange(() => {
       for (const call of this.#open) call.fail(errors.stopped);
     });
   }
@@ -49,7 +49,7 @@ export class Calls implements CallOwner {
 
   /** Returns undefined if the call is refused. The transport has the error then. */
   begin(method: GrpcMethod, transport: Transport): RunningCall | undefined {
-    const { member } = this.host.gateway;
+    const { member } = this.host.services;
     const { needsLeader } = transport.metadata;
     if (member === undefined || (this.#isStopping && isLongLived(method)))
       return this.#refuse(transport, errors.stopped);
@@ -116,10 +116,10 @@ export class Calls implements CallOwner {
    * the last contact, and a watch that is resumed during the election is not refused.
    */
   isLeaderless(timeouts: number): boolean {
-    const { gateway, timings } = this.host;
+    const { services, timings } = this.host;
     return (
-      gateway.member?.db.knowsLeader !== true &&
-      (gateway.ageMs ?? Infinity) >= timeouts * timings.electionMaxMs
+      services.member?.db.knowsLeader !== true &&
+      (services.ageMs ?? Infinity) >= timeouts * timings.electionMaxMs
     );
   }
 

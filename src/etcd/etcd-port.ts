@@ -3,8 +3,8 @@ import { HttpListener } from "../port/http-listener.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";
 import type { SocketStream } from "../port/socket-stream.ts";
 import { TurnBudget } from "../port/turn-budget.ts";
+import type { EtcdHost } from "../service/port-host.ts";
 import { Calls } from "./calls.ts";
-import type { EtcdHost } from "./etcd-host.ts";
 import { Http2Connection } from "./transport/http2-connection.ts";
 import type { PlainRequest } from "./transport/plain-request.ts";
 import { answerPlain } from "./transport/plain-routes.ts";
@@ -23,9 +23,9 @@ export class EtcdPort {
   readonly #connections = new Set<Http2Connection>();
 
   constructor(host: EtcdHost) {
-    const { env, settings, tls, limits, gateway, monitor, log } = host;
+    const { env, settings, tls, limits, services, monitor, log } = host;
     // GOAWAY must precede the errors of the calls, so that no client repeats one here.
-    gateway.atChange(() => this.#goAway());
+    services.atChange(() => this.#goAway());
     const calls = new Calls(host);
     this.#calls = calls;
     this.#turns = new TurnBudget(env.clock);
@@ -34,7 +34,7 @@ export class EtcdPort {
       address: settings.listen,
       tls,
       turns: this.#turns,
-      connectionsMax: gateway.connectionsMaxOf("etcd"),
+      connectionsMax: services.connectionsMaxOf("etcd"),
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
       answered: () => {},

@@ -4,9 +4,9 @@ import type { Login } from "../kv/users/login.ts";
 import { type Credential, tokenBytesMax } from "../kv/users/user-messages.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Admitted } from "../service/access/logins.ts";
+import type { EtcdHost } from "../service/port-host.ts";
 import { ServiceError } from "../service/service-error.ts";
 import { code, errors, ownError } from "./errors.ts";
-import type { EtcdHost } from "./etcd-host.ts";
 
 /** So many tokens are remembered. A forgotten one stays valid for the life that it was signed with. */
 const tokensMax = 32_768;
@@ -33,17 +33,17 @@ export class CallLogins {
 
   /** Returns a promise only if it must ask. That rejects with an EtcdError or a ServiceError. */
   loginOf(token: string | undefined, client: ClientIdentity): Login | undefined | Promise<Login | undefined> {
-    const { gateway } = this.#host;
-    if (token === undefined && (client.certificate?.name === undefined || !gateway.usersAreOn))
+    const { services } = this.#host;
+    if (token === undefined && (client.certificate?.name === undefined || !services.usersAreOn))
       return undefined;
     const known = token === undefined ? this.#byCertificate.get(client) : this.#use(token);
-    return known !== undefined && gateway.isValid(known) ? known : this.#ask(token, client);
+    return known !== undefined && services.isValid(known) ? known : this.#ask(token, client);
   }
 
   #use(token: string): Login | undefined {
-    const { authorizer, machine } = this.#host.gateway.parts;
-    if (this.#epoch !== machine.users.tokenEpoch) this.#byToken.clear();
-    this.#epoch = machine.users.tokenEpoch;
+    const { authorizer, users } = this.#host.services.parts;
+    if (this.#epoch !== users.tokenEpoch) this.#byToken.clear();
+    this.#epoch = users.tokenEpoch;
     const seen = this.#byToken.get(token);
     if (seen === undefined || seen.usedAtMs === authorizer.wallMs) return seen?.login;
     this.#byToken.delete(token);
@@ -64,7 +64,7 @@ export class CallLogins {
     if (admitted.login === undefined) return undefined;
     const login = { ...admitted.login, expiresMs: undefined };
     if (token === undefined) this.#byCertificate.set(client, login);
-    else this.#byToken.set(token, { login, usedAtMs: this.#host.gateway.parts.authorizer.wallMs });
+    else this.#byToken.set(token, { login, usedAtMs: this.#host.services.parts.authorizer.wallMs });
     if (this.#byToken.size > tokensMax) this.#byToken.delete(this.#byToken.keys().next().value!);
     return login;
   }
@@ -72,13 +72,13 @@ export class CallLogins {
 
 /** Checks a credential, with the throttling and the audit log of all ports. Rejects with a ServiceError or an EtcdError. */
 export function logIn(
-  { gateway, settings }: EtcdHost,
+  { services, settings }: EtcdHost,
   credential: Credential,
   { remote, certificate }: ClientIdentity,
 ): Promise<Admitted> {
   const origin = { remote, certificateName: certificate?.name, tokenLifeMs: settings.tokenTtlMs };
   return new Promise((resolve, reject) =>
-    gateway.logIn(credential, origin, (verdict) => {
+    services.logIn(credential, origin, (verdict) => {
       if (!("status" in verdict)) resolve(verdict);
       else if ("isThrottled" in verdict) reject(ownError(code.resourceExhausted, verdict.text));
       else reject(new ServiceError(verdict.status, verdict.text));

@@ -1,5 +1,5 @@
 import type { Timer } from "../env/clock.ts";
-import type { EtcdHost, HostMonitor } from "./etcd-host.ts";
+import type { EtcdHost, PortMonitor } from "../service/port-host.ts";
 
 const checkEveryMs = 20;
 /** A member that is ready otherwise waits at most this many ms for the list of members to name its URL. */
@@ -22,7 +22,7 @@ export class Readiness {
   }
 
   start(): void {
-    this.#host.gateway.atChange(() => {
+    this.#host.services.atChange(() => {
       this.#hasBeenReady = false;
       this.#healthyAtMs = undefined;
       this.#checkLater();
@@ -42,7 +42,7 @@ export class Readiness {
   }
 
   /** The checks of the probes. */
-  checks(kind: "live" | "ready"): ReturnType<HostMonitor["checks"]> {
+  checks(kind: "live" | "ready"): ReturnType<PortMonitor["checks"]> {
     const checks = this.#host.monitor.checks(kind);
     if (kind === "live" || this.isReady || checks.some(({ isOk }) => !isOk)) return checks;
     return [
@@ -68,13 +68,13 @@ export class Readiness {
   }
 
   #isReadyNow(): boolean {
-    const { gateway, monitor, address, env } = this.#host;
-    const { member } = gateway;
+    const { services, monitor, address, env } = this.#host;
+    const { member } = services;
     if (member === undefined) return false;
     const nowMs = env.clock.monotonicMs();
     if (monitor.checks("ready").every(({ isOk }) => isOk)) this.#healthyAtMs ??= nowMs;
     if (this.#healthyAtMs === undefined) return false;
-    const own = gateway.parts.members.inForce.list.find(({ nodeId }) => nodeId === member.nodeId);
+    const own = services.parts.status.members.find(({ nodeId }) => nodeId === member.nodeId);
     return own?.etcdUrl === address.etcdUrl || nowMs - this.#healthyAtMs >= publishMsMax;
   }
 

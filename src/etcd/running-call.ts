@@ -6,10 +6,10 @@ import type { Bytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
+import type { EtcdHost } from "../service/port-host.ts";
 import { ServiceError } from "../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, isLongLived, type StreamReceiver } from "./call.ts";
 import { code, type EtcdError, errors, etcdErrorOf, isTransient, ownError } from "./errors.ts";
-import type { EtcdHost } from "./etcd-host.ts";
 import type { ClientIdentity } from "./logins.ts";
 import type { Metadata } from "./metadata.ts";
 import type { OutputBudget } from "./output-budget.ts";
@@ -262,7 +262,7 @@ export class RunningCall implements GrpcCall {
     const { kind } = this.method;
     const refusal = error === undefined || isDecided(error.status) ? undefined : error.status;
     if (kind !== undefined)
-      this.host.gateway.requestEnded("etcd", kind, this.#arrivedMs, this.client.remote, refusal);
+      this.host.services.requestEnded("etcd", kind, this.#arrivedMs, this.client.remote, refusal);
   }
 
   /** Counts memory of this call for its connection, until the call ends. */

@@ -6,6 +6,7 @@ import { HttpListener } from "../port/http-listener.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";
 import type { HttpResponse } from "../port/response.ts";
 import { TurnBudget } from "../port/turn-budget.ts";
+import type { HttpHost } from "../service/port-host.ts";
 import { type GivenParameters, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
@@ -13,7 +14,6 @@ import { httpErrorOf, refusedStatusOf } from "./api-errors.ts";
 import { jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
-import type { HttpHost } from "./http-host.ts";
 import { LocalClients } from "./local-clients.ts";
 import { hasCredentials, RequestGuard } from "./request-guard.ts";
 
@@ -37,7 +37,7 @@ export class HttpServer {
       tls,
       address: settings.listen,
       turns: this.#turns,
-      connectionsMax: host.gateway.connectionsMax,
+      connectionsMax: host.services.connectionsMax,
       answered: (status) => host.monitor.portAnswered("http", status),
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => this.#answer(head, exchange),
@@ -72,7 +72,7 @@ export class HttpServer {
     const [host, turns, clients, guard] = [this.#host, this.#turns, this.#clients, this.#guard];
     // Some proxies ask "OPTIONS *" to see whether the server is there.
     if (head.path === "*") return { status: 200, headers: {}, body: "" };
-    const access = { usersOn: host.gateway.usersAreOn, writesAllowed: guard.allowsWrites };
+    const access = { usersOn: host.services.usersAreOn, writesAllowed: guard.allowsWrites };
     const file = consoleFile(head, access);
     if (file !== undefined) return { status: 200, ...file };
     const { route, ofPath } = findRoute(head);
@@ -87,7 +87,7 @@ export class HttpServer {
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
     const release = guard.reserve(route.counts ?? "requests", body.length);
     const arrivedMs = host.env.clock.monotonicMs();
-    const ageMs = given.stale ? host.gateway.ageMs : undefined;
+    const ageMs = given.stale ? host.services.ageMs : undefined;
     const age = ageMs === undefined ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
     let client: KVClient | undefined;
     let refusal: Status | undefined;
@@ -116,7 +116,7 @@ export class HttpServer {
       throw error;
     } finally {
       if (route.kind !== undefined)
-        host.gateway.requestEnded("http", route.kind, arrivedMs, exchange.socket.remote, refusal);
+        host.services.requestEnded("http", route.kind, arrivedMs, exchange.socket.remote, refusal);
       // An ordinary request frees its concurrency slot before the response is sent, so that slow readers cannot hold all
       // slots. Other work, such as a watch, keeps its slot until its response ends.
       if (route.counts === undefined) release();

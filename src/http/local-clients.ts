@@ -3,9 +3,9 @@ import type { Timer } from "../env/clock.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Exchange } from "../port/exchange.ts";
 import { localDialer } from "../port/local-dialer.ts";
+import type { HttpHost } from "../service/port-host.ts";
 import { busy } from "./api-errors.ts";
 import { callMsMax, clientIdleMsMax, clientsMax } from "./api-limits.ts";
-import type { HttpHost } from "./http-host.ts";
 
 /** Whose requests a connection to the own server carries, and whether its reads are stale reads. */
 interface Access {
@@ -63,7 +63,7 @@ export class LocalClients {
     const env = {
       clock,
       net: localDialer(clock, access.login === undefined ? "the HTTP port" : remote, (socket) =>
-        this.#host.gateway.accept(socket, access.login, access.readsStale),
+        this.#host.services.accept(socket, access.login, access.readsStale),
       ),
     };
     const client = new KVClient(clientEndsOf([this.#host.address], env), {

@@ -3,11 +3,12 @@ import type { Credential } from "../kv/users/user-messages.ts";
 import type { Exchange } from "../port/exchange.ts";
 import { HttpError } from "../port/http-error.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";
+import type { Admitted } from "../service/access/logins.ts";
+import type { HttpHost } from "../service/port-host.ts";
 import { busy } from "./api-errors.ts";
 import { bodyShareMax, callMsMax, connectionShares } from "./api-limits.ts";
 import { parseAuthorization, unauthenticated, usersUnknown } from "./authorization.ts";
 import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
-import type { HttpHost, LoggedIn } from "./http-host.ts";
 
 /**
  * A kind of HTTP work, such as "event streams". `connectionShares` limits how much of each kind may run at once. The kind
@@ -32,30 +33,30 @@ export class RequestGuard {
   }
 
   get allowsWrites(): boolean {
-    return this.#isOpenForWrites || this.#host.gateway.usersAreOn;
+    return this.#isOpenForWrites || this.#host.services.usersAreOn;
   }
 
   /**
    * Checks a request's origin and credentials, and returns its login or rejects with an HttpError. Roles are checked later.
    */
   async admit(head: HttpRequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
-    const { gateway, settings, address, tls } = this.#host;
+    const { services, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head, settings.hosts);
     // Without a member, no credentials can be checked. The metrics then tell nothing about the data, and alerts need them.
-    if (head.path === "/metrics" && gateway.member === undefined) return undefined;
+    if (head.path === "/metrics" && services.member === undefined) return undefined;
     const visitor = isPublic ? undefined : await this.identify(head.headers, exchange);
     const login = visitor?.login;
     // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).
     // With authentication or TLS the check is not needed, because the attacker has no password or certificate.
-    if (isApi && !gateway.usersAreOn && tls === undefined)
+    if (isApi && !services.usersAreOn && tls === undefined)
       checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
     if (isPublic) return undefined;
-    if (login === undefined && gateway.usersAreOn) {
+    if (login === undefined && services.usersAreOn) {
       if (hasCredentials(head, exchange)) throw usersUnknown();
       const text =
         "The cluster serves only its users; send a password (curl -u NAME), or a token from /v1/login";
-      gateway.auditRefusal(exchange.socket.remote, text);
+      services.auditRefusal(exchange.socket.remote, text);
       throw unauthenticated(text);
     }
     if (head.method === "GET" || head.method === "HEAD" || this.allowsWrites) return login;
@@ -66,19 +67,19 @@ export class RequestGuard {
   }
 
   /** Checks the credentials of a request. Returns undefined if it has none. Rejects with an HttpError. */
-  async identify(headers: HttpRequestHead["headers"], exchange: Exchange): Promise<LoggedIn | undefined> {
+  async identify(headers: HttpRequestHead["headers"], exchange: Exchange): Promise<Admitted | undefined> {
     const header = headers.get("authorization");
     if (header !== undefined) return this.logIn(parseAuthorization(header), exchange);
     return exchange.socket.certificate && this.logIn({ type: "certificate" }, exchange);
   }
 
-  async logIn(credential: Credential, { socket }: Exchange): Promise<LoggedIn> {
+  async logIn(credential: Credential, { socket }: Exchange): Promise<Admitted> {
     // The number of concurrent password checks is limited. Logins with a token or a certificate do not count against that
     // limit, so they still work during a flood of password logins.
     const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
-    const { promise, resolve, reject } = Promise.withResolvers<LoggedIn>();
+    const { promise, resolve, reject } = Promise.withResolvers<Admitted>();
     const timer = this.#host.env.clock.after(callMsMax, () => reject(busy("the login takes too long")));
-    this.#host.gateway.logIn(
+    this.#host.services.logIn(
       credential,
       { remote: socket.remote, certificateName: socket.certificate?.name },
       (verdict) => {
@@ -105,7 +106,7 @@ export class RequestGuard {
     const count = this.#underWay.get(kind) ?? 0;
     if (
       kind !== "nothing" &&
-      count >= Math.max(1, Math.floor(this.#host.gateway.connectionsMax * connectionShares[kind]))
+      count >= Math.max(1, Math.floor(this.#host.services.connectionsMax * connectionShares[kind]))
     )
       throw busy(`the limit of ${kind} at the same time is ${count}`);
     if (bodyBytes > 0 && this.#bodyBytes > this.#host.limits.clientBytes * bodyShareMax)

@@ -1,7 +1,7 @@
 import type { ByteReader } from "../lib/codec.ts";
-import { KvraftError } from "../lib/error.ts";
-import type { Replica } from "../replica/replica.ts";
 import { method } from "../rpc/method.ts";
+import type { ReplicaStatus } from "../service/replica-status.ts";
+import { ServiceError } from "../service/service-error.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { Replies, ReplyTo } from "./replies.ts";
  *     RevisionBefore := head, ageMs varint       answer: revision varint
  */
 export function answerRevisionBefore(
-  { machine, time, driver }: Replica,
+  status: ReplicaStatus,
   replies: Replies,
   replyTo: ReplyTo,
   reader: ByteReader,
@@ -18,17 +18,15 @@ export function answerRevisionBefore(
   if (replyTo.method !== method.revisionBefore) return false;
   const ageMs = reader.varint();
   reader.end();
-  // After a downtime, the state has the wall time of the stop until the leader has corrected it.
-  const wallMs = time.prepare() ? time.preparedWallMs : time.wallMs;
   let revision: number | undefined;
   try {
-    revision = machine.revisionAtWallTime(wallMs - ageMs);
+    revision = status.revisionBefore(ageMs);
   } catch (error) {
-    if (!(error instanceof KvraftError)) throw error;
-    replies.refuse(replyTo, driver.isRetired ? "ErrWrongLeader" : "ErrLevelDB", error.message);
+    if (!(error instanceof ServiceError)) throw error;
+    replies.refuse(replyTo, error.status, error.message);
     return true;
   }
-  const oldestRevision = machine.compactRevision;
+  const oldestRevision = status.compactRevision;
   if (revision !== undefined) replies.answer(replyTo, "OK", (body) => body.varint(revision));
   else
     replies.refuse(

@@ -4,9 +4,8 @@ import type { Profile } from "../replica/members/profile.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
-import type { Logins } from "../service/access/logins.ts";
-import type { RequestMeter } from "../service/request-meter.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
+import type { MemberServices } from "../service/services.ts";
 import { ClientRequests } from "./client-requests.ts";
 import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "./connection-info.ts";
 import { DirtyConnections } from "./dirty-connections.ts";
@@ -24,8 +23,7 @@ export interface NativeRequestsOptions {
   readonly replica: Replica;
   readonly service: RequestProcessor;
   readonly forwarder: Forwarder;
-  readonly logins: Logins;
-  readonly meter: RequestMeter;
+  readonly services: MemberServices;
   readonly profile: Profile;
   /** The highest feature level that this node supports. */
   readonly level: FeatureLevel;
@@ -54,23 +52,16 @@ export class NativeRequests {
 
   constructor(options: NativeRequestsOptions) {
     this.#options = options;
-    const { clock, replica, service, meter } = options;
-    const { driver, machine, raft, time, freshness } = replica;
-    const leaderAddress = () => replica.leaderAddress;
+    const { clock, replica, service, services } = options;
+    const { meter, status } = services;
+    const { driver, machine } = replica;
+    const leaderAddress = () => status.leaderAddress;
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     this.series = seriesByMethod(meter.byProtocol.get("native")!);
     this.#dirty = new DirtyConnections(() => driver.schedule());
-    const replies = new Replies({
-      meter,
-      term: () => raft.term,
-      revision: () => machine.revision,
-      leaseMs: () => time.leaseMs,
-      wallMs: () => (machine.firstExpiryMs === Number.POSITIVE_INFINITY ? undefined : time.wallMs),
-      leaderAddress,
-      markDirty,
-    });
+    const replies = new Replies(meter, status, this.#dirty);
     this.strangers = new UnauthenticatedClients(clock, service.authorizer, replies);
-    this.#watches = new WatchRequests({ watches: service.watches, replies, freshness, markDirty });
+    this.#watches = new WatchRequests({ watches: service.watches, replies, freshness: status, markDirty });
     this.snapshots = new SnapshotRequests({
       clock,
       store: replica.store,
@@ -81,22 +72,22 @@ export class NativeRequests {
       problemOfBackup: options.problemOfBackup,
     });
     this.members = this.#makeMemberRequests(replies);
-    const logins = new LoginRequests(options.logins, replies);
+    const logins = new LoginRequests(services.logins, replies);
     this.#clients = new ClientRequests({
       service,
       forwarder: options.forwarder,
       replies,
       leaderAddress,
       level: options.level,
-      isReady: () => driver.isReady,
+      isReady: () => status.isLeading,
       others: (replyTo, reader, head) =>
         logins.dispatch(replyTo, reader, head) ||
         this.#watches.dispatch(replyTo, reader) ||
-        answerRevisionBefore(replica, replies, replyTo, reader) ||
+        answerRevisionBefore(status, replies, replyTo, reader) ||
         this.members.dispatch(replyTo, reader, head) ||
         this.snapshots.dispatch(replyTo, reader, head.remainingMs),
       statusJson: options.statusJson,
-      beginScrub: () => options.replica.scrub.begin("asked"),
+      beginScrub: () => services.scrub.begin("asked"),
     });
   }
 

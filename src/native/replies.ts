@@ -6,8 +6,10 @@ import type { Connection } from "../rpc/connection.ts";
 import { frameKind } from "../rpc/frame.ts";
 import { encodeAnswerHead, encodeRefusal } from "../rpc/reply.ts";
 import type { ReadHead, RefusalFacts } from "../service/caller.ts";
+import type { ReplicaStatus } from "../service/replica-status.ts";
 import type { RequestMeter } from "../service/request-meter.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
+import type { DirtyConnections } from "./dirty-connections.ts";
 
 /** The request that a reply belongs to. */
 export interface ReplyTo {
@@ -16,21 +18,6 @@ export interface ReplyTo {
   readonly requestId: number;
   /** When the request arrived, in monotonic ms, for the latency metrics. Set only for reads and writes. */
   readonly arrivedMs?: number;
-}
-
-export interface RepliesOptions {
-  readonly meter: RequestMeter;
-  readonly term: () => number;
-  /** Returns the revision of the database: a number that each change raises by 1. */
-  readonly revision: () => number;
-  /** `host:port` of the leader. Empty when this node knows no leader. */
-  readonly leaderAddress: () => string;
-  /** Returns the current time on the cluster's lease clock, in ms (replica/cluster-time.ts). */
-  readonly leaseMs: () => number;
-  /** Returns the wall time of the cluster, in ms since 1970; undefined while no key has a time to live. */
-  readonly wallMs: () => number | undefined;
-  /** Called when the connection has a new reply. The reply is sent at the end of this turn of the event loop. */
-  readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
 /**
@@ -46,11 +33,13 @@ const olderStatuses: Partial<Record<Status, Status>> = {
 /** Encodes the replies to requests. A reply to a closed connection is dropped. */
 export class Replies {
   readonly meter: RequestMeter;
-  readonly #options: RepliesOptions;
+  readonly #status: ReplicaStatus;
+  readonly #dirty: DirtyConnections;
 
-  constructor(options: RepliesOptions) {
-    this.#options = options;
-    this.meter = options.meter;
+  constructor(meter: RequestMeter, status: ReplicaStatus, dirty: DirtyConnections) {
+    this.meter = meter;
+    this.#status = status;
+    this.#dirty = dirty;
   }
 
   /** Sends a reply that another node has encoded, without a change. */
@@ -68,19 +57,19 @@ export class Replies {
   beginRead(
     replyTo: ReplyTo,
     status: "OK" | "ErrNoKey",
-    { ageMs, revision = this.#options.revision() }: Partial<ReadHead>,
+    { ageMs, revision = this.#status.revision }: Partial<ReadHead>,
     hasRecords = false,
   ): ByteWriter | undefined {
     const body = this.#begin(replyTo);
     if (body === undefined) return undefined;
-    const wallMs = hasRecords ? this.#options.wallMs() : undefined;
-    const head = { term: this.#options.term(), revision, ageMs, wallMs };
+    const wallMs = hasRecords ? this.#status.wallMs : undefined;
+    const head = { term: this.#status.term, revision, ageMs, wallMs };
     encodeAnswerHead(body, statusNumber(status), head);
     return body;
   }
 
   answer(replyTo: ReplyTo, status: "OK" | "ErrNoKey", payload?: (body: ByteWriter) => void): void {
-    this.answerAt(replyTo, status, this.#options.revision(), payload);
+    this.answerAt(replyTo, status, this.#status.revision, payload);
   }
 
   /**
@@ -95,8 +84,8 @@ export class Replies {
   ): void {
     const body = this.#begin(replyTo);
     if (body === undefined) return;
-    const wallMs = payload === undefined ? undefined : this.#options.wallMs();
-    encodeAnswerHead(body, statusNumber(status), { term: this.#options.term(), revision, wallMs });
+    const wallMs = payload === undefined ? undefined : this.#status.wallMs;
+    encodeAnswerHead(body, statusNumber(status), { term: this.#status.term, revision, wallMs });
     payload?.(body);
     this.end(replyTo);
   }
@@ -111,7 +100,7 @@ export class Replies {
     const body = this.#begin(replyTo);
     if (body === undefined) return;
     const { series, level = 1 } = replyTo.connection.context ?? {};
-    const leader = this.#options.leaderAddress();
+    const leader = this.#status.leaderAddress;
     // Do not count these two refusals as failed reads or writes. The client resends the request at once, and the outcome of
     // that attempt is counted instead.
     const isRedirect = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && leader !== "");
@@ -123,7 +112,7 @@ export class Replies {
       wasProposed: status === "CommitTimeout",
       leader,
       text,
-      ...(status === "ErrSessionEnded" ? { timeMs: facts.leaseMs ?? this.#options.leaseMs() } : {}),
+      ...(status === "ErrSessionEnded" ? { timeMs: facts.leaseMs ?? this.#status.leaseMs } : {}),
       ...(facts.oldestRevision === undefined ? {} : { oldestRevision: facts.oldestRevision }),
     });
     if (isRedirect) this.#send(replyTo);
@@ -131,7 +120,7 @@ export class Replies {
   }
 
   refuseAsFollower(replyTo: ReplyTo, why = "This node does not lead"): void {
-    const leader = this.#options.leaderAddress();
+    const leader = this.#status.leaderAddress;
     const who = leader === "" ? "no leader is known" : `the leader is ${leader}`;
     this.refuse(replyTo, "ErrWrongLeader", `${why}; ${who}`);
   }
@@ -162,6 +151,6 @@ export class Replies {
 
   #send({ connection }: ReplyTo): void {
     connection.end();
-    this.#options.markDirty(connection);
+    this.#dirty.mark(connection);
   }
 }

@@ -1,6 +1,8 @@
 import type { LogLevel, ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
+import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
+import type { Login } from "../kv/users/login.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import { answerUnformed } from "../native/unformed-requests.ts";
@@ -13,6 +15,7 @@ import { firstServers, type Hello } from "../rpc/hello.ts";
 import { type Greeting, refuse } from "../rpc/listener.ts";
 import { clientMethodMax, method } from "../rpc/method.ts";
 import { openRequestsMax } from "../service/service-limits.ts";
+import type { MemberServices, Router } from "../service/services.ts";
 import { AcceptedPeers } from "./accepted-peers.ts";
 import {
   decodeFormRequest,
@@ -20,7 +23,6 @@ import {
   type FormReply,
   type FormRequest,
 } from "./formation-messages.ts";
-import { Gateway } from "./gateway.ts";
 import { helloRefusalOf } from "./hello-refusal.ts";
 import type { Node } from "./node.ts";
 import type { NodeLifecycle } from "./node-lifecycle.ts";
@@ -44,9 +46,8 @@ export interface ConnectionRouterOptions {
 /**
  * The native ports of a server. It accepts or refuses each connection, and passes its frames to the part that they are for.
  */
-export class ConnectionRouter {
+export class ConnectionRouter implements Router {
   readonly ports: ServerPorts;
-  readonly gateway: Gateway;
   /** Whether frames that arrive are ignored, because the server is stopping. */
   ignoresFrames = false;
   readonly acceptedPeers = new AcceptedPeers({
@@ -54,12 +55,26 @@ export class ConnectionRouter {
     closeWhere: (mustClose, text) => this.ports.closeWhere("peer", mustClose, text),
   });
   readonly #peerSlots = new PeerSlots();
+  readonly #local = new WeakMap<SocketHandler, Pick<ConnectionInfo, "login" | "readsStale">>();
   readonly #options: ConnectionRouterOptions;
 
   constructor(options: ConnectionRouterOptions) {
     this.#options = options;
     this.ports = this.#openPorts();
-    this.gateway = new Gateway(this.ports, () => options.lifecycle.servingNode);
+  }
+
+  get member(): MemberServices | undefined {
+    return this.#options.lifecycle.servingNode?.services;
+  }
+
+  connectionsMaxOf(port: string): number {
+    return this.ports.sidePorts.find(({ name }) => name === port)?.connections ?? 0;
+  }
+
+  acceptLocal(socket: Socket, login: Login | undefined, readsStale: boolean): SocketHandler {
+    const link = this.ports.accept(socket);
+    this.#local.set(link, { login, readsStale });
+    return link;
   }
 
   get node(): Node | undefined {
@@ -154,7 +169,9 @@ export class ConnectionRouter {
       isDirty: false,
     };
     if (!isPeer) connection.context.series = this.node?.native.series;
-    this.gateway.greeted(connection);
+    const local = this.#local.get(connection.link);
+    // The HTTP port counts its requests itself.
+    if (local !== undefined) Object.assign(connection.context!, local, { series: undefined });
     if (peer !== undefined && hello.start !== undefined) {
       this.acceptedPeers.add(peer, bootId, hello.purpose, connection);
       this.node?.replica.cameBack(peer, hello.start, hello.address);

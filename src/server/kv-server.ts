@@ -12,10 +12,10 @@ import type { Address } from "../lib/address.ts";
 import type { KvraftError } from "../lib/error.ts";
 import { type OwnServer, ownServer } from "../replica/members/profile.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
+import { Services } from "../service/services.ts";
 import { ConnectionRouter } from "./connection-router.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
-import type { Gateway } from "./gateway.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
@@ -59,10 +59,12 @@ export async function startKVServer(config: ServerConfig, options: KVServerOptio
 export class KVServer {
   /** Resolves when the server has stopped: with the error that stopped it, or with undefined after a clean `stop`. */
   readonly stopped: Promise<KvraftError | undefined>;
+  /** @internal */
   readonly monitor: Monitor;
+  /** @internal */
   readonly security: ServerSecurity;
-
-  readonly gateway: Gateway;
+  /** @internal */
+  readonly gateway: Services;
   readonly #config: ServerConfig;
   readonly #level: FeatureLevel;
   readonly #env: Env;
@@ -78,6 +80,7 @@ export class KVServer {
   #isStopping = false;
   #folderWatch: Timer | undefined;
 
+  /** @internal */
   static start(config: ServerConfig, options: KVServerOptions): KVServer {
     const env = options.env ?? realEnv();
     const log = options.log ?? (() => {});
@@ -132,7 +135,7 @@ export class KVServer {
         formReply: (request) => this.#formReply(request),
       });
       this.#ports = this.#router.ports;
-      this.gateway = this.#router.gateway;
+      this.gateway = new Services(this.#router);
     } catch (error) {
       this.#lifecycle.close(false);
       throw error;
@@ -200,6 +203,8 @@ export class KVServer {
   /**
    * Registers a port that uses this server. At a stop, `drain` runs while the server still answers, and `close` after the
    * native ports have closed.
+   *
+   * @internal
    */
   closeAtStop(close: () => Promise<void>, drain?: () => Promise<void>): void {
     if (drain !== undefined) this.#drains.push(drain);

@@ -11,13 +11,15 @@ import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
 import { Traffic } from "../rpc/traffic.ts";
 import { KeyValues } from "../service/key-values.ts";
+import { ReplicaStatus } from "../service/replica-status.ts";
 import { RequestMeter } from "../service/request-meter.ts";
 import { RequestProcessor } from "../service/request-processor.ts";
+import { summaryOf } from "../service/request-summary.ts";
+import type { MemberServices } from "../service/services.ts";
 import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { ageProblemOf } from "./monitor/health-checks.ts";
 import { OutageDetector } from "./monitor/outage-detector.ts";
-import { summaryOf } from "./monitor/request-summary.ts";
 import { slowRequestLine } from "./monitor/slow-request.ts";
 import { StallDetector, stallParts } from "./monitor/stall-detector.ts";
 import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
@@ -46,8 +48,7 @@ export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUser
 export class Node implements Answerer {
   readonly replica: Replica;
   readonly service: RequestProcessor;
-  /** The same service with typed calls, for adapters. */
-  readonly db: KeyValues;
+  readonly services: MemberServices;
   readonly users: NodeUsers;
   readonly native: NativeRequests;
   readonly requestMeter: RequestMeter;
@@ -85,15 +86,14 @@ export class Node implements Answerer {
     const leader = () => (raft.leader === identity.nodeId ? undefined : raft.leader);
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
     this.service = this.#makeService(forwarder);
-    this.db = new KeyValues(clock, this.service, replica);
     this.users = new NodeUsers(options, replica, this.service);
+    this.services = this.#makeServices();
     this.native = new NativeRequests({
       clock,
       replica,
       service: this.service,
       forwarder,
-      logins: this.users.logins,
-      meter: this.requestMeter,
+      services: this.services,
       profile: ownProfile(config, level),
       level,
       problemOfBackup: () => problemOfBackup(env),
@@ -186,6 +186,24 @@ export class Node implements Answerer {
       audit: options.audit,
       isJoining: () => identity.state === "joined" && !members.hasAppliedOwnMembership,
     });
+  }
+
+  #makeServices(): MemberServices {
+    const { replica, service } = this;
+    const { env, identity, audit } = this.#options;
+    return {
+      clusterId: identity.clusterId,
+      nodeId: identity.nodeId,
+      db: new KeyValues(env.clock, service, replica),
+      status: new ReplicaStatus(replica),
+      quota: replica.quota,
+      scrub: replica.scrub,
+      users: replica.machine.users,
+      authorizer: service.authorizer,
+      logins: this.users.logins,
+      audit,
+      meter: this.requestMeter,
+    };
   }
 
   #makeOwnAddress(): OwnAddress {

@@ -30,11 +30,11 @@ const layers: Record<string, readonly string[]> = {
   kv: ["lib", "leveldb"],
   config: ["lib"],
   replica: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config"],
-  service: ["lib", "env", "raft", "kv", "config", "replica"],
+  service: ["lib", "env", "raft", "rpc", "kv", "config", "replica"],
   native: ["lib", "env", "raft", "leveldb", "kv", "rpc", "replica", "service"],
   http2: ["lib"],
   port: ["lib", "env", "rpc", "client"],
-  etcd: ["backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port", "http2"],
+  etcd: ["backup", "lib", "env", "rpc", "kv", "config", "client", "replica", "service", "port", "http2"],
   server: [
     "lib",
     "env",
@@ -72,7 +72,11 @@ const layers: Record<string, readonly string[]> = {
 };
 
 /** From these rooms only types may be imported by the ones named. */
-const typesOnly: Record<string, readonly string[]> = { raftlog: ["raft"], port: ["client"] };
+const typesOnly: Record<string, readonly string[]> = {
+  raftlog: ["raft"],
+  port: ["client"],
+  etcd: ["replica"],
+};
 
 /** The rooms that a simulator runs unchanged: the same calls give the same answers. */
 const pure = ["lib", "raft", "kv", "leveldb", "http2"];

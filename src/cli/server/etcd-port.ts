@@ -1,10 +1,10 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { EtcdSettings } from "../../config/etcd-settings.ts";
 import { realEnv } from "../../env/real-env.ts";
-import type { EtcdHost } from "../../etcd/etcd-host.ts";
 import { EtcdPort } from "../../etcd/etcd-port.ts";
 import { formatAddress } from "../../lib/address.ts";
 import type { KVServer } from "../../server/kv-server.ts";
+import type { EtcdHost } from "../../service/port-host.ts";
 import { buildOfProgram } from "../version.ts";
 
 /** Opens the etcd port of a running server. It closes when the server stops. Throws KvraftError if it cannot be opened. */
@@ -16,7 +16,6 @@ export function openEtcdPort(
 ): EtcdPort {
   const { gateway, monitor, address } = server;
   const { tls } = server.security;
-  const { version } = buildOfProgram();
   const port = new EtcdPort({
     env,
     settings: etcd,
@@ -24,8 +23,8 @@ export function openEtcdPort(
     limits,
     timings,
     log,
-    version,
-    gateway,
+    build: buildOfProgram(),
+    services: gateway,
     monitor,
     address,
   });

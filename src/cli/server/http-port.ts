@@ -1,10 +1,10 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { HttpSettings } from "../../config/http-settings.ts";
 import { realEnv } from "../../env/real-env.ts";
-import type { HttpHost } from "../../http/http-host.ts";
 import { HttpServer } from "../../http/http-server.ts";
 import { formatAddress } from "../../lib/address.ts";
 import type { KVServer } from "../../server/kv-server.ts";
+import type { HttpHost } from "../../service/port-host.ts";
 import { buildOfProgram } from "../version.ts";
 
 /**
@@ -13,7 +13,7 @@ import { buildOfProgram } from "../version.ts";
  */
 export function openHttpPort(
   server: KVServer,
-  { http, limits }: Pick<ServerConfig, "limits"> & { readonly http: HttpSettings },
+  { http, limits, timings }: Pick<ServerConfig, "limits" | "timings"> & { readonly http: HttpSettings },
   log: HttpHost["log"],
   env: HttpHost["env"] = realEnv(),
 ): HttpServer {
@@ -23,7 +23,8 @@ export function openHttpPort(
     limits,
     log,
     address,
-    gateway,
+    timings,
+    services: gateway,
     monitor,
     settings: http,
     tls: server.security.tls,

@@ -10,7 +10,7 @@ import type { GrpcCall } from "../call.ts";
 
 /** Rejects unless the caller may make this request, according to this member's copy of the users. */
 export async function permit(call: GrpcCall, request: Request): Promise<void> {
-  const { authorizer } = call.host.gateway.parts;
+  const { authorizer } = call.host.services.parts;
   if (authorizer.isJoining) await call.db.catchUp(call);
   const problem = authorizer.refusalOf(call, request);
   if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
@@ -21,7 +21,7 @@ export function clientOf(call: GrpcCall): KVClient {
   const { clock, timeoutMs, host, login } = call;
   const env = {
     clock,
-    net: localDialer(clock, call.client.remote, (socket) => host.gateway.accept(socket, login)),
+    net: localDialer(clock, call.client.remote, (socket) => host.services.accept(socket, login)),
   };
   const client = new KVClient(clientEndsOf([host.address], env), { env, timeoutMs, pinned: true });
   call.atEnd(() => void client.close());

@@ -12,7 +12,7 @@ import { awaitApplied, permit } from "./access.ts";
 export const root = "root";
 
 export function usersOf({ host }: GrpcCall): ReadonlyUserTable {
-  return host.gateway.parts.machine.users;
+  return host.services.parts.users;
 }
 
 /** Returns the users with every acknowledged change. Rejects unless the caller is an administrator, or `isOwn` holds. */

@@ -1,8 +1,8 @@
 import type { MemberChange } from "../../client/cluster/member-calls.ts";
 import { KVError } from "../../client/kv-error.ts";
+import type { Member } from "../../replica/members/members.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
-import type { HostMember } from "../etcd-host.ts";
 import type { Draft } from "../wire/messages.ts";
 import { awaitApplied, clientOf, permit } from "./access.ts";
 
@@ -73,19 +73,19 @@ export const clusterMethods: readonly GrpcMethod[] = [
   }),
 ];
 
-export function listedMembers({ host }: GrpcCall): readonly HostMember[] {
-  return host.gateway.parts.members.inForce.list;
+export function listedMembers({ host }: GrpcCall): readonly Member[] {
+  return host.services.parts.status.members;
 }
 
 export function memberIdOf(nodeId: string): bigint {
   return BigInt(`0x${nodeId}`);
 }
 
-export function findMember(call: GrpcCall, id: bigint): HostMember | undefined {
+export function findMember(call: GrpcCall, id: bigint): Member | undefined {
   return listedMembers(call).find(({ nodeId }) => memberIdOf(nodeId) === id);
 }
 
-async function memberToChange(call: GrpcCall, id: bigint): Promise<HostMember> {
+async function memberToChange(call: GrpcCall, id: bigint): Promise<Member> {
   await call.db.catchUp(call);
   await permit(call, { type: "change-members" });
   const member = findMember(call, id);
@@ -96,7 +96,7 @@ async function memberToChange(call: GrpcCall, id: bigint): Promise<HostMember> {
 async function change(call: GrpcCall, wanted: MemberChange): Promise<void> {
   try {
     await clientOf(call).changeMembers(wanted);
-    if (!wanted.remove?.includes(call.host.gateway.member!.nodeId)) await awaitApplied(call);
+    if (!wanted.remove?.includes(call.host.services.member!.nodeId)) await awaitApplied(call);
   } catch (error) {
     if (!(error instanceof KVError)) throw error;
     if (error.code === "ErrBehind") throw errors.learnerNotReady;
@@ -106,13 +106,13 @@ async function change(call: GrpcCall, wanted: MemberChange): Promise<void> {
   }
 }
 
-function listOf(call: GrpcCall, list: readonly HostMember[]): Draft<"MemberListResponse"> {
-  const { gateway, address: own } = call.host;
+function listOf(call: GrpcCall, list: readonly Member[]): Draft<"MemberListResponse"> {
+  const { services, address: own } = call.host;
   const members = list
     .toSorted((one, other) => (one.nodeId < other.nodeId ? -1 : 1))
     .map(({ nodeId, role, address, peerAddress = address, name = address, etcdUrl }) => {
       // The URL of a member reaches the list a moment after its start.
-      const url = nodeId === gateway.member!.nodeId ? own.etcdUrl : etcdUrl;
+      const url = nodeId === services.member!.nodeId ? own.etcdUrl : etcdUrl;
       return {
         ID: memberIdOf(nodeId),
         name,

@@ -7,9 +7,9 @@ import { fromHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { EtcdHost } from "../../service/port-host.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
-import type { EtcdHost } from "../etcd-host.ts";
 import { openQuery } from "../kv/range.ts";
 import { numberOf } from "../kv/translation.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
@@ -44,7 +44,7 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     async answer(call) {
       await permit(call, { type: "compact" });
       if (call.db.knowsLeader) await awaitApplied(call);
-      await new Promise<void>((done) => call.host.gateway.parts.quota.reclaim(done));
+      await new Promise<void>((done) => call.host.services.parts.quota.reclaim(done));
       return {};
     },
   }),
@@ -75,9 +75,9 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     input: "MoveLeaderRequest",
     output: "Done",
     async answer(call, { targetID }) {
-      const { gateway } = call.host;
+      const { services } = call.host;
       await permit(call, { type: "transfer-leader" });
-      if (gateway.parts.raft.leader !== gateway.member!.nodeId) throw errors.notLeader;
+      if (services.parts.status.leader !== services.member!.nodeId) throw errors.notLeader;
       const target = findMember(call, targetID);
       if (target === undefined || target.role === "learner") throw errors.badTransferee;
       await clientOf(call).transferLeadership(target.nodeId);
@@ -99,8 +99,9 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
 
 async function status(call: GrpcCall): Promise<Draft<"StatusResponse">> {
   await permit(call, { type: "status" });
-  const { parts, member } = call.host.gateway;
-  const { raft, driver, quota } = parts;
+  const { parts, member } = call.host.services;
+  const { quota } = parts;
+  const { leader, indexes } = parts.status;
   const id = memberIdOf(member!.nodeId);
   const size = BigInt(quota.usedBytes);
   return {
@@ -110,13 +111,13 @@ async function status(call: GrpcCall): Promise<Draft<"StatusResponse">> {
     dbSize: size,
     dbSizeInUse: size,
     dbSizeQuota: BigInt(quota.bytesMax),
-    leader: raft.leader === undefined ? 0n : memberIdOf(raft.leader),
-    raftIndex: BigInt(raft.getState().commit),
+    leader: leader === undefined ? 0n : memberIdOf(leader),
+    raftIndex: BigInt(indexes.commit),
     raftTerm: BigInt(call.db.term),
-    raftAppliedIndex: BigInt(driver.applied.index),
+    raftAppliedIndex: BigInt(indexes.applied),
     isLearner: findMember(call, id)?.role === "learner",
     errors: [
-      ...(raft.leader === undefined ? [errors.noLeader.message] : []),
+      ...(leader === undefined ? [errors.noLeader.message] : []),
       ...(quota.isExceeded ? [`memberID:${id} alarm:NOSPACE`] : []),
     ],
     downgradeInfo: {},
@@ -145,11 +146,11 @@ async function alarm(
   );
 }
 
-export async function membersOverQuota({ gateway }: EtcdHost): Promise<bigint[]> {
-  const peers = (await gateway.askPeersForStatus())
+export async function membersOverQuota({ services }: EtcdHost): Promise<bigint[]> {
+  const peers = (await services.askPeersForStatus())
     .filter(({ member, result }) => statusOfReply(member.address, result).isOverQuota)
     .map(({ member }) => member.nodeId);
-  return [...peers, ...(gateway.parts.quota.isExceeded ? [gateway.member!.nodeId] : [])]
+  return [...peers, ...(services.parts.quota.isExceeded ? [services.member!.nodeId] : [])]
     .sort()
     .map(memberIdOf);
 }
@@ -176,7 +177,7 @@ async function hashKeys(call: GrpcCall, wanted: number): Promise<Draft<"HashKVRe
       hash = crc32(bytes.view(), hash);
     },
   });
-  const { compactRevision } = call.host.gateway.parts.machine;
+  const { compactRevision } = call.host.services.parts.status;
   return {
     header: call.header(call.db.appliedRevision),
     hash,
@@ -191,7 +192,7 @@ async function snapshot(call: GrpcCall<"SnapshotResponse">): Promise<void> {
   const stream = await clientOf(call).snapshot({ fresh: true });
   const ended = new AbortController();
   call.atEnd(() => ended.abort());
-  const file = await saveInThread(stream, call.host.version, ended.signal).catch((error: unknown) => {
+  const file = await saveInThread(stream, call.host.build.version, ended.signal).catch((error: unknown) => {
     if (!(error instanceof KvraftError)) throw error;
     if (!call.isGone) call.host.log("warn", error.message);
     throw ownError(code.failedPrecondition, error.message);

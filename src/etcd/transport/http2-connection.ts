@@ -77,7 +77,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     this.#socket.problem = this.session.problem;
     this.#socket.ended();
     this.calls.budget.leave(this);
-    this.calls.host.gateway.member?.db.left(this);
+    this.calls.host.services.member?.db.left(this);
   }
 
   opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined {
@@ -124,7 +124,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
 
   resume(): void {
     this.#isWaiting = false;
-    this.calls.host.gateway.member?.db.hasRoomAgain(this);
+    this.calls.host.services.member?.db.hasRoomAgain(this);
     for (const { handler } of this.session.streams) if (handler instanceof GrpcStream) handler.resume();
   }
 

@@ -1,9 +1,9 @@
 import { HttpError } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
+import type { EtcdHost } from "../../service/port-host.ts";
 import { membersOverQuota } from "../admin/maintenance-methods.ts";
 import type { Calls } from "../calls.ts";
 import { code, ownError } from "../errors.ts";
-import type { EtcdHost } from "../etcd-host.ts";
 import { methodsByRoute } from "../methods.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
 import { errorResponse, type PlainRequest } from "./plain-request.ts";
@@ -42,7 +42,11 @@ type Page = (calls: Calls, query: URLSearchParams) => HttpResponse | Promise<Htt
 const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
   [
     "/version",
-    ({ host: { version } }) =>
+    ({
+      host: {
+        build: { version },
+      },
+    }) =>
       jsonResponse({
         etcdserver: apiVersion,
         etcdcluster: clusterVersion,
@@ -69,8 +73,8 @@ async function health({ host, readiness }: Calls, query: URLSearchParams): Promi
 
 /** As in etcd, the alarm of one member shows on all. */
 async function isFull(host: EtcdHost): Promise<boolean> {
-  if (host.gateway.member === undefined) return false;
-  const { quota } = host.gateway.parts;
+  if (host.services.member === undefined) return false;
+  const { quota } = host.services.parts;
   if (quota.isExceeded || quota.bytesMax === 0) return quota.isExceeded;
   const late = new Promise<[]>((resolve) => host.env.clock.after(peersMsMax, () => resolve([])));
   return (await Promise.race([membersOverQuota(host).catch(() => []), late])).length > 0;

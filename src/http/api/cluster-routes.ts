@@ -15,7 +15,7 @@ export const clusterRoutes: readonly Route[] = [
     responses: { 200: "Status" },
     answer: async ({ client, host }) => {
       const own = (await client.status())[0]!;
-      const peers = (await host.gateway.askPeersForStatus()).map(
+      const peers = (await host.services.askPeersForStatus()).map(
         ({ member: { nodeId, name, address }, result }) => ({
           nodeId,
           name,

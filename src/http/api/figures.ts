@@ -1,19 +1,20 @@
 import { replyOf } from "../../client/leader/call-reply.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
-import type { Figures, HttpHost } from "../http-host.ts";
+import type { HttpHost } from "../../service/port-host.ts";
+import type { RequestSummary } from "../../service/request-summary.ts";
 
 /**
  * Sums the request statistics of all reachable members. This node's own statistics would not show the cluster's load,
  * because a follower may get few requests.
  */
 export async function figuresOfCluster({
-  gateway,
+  services,
   monitor,
-}: HttpHost): Promise<Figures & { members: number }> {
+}: HttpHost): Promise<RequestSummary & { members: number }> {
   const own = monitor.summary();
-  const all = [own, ...(await gateway.askPeersForStatus()).flatMap(({ result }) => figuresIn(result) ?? [])];
-  const sum = (pick: (figures: Partial<Figures>) => unknown) =>
+  const all = [own, ...(await services.askPeersForStatus()).flatMap(({ result }) => figuresIn(result) ?? [])];
+  const sum = (pick: (figures: Partial<RequestSummary>) => unknown) =>
     all.map(pick).reduce<number>((total, count) => total + (typeof count === "number" ? count : 0), 0);
   const counts = own.latency.counts.map((_, bucket) => sum(({ latency }) => latency?.counts?.[bucket]));
   return {
@@ -26,7 +27,7 @@ export async function figuresOfCluster({
 }
 
 /** Extracts the request statistics from a peer's status reply, without validating them. Peers before 0.5.0 send none. */
-function figuresIn(result: CallResult): Partial<Figures> | undefined {
+function figuresIn(result: CallResult): Partial<RequestSummary> | undefined {
   const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
   try {
     return reply.kind !== "failure" && reply.status === "OK"

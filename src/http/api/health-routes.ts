@@ -48,7 +48,7 @@ export const healthRoutes: readonly Route[] = [
     summary:
       "Count and time the requests of all members since their starts, and tell the size of this member",
     responses: { 200: "Figures" },
-    answer: async ({ host }) => jsonResponse({ ...(await figuresOfCluster(host)), ...host.gateway.size }),
+    answer: async ({ host }) => jsonResponse({ ...(await figuresOfCluster(host)), ...host.services.size }),
   },
 ];
 

@@ -149,7 +149,7 @@ async function history(call: ApiCall): Promise<HttpResponse> {
     ...atRevision(given.revision),
     limit: page.rowsMax + 1,
   })) {
-    const timeMs = await turns.run(() => host.gateway.wallTimeOf(version.revision));
+    const timeMs = await turns.run(() => host.services.wallTimeOf(version.revision));
     if (!page.add({ version, timeMs }, key.length + version.value.length)) break;
   }
   return page.response(() => ({

@@ -3,7 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { Exchange } from "../../port/exchange.ts";
 import type { HttpResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
-import type { HttpHost } from "../http-host.ts";
+import type { HttpHost } from "../../service/port-host.ts";
 import type { ConnectionShare, RequestGuard } from "../request-guard.ts";
 import type { GivenParameters, ParameterName } from "./parameters.ts";
 import type { SchemaName } from "./schemas.ts";

@@ -26,7 +26,7 @@ export const userRoutes: readonly Route[] = [
         if (!(error instanceof HttpError && error.status === 401)) throw error;
       });
       const user = visitor?.name || undefined;
-      return jsonResponse({ usersOn: host.gateway.usersAreOn, user, writesAllowed: guard.allowsWrites });
+      return jsonResponse({ usersOn: host.services.usersAreOn, user, writesAllowed: guard.allowsWrites });
     },
   },
   {

@@ -86,7 +86,7 @@ class EventStream {
     const seen = this.#received === 0 ? before : before + 1;
     // A stream with a `from` in the future begins with the id before `from`.
     const isOwnStart = this.#received === 0 && before + 1 === given.from;
-    if (!headers.get("last-event-id") || isOwnStart || seen <= host.gateway.revision) return;
+    if (!headers.get("last-event-id") || isOwnStart || seen <= host.services.revision) return;
     // This member may lag. A watch without `from` starts at the leader's revision, and needs no further permission.
     const { from: _from, encoding: _encoding, ...keys } = given;
     using probe = client.watch({ ...keys, signal: exchange.signal });

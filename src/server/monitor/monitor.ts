@@ -2,13 +2,13 @@ import type { ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import type { ProcessUsage } from "../../env/process-usage.ts";
 import type { BackupStatus } from "../../lib/backup-status.ts";
+import { type RequestSummary, summaryOf } from "../../service/request-summary.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { type SidePortName, sidePortTitles } from "../side-ports.ts";
 import { by, Exposition } from "./exposition.ts";
 import { type HealthCheck, liveChecks, readyChecks } from "./health-checks.ts";
 import { writeNodeMetrics } from "./node-metrics.ts";
-import { type RequestSummary, summaryOf } from "./request-summary.ts";
 
 export interface MonitorOptions {
   readonly env: Env;

@@ -12,7 +12,6 @@ import { Forwarder } from "../../../src/native/forwarder.ts";
 import { Replies } from "../../../src/native/replies.ts";
 import type { Driver } from "../../../src/replica/driver.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
-import type { Connection } from "../../../src/rpc/connection.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { Listener } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
@@ -50,15 +49,11 @@ class Scene {
   readonly clock = new ManualClock();
   readonly net = new MemoryNet(this.clock, new Prng(1), 1 << 16);
   readonly driver = new PlayedDriver();
-  readonly replies = new Replies({
-    meter: new RequestMeter({ protocols: ["native"], clock: this.clock, schedule() {}, measured() {} }),
-    term: () => 7,
-    revision: () => 0,
-    wallMs: () => undefined,
-    leaseMs: () => nowMs,
-    leaderAddress: () => "",
-    markDirty: (connection: Connection<ConnectionInfo>) => connection.flush(),
-  });
+  readonly replies = new Replies(
+    new RequestMeter({ protocols: ["native"], clock: this.clock, schedule() {}, measured() {} }),
+    { term: 7, revision: 0, leaseMs: nowMs, leaderAddress: "" },
+    { mark: (connection) => connection.flush() },
+  );
   readonly forwarder = new Forwarder({ leader: () => undefined, request: () => {} });
   readonly service = new RequestProcessor({
     isJoining: () => false,

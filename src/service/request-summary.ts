@@ -1,5 +1,5 @@
-import { bucketBoundsMs } from "../../lib/histogram.ts";
-import type { RequestMeter } from "../../service/request-meter.ts";
+import { bucketBoundsMs } from "../lib/histogram.ts";
+import type { RequestMeter } from "./request-meter.ts";
 
 /** Statistics about the requests that a server has answered since it started. */
 export interface RequestSummary {

@@ -1,0 +1,37 @@
+import type { Limits, LogLevel, Timings } from "../config/config.ts";
+import type { EtcdSettings } from "../config/etcd-settings.ts";
+import type { HttpSettings } from "../config/http-settings.ts";
+import type { ReloadableTls } from "../env/crypto/tls.ts";
+import type { Env } from "../env/env.ts";
+import type { OwnServer } from "../replica/members/profile.ts";
+import type { RequestSummary } from "./request-summary.ts";
+import type { Services } from "./services.ts";
+
+/** All that a port gets from its server. */
+export interface PortHost<Settings> {
+  readonly settings: Settings;
+  readonly env: Pick<Env, "clock" | "net" | "collect" | "random32">;
+  readonly tls: ReloadableTls | undefined;
+  readonly limits: Limits;
+  readonly timings: Timings;
+  readonly log: (level: LogLevel, line: string) => void;
+  readonly build: { readonly version: string; readonly commit: string; readonly runtime: string };
+  /** The entry of this server in the list of servers. */
+  readonly address: OwnServer;
+  readonly services: Services;
+  readonly monitor: PortMonitor;
+}
+
+export type EtcdHost = PortHost<EtcdSettings>;
+export type HttpHost = PortHost<HttpSettings>;
+
+/** The server's metrics and health checks. */
+export interface PortMonitor {
+  scrape(accept?: string): { readonly contentType: string; readonly body: string };
+  checks(
+    kind: "live" | "ready",
+  ): readonly { readonly name: string; readonly isOk: boolean; readonly reason: string }[];
+  summary(): RequestSummary;
+  portOpened(name: string, port: { readonly connectionCount: number }): void;
+  portAnswered(name: string, code: number): void;
+}

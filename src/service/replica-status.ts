@@ -1,0 +1,143 @@
+import { newEventIterator, rowOf } from "../kv/history/event-reader.ts";
+import type { ByteWriter } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { NodeId } from "../raft/types.ts";
+import type { Age } from "../replica/freshness.ts";
+import type { Member } from "../replica/members/members.ts";
+import type { Replica } from "../replica/replica.ts";
+import { method } from "../rpc/method.ts";
+import type { CallResult } from "../rpc/pending-calls.ts";
+import { encodeRequestHead } from "../rpc/request.ts";
+import { ServiceError } from "./service-error.ts";
+
+const peerStatusMs = 1_000;
+
+export interface PeerAnswer {
+  readonly member: Member;
+  readonly result: CallResult;
+}
+
+/** What a port may know of its replica. No answer here needs a leader. */
+export class ReplicaStatus {
+  readonly #replica: Replica;
+  #answers: Promise<PeerAnswer[]> | undefined;
+
+  constructor(replica: Replica) {
+    this.#replica = replica;
+  }
+
+  get term(): number {
+    return this.#replica.raft.term;
+  }
+
+  get leader(): NodeId | undefined {
+    return this.#replica.raft.leader;
+  }
+
+  /** Empty while no leader is known. */
+  get leaderAddress(): string {
+    return this.#replica.leaderAddress;
+  }
+
+  /** Whether this member answers requests as the leader. */
+  get isLeading(): boolean {
+    return this.#replica.driver.isReady;
+  }
+
+  get members(): readonly Member[] {
+    return this.#replica.members.inForce.list;
+  }
+
+  get indexes(): { readonly commit: number; readonly applied: number } {
+    const { raft, driver } = this.#replica;
+    return { commit: raft.getState().commit, applied: driver.applied.index };
+  }
+
+  get revision(): number {
+    return this.#replica.machine.revision;
+  }
+
+  get compactRevision(): number {
+    return this.#replica.machine.compactRevision;
+  }
+
+  get leaseMs(): number {
+    return this.#replica.time.leaseMs;
+  }
+
+  /** The wall time of the cluster, in ms since 1970. Undefined while no key has a time to live. */
+  get wallMs(): number | undefined {
+    const { machine, time } = this.#replica;
+    return machine.firstExpiryMs === Number.POSITIVE_INFINITY ? undefined : time.wallMs;
+  }
+
+  /** How far the state may be out of date. */
+  get ageMs(): Age {
+    return this.#replica.freshness.ageMs;
+  }
+
+  get size(): { readonly dataBytes: number; readonly keys?: number | undefined } {
+    const { quota, keyCount } = this.#replica;
+    return { dataBytes: quota.usedBytes, keys: keyCount.ask() };
+  }
+
+  /** Returns the revision that was current `ageMs` ago, if the history is that long. Throws a ServiceError at damage. */
+  revisionBefore(ageMs: number): number | undefined {
+    const { machine, time, driver } = this.#replica;
+    // After a downtime, the state has the wall time of the stop until the leader has corrected it.
+    const wallMs = time.prepare() ? time.preparedWallMs : time.wallMs;
+    try {
+      return machine.revisionAtWallTime(wallMs - ageMs);
+    } catch (error) {
+      if (!(error instanceof KvraftError)) throw error;
+      throw new ServiceError(driver.isRetired ? "ErrWrongLeader" : "ErrLevelDB", error.message);
+    }
+  }
+
+  /**
+   * Returns when the row of events with `revision` was begun, in ms since 1970. That is up to a second before the revision,
+   * or a minute below level 5. Returns undefined if this node's history does not have the revision, or cannot be read.
+   */
+  wallTimeOf(revision: number): number | undefined {
+    if (revision > this.revision) return undefined;
+    const { machine, store } = this.#replica;
+    if (revision <= machine.compactRevision) return undefined;
+    const iterator = newEventIterator(store);
+    try {
+      const leaseMs = machine.timeOf(revision);
+      const row = rowOf(iterator, revision);
+      if (row?.timeMs === leaseMs) return row.wallMs;
+      // The newest row is only in memory. For older rows this sum would be too late: the lease clock stops in outages.
+      return leaseMs + machine.wallOffsetMs;
+    } catch (error) {
+      if (error instanceof KvraftError) return undefined;
+      throw error;
+    } finally {
+      iterator.close();
+    }
+  }
+
+  /**
+   * Asks the other members for their status. Concurrent calls share one round of requests, so they cannot flood a peer.
+   * With `isFresh`, a round that began before the call does not count.
+   */
+  async askPeers(isFresh = false): Promise<PeerAnswer[]> {
+    if (isFresh) await this.#answers;
+    this.#answers ??= this.#askAll().finally(() => {
+      this.#answers = undefined;
+    });
+    return this.#answers;
+  }
+
+  async #askAll(): Promise<PeerAnswer[]> {
+    const replica = this.#replica;
+    const write = (body: ByteWriter) => encodeRequestHead(body, peerStatusMs);
+    const others = replica.members.inForce.list.filter(({ nodeId }) => nodeId !== replica.identity.nodeId);
+    return Promise.all(
+      others.map(async (member) => ({
+        member,
+        result: await replica.peers.call(member.nodeId, method.status, write, peerStatusMs),
+      })),
+    );
+  }
+}

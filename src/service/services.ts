@@ -1,0 +1,144 @@
+import type { Socket, SocketHandler } from "../env/net/net.ts";
+import { clusterLogin, type Login } from "../kv/users/login.ts";
+import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
+import type { Quota } from "../replica/quota.ts";
+import type { Scrub } from "../replica/scrub.ts";
+import type { AuditLog } from "./access/audit-log.ts";
+import type { Authorizer } from "./access/authorizer.ts";
+import type { Logins } from "./access/logins.ts";
+import { ownSource } from "./caller.ts";
+import type { KeyValues } from "./key-values.ts";
+import type { PeerAnswer, ReplicaStatus } from "./replica-status.ts";
+import type { RequestMeter } from "./request-meter.ts";
+import { ServiceError } from "./service-error.ts";
+
+/** The typed calls of one member, which all ports share. */
+export interface MemberServices {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  readonly db: KeyValues;
+  readonly status: ReplicaStatus;
+  readonly quota: Pick<Quota, "usedBytes" | "bytesMax" | "isExceeded" | "reclaim">;
+  readonly scrub: Pick<Scrub, "begin">;
+  readonly users: ReadonlyUserTable;
+  readonly authorizer: Authorizer;
+  readonly logins: Logins;
+  readonly audit: AuditLog | undefined;
+  readonly meter: RequestMeter;
+}
+
+/** The part of the server that takes connections. */
+export interface Router {
+  /** Undefined while the server belongs to no cluster, or is being repaired. */
+  readonly member: MemberServices | undefined;
+  connectionsMaxOf(port: string): number;
+  acceptLocal(socket: Socket, login: Login | undefined, readsStale: boolean): SocketHandler;
+}
+
+/** The services of a server. A port outlives the server's member, so these also have an answer while there is none. */
+export class Services {
+  readonly #router: Router;
+  readonly #atChange: (() => void)[] = [];
+
+  constructor(router: Router) {
+    this.#router = router;
+  }
+
+  /** The maximum number of connections of a side port. A file descriptor is reserved for each. */
+  connectionsMaxOf(port: string): number {
+    return this.#router.connectionsMaxOf(port);
+  }
+
+  /** The maximum number of HTTP connections. */
+  get connectionsMax(): number {
+    return this.connectionsMaxOf("http");
+  }
+
+  /** Undefined while the server belongs to no cluster. */
+  get member(): MemberServices | undefined {
+    return this.#router.member;
+  }
+
+  /** Calls `run` whenever another node, or none, answers the clients from now on. */
+  atChange(run: () => void): void {
+    this.#atChange.push(run);
+  }
+
+  changed(): void {
+    for (const run of this.#atChange) run();
+  }
+
+  /** The member of a call that is under way. Throws a ServiceError if it has gone since the call began. */
+  get parts(): MemberServices {
+    const { member } = this;
+    if (member === undefined) throw new ServiceError("ErrWrongLeader", "This server is being repaired");
+    return member;
+  }
+
+  /** Resolves with whether this node has, within the time, every write that was acknowledged before the call. */
+  async catchUp(timeoutMs: number): Promise<boolean> {
+    const done = this.member?.db.catchUp({
+      source: ownSource,
+      login: clusterLogin,
+      timeoutMs,
+      isGone: false,
+    });
+    return (await done?.catch(() => undefined)) !== undefined;
+  }
+
+  /** Whether the login has not expired, and its user still has the same password. */
+  isValid(login: Login): boolean {
+    return this.member?.authorizer.rightsOf(login).is("user") === true;
+  }
+
+  /** Whether authentication is enabled, according to this node's copy of the state. */
+  get usersAreOn(): boolean {
+    return this.member?.authorizer.isEnabled === true;
+  }
+
+  /** The revision of this node's copy of the state. The cluster has reached at least this one. */
+  get revision(): number {
+    return this.member?.status.revision ?? 0;
+  }
+
+  /** How much this node holds. Undefined while the server belongs to no cluster. */
+  get size(): { readonly dataBytes: number; readonly keys?: number | undefined } | undefined {
+    return this.member?.status.size;
+  }
+
+  /** By how many ms this node's copy of the state may be out of date. Undefined if that is unknown. */
+  get ageMs(): number | undefined {
+    const ageMs = this.member?.status.ageMs;
+    return ageMs === "unknown" ? undefined : ageMs;
+  }
+
+  wallTimeOf(revision: number): number | undefined {
+    return this.member?.status.wallTimeOf(revision);
+  }
+
+  /**
+   * Checks an HTTP client's credential, with the same throttling and audit logging as for clients of the native protocol.
+   */
+  readonly logIn: Logins["login"] = (credential, origin, done) => {
+    const logins = this.member?.logins;
+    if (logins !== undefined) logins.login(credential, origin, done);
+    else done({ status: "ErrWrongLeader", text: "This server belongs to no cluster yet" });
+  };
+
+  /** Records in the audit log that an HTTP request was refused before it reached the service. */
+  auditRefusal(from: string, reason: string): void {
+    this.member?.audit?.refused({ request: "http", user: undefined, from, reason });
+  }
+
+  /** Accepts an in-process socket as a client connection that is already authenticated as `login`. */
+  accept(socket: Socket, login: Login | undefined, readsStale = false): SocketHandler {
+    return this.#router.acceptLocal(socket, login, readsStale);
+  }
+
+  /** Counts a request of a side port in the metrics, and logs it if it was slow. */
+  readonly requestEnded: RequestMeter["ended"] = (...request) => this.member?.meter.ended(...request);
+
+  async askPeersForStatus(isFresh = false): Promise<PeerAnswer[]> {
+    return this.member?.status.askPeers(isFresh) ?? [];
+  }
+}
