@@ -57,6 +57,8 @@ export function removeMark(disk: Disk, dataDir: string): void {
 /** Does what a mark at `clearing` or `moving` has left to do. Returns the mark after that. */
 export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | undefined {
   const mark = readMark(disk, dataDir);
+  // A killed process may have left the mark unsynced. If a power cut set it back, moved files would be deleted.
+  if (mark !== undefined) disk.syncFolder(dataDir);
   if (mark?.stage !== "clearing" && mark?.stage !== "moving") return mark;
   const target = `${dataDir}/${mark.folder}`;
   if (mark.stage === "clearing") {
@@ -92,8 +94,8 @@ function isOfNode(name: string): boolean {
 
 function clear(disk: Disk, folder: string): void {
   for (const part of parts) {
-    const names = disk.list(folder + part);
-    for (const name of names) disk.remove(`${folder}${part}/${name}`);
-    if (names.length > 0) disk.syncFolder(folder + part);
+    for (const name of disk.list(folder + part)) disk.remove(`${folder}${part}/${name}`);
+    // Also when it is empty: a process that was killed here has left its removals unsynced.
+    if (disk.exists(folder + part)) disk.syncFolder(folder + part);
   }
 }

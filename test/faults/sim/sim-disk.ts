@@ -70,6 +70,7 @@ export class SimDisk {
   readonly #weather: DiskWeather;
   #names = new Map<string, SimFile>();
   #durableNames = new Map<string, SimFile>();
+  readonly #folders = new Set<string>();
   /** For each folder, the changes of names since its last sync, oldest first. */
   readonly #unsyncedNames = new Map<string, NameChange[]>();
   readonly #locks = new Map<string, SimProcess>();
@@ -105,6 +106,7 @@ export class SimDisk {
   /** Replaces the disk by an empty one. No process may use the disk. */
   wipe(): void {
     this.counts.wipes++;
+    this.#folders.clear();
     this.#unsyncedNames.clear();
     this.#names = new Map();
     this.#durableNames = new Map();
@@ -119,6 +121,7 @@ export class SimDisk {
       file.sync();
       this.#names.set(path, file);
       this.#durableNames.set(path, file);
+      this.createFolder(folderOf(path));
     }
   }
 
@@ -159,6 +162,15 @@ export class SimDisk {
     for (const path of this.#names.keys())
       if (folderOf(path) === folder) names.push(path.slice(folder.length + 1));
     return names.sort();
+  }
+
+  createFolder(path: string): void {
+    this.#folders.add(path);
+    if (path.includes("/")) this.createFolder(folderOf(path));
+  }
+
+  exists(path: string): boolean {
+    return this.#names.has(path) || this.#folders.has(path);
   }
 
   find(path: string): SimFile | undefined {
@@ -356,14 +368,16 @@ class ProcessDisk implements Disk {
     this.#process = process;
   }
 
-  createFolder(): void {}
+  createFolder(path: string): void {
+    this.#disk.createFolder(path);
+  }
 
   list(path: string): string[] {
     return this.#disk.list(path);
   }
 
   exists(path: string): boolean {
-    return this.#disk.find(path) !== undefined;
+    return this.#disk.exists(path);
   }
 
   read(path: string): Bytes | undefined {

@@ -163,6 +163,10 @@ for (const [seed, what] of foundFromBackup)
     await mustPass(seed, { hasPrograms: false });
   });
 
+test("seed 196020402686810: a log segment comes back after its folder was set aside", async () => {
+  await mustPass(196020402686810, {});
+});
+
 test("seed 210531681992164: a client of a later version never tries the address of the leader among eighteen", async () => {
   const { coverage } = await mustPass(210531681992164, { hasWatchers: false });
   expect(coverage.newCommands).toBeGreaterThan(0);

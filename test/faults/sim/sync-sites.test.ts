@@ -50,10 +50,12 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
       "the process must die between the rename of a file and the sync of its folder, and a power cut must follow soon; " +
       "test/faults/sim/sim.test.ts, seed 133955846442085",
   },
+  "src/replica/folder/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": settingAside,
   "src/replica/folder/set-aside.ts: disk.syncFolder(target + part);": settingAside,
   "src/replica/folder/set-aside.ts: if (disk.exists(dataDir + part)) disk.syncFolder(dataDir + part);":
     settingAside,
-  "src/replica/folder/set-aside.ts: if (names.length > 0) disk.syncFolder(folder + part);": settingAside,
+  "src/replica/folder/set-aside.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);":
+    settingAside,
   "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
   "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },
   "src/raftlog/log-writer.ts: this.#disk.syncFolder(this.#folder);": { canary: "sync-log-folder-removed" },

@@ -224,7 +224,7 @@ export class CrashDisk implements Disk {
   }
 
   exists(path: string): boolean {
-    return this.#names.has(path);
+    return this.#names.has(path) || this.#unsyncedNames.has(path) || this.list(path).length > 0;
   }
 
   read(path: string): Bytes | undefined {
