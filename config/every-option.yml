@@ -47,6 +47,15 @@ servers:
 # A server that would rejoin more often than this within 24 hours stops instead: its disk is bad.
 # rejoinsPerDay: 5
 
+# For members that etcd's tools add and remove (docs/members.md).
+# membership:
+#   peerUrls: []        # such as https://db1:2380; listed as given. With them, only peer ports of others are dialled
+#   clientUrls: []      # listed instead of etcd.advertise
+#   state: new          # existing: an empty folder claims the member that "etcdctl member add" has reserved
+#   reservedOnly: false # true: a server joins only with a reservation, or in the place of its lost member
+#   healthyFor: 0s      # adding and removing count only voters that have been connected for so long
+#   learnersMax: 1000   # "etcdctl member add --learner" adds no learner beyond this number
+
 # The server reads and checks all its files in the background, to find damage early.
 # scrub:
 #   every: 24h          # 0s: only when "kvraft scrub" asks

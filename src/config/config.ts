@@ -2,6 +2,7 @@ import type { Address } from "../lib/address.ts";
 import type { BackupSettings } from "./backup-settings.ts";
 import type { EtcdSettings } from "./etcd-settings.ts";
 import type { HttpSettings } from "./http-settings.ts";
+import type { MembershipSettings } from "./membership-settings.ts";
 
 /** One entry of the setting `servers`. Clients connect to the server at `host` and `port`. */
 export interface ListedServer extends Address {
@@ -93,6 +94,7 @@ export interface ServerConfig extends SecurityConfig {
   readonly rejoin?: { readonly perDay: number };
   /** The time between two checks of all files. 0 means never. */
   readonly scrubEveryMs?: number;
+  readonly membership?: MembershipSettings;
 }
 
 /**

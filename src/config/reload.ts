@@ -60,6 +60,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "timings",
     "levelMax",
     "rejoin",
+    "membership",
   ] as const)
     if (JSON.stringify(running[key]) !== JSON.stringify(file[key])) restart.push(key);
   if (running.logFormat !== file.logFormat) restart.push("logFormat");

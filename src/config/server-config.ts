@@ -21,6 +21,7 @@ import {
 import { readEtcd } from "./etcd-settings.ts";
 import { GivenSettings } from "./given-settings.ts";
 import { readHttp } from "./http-settings.ts";
+import { readMembership } from "./membership-settings.ts";
 import { readOwnPlace } from "./own-place.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { readRejoin, readScrub } from "./repair-settings.ts";
@@ -76,6 +77,7 @@ export function parseServerConfig(
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
   const security = readSecurity(file, servers);
   const repair = { ...readRejoin(file, servers, security), ...readScrub(file) };
+  const membership = readMembership(file);
   const ignored = unknownVariables(given, problems);
   problems.throwIfAny();
   const config = complete<ServerConfig>({ me, servers, dataDir, timings, limits, history, logLevel });
@@ -90,7 +92,7 @@ export function parseServerConfig(
   };
   const held = levelMax !== undefined && levelMax < highestLevel && { levelMax };
   return {
-    config: { ...config, ...listens, ...security, ...logging, ...held, ...repair },
+    config: { ...config, ...listens, ...security, ...logging, ...held, ...repair, ...membership },
     warnings: [...ignored, ...problems.warnings, ...warningsOf(config, file)],
   };
 }
@@ -119,6 +121,7 @@ export const serverKeys = [
   "rejoin",
   "rejoinsPerDay",
   "scrub",
+  "membership",
 ] as const;
 
 /** Reads the settings `logFormat` and `slowRequest`. A setting that has its default value is omitted from the result. */

@@ -1,0 +1,58 @@
+import { isClientUrl, memberUrlsMax, parsePeerUrl } from "../lib/member-url.ts";
+import { readBoolean, readDuration, readWhole, readWord } from "./scalars.ts";
+import type { Mapping } from "./yaml-mapping.ts";
+
+/** How a server takes part in changes of the members that etcd's tools make. */
+export interface MembershipSettings {
+  /** What the list of members shows for this server. With them, it dials only the peer addresses of other servers. */
+  readonly peerUrls?: readonly string[] | undefined;
+  /** What the list of members shows instead of `etcd.advertise`. */
+  readonly clientUrls?: readonly string[] | undefined;
+  /** With `existing`, an empty folder forms no cluster, but claims the member that was reserved for it. */
+  readonly state?: "new" | "existing" | undefined;
+  /** Whether this server, as the leader, lets only servers with a reservation or a predecessor join. */
+  readonly reservedOnly?: boolean | undefined;
+  /** MemberAdd and MemberRemove count only the voters that have been connected for so long. */
+  readonly healthyForMs?: number | undefined;
+  /** MemberAdd adds no learner beyond this number. */
+  readonly learnersMax?: number | undefined;
+}
+
+/** Reads the section `membership`. The result is empty if all its settings have their defaults. */
+export function readMembership(file: Mapping): { membership?: MembershipSettings } {
+  const from = file.mapping("membership");
+  from.allowOnly(["peerUrls", "clientUrls", "state", "reservedOnly", "healthyFor", "learnersMax"]);
+  const peerUrls = readUrls(from, "peerUrls", (url) => parsePeerUrl(url) !== undefined);
+  const clientUrls = readUrls(from, "clientUrls", isClientUrl);
+  const state = readWord<"new" | "existing">(from, "state", ["new", "existing"], "new");
+  const reservedOnly = readBoolean(from, "reservedOnly", false);
+  const healthyForMs = readDuration(from, "healthyFor", { min: 0, max: 3_600_000 }, 0);
+  const learnersMax = readWhole(from, "learnersMax", { min: 0, max: anyLearners }, anyLearners);
+  const membership = {
+    ...(peerUrls && { peerUrls }),
+    ...(clientUrls && { clientUrls }),
+    ...(state === "existing" && { state }),
+    ...(reservedOnly && { reservedOnly }),
+    ...(healthyForMs !== 0 && { healthyForMs }),
+    ...(learnersMax !== anyLearners && { learnersMax }),
+  };
+  return Object.keys(membership).length === 0 ? {} : { membership };
+}
+
+/** More than a cluster can have. */
+const anyLearners = 1000;
+
+function readUrls(from: Mapping, key: string, isUrl: (text: string) => boolean): string[] | undefined {
+  const given = from.get(key);
+  if (given === undefined) return undefined;
+  const wanted = `at most ${memberUrlsMax} URLs with a port and without a path, such as https://db1:2380`;
+  const { scalar } = given;
+  const items =
+    typeof scalar === "string" && !scalar.startsWith("[")
+      ? scalar.split(",")
+      : from.list(key, wanted)?.map((item) => String(item.scalar));
+  const urls = items?.map((url) => url.trim()) ?? [];
+  if (urls.length > memberUrlsMax || !urls.every(isUrl))
+    from.problems.add(given.line, given.key, JSON.stringify(urls.join(",")), wanted);
+  return urls.length === 0 ? undefined : urls;
+}

@@ -1,0 +1,13 @@
+import { type Address, isServerUrl, parseFindableAddress } from "./address.ts";
+
+/** A member has at most so many peer URLs, and as many client URLs. */
+export const memberUrlsMax = 8;
+
+/** Returns the address in `http://host:port` or `https://host:port`, if other machines can dial it. */
+export function parsePeerUrl(url: string): Address | undefined {
+  return isServerUrl(url) ? parseFindableAddress(url.slice(url.indexOf("//") + 2)) : undefined;
+}
+
+export function isClientUrl(url: string): boolean {
+  return isServerUrl(url) || /^unixs?:[!-~]{1,260}$/.test(url);
+}
