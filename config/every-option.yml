@@ -100,6 +100,9 @@ servers:
 # - transactionOperations: 128
 # - connections: 4096
 # - tokenTtl: 1h                  a token ends so long after its last use
+# - snapshotFormat: kvraft        or etcd: what "etcdctl snapshot save" gets
+# - importDataDir: false          import a dataDir that "etcdutl snapshot restore" has made, and keep etcd out of dataDir
+# - walDir: FOLDER                where that import finds etcd's WAL, if not in dataDir
 # etcd: {}
 
 # Backups that the cluster makes by itself (docs/backup.md). Give all servers the same. By default there are none. Its keys:

@@ -15,7 +15,7 @@ async function runThread(): Promise<void> {
     const { Compactor } = await import("./leveldb/compaction/compactor.ts");
     serveWorker((env, send) => new Compactor(env, send));
   } else {
-    const { serveBackupThread } = await import("./backup/download.ts");
+    const { serveBackupThread } = await import("./server/backup-thread.ts");
     await serveBackupThread();
   }
 }

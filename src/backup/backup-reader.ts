@@ -1,4 +1,4 @@
-import { type BackupRow, SqliteBackupReader } from "../env/tables/sqlite-backup.ts";
+import { type BackupRow, type OtherRow, SqliteBackupReader } from "../env/tables/sqlite-backup.ts";
 import { type Lifetime, withLifetime } from "../kv/key-record.ts";
 import { commandTimeMsMax } from "../kv/state-limits.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";
@@ -73,26 +73,43 @@ export class BackupReader {
     // `userByte`, so they go just before the first internal row whose first byte is greater. The first `yield* users`
     // exhausts the generator, so the later ones yield nothing.
     const users = this.#userRows();
-    for (const { storeKey, value } of this.#file.otherRows()) {
-      if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))
-        throw this.#damaged("a row of its state is of an unknown kind");
-      if (storeKey[0]! > userByte) yield* users;
-      yield { storeKey, value };
+    for (const row of this.otherRows()) {
+      if (row.storeKey[0]! > userByte) yield* users;
+      yield row;
     }
     yield* users;
   }
 
+  *otherRows(): Generator<OtherRow> {
+    for (const { storeKey, value } of this.#file.otherRows()) {
+      if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))
+        throw this.#damaged("a row of its state is of an unknown kind");
+      yield { storeKey, value };
+    }
+  }
+
+  /** Yields the clients' keys in the order of their last changes. */
+  keysByRevision(): Generator<BackupRow> {
+    return this.#checked(this.#file.rowsByRevision());
+  }
+
   *#userRows(): Generator<BackupRow> {
     let last: Bytes | undefined;
-    for (const { key, value, created, modified, count, lease, expires } of this.#file.rows()) {
+    for (const row of this.#checked(this.#file.rows())) {
+      if (last !== undefined && compareBytes(last, row.key) >= 0)
+        throw this.#damaged("its rows are not in the order of their keys");
+      last = row.key;
+      yield row;
+    }
+  }
+
+  *#checked(rows: ReturnType<SqliteBackupReader["rows"]>): Generator<BackupRow> {
+    for (const { key, value, created, modified, count, lease, expires } of rows) {
       const isRow = key instanceof Uint8Array && value instanceof Uint8Array;
       if (!isRow || !isCount(created) || !isCount(modified) || !isCount(count))
         throw this.#damaged("a row has a value of another type");
-      if (last !== undefined && compareBytes(last, key) >= 0)
-        throw this.#damaged("its rows are not in the order of their keys");
       if (created < 1 || count < 1 || created > modified || modified > this.backup.revision)
         throw this.#damaged("a row has a life that no key can have");
-      last = key;
       yield withLifetime(
         { key, value, created, modified, count },
         this.#lifetimeOf(lease ?? undefined, expires ?? undefined),

@@ -9,7 +9,7 @@
 
 import type { ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import { guardName, refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { namesIn } from "../env/disk/names-in.ts";
 import type { Env } from "../env/env.ts";
 import { checkFeatureLevel, headsLevel, supportedLevel } from "../kv/feature-level.ts";
@@ -20,7 +20,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import { restoredEntry } from "../replica/folder/data-folder.ts";
-import { readIdentity, unstartedIdentity, writeIdentity } from "../replica/folder/identity.ts";
+import { type Origin, readIdentity, unstartedIdentity, writeIdentity } from "../replica/folder/identity.ts";
 import { learnerFolder, removeMark, voterFolder } from "../replica/folder/set-aside.ts";
 import type { CheckedBackup } from "./backup-reader.ts";
 import { restoredRevision, restoredState } from "./restored-state.ts";
@@ -44,8 +44,9 @@ const waitingBytesMax = 16 * 1024 * 1024;
  *
  * - `LOCK` and `identity.new`: left by a restore that was interrupted early
  * - `lost+found`: present if the data folder is the root of a file system
+ * - `member`: the file that keeps etcd out
  */
-const namesBefore: readonly string[] = ["LOCK", "identity.new", "lost+found"];
+const namesBefore: readonly string[] = ["LOCK", "identity.new", "lost+found", guardName];
 /** What a server has made that has only waited for a cluster. The folders that it has set aside stay. */
 const namesOfWaiting: readonly string[] = [
   "identity",
@@ -87,22 +88,33 @@ export async function restore(
   checkFeatureLevel("the backup", checked.level, options.level ?? supportedLevel);
   const revision = restoredRevision(checked);
   env.disk.createFolder(dataDir, "private");
-  const lock = takeLock(env, dataDir);
+  const lock = lockForRestore(env, dataDir);
   try {
     checkUnused(env, dataDir);
     removeMark(env.disk, dataDir);
     const origin = { checksum: checked.checksum, servers: formatAddresses(servers), level: checked.level };
-    writeIdentity(env.disk, dataDir, unstartedIdentity("restoring", me, origin));
-    Store.destroy(env, `${dataDir}/store`);
-    await makeStore(`${dataDir}/store`, restoredState(checked, rows), revision, checked, options);
-    writeIdentity(env.disk, dataDir, unstartedIdentity("prepared", me, origin));
+    await prepareFolder(checked, rows, { revision, place: me, origin }, options);
     return revision;
   } finally {
     lock.release();
   }
 }
 
-function takeLock({ disk }: RestoreEnv, folder: string): DiskLock {
+/** Replaces the store and the identity of a folder that the caller has locked. */
+export async function prepareFolder(
+  checked: CheckedBackup,
+  rows: Iterable<SavedRow>,
+  { revision, place, origin }: { readonly revision: number; readonly place: number; readonly origin: Origin },
+  options: RestoreOptions,
+): Promise<void> {
+  const [{ env }, { dataDir }] = [options, options.config];
+  writeIdentity(env.disk, dataDir, unstartedIdentity("restoring", place, origin));
+  Store.destroy(env, `${dataDir}/store`);
+  await makeStore(`${dataDir}/store`, restoredState(checked, rows, revision), revision, checked, options);
+  writeIdentity(env.disk, dataDir, unstartedIdentity("prepared", place, origin));
+}
+
+export function lockForRestore({ disk }: RestoreEnv, folder: string): DiskLock {
   const lock = disk.lock(`${folder}/LOCK`);
   if (lock !== undefined) return lock;
   throw new KvraftError(

@@ -42,9 +42,13 @@ export function restoredRevision({ revision }: Pick<Backup, "revision">): number
  * Yields the initial store content of a restored cluster: the backup's rows and a new meta record, but no member list.
  * The rows come in key order, in the chunk format of leveldb/install/row-chunk.ts.
  */
-export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Generator<Bytes> {
+export function* restoredState(
+  backup: Backup,
+  saved: Iterable<SavedRow>,
+  revision: number = restoredRevision(backup),
+): Generator<Bytes> {
   const writer = new ByteWriter(chunkBytesMax);
-  for (const row of rowsOf(backup, saved)) {
+  for (const row of rowsOf(backup, saved, revision)) {
     writeRow(writer, row);
     if (writer.length < chunkBytesMax) continue;
     yield writer.copy();
@@ -53,8 +57,7 @@ export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Gener
   if (writer.length > 0) yield writer.copy();
 }
 
-function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow> {
-  const revision = restoredRevision(backup);
+function* rowsOf(backup: Backup, saved: Iterable<SavedRow>, revision: number): Generator<StateRow> {
   const life = { created: revision, modified: revision, count: 1 };
   // The loop below must yield the metadata row exactly once, at its place in key order. So the row is kept in an array: the
   // first `meta.splice(0)` takes it out, and later calls find the array empty.

@@ -23,6 +23,7 @@ import { stderrFor, tellError, tellProblem } from "./output/messages.ts";
 import { replCommand } from "./prompt/repl.ts";
 import { runCall } from "./run-call.ts";
 import { serverCommand } from "./server/server.ts";
+import { snapshotConvertCommand } from "./snapshot/convert.ts";
 import { snapshotInspectCommand } from "./snapshot/inspect.ts";
 import { snapshotListCommand } from "./snapshot/list.ts";
 import { snapshotRestoreCommand } from "./snapshot/restore.ts";
@@ -54,6 +55,7 @@ export const groups: readonly CommandGroup[] = [
       snapshotListCommand,
       snapshotInspectCommand,
       snapshotRestoreCommand,
+      snapshotConvertCommand,
       doctorCommand,
       authResetCommand,
     ],

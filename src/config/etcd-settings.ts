@@ -1,6 +1,6 @@
 import { type Address, formatAddress, isServerUrl } from "../lib/address.ts";
 import { httpConnectionsMin, overlaps } from "./http-settings.ts";
-import { readDuration, readListen, readSize, readWhole } from "./scalars.ts";
+import { readBoolean, readDuration, readListen, readPath, readSize, readWhole, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
 /** The port on which a server speaks etcd's API. */
@@ -16,6 +16,12 @@ export interface EtcdSettings {
   readonly connections: number;
   /** A token of this port ends so long after its last use. */
   readonly tokenTtlMs?: number;
+  /** What the Snapshot call sends. By default, a backup of kvraft. */
+  readonly snapshotFormat?: "kvraft" | "etcd";
+  /** Whether a data folder that `etcdutl snapshot restore` has made is imported, and etcd is kept out of the folder. */
+  readonly importDataDir?: boolean;
+  /** Where that import finds etcd's WAL. By default, in `member/wal`. */
+  readonly walDir?: string;
 }
 
 const mebibyte = 1024 * 1024;
@@ -39,6 +45,9 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     "transactionOperations",
     "connections",
     "tokenTtl",
+    "snapshotFormat",
+    "importDataDir",
+    "walDir",
   ];
   from.allowOnly(keys, { port: "listen" });
   const listen = readListen(from, "listen", "127.0.0.1:2379");
@@ -77,6 +86,7 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     defaultEtcd.connections,
   );
   const tokenTtlMs = readDuration(from, "tokenTtl", { min: 1000, max: 86_400_000 }, defaultTokenTtlMs);
+  const migration = readMigration(from);
   if (listen === undefined || progressIntervalMs === undefined || requestBytes === undefined)
     return undefined;
   if (transactionOperations === undefined || connections === undefined) return undefined;
@@ -88,6 +98,20 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     transactionOperations,
     connections,
     ...(from.has("tokenTtl") && tokenTtlMs !== undefined && { tokenTtlMs }),
+    ...migration,
+  };
+}
+
+function readMigration(from: Mapping): Pick<EtcdSettings, "snapshotFormat" | "importDataDir" | "walDir"> {
+  const snapshotFormat = readWord(from, "snapshotFormat", ["kvraft", "etcd"], "kvraft");
+  const importDataDir = readBoolean(from, "importDataDir", false);
+  const walDir = from.has("walDir") ? readPath(from, "walDir", "") : undefined;
+  if (walDir !== undefined && importDataDir === false)
+    from.problems.add(from.lineOf("walDir"), "etcd.walDir", walDir, "it only with etcd.importDataDir");
+  return {
+    ...(snapshotFormat === "etcd" && { snapshotFormat }),
+    ...(importDataDir && { importDataDir }),
+    ...(walDir && { walDir }),
   };
 }
 

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname } from "node:path";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import type { Bytes } from "../lib/bytes.ts";
-import { messageOf } from "../lib/error.ts";
+import { type ErrorCode, KvraftError, messageOf } from "../lib/error.ts";
 import { freeDiskBytes } from "./process-usage.ts";
 import { workerProgram } from "./real-env.ts";
 
@@ -19,12 +19,16 @@ export interface SpooledRows extends AsyncIterable<Bytes> {
 export interface SpooledFile {
   readonly bytes: number;
   readonly chunks: AsyncIterable<Bytes>;
+  readonly warnings: readonly string[];
   close(): void;
 }
 
 /** The next `chunk`, or `rowCount` after the last one. A message with neither field tells the thread to give up. */
 type ToThread = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
-type FromThread = "next" | "done" | { readonly problem: string };
+type FromThread =
+  | "next"
+  | { readonly warnings: readonly string[] }
+  | { readonly problem: string; readonly code: ErrorCode };
 
 /** Starts a thread, which must call `serveSpool` and gets `head` there. `name` is the name of the file while it has one. */
 export async function spool(
@@ -46,11 +50,11 @@ export async function spool(
   process.once("exit", removeAtExit);
   try {
     folder = await mkdtemp(`${tmpdir()}/kvraft-${name}-`);
-    await feedThread(`${folder}/${name}`, head, source, signal);
+    const warnings = await feedThread(`${folder}/${name}`, head, source, signal);
     const file = await open(`${folder}/${name}`);
     const { size } = await file.stat();
     const chunks = file.createReadStream();
-    return { bytes: size, chunks, close: () => chunks.destroy() };
+    return { bytes: size, chunks, warnings, close: () => chunks.destroy() };
   } finally {
     if (folder !== undefined) await rm(folder, { recursive: true, force: true });
     process.off("exit", removeAtExit);
@@ -62,19 +66,22 @@ async function feedThread(
   head: object,
   source: SpooledRows,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<readonly string[]> {
   const thread = new Worker(workerProgram, { workerData: { path, head } });
   const exited = once(thread, "exit").catch(() => {});
   const send = (message: ToThread) => thread.postMessage(message);
   const chunks = source[Symbol.asyncIterator]();
   try {
     for await (const [message] of on(thread, "message") as AsyncIterable<[FromThread]>) {
-      if (message === "done") return;
-      if (message !== "next") throw new Error(message.problem);
+      if (message !== "next") {
+        if ("warnings" in message) return message.warnings;
+        throw new KvraftError(message.code, message.problem);
+      }
       signal.throwIfAborted();
       const { done, value } = await chunks.next();
       send(done ? { rowCount: source.rowCount } : { chunk: new Uint8Array(value) });
     }
+    throw new Error("its thread has ended");
   } finally {
     send({});
     await exited;
@@ -99,9 +106,17 @@ export function roomCheckOf(folder: string, shown = folder): (moreBytes: number)
   };
 }
 
-/** Runs in the thread: calls `write`, which must make the file `path`. */
+/**
+ * Runs in the thread: calls `write`, which must make the file `path`, and returns warnings. After the last row, `proceed`
+ * rejects if the file is not wanted any more, or if `moreBytes` have no room.
+ */
 export async function serveSpool<Head>(
-  write: (path: string, head: Head, rows: SpooledRows) => Promise<void>,
+  write: (
+    path: string,
+    head: Head,
+    rows: SpooledRows,
+    proceed: (moreBytes: number) => Promise<void>,
+  ) => Promise<readonly string[]>,
 ): Promise<void> {
   const { path, head } = workerData as { readonly path: string; readonly head: Head };
   const send = (message: FromThread) => parentPort!.postMessage(message);
@@ -119,10 +134,14 @@ export async function serveSpool<Head>(
       }
     },
   };
+  const proceed = async (moreBytes: number): Promise<void> => {
+    checkRoom(moreBytes);
+    await source[Symbol.asyncIterator]().next();
+    if (source.rowCount === undefined) throw new Error("it was given up");
+  };
   try {
-    await write(path, head, source);
-    send("done");
+    send({ warnings: await write(path, head, source, proceed) });
   } catch (error) {
-    send({ problem: messageOf(error) });
+    send({ problem: messageOf(error), code: error instanceof KvraftError ? error.code : "IO_ERROR" });
   }
 }

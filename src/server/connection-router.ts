@@ -17,6 +17,7 @@ import { clientMethodMax, method } from "../rpc/method.ts";
 import { openRequestsMax } from "../service/service-limits.ts";
 import type { MemberServices, Router } from "../service/services.ts";
 import { AcceptedPeers } from "./accepted-peers.ts";
+import { foundingServers } from "./formation.ts";
 import {
   decodeFormRequest,
   encodeFormReply,
@@ -227,7 +228,8 @@ export class ConnectionRouter implements Router {
     const request = decodeFormRequest(frame.reader());
     // A request with `prepare` proposes a new cluster. Only the first server in `servers` may do that, so check that the
     // sender's certificate matches that server.
-    const first = profileOf(this.#options.config.servers[0]!, this.#options.level);
+    const { config, lifecycle, level } = this.#options;
+    const first = profileOf(foundingServers(config, lifecycle.identity)[0]!, level);
     const problem =
       request.prepare && this.#options.security.problemOfClaim(connection, request.nodeId, first);
     if (problem !== undefined) throw new DecodeError(problem);

@@ -1,4 +1,4 @@
-import { type ListedServer, peerAddressOf } from "../config/config.ts";
+import { type ListedServer, peerAddressOf, type ServerConfig } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Disk } from "../env/disk/disk.ts";
 import type { Net } from "../env/net/net.ts";
@@ -350,7 +350,8 @@ export class Formation {
         role: "voter",
       }),
     );
-    this.#become({ ...this.#identity, state: "forming", clusterId: newId(), members: membersOf(list, []) });
+    const clusterId = this.#identity.origin?.founders?.clusterId ?? newId();
+    this.#become({ ...this.#identity, state: "forming", clusterId, members: membersOf(list, []) });
     if (servers.length === 1) this.#finish();
   }
 
@@ -380,6 +381,10 @@ export class Formation {
     const difference = this.#differenceOfFolders(places, replies);
     const reasons = new Set(difference === undefined ? refusals.map((reply) => reply!.text) : [difference]);
     for (const text of this.#refusedDials.values()) reasons.add(text);
+    if (this.#identity.origin?.founders !== undefined && replies.includes(undefined))
+      reasons.add(
+        "a restored cluster needs all its members: to do with fewer, restore with only those in --initial-cluster",
+      );
     if (names.length > 0) this.#tell([names.join(", "), ...reasons].join("; "));
     else this.#waitingFor = "";
   }
@@ -403,11 +408,21 @@ export class Formation {
       .map(
         ([place, backup]) => `${formatServer(this.#options.servers[place]!)} has ${describeBackup(backup)}`,
       );
-    return (
-      `the data folders differ: ${told.join(", ")}; run kvraft snapshot restore with the same backup for every server, or ` +
-      "empty the folders of all servers"
-    );
+    const wayOut =
+      this.#identity.origin?.founders === undefined
+        ? "run kvraft snapshot restore with the same backup for every server, or empty the folders of all servers"
+        : "run etcdutl snapshot restore on each machine with the same snapshot, members, token and --bump-revision";
+    return `the data folders differ: ${told.join(", ")}; ${wayOut}`;
   }
+}
+
+/** Returns the servers that form the cluster of a folder. Nobody dials a single one, so its own settings describe it. */
+export function foundingServers(
+  { servers, me }: ServerConfig,
+  { origin }: Identity,
+): readonly ListedServer[] {
+  const founders = origin?.founders?.servers;
+  return founders?.length === 1 ? [servers[me]!] : (founders ?? servers);
 }
 
 function isReady(reply: FormReply | undefined): boolean {

@@ -29,7 +29,7 @@ import type { Members } from "../replica/members/members.ts";
 import { ownServer } from "../replica/members/profile.ts";
 import { nameOf, placesOf, predecessorOf } from "../replica/members/succession.ts";
 import { noId } from "../rpc/hello.ts";
-import { answerFormed, Formation } from "./formation.ts";
+import { answerFormed, Formation, foundingServers } from "./formation.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { type Joined, Joining, type JoiningOptions } from "./joining.ts";
 import type { Node, NodeOptions } from "./node.ts";
@@ -146,7 +146,7 @@ export class NodeLifecycle {
   formReply(request: FormRequest): FormReply {
     const { config, level } = this.#options;
     if (this.#formation !== undefined) return this.#formation.answer(request);
-    const reply = answerFormed(config.servers, this.identity, level, request);
+    const reply = answerFormed(foundingServers(config, this.identity), this.identity, level, request);
     const problem = this.node === undefined ? this.stage : undefined;
     return problem === undefined ? reply : { ...reply, accepted: false, text: problem };
   }
@@ -313,7 +313,7 @@ export class NodeLifecycle {
     const formation = new Formation({
       env,
       folder: config.dataDir,
-      servers: config.servers,
+      servers: foundingServers(config, folder.identity),
       identity: folder.identity,
       // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
       level: Math.min(level, config.levelMax ?? level),

@@ -213,7 +213,9 @@ test("every file is used", () => {
     "src/cli/server/backups.ts",
     "src/backup/listing.ts",
     "src/env/storage/s3-storage.ts",
-    "src/etcd/snapshot/etcd-snapshot.ts",
+    "src/etcd/snapshot/export.ts",
+    "src/server/backup-thread.ts",
+    "src/server/etcd-import.ts",
     "src/etcd/transport/json-gateway.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);

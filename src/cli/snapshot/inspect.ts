@@ -46,7 +46,7 @@ export function withBackup(
   context: Context,
   place: string,
   service: S3Service,
-  run: (reader: OpenBackup, checked: CheckedBackup) => Promise<number>,
+  run: (reader: OpenBackup, checked: CheckedBackup, path: string) => Promise<number>,
 ): Promise<number> {
   return withBackupFile(context, place, service, (path, shown) => withCheckedFile(context, path, shown, run));
 }
@@ -55,7 +55,7 @@ async function withCheckedFile(
   context: Context,
   path: string,
   shown: string,
-  run: (reader: OpenBackup, checked: CheckedBackup) => Promise<number>,
+  run: (reader: OpenBackup, checked: CheckedBackup, path: string) => Promise<number>,
 ): Promise<number> {
   const { openBackup } = await import("./open-backup.ts");
   let reader: OpenBackup | undefined;
@@ -80,7 +80,7 @@ async function withCheckedFile(
       return exitStatus.negative;
     }
     line.clear();
-    return await run(reader, checked);
+    return await run(reader, checked, path);
   } finally {
     line.clear();
     reader?.close();

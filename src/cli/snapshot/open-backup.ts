@@ -17,7 +17,10 @@ export async function openBackup(path: string): Promise<OpenBackup> {
     check: () => snapshot.check(),
     checkSizes: (keyBytes) => snapshot.checkSizes(keyBytes),
     rows: () => snapshot.rows(),
-    close: () => file.close(),
+    close: () => {
+      snapshot.close();
+      file.close();
+    },
   };
 }
 

@@ -13,6 +13,7 @@ import { jsonLine, keysText, roundedSize } from "../output/output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
 import { programVersion } from "../version.ts";
 import { withClient } from "../with-client.ts";
+import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
 import { s3Flags, serviceOf, splitAddress, withStorage } from "./places.ts";
 import { sendThroughFile } from "./through-file.ts";
 
@@ -33,6 +34,8 @@ export const snapshotSaveCommand: Command = {
       name: "uncommitted",
       summary: "with --data-dir: also save log entries that are not known to be committed",
     },
+    { name: "format", value: "NAME", summary: "kvraft (default), or etcd for etcdutl snapshot restore" },
+    forceExportFlag,
     ...s3Flags,
   ],
   details: [
@@ -43,6 +46,8 @@ export const snapshotSaveCommand: Command = {
     "With -, the backup goes to stdout when it is complete. Until then it needs room in $TMPDIR or /tmp.",
     "So does a backup for S3. It is read back after the upload. The credentials come from AWS_ACCESS_KEY_ID and",
     "AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.",
+    "",
+    "With --format etcd, it is converted as by kvraft snapshot convert, which needs twice its room for a while.",
     "",
     "With --server, the last writes may be missing, because that server may not have them yet.",
     "",
@@ -71,10 +76,17 @@ export const snapshotSaveCommand: Command = {
         snapshotSaveCommand,
       );
     const { server, folder } = sourceOf(call);
-    const save = (file: string) =>
+    const saveOwn = (file: string) =>
       folder === undefined
         ? saveRunning(context, call, file, server)
         : saveFolder(context, file, folder, call.flags.has("uncommitted"));
+    const saveIn = async (temporary: string) => ({
+      from: `${temporary}/backup`,
+      backup: await saveOwn(`${temporary}/backup`),
+    });
+    const save = wantsEtcdFormat(call, snapshotSaveCommand)
+      ? (file: string) => writeEtcdFormat(context, call, file, saveIn)
+      : saveOwn;
     const service = serviceOf(call, path, snapshotSaveCommand);
     let backup: Backup | undefined;
     if (hasScheme(path)) backup = await upload(context, path, service, save);
@@ -83,7 +95,7 @@ export const snapshotSaveCommand: Command = {
       tellProblem(context, "IO_ERROR", "kvraft: The backup is incomplete: stdout took only a part of it");
       return exitStatus.unknown;
     }
-    tell(context, call, path, backup);
+    tellSaved(context, call, path, backup);
     return exitStatus.done;
   },
 };
@@ -210,7 +222,7 @@ function uncommittedText({ first, last }: EntryRange, isIn: boolean): string {
         `missing; --uncommitted includes ${them}`;
 }
 
-function tell(context: Context, call: Call, path: string, backup: Backup): void {
+export function tellSaved(context: Context, call: Call, path: string, backup: Backup): void {
   const { index, term, revision, keys, bytes } = backup;
   const saved = `saved ${keysText(keys)} (${bytes} bytes) at revision ${revision}, entry ${index} of term ${term}`;
   if (path === "-") context.stderr.write(`${saved}\n`);

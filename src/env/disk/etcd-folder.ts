@@ -1,6 +1,8 @@
 import { KvraftError } from "../../lib/error.ts";
 import type { Disk } from "./disk.ts";
 
+/** etcd needs a folder of this name, so a file of this name keeps it out. */
+export const guardName = "member";
 /** What etcd keeps in its data directory, and in the folder `member` of that. */
 const paths = ["member/snap", "member/wal", "snap/db"];
 /** The files in its folders `snap` and `wal`. `--wal-dir` can put the second one anywhere. */

@@ -6,8 +6,9 @@ import { KvraftError, messageOf } from "../../lib/error.ts";
 export async function inTemporaryFolder<T>(
   use: (folder: string) => Promise<T>,
   prefix = "kvraft-backup-",
+  parent?: string,
 ): Promise<T> {
-  const folder = makeFolder(prefix);
+  const folder = makeFolder(prefix, parent);
   const remove = () => rmSync(folder, { recursive: true, force: true });
   process.once("exit", remove);
   try {
@@ -28,11 +29,14 @@ export function removeTemporaryFolders(prefix: string): void {
   }
 }
 
-function makeFolder(prefix: string): string {
+function makeFolder(prefix: string, parent: string | undefined): string {
   try {
-    return mkdtempSync(`${tmpdir()}/${prefix}`);
+    return mkdtempSync(`${parent ?? tmpdir()}/${prefix}`);
   } catch (error) {
-    const text = `Cannot make a temporary file: ${messageOf(error)}; set TMPDIR to a folder with room for the backup`;
-    throw new KvraftError("IO_ERROR", text);
+    const advice =
+      parent === undefined
+        ? "set TMPDIR to a folder with room for the backup"
+        : "check the disk and the path";
+    throw new KvraftError("IO_ERROR", `Cannot make a temporary file: ${messageOf(error)}; ${advice}`);
   }
 }

@@ -171,7 +171,8 @@ export class SqliteBackupWriter {
       insert.finalize();
       database.run("COMMIT");
       fs.fsyncSync(this.#descriptor!);
-      this.#giveName();
+      if (!this.#isPartHere) throw isGone(this.#partPath);
+      publishBackup(this.#partPath, this.#path);
       this.#close();
     });
   }
@@ -236,23 +237,6 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Moves the finished backup to its final name. Uses a hard link where supported, because a rename would overwrite a file
-   * that another process has created meanwhile.
-   */
-  #giveName(): void {
-    if (!this.#isPartHere) throw isGone(this.#partPath);
-    try {
-      fs.linkSync(this.#partPath, this.#path);
-      fs.unlinkSync(this.#partPath);
-    } catch (error) {
-      checkNewFile(this.#path);
-      if (!hasNoLinks(error)) throw error;
-      fs.renameSync(this.#partPath, this.#path);
-    }
-    syncFolder(dirname(this.#path));
-  }
-
-  /**
    * Closes the SQLite connection before `#descriptor`. The reverse order would release SQLite's lock too early, because
    * closing any descriptor of a file drops all locks that the process holds on that file.
    */
@@ -275,6 +259,26 @@ export class SqliteBackupWriter {
     } catch (error) {
       throw failure("write", this.#path, error);
     }
+  }
+}
+
+/**
+ * Moves a finished backup to its final name. Uses a hard link where supported, because a rename would overwrite a file that
+ * another process has created meanwhile.
+ */
+export function publishBackup(partPath: string, path: string): void {
+  try {
+    try {
+      fs.linkSync(partPath, path);
+      fs.unlinkSync(partPath);
+    } catch (error) {
+      checkNewFile(path);
+      if (!hasNoLinks(error)) throw error;
+      fs.renameSync(partPath, path);
+    }
+    syncFolder(dirname(path));
+  } catch (error) {
+    throw failure("write", path, error);
   }
 }
 
@@ -356,9 +360,19 @@ export class SqliteBackupReader {
 
   /** Returns all rows of the table `kv` in the order of their keys. A missing lease or expiry is null or undefined. */
   rows(): Iterable<Unchecked<BackupRow>> {
-    return this.#select(
-      `SELECT * FROM kv ${this.#hasLaterTables ? "LEFT JOIN lifetimes USING (key)" : ""} ORDER BY key`,
-    );
+    return this.#select(`${this.#selectKeys} ORDER BY key`);
+  }
+
+  /** Returns the same rows in the order of their last changes. Only the keys are sorted, in a temporary file. */
+  *rowsByRevision(): Generator<Unchecked<BackupRow>> {
+    this.#database.run("PRAGMA temp_store=FILE");
+    using find = this.#database.prepare<Unchecked<BackupRow>, [Bytes]>(`${this.#selectKeys} WHERE key = ?`);
+    for (const { key } of this.#select<{ key: Bytes }>("SELECT key FROM kv ORDER BY modified, key"))
+      yield this.#attempt(() => find.get(key)!);
+  }
+
+  get #selectKeys(): string {
+    return `SELECT * FROM kv ${this.#hasLaterTables ? "LEFT JOIN lifetimes USING (key)" : ""}`;
   }
 
   /** Returns the store's internal rows, such as leases, in key order. The backup keeps them in its SQL table `state`. */

@@ -1,9 +1,6 @@
-import { saveInThread } from "../../backup/download.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
-import { Sha256 } from "../../env/crypto/sha-256.ts";
 import { queryOf } from "../../kv/query.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
-import { fromHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -12,6 +9,7 @@ import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import { openQuery } from "../kv/range.ts";
 import { numberOf } from "../kv/translation.ts";
+import { sendSnapshot } from "../snapshot/snapshot-method.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
 import type { Draft, Message } from "../wire/messages.ts";
 import { awaitApplied, clientOf, permit } from "./access.ts";
@@ -67,7 +65,7 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     routes: ["maintenance/snapshot"],
     input: "Nothing",
     output: "SnapshotResponse",
-    stream: snapshot,
+    stream: sendSnapshot,
   }),
   grpcMethod({
     name: "etcdserverpb.Maintenance/MoveLeader",
@@ -186,28 +184,3 @@ async function hashKeys(call: GrpcCall, wanted: number): Promise<Draft<"HashKVRe
   };
 }
 
-/** Sends a backup of kvraft and then its SHA-256. etcdctl wants those 32 bytes after a multiple of 512. */
-async function snapshot(call: GrpcCall<"SnapshotResponse">): Promise<void> {
-  await permit(call, { type: "snapshot" });
-  const stream = await clientOf(call).snapshot({ fresh: true });
-  const ended = new AbortController();
-  call.atEnd(() => ended.abort());
-  const file = await saveInThread(stream, call.host.build.version, ended.signal).catch((error: unknown) => {
-    if (!(error instanceof KvraftError)) throw error;
-    if (!call.isGone) call.host.log("warn", error.message);
-    throw ownError(code.failedPrecondition, error.message);
-  });
-  const sha = new Sha256();
-  let remaining = file.bytes;
-  try {
-    for await (const blob of file.chunks) {
-      sha.update(blob);
-      remaining -= blob.length;
-      call.send({ remainingBytes: BigInt(remaining), blob, version: clusterVersion });
-      await call.room();
-    }
-  } finally {
-    file.close();
-  }
-  call.send({ blob: fromHex(sha.digestHex()), version: clusterVersion });
-}

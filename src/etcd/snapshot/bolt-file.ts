@@ -4,12 +4,15 @@
  *     page   := id u64, flags u16, count u16, further pages u32, element*
  *     branch := position u32, keyBytes u32, page u64               flags 1; a position counts from its element
  *     leaf   := flags u32, position u32, keyBytes u32, valueBytes u32        flags 2
- *     meta   := magic u32, version u32, pageBytes u32, flags u32, bucket, free list u64, pages u64, transaction u64
+ *     meta   := magic u32, version u32, pageBytes u32, flags u32, bucket, free list u64, pages u64, transaction u64,
+ *               FNV-1a u64
  *     bucket := root page u64, sequence u64, and the page itself if the root is 0
  */
+import { Sha256 } from "../../env/crypto/sha-256.ts";
 import type { DiskFile } from "../../env/disk/disk.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import type { ExaminationProgress } from "../../lib/examination.ts";
 
 export type ReadableFile = Pick<DiskFile, "size" | "read">;
 
@@ -19,14 +22,30 @@ export interface Extent {
   readonly bytes: number;
 }
 
-const magic = 0xed0c_daed;
+export const boltMagic = 0xed0c_daed;
 const headBytes = 16;
+const hashStepBytes = 1024 * 1024;
 const depthMax = 32;
 const itemBytesMax = 64 * 1024 * 1024;
 
 export function isBolt(file: ReadableFile): boolean {
   const head = file.read(headBytes, 4);
-  return head.length === 4 && Buffer.from(head).readUInt32LE() === magic;
+  return head.length === 4 && Buffer.from(head).readUInt32LE() === boltMagic;
+}
+
+/** Returns the SHA-256 of the bytes before `end`. Its progress counts on from `done`. */
+export function* hashOfBolt(
+  file: ReadableFile,
+  end: number,
+  done: number,
+  total: number,
+): Generator<ExaminationProgress, string> {
+  const sha = new Sha256();
+  for (let at = 0; at < end; at += hashStepBytes) {
+    sha.update(file.read(at, Math.min(hashStepBytes, end - at)));
+    yield { done: done + at, total };
+  }
+  return sha.digestHex();
 }
 
 export class BoltFile {
@@ -44,7 +63,7 @@ export class BoltFile {
       this.read({ at: at + headBytes, bytes: 56 }),
     ) as [Buffer, Buffer];
     const meta = second.readBigUInt64LE(48) > first.readBigUInt64LE(48) ? second : first;
-    if (meta.readUInt32LE() !== magic || meta.readUInt32LE(4) !== 2)
+    if (meta.readUInt32LE() !== boltMagic || meta.readUInt32LE(4) !== 2)
       throw new DecodeError("it is no bbolt file of version 2");
     for (const [name, place] of this.#walk(this.#page(meta.readBigUInt64LE(16)), new Set(), 0))
       this.#buckets.set(name.toString(), place);

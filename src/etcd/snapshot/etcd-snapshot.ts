@@ -1,5 +1,7 @@
-/** Reads a file of `etcdctl snapshot save` as a backup: a bbolt file, and then its SHA-256. Values stay on the disk. */
-import { Sha256 } from "../../env/crypto/sha-256.ts";
+/**
+ * Reads a file of `etcdctl snapshot save` as a backup: a bbolt file, and then its SHA-256. Keys and values stay on the disk.
+ */
+import { ScratchMap } from "../../env/tables/scratch-map.ts";
 import type { BackupRow, OtherRow } from "../../env/tables/sqlite-backup.ts";
 import { wideLevel } from "../../kv/feature-level.ts";
 import { attachedRowKey, encodeLeaseTimes, leaseRowKey } from "../../kv/lease/lease-rows.ts";
@@ -18,7 +20,7 @@ import {
 } from "../../kv/state-limits.ts";
 import { adminRole, isBcrypt, nameBytesMax } from "../../kv/users/user-change.ts";
 import { encodeUserRow, keyOfUserRow, type UserRow } from "../../kv/users/user-rows.ts";
-import { emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
@@ -27,26 +29,33 @@ import { permissionOf } from "../admin/permission-forms.ts";
 import { leaseOf } from "../kv/translation.ts";
 import { decode } from "../wire/decode.ts";
 import type { Message, MessageName } from "../wire/messages.ts";
-import { BoltFile, type Extent, type ReadableFile } from "./bolt-file.ts";
+import { BoltFile, type Extent, hashOfBolt, type ReadableFile } from "./bolt-file.ts";
 
-const stepBytes = 1024 * 1024;
 /** A key with its value must fit into one reply. */
 const dataBytesMax = frameBodyBytesMax - 4096;
 
+/** Where the newest version of a key is, and the size of the key with its value. */
+type Newest = readonly [at: number, bytes: number, dataBytes: number, lease: string];
+
 export class EtcdSnapshot {
+  /** The index of the last entry that etcd has applied. Only after `check`. */
+  appliedIndex = 0;
   readonly #path: string;
   readonly #file: ReadableFile;
   #bolt!: BoltFile;
-  /** The newest version of each key. Keys are Latin-1, which sorts as bytes do. */
-  readonly #keys = new Map<
-    string,
-    Extent & { readonly lease: string | undefined; readonly dataBytes: number }
-  >();
+  readonly #isRestored: boolean;
+  readonly #keys: ScratchMap<Newest>;
+  #longestKey: Bytes = emptyBytes;
+  #largest = { key: emptyBytes as Bytes, dataBytes: 0 };
   readonly #leases = new Map<string, OtherRow>();
-  readonly #attached: OtherRow[] = [];
+  readonly #attached: ScratchMap<0>;
   #users: OtherRow[] = [];
 
-  constructor(path: string, file: ReadableFile) {
+  /** With `dataDir`, the file is the database that etcdutl has restored there, which has no SHA-256. */
+  constructor(path: string, file: ReadableFile, dataDir?: string) {
+    this.#isRestored = dataDir !== undefined;
+    this.#keys = new ScratchMap(dataDir);
+    this.#attached = new ScratchMap(dataDir);
     this.#path = path;
     this.#file = file;
   }
@@ -54,7 +63,7 @@ export class EtcdSnapshot {
   /** Throws CORRUPTION for a damaged file, and FORMAT for content that kvraft cannot hold. */
   *check() {
     try {
-      const checksum = yield* this.#checkHash();
+      const checksum = this.#isRestored ? "" : yield* this.#checkHash();
       this.#bolt = new BoltFile(this.#file);
       if (!this.#bolt.has("key")) throw new DecodeError("it has no bucket of keys");
       this.#readLeases();
@@ -67,8 +76,7 @@ export class EtcdSnapshot {
       );
       const revision = yield* this.#readKeys();
       const counts = {
-        keys: this.#keys.size,
-        bytes: this.#attach(),
+        ...(yield* this.#attach()),
         leases: this.#leases.size,
         expiringKeys: 0,
       };
@@ -85,17 +93,12 @@ export class EtcdSnapshot {
 
   /** Throws FORMAT if a server with this `limits.keyBytes` could not read or delete every key. Only after `check`. */
   checkSizes(keyBytes: number): void {
-    const shown = (name: string): string =>
-      JSON.stringify(Buffer.from(name.slice(0, 60), "latin1").toString());
-    let longest = "";
-    for (const [name, { dataBytes }] of this.#keys) {
-      if (name.length > longest.length) longest = name;
-      if (dataBytes > dataBytesMax)
-        this.#need(
-          false,
-          `the key ${shown(name)} and its value have ${dataBytes} bytes, at most ${dataBytesMax} fit`,
-        );
-    }
+    const shown = (key: Bytes): string => JSON.stringify(fromUtf8(key.subarray(0, 60)));
+    const [longest, { key, dataBytes }] = [this.#longestKey, this.#largest];
+    this.#need(
+      dataBytes <= dataBytesMax,
+      `the key ${shown(key)} and its value have ${dataBytes} bytes, at most ${dataBytesMax} fit`,
+    );
     this.#need(
       longest.length <= keyBytes,
       `its longest key begins with ${shown(longest)} and has ${longest.length} bytes, at most ${keyBytes} are allowed`,
@@ -105,33 +108,31 @@ export class EtcdSnapshot {
 
   /** Yields the rows in the order of the store. Only after `check`. */
   *rows(): Generator<BackupRow | OtherRow> {
-    yield* sorted(this.#attached);
-    for (const name of [...this.#keys.keys()].sort()) {
-      const place = this.#keys.get(name)!;
-      const { key, value, createRevision, modRevision, version } = this.#decode("KeyValue", place);
-      const lease = this.#leases.has(place.lease ?? "") ? { lease: place.lease } : {};
+    for (const [storeKey] of this.#attached) yield { storeKey, value: emptyBytes };
+    for (const [key, [at, bytes, , lease]] of this.#keys) {
+      const { value, createRevision, modRevision, version } = this.#decode("KeyValue", { at, bytes });
       yield {
         key,
         value,
         created: Number(createRevision),
         modified: Number(modRevision),
         count: Number(version),
-        ...lease,
+        ...(this.#leases.has(lease) && { lease }),
       };
     }
     yield* sorted([...this.#leases.values()]);
     yield* this.#users;
   }
 
+  close(): void {
+    this.#keys.close();
+    this.#attached.close();
+  }
+
   *#checkHash(): Generator<ExaminationProgress, string> {
     const end = this.#file.size() - 32;
     if (end % 512 !== 0) throw new DecodeError('it lacks the checksum that "etcdctl snapshot save" appends');
-    const sha = new Sha256();
-    for (let at = 0; at < end; at += stepBytes) {
-      sha.update(this.#file.read(at, Math.min(stepBytes, end - at)));
-      yield { done: at, total: 2 * end };
-    }
-    const checksum = sha.digestHex();
+    const checksum = yield* hashOfBolt(this.#file, end, 0, 2 * end);
     if (checksum !== toHex(this.#file.read(end, 32))) throw new DecodeError("its checksum fails");
     return checksum;
   }
@@ -139,13 +140,15 @@ export class EtcdSnapshot {
   /** A row's key is its revision, "_" and a number, and "t" for a deletion. Returns the revision of the snapshot. */
   *#readKeys(): Generator<ExaminationProgress, number> {
     const size = this.#file.size();
+    const hashed = this.#isRestored ? 0 : size;
     let [revision, done] = [1n, 0];
     for (const [row, place] of this.#bolt.entries("key")) {
       if (row.length !== 17 && row.length !== 18) throw new DecodeError("a row has no revision");
       revision = row.readBigUInt64BE();
+      // An empty row only raises the revision, as that of --bump-revision does.
+      if (place.bytes === 0) continue;
       const { key, value, createRevision, modRevision, version, lease } = this.#decode("KeyValue", place);
-      const name = Buffer.from(key).toString("latin1");
-      if (row.length === 18) this.#keys.delete(name);
+      if (row.length === 18) this.#keys.delete(key);
       else if (
         modRevision !== revision ||
         createRevision < 1n ||
@@ -156,21 +159,21 @@ export class EtcdSnapshot {
       )
         throw new DecodeError("a row has a life that no key can have");
       else
-        this.#keys.set(name, {
-          ...place,
-          lease: lease === 0n ? undefined : leaseOf(lease),
-          dataBytes: key.length + value.length,
-        });
+        this.#keys.set(key, [
+          place.at,
+          place.bytes,
+          key.length + value.length,
+          lease === 0n ? "" : leaseOf(lease),
+        ]);
       done += place.bytes;
       if (done > size) throw new DecodeError("its rows overlap");
-      yield { done: size + done, total: 2 * size };
+      yield { done: hashed + done, total: hashed + size };
     }
     // A compaction may have removed the last rows, if they were deletions.
     for (const [name, { at }] of this.#bolt.entries("meta")) {
-      const compacted = name.toString().endsWith("CompactRev")
-        ? this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE()
-        : 0n;
-      if (compacted > revision) revision = compacted;
+      const number = (): bigint => this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE();
+      if (name.toString() === "consistent_index") this.appliedIndex = Number(number());
+      if (name.toString().endsWith("CompactRev") && number() > revision) revision = number();
     }
     if (revision >= 2n ** 52n) throw new DecodeError("its revision is too high");
     return Number(revision);
@@ -194,27 +197,28 @@ export class EtcdSnapshot {
     }
   }
 
-  /** Makes the rows that attach keys to leases. Returns the bytes of all keys and values. */
-  #attach(): number {
+  /** Makes the rows that attach keys to leases, and measures the keys. */
+  *#attach(): Generator<ExaminationProgress, { keys: number; bytes: number }> {
     const used = new Map<string, { readonly keys: number; readonly bytes: number }>();
-    let [allBytes, attachedBytes] = [0, 0];
-    for (const [name, { lease, dataBytes }] of this.#keys) {
+    let [allKeys, allBytes, attachedBytes] = [0, 0, 0];
+    for (const [key, [, , dataBytes, lease]] of this.#keys) {
+      yield { done: 1, total: 1 };
+      allKeys++;
       allBytes += dataBytes;
-      if (lease === undefined || !this.#leases.has(lease)) continue;
+      if (key.length > this.#longestKey.length) this.#longestKey = key;
+      if (dataBytes > this.#largest.dataBytes) this.#largest = { key, dataBytes };
+      if (!this.#leases.has(lease)) continue;
       const { keys, bytes } = used.get(lease) ?? { keys: 0, bytes: 0 };
-      const more = name.length + attachedOverheadBytes;
+      const more = key.length + attachedOverheadBytes;
       used.set(lease, { keys: keys + 1, bytes: bytes + more });
       attachedBytes += more;
       this.#need(
         keys < wideLeaseKeysMax && bytes + more <= wideLeaseKeyBytesMax && attachedBytes <= attachedBytesMax,
         "too many keys have leases",
       );
-      this.#attached.push({
-        storeKey: attachedRowKey(lease, Buffer.from(name, "latin1")),
-        value: emptyBytes,
-      });
+      this.#attached.set(attachedRowKey(lease, key), 0);
     }
-    return allBytes;
+    return { keys: allKeys, bytes: allBytes };
   }
 
   #userRows(): UserRow[] {

@@ -341,9 +341,11 @@ function removeLeftovers(
 /**
  * Creates and saves the node id of a folder that was restored from a backup. This happens at the server's first start, not
  * during the restore. So if an operator copies the folder before that start, each copy becomes a different node.
+ * A folder of etcd brings its id, but no vote: it gets that only when all founders form the cluster together.
  */
 function startPrepared(env: Env, config: ServerConfig, { place, origin }: FolderIdentity): Identity {
-  const identity = aloneIdentity(place, newId(env) as NodeId, origin);
+  const nodeId = origin?.founders?.servers[place]?.nodeId ?? (newId(env) as NodeId);
+  const identity = aloneIdentity(place, nodeId, origin);
   writeIdentity(env.disk, config.dataDir, identity);
   return identity;
 }
@@ -363,7 +365,7 @@ function checkPrepared(
       `Cannot use "${dataDir}": a restore into it was interrupted; run "kvraft snapshot restore" again, which begins anew`,
     );
   const found = formatAddresses(servers);
-  if (origin!.servers !== found)
+  if (origin!.founders === undefined && origin!.servers !== found)
     throw new KvraftError(
       "IDENTITY",
       `Cannot use "${dataDir}": it was prepared from a backup for the servers ${origin!.servers}, and the configuration ` +
@@ -417,7 +419,7 @@ function checkMayJoin(
 
 function checkIdentity(config: ServerConfig, identity: FolderIdentity): void {
   const { dataDir, me } = config;
-  if (identity.state !== "joined" && identity.place !== me)
+  if (identity.state !== "joined" && identity.origin?.founders === undefined && identity.place !== me)
     throw new KvraftError(
       "IDENTITY",
       `Cannot use "${dataDir}": it belongs to the server in place ${identity.place} of the list, and "me" is ${me}; ` +

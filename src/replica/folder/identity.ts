@@ -4,7 +4,8 @@
  *
  *     identity = "KVID", version u8 (5), state u8, place varint, node id, cluster id, members, origin, crc u32
  *     state    = alone 1 | forming 2 | formed 3 | joined 4 | restoring 5 | prepared 6
- *     origin   = 0 u8 | 1 u8, checksum text, servers text, level u16
+ *     origin   = 0 u8 | 1 u8, checksum text, servers text, level u16 | 2 u8, the same, founders
+ *     founders = cluster id, count varint, (node id, host text, port u16, name text)*
  *
  * `place` is this server's zero-based index in the configured list of servers. The CRC covers all bytes before it.
  *
@@ -21,6 +22,7 @@
  *     01  04 61 31 62 32  07 61 3A 31 20 62 3A 31  01 00  crc
  */
 
+import type { ListedServer } from "../../config/config.ts";
 import type { Disk } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
@@ -58,6 +60,14 @@ export interface Origin {
   readonly servers: string;
   /** The feature level of the backup. A server may start on the restored folder only if it supports this level. */
   readonly level: FeatureLevel;
+  /** Present if the folder was imported from etcd. They count in place of the setting `servers`. */
+  readonly founders?: Founders;
+}
+
+/** The cluster that `etcdutl snapshot restore` has laid down. The addresses are those for peers. */
+export interface Founders {
+  readonly clusterId: string;
+  readonly servers: readonly (ListedServer & { readonly nodeId: NodeId })[];
 }
 
 export interface Identity<State extends FolderState = FormationState> {
@@ -162,12 +172,7 @@ export function writeIdentity(disk: Disk, folder: string, identity: FolderIdenti
   writer.id(identity.nodeId);
   writer.id(identity.clusterId);
   writeMembers(writer, identity.members);
-  writer.u8(Number(identity.origin !== undefined));
-  if (identity.origin !== undefined) {
-    writer.text(identity.origin.checksum);
-    writer.text(identity.origin.servers);
-    writer.u16(identity.origin.level);
-  }
+  writeOrigin(writer, identity.origin);
   writer.u32(crc32(writer.view(), magic));
   replaceFile(disk, folder, fileName, writer.take());
 }
@@ -187,12 +192,41 @@ function decode(bytes: Uint8Array): FolderIdentity {
     nodeId: reader.id() as NodeId,
     clusterId: reader.id(),
     members: readMembers(reader),
-    origin: reader.u8() === 0 ? undefined : readOrigin(reader),
+    origin: readOrigin(reader),
   };
   reader.end();
   return identity;
 }
 
-function readOrigin(reader: ByteReader): Origin {
-  return { checksum: reader.text(64), servers: reader.text(textBytesMax), level: reader.u16() };
+function writeOrigin(writer: ByteWriter, origin: Origin | undefined): void {
+  if (origin === undefined) return writer.u8(0);
+  const { founders } = origin;
+  writer.u8(founders === undefined ? 1 : 2);
+  writer.text(origin.checksum);
+  writer.text(origin.servers);
+  writer.u16(origin.level);
+  if (founders === undefined) return;
+  writer.id(founders.clusterId);
+  writer.varint(founders.servers.length);
+  for (const { nodeId, host, port, name = "" } of founders.servers) {
+    writer.id(nodeId);
+    writer.text(host);
+    writer.u16(port);
+    writer.text(name);
+  }
+}
+
+function readOrigin(reader: ByteReader): Origin | undefined {
+  const kind = reader.u8();
+  if (kind === 0) return undefined;
+  const origin = { checksum: reader.text(64), servers: reader.text(textBytesMax), level: reader.u16() };
+  if (kind !== 2) return origin;
+  const clusterId = reader.id();
+  const servers: Founders["servers"][number][] = [];
+  for (let count = reader.varint(); count > 0; count--) {
+    const server = { nodeId: reader.id() as NodeId, host: reader.text(textBytesMax), port: reader.u16() };
+    const name = reader.text(textBytesMax);
+    servers.push({ ...server, ...(name !== "" && { name }) });
+  }
+  return { ...origin, founders: { clusterId, servers } };
 }

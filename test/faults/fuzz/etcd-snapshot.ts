@@ -22,6 +22,7 @@ export const etcdSnapshotTarget: FuzzTarget = {
       size: () => bytes.length,
       read: (at, length) => bytes.slice(at, at + length),
     });
+    using _open = { [Symbol.dispose]: () => snapshot.close() };
     try {
       for (const _ of snapshot.check());
     } catch (error) {

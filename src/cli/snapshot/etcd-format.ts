@@ -1,0 +1,59 @@
+import { chmodSync } from "node:fs";
+import { dirname } from "node:path";
+import type { Backup } from "../../backup/backup.ts";
+import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { usageError } from "../args.ts";
+import type { Call, Context, Flag, Syntax } from "../context.ts";
+import { untilInterrupted } from "../interruption.ts";
+import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
+
+export const forceExportFlag: Flag = {
+  name: "force",
+  summary: "with --format etcd: accept the loss of the empty key, or of all admins' passwords",
+};
+
+/** Whether the flags ask for etcd's format. Throws a UsageError. */
+export function wantsEtcdFormat({ flags }: Call, command: Syntax): boolean {
+  const format = flags.get("format") ?? "kvraft";
+  if (format !== "kvraft" && format !== "etcd")
+    throw usageError(`--format is ${JSON.stringify(format)}, must be kvraft or etcd`, command);
+  if (format !== "etcd" && flags.has("force")) throw usageError("--force needs --format etcd", command);
+  return format === "etcd";
+}
+
+/** Writes a snapshot of etcd. `backupIn` returns a backup to convert, which it may write into the given folder. */
+export async function writeEtcdFormat(
+  context: Context,
+  call: Call,
+  path: string,
+  backupIn: (folder: string) => Promise<{ from: string; backup: Backup }>,
+): Promise<Backup> {
+  const { exportToEtcd } = await import("../../etcd/snapshot/export.ts");
+  const { checkNewFile, publishBackup } = await import("../../env/tables/sqlite-backup.ts");
+  checkNewFile(path);
+  const line = new ProgressLine(context.stderr);
+  const write = async (folder: string, signal: AbortSignal): Promise<Backup> => {
+    const { from, backup } = await backupIn(folder);
+    const to = `${folder}/snapshot`;
+    using steps = exportToEtcd({
+      from,
+      to,
+      nowMs: Date.now(),
+      isForced: call.flags.has("force"),
+      withHash: true,
+    });
+    const { warnings, ...counts } = await runInTurns(steps, (progress) => {
+      signal.throwIfAborted();
+      line.show(() => `converting: ${percentOf(progress)}`);
+    }).finally(() => line.clear());
+    chmodSync(to, 0o600);
+    publishBackup(to, path);
+    for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
+    return { ...backup, ...counts };
+  };
+  return inTemporaryFolder(
+    (folder) => untilInterrupted(context, (signal) => write(folder, signal)),
+    "kvraft-export-",
+    dirname(path),
+  );
+}

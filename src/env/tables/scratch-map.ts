@@ -1,0 +1,65 @@
+import { Database, SQLiteError } from "bun:sqlite";
+import { rmSync } from "node:fs";
+import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+
+const cacheKib = 16 * 1024;
+
+/** A sorted map of JSON values that spills into a file without a name. Its methods throw IO_ERROR. */
+export class ScratchMap<Value> {
+  readonly #database = new Database(":memory:");
+  readonly #folder: string | undefined;
+
+  /** Without a `folder`, SQLite chooses a temporary one when its cache is full. */
+  constructor(folder?: string) {
+    this.#folder = folder;
+    const path = folder === undefined ? "" : `${folder}/scratch-${crypto.randomUUID()}`;
+    this.#run("PRAGMA temp_store=FILE");
+    this.#run("ATTACH ? AS scratch", path);
+    for (const pragma of ["journal_mode=OFF", "synchronous=OFF", `cache_size=-${cacheKib}`])
+      this.#run(`PRAGMA scratch.${pragma}`);
+    this.#run("BEGIN");
+    this.#run("CREATE TABLE scratch.map (key BLOB PRIMARY KEY, value TEXT) WITHOUT ROWID");
+    if (path !== "") rmSync(path);
+  }
+
+  set(key: Bytes, value: Value): void {
+    this.#run("INSERT OR REPLACE INTO map VALUES (?, ?)", key, JSON.stringify(value));
+  }
+
+  delete(key: Bytes): void {
+    this.#run("DELETE FROM map WHERE key = ?", key);
+  }
+
+  *[Symbol.iterator](): Generator<readonly [Bytes, Value]> {
+    const rows = this.#database.prepare<{ key: Bytes; value: string }, []>("SELECT * FROM map ORDER BY key");
+    try {
+      for (const { key, value } of rows.iterate()) yield [key, JSON.parse(value) as Value];
+    } catch (error) {
+      throw this.#failure(error);
+    } finally {
+      rows.finalize();
+    }
+  }
+
+  close(): void {
+    this.#database.close();
+  }
+
+  #run(sql: string, ...values: (Bytes | string)[]): void {
+    try {
+      this.#database.query(sql).all(...values);
+    } catch (error) {
+      throw this.#failure(error);
+    }
+  }
+
+  #failure(cause: unknown): unknown {
+    if (!(cause instanceof SQLiteError)) return cause;
+    const advice =
+      this.#folder === undefined ? "set TMPDIR to a folder with room" : `make room in "${this.#folder}"`;
+    return new KvraftError("IO_ERROR", `Cannot sort in a temporary file: ${cause.message}; ${advice}`, {
+      cause,
+    });
+  }
+}

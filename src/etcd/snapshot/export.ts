@@ -1,0 +1,169 @@
+/** Turns a backup into a database of etcd that is compacted at the backup's revision. */
+import { BackupReader } from "../../backup/backup-reader.ts";
+import { BunDisk } from "../../env/disk/bun-disk.ts";
+import { ScratchMap } from "../../env/tables/scratch-map.ts";
+import type { BackupRow } from "../../env/tables/sqlite-backup.ts";
+import { checkFeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
+import { leasePrefix, usersPrefix } from "../../kv/keys.ts";
+import { decodeLeaseTimes, leaseIdIn } from "../../kv/lease/lease-rows.ts";
+import { ttlMsMax } from "../../kv/state-limits.ts";
+import { decodeUserRow, type UserRow } from "../../kv/users/user-rows.ts";
+import { type Bytes, emptyBytes, fromHex, toHex, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { ExaminationProgress } from "../../lib/examination.ts";
+import { idOf, keyValueOf } from "../kv/translation.ts";
+import { encode } from "../wire/encode.ts";
+import { hashOfBolt } from "./bolt-file.ts";
+import { BoltWriter } from "./bolt-writer.ts";
+import { exportUsers } from "./export-users.ts";
+
+/** About what a key takes in the new file, besides its own bytes and those of its value. */
+export const exportedRowBytes = 64;
+
+export interface ExportRequest {
+  /** The paths of a backup that is known to be whole, and of the new file. */
+  readonly from: string;
+  readonly to: string;
+  /** The wall time from which the times to live of keys count. */
+  readonly nowMs: number;
+  readonly isForced: boolean;
+  /** Whether the file ends with its SHA-256, as one of `etcdctl snapshot save` does. */
+  readonly withHash: boolean;
+}
+
+export interface Exported {
+  readonly keys: number;
+  readonly bytes: number;
+  /** What etcd will not have as kvraft had it. */
+  readonly warnings: readonly string[];
+}
+
+/** Throws FORMAT for a loss that needs `isForced`. The caller removes the new file after a failure. */
+export function* exportToEtcd(request: ExportRequest): Generator<ExaminationProgress, Exported> {
+  using opened = new DisposableStack();
+  const close = (each: { close(): void }): void => each.close();
+  const reader = opened.adopt(new BackupReader(request.from), close);
+  checkFeatureLevel("the backup", reader.backup.level, supportedLevel);
+  const file = opened.adopt(new BunDisk().open(request.to, "create"), close);
+  const bolt = new BoltWriter(file);
+  const exported = yield* opened.adopt(new Export(reader, bolt, request), close).write();
+  const end = bolt.finish();
+  if (request.withHash) file.write(end, fromHex(yield* hashOfBolt(file, end, 9 * end, 10 * end))!);
+  file.sync();
+  return exported;
+}
+
+class Export {
+  readonly #reader: BackupReader;
+  readonly #bolt: BoltWriter;
+  readonly #request: ExportRequest;
+  readonly #warnings: string[] = [];
+  /** The seconds to live of each lease, by its id. */
+  readonly #leases = new ScratchMap<number>();
+  readonly #overdueLeases = new Set<string>();
+  /** The upper half of the ids of the leases that stand for times to live. No lease of the backup has it. */
+  #ttlPrefix = 0x7474_6c00;
+
+  constructor(reader: BackupReader, bolt: BoltWriter, request: ExportRequest) {
+    this.#reader = reader;
+    this.#bolt = bolt;
+    this.#request = request;
+  }
+
+  *write(): Generator<ExaminationProgress, Exported> {
+    const bolt = this.#bolt;
+    const { warnings, locksOut } = exportUsers(bolt, this.#readState());
+    this.#warnings.push(...warnings);
+    if (locksOut)
+      this.#lose(
+        "users are on, and no administrator has a password that etcd can check",
+        'run "kvraft auth disable" first, and set the passwords in etcd',
+      );
+    const counts = yield* this.#writeKeys();
+    // A lease starts anew. With a remaining time, etcd would renew it by only that much for ever.
+    for (const [id, TTL] of this.#leases) bolt.add(id, encode("StoredLease", { ID: idOf(toHex(id)), TTL }));
+    bolt.endBucket("lease");
+    // Without a storage version, each etcd from 3.5 on takes the file.
+    const { revision } = this.#reader.backup;
+    if (revision > 1)
+      for (const name of ["finishedCompactRev", "scheduledCompactRev"])
+        bolt.add(toUtf8(name), rowKey(revision, 0));
+    for (const name of ["meta", "alarm", "cluster", "members", "members_removed"]) bolt.endBucket(name);
+    return { ...counts, warnings: this.#warnings };
+  }
+
+  close(): void {
+    this.#leases.close();
+  }
+
+  /** Notes the leases, and returns the rows about users. */
+  #readState(): UserRow[] {
+    const users: UserRow[] = [];
+    for (const { storeKey, value } of this.#reader.otherRows()) {
+      if (storeKey[0] === usersPrefix) users.push(decodeUserRow(storeKey, value));
+      if (storeKey[0] !== leasePrefix) continue;
+      const [id, { ttlMs, deadlineMs }] = [leaseIdIn(storeKey), decodeLeaseTimes(value)];
+      if (deadlineMs <= this.#reader.backup.clockMs) this.#overdueLeases.add(id);
+      else this.#leases.set(fromHex(id)!, Math.ceil(ttlMs / 1000));
+      // The ids ascend, so the next prefix is still free.
+      if (id.startsWith(this.#ttlPrefix.toString(16))) this.#ttlPrefix++;
+    }
+    return users;
+  }
+
+  *#writeKeys(): Generator<ExaminationProgress, { keys: number; bytes: number }> {
+    const { backup } = this.#reader;
+    let [keys, bytes, withBoth, revision, number] = [0, 0, 0, 1, 0];
+    for (const row of this.#reader.keysByRevision()) {
+      // The last tenth is for the hash.
+      yield { done: 0.9 * bytes, total: backup.bytes };
+      if (this.#isOverdue(row)) continue;
+      if (row.key.length === 0) {
+        this.#lose("etcd cannot hold the empty key", "delete that key");
+        continue;
+      }
+      if (row.lease !== undefined && row.expires !== undefined) withBoth++;
+      if (row.modified !== revision) [revision, number] = [row.modified, 0];
+      const record = keyValueOf(row.key, { ...row, lease: row.lease ?? this.#leaseUntil(row.expires) });
+      this.#bolt.add(rowKey(revision, number++), encode("KeyValue", record));
+      keys++;
+      bytes += row.key.length + row.value.length;
+    }
+    // etcdutl takes the revision from the last row, also for --bump-revision. This one deletes a key that cannot exist.
+    if (revision < backup.revision)
+      this.#bolt.add(Buffer.concat([rowKey(backup.revision, 0), toUtf8("t")]), emptyBytes);
+    this.#bolt.endBucket("key");
+    if (withBoth > 0)
+      this.#warnings.push(`keys with both a lease and a time to live keep only the lease: ${withBoth}`);
+    return { keys, bytes };
+  }
+
+  #isOverdue({ lease = "", expires = Number.POSITIVE_INFINITY }: BackupRow): boolean {
+    return expires <= this.#request.nowMs || this.#overdueLeases.has(lease);
+  }
+
+  /** Keys that expire in the same second share a lease. */
+  #leaseUntil(expires: number | undefined): string | undefined {
+    if (expires === undefined) return undefined;
+    const seconds = Math.ceil(Math.min(expires - this.#request.nowMs, ttlMsMax) / 1000);
+    const id = this.#ttlPrefix.toString(16) + seconds.toString(16).padStart(8, "0");
+    this.#leases.set(fromHex(id)!, seconds);
+    return id;
+  }
+
+  #lose(what: string, wayOut: string): void {
+    if (!this.#request.isForced)
+      throw new KvraftError(
+        "FORMAT",
+        `Cannot write a snapshot for etcd: ${what}; ${wayOut}, or accept the loss: "kvraft snapshot" has --force`,
+      );
+    this.#warnings.push(what);
+  }
+}
+
+function rowKey(revision: number, number: number): Bytes {
+  const key = Buffer.alloc(17, "_");
+  key.writeBigUInt64BE(BigInt(revision));
+  key.writeBigUInt64BE(BigInt(number), 9);
+  return key;
+}

@@ -1,0 +1,25 @@
+import type { DownloadHead } from "../backup/download.ts";
+import { saveSnapshot } from "../backup/save.ts";
+import { serveSpool } from "../env/spool.ts";
+
+/** An export asks after so many keys whether its client is still there. */
+const keysPerStep = 4096;
+
+/** The entry point of the thread that writes a backup for a download. */
+export function serveBackupThread(): Promise<void> {
+  return serveSpool<DownloadHead>(async (path, { version, format, ...head }, rows, proceed) => {
+    const now = new Date();
+    const from = format === "etcd" ? `${path}.kvraft` : path;
+    const options = { createdAt: now.toISOString(), version, progress: () => {} };
+    const { bytes, keys } = await saveSnapshot(from, async () => Object.assign(rows, head), options);
+    if (format !== "etcd") return [];
+    const { exportToEtcd, exportedRowBytes } = await import("../etcd/snapshot/export.ts");
+    await proceed(bytes + keys * exportedRowBytes);
+    using steps = exportToEtcd({ from, to: path, nowMs: now.getTime(), isForced: false, withHash: false });
+    for (let count = 1; ; count++) {
+      const step = steps.next();
+      if (step.done) return step.value.warnings;
+      if (count % keysPerStep === 0) await proceed(0);
+    }
+  });
+}
