@@ -36,6 +36,8 @@ const layers: Record<string, readonly string[]> = {
   port: ["lib", "env", "rpc", "client"],
   etcd: ["backup", "lib", "env", "rpc", "kv", "config", "client", "replica", "service", "port", "http2"],
   server: [
+    "backup",
+    "etcd",
     "lib",
     "env",
     "raft",

@@ -3,7 +3,6 @@ import { queryOf } from "../../kv/query.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter } from "../../lib/codec.ts";
-import { KvraftError } from "../../lib/error.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
@@ -183,4 +182,3 @@ async function hashKeys(call: GrpcCall, wanted: number): Promise<Draft<"HashKVRe
     compactRevision: compactRevision > 1 ? BigInt(compactRevision) : -1n,
   };
 }
-

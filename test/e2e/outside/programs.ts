@@ -105,12 +105,12 @@ export function background(command, options = {}) {
 }
 
 /** Starts a real etcd of one member. It does not sync, because no test lets it crash. */
-export async function startEtcd(program = goProgram("etcd")) {
+export async function startEtcd(program = goProgram("etcd"), dataDir = join(temporaryFolder(), "etcd")) {
   const [address, peerAddress] = freePorts(2).map((port) => `127.0.0.1:${port}`);
   const url = `http://${address}`;
   const etcd = background([
     await program,
-    `--data-dir=${join(temporaryFolder(), "etcd")}`,
+    `--data-dir=${dataDir}`,
     `--listen-client-urls=${url}`,
     `--advertise-client-urls=${url}`,
     `--listen-peer-urls=http://${peerAddress}`,

@@ -1,0 +1,44 @@
+/** etcd's own tools, for the tests of snapshots in its format. */
+import { join } from "node:path";
+import { temporaryFolder } from "../processes.ts";
+import { installOnce, runInstaller } from "./install.ts";
+import { etcdTool, goProgram, outputOf, startEtcd } from "./programs.ts";
+
+export const newPath = (name = "etcd.db") => join(temporaryFolder(), name);
+
+export async function etcdctl(url, words, options) {
+  return outputOf([await goProgram("etcdctl"), `--endpoints=${url}`, ...words.split(" ")], options);
+}
+
+/** The revision, and all keys with their revisions, versions and leases. Ids stay text, because they have 64 bits. */
+export async function contentOf(url, flags = "") {
+  const text = await etcdctl(url, `get --prefix  -w json --command-timeout=60s ${flags}`.trim());
+  const { header, kvs = [] } = JSON.parse(text.replace(/"lease":(-?\d+)/g, '"lease":"$1"'));
+  return { revision: header.revision, kvs };
+}
+
+/** Returns the server and etcdutl of a release; by default of the one that the Go module names. */
+export async function etcdRelease(version) {
+  if (version === undefined) return { etcd: await goProgram("etcd"), etcdutl: await etcdTool("etcdutl") };
+  const modules = ["server", "etcdutl"].map((name) => `go.etcd.io/etcd/${name}/v3`);
+  const folder = await installOnce(`go-etcd-${version}`, async (folder) => {
+    const go = (...words) => runInstaller("go", "-C", folder, ...words);
+    await go("mod", "init", "judge");
+    await go("get", ...modules.map((module) => `${module}@v${version}`));
+    await go("build", "-mod=mod", "-o", ".", ...modules);
+  });
+  return { etcd: join(folder, "server"), etcdutl: join(folder, "etcdutl") };
+}
+
+export async function etcdutlRestore(snapshot, dataDir, flags = [], version = undefined) {
+  const { etcdutl } = await etcdRelease(version);
+  await outputOf([etcdutl, "snapshot", "restore", snapshot, `--data-dir=${dataDir}`, ...flags]);
+  return dataDir;
+}
+
+export async function restoredEtcd(snapshot, flags = [], version = undefined) {
+  const dataDir = await etcdutlRestore(snapshot, newPath("data"), flags, version);
+  return { ...(await startEtcd((await etcdRelease(version)).etcd, dataDir)), dataDir };
+}
+
+export const olderReleases = process.env.SLOW === "1" ? ["3.5.37", "3.6.18"] : [];
