@@ -7,7 +7,7 @@ const repairAdvice = "restore the folder from a copy, or call repair() to keep w
  * sense only in a cluster. The new advice is to restore a copy or call `repair()`. Other errors are returned unchanged.
  */
 export function withEmbeddedAdvice<Thrown>(error: Thrown): Thrown | KvraftError {
-  if (!(error instanceof KvraftError) || !error.message.includes(replaceNodeAdvice)) return error;
+  if (!(error instanceof KvraftError) || error.code !== "CORRUPTION") return error;
   return new KvraftError(error.code, error.message.replace(replaceNodeAdvice, repairAdvice), {
     cause: error.cause,
   });

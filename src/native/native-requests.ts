@@ -15,7 +15,7 @@ import { LoginRequests } from "./login-requests.ts";
 import { MemberRequests } from "./member-requests.ts";
 import { Replies } from "./replies.ts";
 import { SnapshotRequests } from "./snapshot-requests.ts";
-import { UnauthenticatedClients } from "./unauthenticated-clients.ts";
+import { type EachClient, UnauthenticatedClients } from "./unauthenticated-clients.ts";
 import { WatchRequests } from "./watch-requests.ts";
 
 export interface NativeRequestsOptions {
@@ -30,6 +30,7 @@ export interface NativeRequestsOptions {
   /** Says why this node cannot serve a backup now, or returns undefined. */
   readonly problemOfBackup: () => string | undefined;
   readonly statusJson: () => string;
+  readonly eachClient: EachClient;
   readonly electionMaxMs: number;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
@@ -114,9 +115,14 @@ export class NativeRequests {
   }
 
   /** Ends the requests whose time is over. */
-  expire(): void {
+  tick(): void {
+    this.strangers.sweep(this.#options.eachClient);
     this.members.expire();
     this.snapshots.expire();
+  }
+
+  lostLeadership(): void {
+    this.members.lostLeadership();
   }
 
   /** Sends the last replies. Call it after the service has answered its waiting requests. */

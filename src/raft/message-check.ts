@@ -107,3 +107,8 @@ function problemOfReply(
 ): string | undefined {
   return isLeader && context > readContext ? `read round ${context} has not begun` : undefined;
 }
+
+/** A message that no correct member can have sent. */
+export class InvalidMessage extends Error {
+  override readonly name = "InvalidMessage";
+}

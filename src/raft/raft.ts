@@ -6,7 +6,7 @@ import { ElectionTimer } from "./election-timer.ts";
 import { acceptance, Follower, replyTo } from "./follower.ts";
 import { Leader } from "./leader.ts";
 import { answerToLowerTerm } from "./lower-term.ts";
-import { checkMessage, type Receiver } from "./message-check.ts";
+import { checkMessage, InvalidMessage, type Receiver } from "./message-check.ts";
 import { Outbox } from "./outbox.ts";
 import type { Progress } from "./progress.ts";
 import { isVoter, voters } from "./quorum.ts";
@@ -120,14 +120,15 @@ export class Raft {
   }
 
   /**
-   * Handles a message from another node. For an invalid message, returns an error text and changes nothing.
+   * Handles a message from another node. For an invalid message, returns the error and changes nothing.
    * A sender that is not in the configuration gets a reply too, because it may be a new member (thesis 4.1). Such a sender
    * never counts toward a quorum.
    */
-  step(message: RaftMessage): string | undefined {
+  step(message: RaftMessage): InvalidMessage | undefined {
     if (message.to !== this.#options.id || message.from === message.to) return undefined;
     const problem = checkMessage(message, this.#receiver);
-    if (problem !== undefined || (message.term > this.#term && !this.#adoptTerm(message))) return problem;
+    if (problem !== undefined) return new InvalidMessage(problem);
+    if (message.term > this.#term && !this.#adoptTerm(message)) return undefined;
     const answer = message.term < this.#term && answerToLowerTerm(message, this.#to(message.from));
     if (answer) this.#outbox.send(answer);
     if (message.term === this.#term) this.#dispatch(message);

@@ -96,7 +96,7 @@ export class ClusterTime {
   /**
    * `#progressAtMs` is the last time at which this leader applied entries or had none to apply (monotonic clock, in ms). The
    * lease clock pauses when this time is more than `electionMs` in the past.
-   * `#applied` is the applied index at the last call of `check`. The next call compares with it to see whether entries were
+   * `#applied` is the applied index at the last call of `tick`. The next call compares with it to see whether entries were
    * applied.
    */
   #progressAtMs = 0;
@@ -232,7 +232,7 @@ export class ClusterTime {
 
   /**
    * Returns the timestamp for the next command, in ms on the cluster's lease clock. Also remembers the timestamp, so that
-   * `check` can tell how long ago this leader last proposed a command. Call `prepare` first.
+   * `tick` can tell how long ago this leader last proposed a command. Call `prepare` first.
    */
   nextStampMs(): number {
     this.#stampedMs = Math.floor(this.#leaseMs);
@@ -268,7 +268,7 @@ export class ClusterTime {
    * - No log entry has recorded the time for a long while.
    * - The cluster's wall time differs too much from the voters' clocks.
    */
-  check(): void {
+  tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#follow(nowMs);
     if (this.#servedTerm === 0) return;

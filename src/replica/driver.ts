@@ -2,9 +2,11 @@ import type { Clock } from "../env/clock.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Store } from "../leveldb/store.ts";
+import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { isDamage } from "../lib/damage.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
+import type { InvalidMessage } from "../raft/message-check.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { ChangeResult, StartResult } from "../raft/raft-options.ts";
 import type {
@@ -63,7 +65,7 @@ export interface DriverOwner {
 export type Results = Pick<DriverOwner, "applied">;
 
 /** What answers requests. Its turn begins before that of the owner, and ends after it. */
-export interface Answerer extends Pick<DriverOwner, "turnBegins" | "turnEnds" | "lostLeadership"> {
+export interface Answerer extends Pick<DriverOwner, "turnBegins" | "turnEnds"> {
   /**
    * Called when the reads that were registered with `readIndex(context)` may be answered: the log is now applied up to their
    * read index.
@@ -233,11 +235,11 @@ export class Driver {
     return this.#isInstalling;
   }
 
-  /** Passes a received message to Raft. Returns an error text if the message violates the protocol. */
-  step(message: RaftMessage): string | undefined {
+  /** Passes a received message to Raft. Returns an error if the message violates the protocol. */
+  step(message: RaftMessage): InvalidMessage | undefined {
     if (this.#isStopped) return undefined;
     if (message.kind !== "heartbeat" && message.kind !== "heartbeat-reply") this.#ticker.wake();
-    let problem: string | undefined;
+    let problem: InvalidMessage | undefined;
     this.#guard(() => {
       problem = this.#raft.step(message);
     });
@@ -310,6 +312,8 @@ export class Driver {
   installed(configuration: Configuration): void {
     const { store, machine } = this.#options;
     const { index, term } = store.applied;
+    assert(this.#isInstalling, "applying stops before a snapshot replaces the state");
+    assert(index > this.#appliedIndex, "a snapshot never takes the state back");
     this.#guard(() => {
       machine.reload(index);
       this.#taken = [];
@@ -478,6 +482,7 @@ export class Driver {
    * and starts no flush.
    */
   #sealStore(sessionsMax = Number.POSITIVE_INFINITY): boolean {
+    assert(!this.#options.machine.isWriting, "MANIFEST names only whole states");
     if (!this.#options.machine.save(sessionsMax)) return false;
     this.#options.store.seal(this.applied);
     this.#sealedIndex = this.#appliedIndex;
@@ -498,7 +503,6 @@ export class Driver {
     if (this.#ledTerm !== 0) {
       this.#unreadable = [];
       this.#owner.lostLeadership();
-      this.#answerer.lostLeadership();
     }
     this.#ledTerm = term;
   }
@@ -613,6 +617,9 @@ export class Driver {
   #apply(entry: Entry): boolean {
     const { machine } = this.#options;
     const { kind, index, data } = entry;
+    assert(index === this.#appliedIndex + 1, "entries are applied in order, without a gap");
+    assert(entry.term >= this.#appliedTerm, "the terms of applied entries never fall");
+    assert(!this.#isInstalling, "no entry is applied while a snapshot replaces the state");
     let result: Result | undefined;
     if (kind === "command") {
       result = this.#isUnfinished ? machine.continueCommand() : machine.applyCommand(index, data);

@@ -43,7 +43,7 @@ export class ExpirySweep {
   }
 
   /** Called several times a second. */
-  check(): void {
+  tick(): void {
     const { clock, machine, driver, time, quota } = this.#options;
     if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || machine.featureLevel < overdueLevel) return;
     if (!time.isRunning || machine.isWriting || driver.applied.index < this.#proposedIndex) return;

@@ -58,7 +58,7 @@ export class FeatureLevelRaiser {
    * Called several times a second. Logs a message if the cluster's feature level has risen. The leader also proposes the
    * next level, unless `#obstacleTo` finds a reason against it, such as a member with an old build.
    */
-  check(): void {
+  tick(): void {
     const { driver, raft, machine } = this.#options;
     this.#noticeRise();
     const level = machine.featureLevel + 1;

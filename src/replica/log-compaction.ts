@@ -1,5 +1,6 @@
 import type { Limits } from "../config/config.ts";
 import type { Store } from "../leveldb/store.ts";
+import { assert } from "../lib/assert.ts";
 import type { Index } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 
@@ -49,6 +50,7 @@ export class LogCompaction {
       tailEntries: this.#options.isShortOfSpace?.() ? 0 : limits.logTailEntries,
       tailBytes: limits.logTailBytes,
     });
+    assert(persister.firstIndex <= store.applied.index + 1, "the log has every entry that the store lacks");
     this.#ticks = isMore ? lookEveryTicks : 0;
   }
 }

@@ -89,7 +89,7 @@ export class Quota {
    * Compares disk usage with the quota, and updates `isTight`, `isExceeded`, `staysExceeded` and `problem`. Frees space if
    * the usage is near or above the quota. Called several times a second.
    */
-  check(): void {
+  tick(): void {
     const { log, retiredLogs } = this.#options;
     const wasExceeded = this.isExceeded;
     if (this.bytesMax > 0 || this.isTight) this.#checkOwn();

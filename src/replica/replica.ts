@@ -9,6 +9,7 @@ import { parseFindableAddress } from "../lib/address.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";
 import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../lib/error.ts";
+import type { InvalidMessage } from "../raft/message-check.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Index, NodeId, RaftMessage } from "../raft/types.ts";
@@ -16,6 +17,7 @@ import type { Persister } from "../raftlog/persister.ts";
 import type { Frame } from "../rpc/frame.ts";
 import type { ProcessStart } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
+import { BackgroundJobs } from "./background-jobs.ts";
 import { MemberBoots } from "./boots/member-boots.ts";
 import { type InboundPeers, ProcessLinks } from "./boots/process-links.ts";
 import { ClusterTime } from "./cluster-time.ts";
@@ -124,6 +126,8 @@ export interface ReplicaOptions {
  */
 export class Replica {
   readonly identity: Identity;
+  /** Stopping them stops the replica. The store's worker continues to merge. */
+  readonly jobs = new BackgroundJobs();
   readonly store: Store;
   readonly log: Persister;
   readonly machine: StateMachine;
@@ -133,7 +137,6 @@ export class Replica {
   readonly boots: MemberBoots;
   readonly time: ClusterTime;
   readonly expiry: Expiry;
-  readonly sweep: ExpirySweep;
   readonly levelRaiser: FeatureLevelRaiser;
   readonly history: HistoryCompaction;
   readonly freshness: Freshness;
@@ -155,6 +158,7 @@ export class Replica {
    */
   constructor(options: ReplicaOptions) {
     const { env, config, identity, folder } = options;
+    const { jobs } = this;
     this.#options = options;
     this.identity = identity;
     this.#retiredLogs = new RetiredLogs(env, config);
@@ -183,51 +187,38 @@ export class Replica {
         machine: this.machine,
         addresses: () => this.addresses,
       });
-      this.driver = this.#makeDriver();
-      this.boots = this.#makeBoots();
-      this.time = this.#makeTime();
-      this.expiry = new Expiry({ machine: this.machine, driver: this.driver, time: this.time });
-      this.levelRaiser = this.#makeLevelRaiser();
-      this.quota = new Quota({
-        clock: env.clock,
-        limits: config.limits,
-        retiredLogs: this.#retiredLogs,
-        log: options.log,
-        store: this.store,
-        persister: this.log,
-        driver: this.driver,
-        machine: this.machine,
-      });
+      this.driver = jobs.add(this.#makeDriver());
+      this.boots = jobs.add(this.#makeBoots());
+      this.time = jobs.add(this.#makeTime());
+      this.expiry = jobs.add(new Expiry({ machine: this.machine, driver: this.driver, time: this.time }));
+      this.levelRaiser = jobs.add(this.#makeLevelRaiser());
+      this.quota = jobs.add(this.#makeQuota());
       const { machine, driver, time, quota } = this;
-      this.sweep = new ExpirySweep({ clock: env.clock, machine, driver, time, quota });
-      this.history = new HistoryCompaction({
-        clock: env.clock,
-        history: config.history,
-        quota: this.quota,
-        machine: this.machine,
-        raft: this.raft,
-        driver: this.driver,
-        time: this.time,
-        log: (line) => options.log("error", line),
-      });
-      this.keyCount = new KeyCount(env.clock, this.machine);
-      this.scrub = new Scrub({
-        clock: env.clock,
-        everyMs: config.scrubEveryMs ?? defaultScrubEveryMs,
-        phase: Number.parseInt(identity.nodeId.slice(-2), 16) / 256,
-        files: () => [folder.scrub(), ...this.log.scrubs(env.disk, identity), ...this.store.scrubs(env)],
-        damaged: (error) => this.metDamage(error),
-        log: options.log,
-      });
-      this.freshness = this.#makeFreshness();
-      this.#snapshotFetch = this.#makeSnapshotFetch();
+      jobs.add({ tick: () => this.#reportFullLog() });
+      jobs.add(new ExpirySweep({ clock: env.clock, machine, driver, time, quota }));
+      this.history = jobs.add(this.#makeHistory());
+      this.keyCount = jobs.add(new KeyCount(env.clock, this.machine));
+      this.scrub = jobs.add(
+        new Scrub({
+          clock: env.clock,
+          everyMs: config.scrubEveryMs ?? defaultScrubEveryMs,
+          phase: Number.parseInt(identity.nodeId.slice(-2), 16) / 256,
+          files: () => [folder.scrub(), ...this.log.scrubs(env.disk, identity), ...this.store.scrubs(env)],
+          damaged: (error) => this.metDamage(error),
+          log: options.log,
+        }),
+      );
+      this.freshness = jobs.add(this.#makeFreshness());
+      this.#snapshotFetch = jobs.add(this.#makeSnapshotFetch());
       this.#corruptionCheck = this.#makeCorruptionCheck();
-      this.addresses = this.#makeAddresses();
+      this.addresses = jobs.add(this.#makeAddresses());
       this.peers = this.#makePeers();
       this.raft.reportArrived(identity.nodeId);
       if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
     } catch (error) {
-      this.#abandon();
+      jobs.stop();
+      void (this as Partial<Replica>).peers?.close();
+      this.store.close();
       throw error;
     }
   }
@@ -290,10 +281,10 @@ export class Replica {
     checkEntries(message, this.#options.level);
     if (!this.boots.mayStep(message, bootId, this.#stepLater)) return;
     const problem = this.#step(message);
-    if (problem !== undefined) throw new DecodeError(`no member can have sent it: ${problem}`);
+    if (problem !== undefined) throw new DecodeError(`no member can have sent it: ${problem.message}`);
   }
 
-  #step(message: RaftMessage): string | undefined {
+  #step(message: RaftMessage): InvalidMessage | undefined {
     const problem = this.driver.step(message);
     if (problem !== undefined) return problem;
     this.time.heard(message);
@@ -305,7 +296,8 @@ export class Replica {
 
   readonly #stepLater = (message: RaftMessage): void => {
     const problem = this.#step(message);
-    if (problem !== undefined) this.#options.log("warn", `No member can have sent a message: ${problem}`);
+    if (problem !== undefined)
+      this.#options.log("warn", `No member can have sent a message: ${problem.message}`);
   };
 
   /**
@@ -357,27 +349,16 @@ export class Replica {
       : new KvraftError(error.code, text, cause);
   }
 
-  /** Called several times a second. */
-  checkSpace(): void {
+  #reportFullLog(): void {
     const { quota, driver, machine, log, store } = this;
-    quota.check();
     if (!driver.isRetired || machine.featureLevel < logFullLevel) return;
     if (this.#retiredLogs.mustTell(log.bytesAfter(store.applied.index), quota.usedBytes))
       this.#options.accepted.tellBack(method.logFull, () => {});
   }
 
-  /** Stops Raft, the state transfer and the search for members' new addresses. The store's worker continues to merge. */
-  stop(): void {
-    this.driver.stop();
-    this.keyCount.stop();
-    this.scrub.stop();
-    this.#snapshotFetch.stop();
-    this.addresses.stop();
-  }
-
   /**
-   * Flushes the applied state to disk and closes the store. Call it after `stop`. Blocks the event loop until the disk has
-   * finished. Throws a KvraftError if the flush fails, but closes the store anyway.
+   * Flushes the applied state to disk and closes the store. Call it after the jobs have stopped. Blocks the event loop
+   * until the disk has finished. Throws a KvraftError if the flush fails, but closes the store anyway.
    */
   flushAndCloseStore(): void {
     try {
@@ -391,15 +372,6 @@ export class Replica {
   /** Closes the connections to the peers, and resolves when they are closed. */
   closed(): Promise<void> {
     return this.peers.close();
-  }
-
-  /** Stops the parts that a failed constructor has already made. */
-  #abandon(): void {
-    this.driver?.stop();
-    this.#snapshotFetch?.stop();
-    this.addresses?.stop();
-    void this.peers?.close();
-    this.store.close();
   }
 
   #openMachine(): StateMachine {
@@ -448,6 +420,20 @@ export class Replica {
     return this.raft.writeTicks * this.#options.config.timings.tickMs;
   }
 
+  #makeQuota(): Quota {
+    const { env, config, log } = this.#options;
+    const { store, driver, machine } = this;
+    const parts = { store, driver, machine, persister: this.log, retiredLogs: this.#retiredLogs };
+    return new Quota({ ...parts, clock: env.clock, limits: config.limits, log });
+  }
+
+  #makeHistory(): HistoryCompaction {
+    const { env, config, log } = this.#options;
+    const { quota, machine, raft, driver, time } = this;
+    const parts = { quota, machine, raft, driver, time, clock: env.clock };
+    return new HistoryCompaction({ ...parts, history: config.history, log: (line) => log("error", line) });
+  }
+
   #makeTime(): ClusterTime {
     const { env, config, identity } = this.#options;
     return new ClusterTime({
@@ -493,11 +479,7 @@ export class Replica {
       configurationApplied: () => this.#configurationApplied(),
       reached: (index) => this.#corruptionCheck.applied(index, this.machine.hash),
       snapshotOffered: (from) => this.#snapshotOffered(from),
-      lostLeadership: () => {
-        this.freshness.lostLeadership();
-        this.expiry.lostLeadership();
-        this.sweep.lostLeadership();
-      },
+      lostLeadership: () => this.jobs.lostLeadership(),
       turnBegins: () => this.expiry.turnBegins(),
       isDueWithin: (ms) => this.driver.isReady && this.expiry.isDueWithin(ms),
       messagesSent: () => this.peers.flush(),

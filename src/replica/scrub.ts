@@ -65,7 +65,7 @@ export class Scrub {
   }
 
   /** Called several times a second. */
-  check(): void {
+  tick(): void {
     const { clock, everyMs } = this.#options;
     if (everyMs > 0 && this.#pass === undefined && clock.monotonicMs() >= this.#dueMs) this.begin("due");
   }

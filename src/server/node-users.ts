@@ -5,7 +5,6 @@ import { clusterLogin } from "../kv/users/login.ts";
 import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
-import type { EachClient, UnauthenticatedClients } from "../native/unauthenticated-clients.ts";
 import type { Replica, ReplicaOptions } from "../replica/replica.ts";
 import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
@@ -17,7 +16,6 @@ import { isFresh, type ResetMark, resetMarkName } from "./reset-mark.ts";
 
 export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
   readonly audit?: AuditLog | undefined;
-  readonly eachClient: EachClient;
   /** The content of the file `auth-reset`, if the data folder has one. */
   readonly resetMark: ResetMark | undefined;
 }
@@ -73,14 +71,13 @@ export class NodeUsers {
   }
 
   /** Does the periodic work for authentication, such as rotating the signing key. Called several times a second. */
-  tick(strangers: UnauthenticatedClients): void {
+  tick(): void {
     const { machine, time } = this.#replica;
     const { byName, signingKeys, meta } = machine.users;
     this.audit?.tick();
     if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
     if (byName.size === 0) return;
     this.#service.authorizer.wallMs = time.wallMs;
-    strangers.sweep(this.#options.eachClient);
     if (meta.isEnabled) this.#flushChanges(meta.revision);
     const isKeyDue =
       signingKeys.length === 0 || machine.clockMs - signingKeys[0]!.madeAtMs > signingKeyLifeMs;

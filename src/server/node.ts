@@ -4,6 +4,7 @@ import type { Address } from "../lib/address.ts";
 import type { BackupStatus } from "../lib/backup-status.ts";
 import { Forwarder } from "../native/forwarder.ts";
 import { NativeRequests } from "../native/native-requests.ts";
+import type { EachClient } from "../native/unauthenticated-clients.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Answerer } from "../replica/driver.ts";
 import { ownProfile, ownServer } from "../replica/members/profile.ts";
@@ -27,10 +28,11 @@ import { OwnAddress } from "./own-address.ts";
 import { sidePortTitles } from "./side-ports.ts";
 import { countersOf, statusReportOf } from "./status-report.ts";
 
-/** How often to check whether requests have passed their deadlines, in ms. */
-const expireEveryMs = 50;
+/** How often the background jobs run, in ms. Requests time out with this precision. */
+const jobsEveryMs = 50;
 
 export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUsersOptions {
+  readonly eachClient: EachClient;
   readonly backupStatus?: () => BackupStatus | undefined;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
@@ -43,7 +45,7 @@ export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUser
  *
  *     a request --> NativeRequests, or KeyValues --> RequestProcessor --> replica.driver, or Forwarder --> the leader
  *     replica.driver --results--> RequestProcessor
- *                    --turns, confirmed reads, lost leadership--> Node --> RequestProcessor and NativeRequests
+ *                    --turns, confirmed reads--> Node --> RequestProcessor and NativeRequests
  */
 export class Node implements Answerer {
   readonly replica: Replica;
@@ -59,7 +61,7 @@ export class Node implements Answerer {
   readonly #options: NodeOptions;
   readonly #garbage: GarbagePacer;
   readonly #ownAddress: OwnAddress;
-  #expiry: Timer | undefined;
+  #timer: Timer | undefined;
 
   /** Throws a KvraftError if the Raft log or the store is damaged, or if they are inconsistent with each other. */
   constructor(options: NodeOptions) {
@@ -70,42 +72,48 @@ export class Node implements Answerer {
       heldIndex: () => this.native.snapshots.heldIndex,
     });
     this.replica = replica;
-    const { driver, raft, members } = replica;
+    const { driver, raft, members, jobs } = replica;
     const { env, config, identity, level } = options;
     const { clock } = env;
     this.requestMeter = this.#makeRequestMeter();
     this.#garbage = new GarbagePacer(env, [this.clientTraffic, replica.peers.traffic]);
-    this.stalls = new StallDetector({
-      clock,
-      meter: driver.meter,
-      dataDir: config.dataDir,
-      log: options.log,
-    });
-    this.cluster = new OutageDetector(clock, replica, (line) => options.log("warn", line));
+    this.stalls = jobs.add(
+      new StallDetector({
+        clock,
+        meter: driver.meter,
+        dataDir: config.dataDir,
+        log: options.log,
+      }),
+    );
+    this.cluster = jobs.add(new OutageDetector(clock, replica, (line) => options.log("warn", line)));
 
     const leader = () => (raft.leader === identity.nodeId ? undefined : raft.leader);
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
-    this.service = this.#makeService(forwarder);
-    this.users = new NodeUsers(options, replica, this.service);
+    this.service = jobs.add(this.#makeService(forwarder));
+    this.users = jobs.add(new NodeUsers(options, replica, this.service));
     this.services = this.#makeServices();
-    this.native = new NativeRequests({
-      clock,
-      replica,
-      service: this.service,
-      forwarder,
-      services: this.services,
-      profile: ownProfile(config, level),
-      level,
-      problemOfBackup: () => problemOfBackup(env),
-      statusJson: () => JSON.stringify(this.#status()),
-      electionMaxMs: config.timings.electionMaxMs,
-      log: options.log,
-    });
+    this.native = jobs.add(
+      new NativeRequests({
+        clock,
+        replica,
+        service: this.service,
+        forwarder,
+        services: this.services,
+        profile: ownProfile(config, level),
+        level,
+        problemOfBackup: () => problemOfBackup(env),
+        statusJson: () => JSON.stringify(this.#status()),
+        eachClient: options.eachClient,
+        electionMaxMs: config.timings.electionMaxMs,
+        log: options.log,
+      }),
+    );
     driver.serve(this.service, this);
-    this.#ownAddress = this.#makeOwnAddress();
+    this.#ownAddress = jobs.add(this.#makeOwnAddress());
     try {
       this.#ownAddress.check(members.inForce.list);
-      this.#expire();
+      jobs.add({ tick: () => this.#ownAddress.publish(replica) });
+      this.#tick();
     } catch (error) {
       this.abandon();
       throw error;
@@ -135,26 +143,16 @@ export class Node implements Answerer {
     this.#garbage.turnEnded();
   }
 
-  lostLeadership(): void {
-    this.service.lostLeadership();
-    this.native.members.lostLeadership();
-  }
-
   /** Stops the node and answers the waiting requests. The store stays open, and the caller must close it. */
   stop(): void {
-    this.#expiry?.cancel();
-    this.#ownAddress.stop();
-    this.users.stop();
-    this.service.watches.stop();
-    this.service.lostLeadership();
-    this.native.stop();
-    this.replica.stop();
+    this.#timer?.cancel();
+    this.replica.jobs.stop();
   }
 
   /** Sends the waiting clients to other members. Call it after the driver has retired. */
   retire(): void {
-    this.service.watches.stop();
-    this.lostLeadership();
+    this.service.stop();
+    this.native.lostLeadership();
     this.replica.driver.schedule();
   }
 
@@ -245,29 +243,15 @@ export class Node implements Answerer {
     this.#ownAddress.check(this.replica.members.inForce.list);
   }
 
-  /** Runs the periodic work of each part of the node, such as timing out requests, and repeats every `expireEveryMs`. */
-  #expire(): void {
-    this.stalls.check();
-    this.cluster.check();
-    this.replica.checkSpace();
-    this.replica.time.check();
-    this.replica.levelRaiser.check();
-    this.replica.history.check();
-    this.replica.sweep.check();
-    this.replica.scrub.check();
-    this.service.expire();
-    this.users.tick(this.native.strangers);
-    this.service.watches.sweep();
-    this.native.expire();
-    this.#ownAddress.publish(this.replica);
-    this.replica.boots.tick();
-    this.#expiry = this.#options.env.clock.after(expireEveryMs, () => this.#expire());
+  #tick(): void {
+    this.#timer = this.#options.env.clock.after(jobsEveryMs, () => this.#tick());
+    this.replica.jobs.tick();
   }
 
   #status(): Record<string, unknown> {
     const { replica } = this;
     const { config, level } = this.#options;
-    this.stalls.check();
+    this.stalls.tick();
     const { passes, progress, damage } = replica.scrub;
     const stalls = stallParts.map((part) => this.stalls.problemOf(part));
     const problems = [

@@ -6,6 +6,7 @@ import type { PinnedRead } from "../kv/pinned/pinned-read.ts";
 import { PinnedTransaction } from "../kv/pinned/pinned-transaction.ts";
 import { isAboutLeases } from "../kv/range-read.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
+import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../lib/cold-read.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -274,6 +275,7 @@ export class ReadyReads {
     }
     const present = revision === 0 ? this.#revisionWithoutOverdue(read) : machine.revision;
     if (present === undefined) return;
+    assert(present <= machine.revision, "a page shows a revision that this member has applied");
     revisionsInUse.note(revision === 0 ? present : revision);
     if (read.type === "query") return this.#advanceQuery(read, present);
     const range = present === machine.revision ? read.range : { ...read.range, revision: present };

@@ -10,6 +10,7 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import { isReadOnly } from "../kv/transaction/transaction.ts";
 import { resultForRetry } from "../kv/users/apply-check.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
+import { assert } from "../lib/assert.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import type { EntryId } from "../raft/types.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
@@ -203,6 +204,7 @@ export class RequestProcessor {
 
   readonly #renewalsAnswered = (requests: number): void => {
     this.#waitingRenewals -= requests;
+    assert(this.#waitingRenewals >= 0, "a renewal is answered once");
   };
 
   #startRenewals(): void {
@@ -234,6 +236,10 @@ export class RequestProcessor {
     expiry.proposeIfDue();
     writeHead(owned, this.#options.time.nextStampMs(), this.authorizer.authorOf(login));
     const started = driver.propose(owned);
+    assert(
+      !started.ok || driver.applied.index < started.index,
+      "a request waits before its entry is applied",
+    );
     if (started.ok)
       this.#waiters.add(started.index, started.term, session, caller, deadlineMs, login?.principal);
     else if (started.reason === "busy") caller.refused("ErrBusy", leaderBusyText);
@@ -317,7 +323,8 @@ export class RequestProcessor {
    * which on the state knows the wall time of that lease time, or undefined if the leader cannot correct its clock now.
    */
   #giveTime(reads: readonly Read[]): number | undefined {
-    const { machine, time } = this.#options;
+    const { machine, time, driver } = this.#options;
+    assert(driver.isReady, "only a leader that has applied its first entry gives a read its time");
     const hasTtls = machine.firstExpiryMs !== Number.POSITIVE_INFINITY;
     if (machine.featureLevel < overdueLevel || (!hasTtls && machine.leases.size === 0)) return 0;
     if (hasTtls && !time.prepare()) return undefined;
@@ -410,11 +417,17 @@ export class RequestProcessor {
       for (const read of reads) this.#refuseRead(read);
   }
 
+  stop(): void {
+    this.watches.stop();
+    this.lostLeadership();
+  }
+
   /**
    * Handles timeouts; called periodically. If a command is past its deadline, replies that the outcome is unknown. If a read
    * has waited more than `behindMsMax` for this node to catch up, forwards it to the leader.
    */
-  expire(): void {
+  tick(): void {
+    this.watches.tick();
     const nowMs = this.#options.clock.monotonicMs();
     for (const caller of this.#waiters.takeExpired(nowMs))
       caller.unknown("The command was proposed, and its outcome was not known in time");
@@ -549,6 +562,7 @@ export class RequestProcessor {
    */
   #countAsReady(reads: readonly Read[]): readonly Read[] {
     this.#waitingReads -= reads.length;
+    assert(this.#waitingReads >= 0, "a read leaves the wait for its read index once");
     return reads;
   }
 

@@ -90,6 +90,7 @@ export class Waiters<Reply> {
     this.#forget(waiter);
     for (let each: Waiter<Reply> | undefined = waiter; each !== undefined; each = each.next)
       if (each.reply !== undefined) this.#count--;
+    assert(this.#count >= 0, "a request is answered once");
     return waiter;
   }
 

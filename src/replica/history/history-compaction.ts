@@ -107,7 +107,7 @@ export class HistoryCompaction {
    * Frees the disk space of compacted revisions. On the leader, also proposes the next compaction when it is due. Called
    * several times a second.
    */
-  check(): void {
+  tick(): void {
     const { clock, history, machine, raft, driver, time } = this.#options;
     if (machine.featureLevel < historyLevel) return;
     const nowMs = clock.monotonicMs();

@@ -94,7 +94,7 @@ export class Monitor {
    */
   #checkedNode(): Node | undefined {
     const node = this.#options.node();
-    if (!this.#options.isStopping()) node?.stalls.check();
+    if (!this.#options.isStopping()) node?.stalls.tick();
     return node;
   }
 

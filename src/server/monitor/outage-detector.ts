@@ -26,7 +26,7 @@ export class OutageDetector {
   }
 
   /** Updates `leaderChanges`, and warns about a missing leader or unreachable members. Called several times a second. */
-  check(): void {
+  tick(): void {
     const { raft, peers } = this.#replica;
     if (raft.leader !== undefined && raft.term !== this.#ledTerm) {
       this.#ledTerm = raft.term;

@@ -28,7 +28,7 @@ export interface StallDetectorOptions {
  */
 export class StallDetector {
   /**
-   * How long each part has been stalled, in ms, as of the last `check`. 0 for no stall.
+   * How long each part has been stalled, in ms, as of the last `tick`. 0 for no stall.
    */
   readonly stalledMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0, apply: 0 };
   readonly counts: Record<StallPart, number> = { loop: 0, log: 0, store: 0, apply: 0 };
@@ -48,7 +48,7 @@ export class StallDetector {
    * Detects stalls. Call it several times a second, and before reading the results. A long gap between two calls is reported
    * as a stall of the event loop.
    */
-  check(): void {
+  tick(): void {
     const { clock, meter } = this.#options;
     const nowMs = clock.monotonicMs();
     const pauseMs = nowMs - this.#checkedMs;

@@ -5,6 +5,7 @@ import type { EventKind } from "../../kv/history/event-row.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
+import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../../lib/cold-read.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -83,9 +84,9 @@ export class Watches implements HistoryListener {
   #window: HistoryWindow | undefined;
   #count = 0;
   #isServing = false;
-  /** The last periodic cleanup (`sweep`): its serial number, its monotonic time in ms, and the revision at that time. */
+  /** The last periodic cleanup (`tick`): its serial number, its monotonic time in ms, and the revision at that time. */
   #sweep = { number: 0, atMs: 0, revision: 0 };
-  /** True if old revisions were discarded since the last `sweep`. The next `sweep` then runs even if it is not due. */
+  /** True if old revisions were discarded since the last `tick`. The next `tick` then runs even if it is not due. */
   #wasCompacted = false;
   /**
    * The value of `authorizer.revision` when the permissions of all watches were last checked. A different value means that
@@ -266,7 +267,7 @@ export class Watches implements HistoryListener {
    * - Sends the current revision to idle watchers.
    * - Protects revisions from automatic compaction while lagging watchers still need them.
    */
-  sweep(): void {
+  tick(): void {
     const { clock, machine, revisionsInUse } = this.#options;
     const { revision, compactRevision } = machine;
     const atMs = clock.monotonicMs();
@@ -409,6 +410,7 @@ export class Watches implements HistoryListener {
     // The events of one revision can span several pages. The client buffers these events until a page says that the revision
     // is complete. `completes` is true for that page, so it must be sent even if it has no events.
     const completes = watcher.passed + watcher.part > 0 && step.revision > watcher.revision;
+    assert(step.revision >= watcher.revision, "a watcher never goes back in the history");
     watcher.revision = step.revision;
     watcher.part = step.part;
     watcher.passed = step.passed;

@@ -153,13 +153,12 @@ test("the leader makes a new signing key every day, and a token outlives one suc
     { authorizer: {}, propose },
   ];
   const leader = new NodeUsers(...(parts as unknown as ConstructorParameters<typeof NodeUsers>));
-  const strangers = { sweep: () => {} };
   replica.change(...withRole("a", "admin"));
-  leader.tick(strangers);
+  leader.tick();
   const token = signToken({ principal: 1, userGeneration: 1 }, 1, machine.users.signingKeys[0]!);
   const isValid = [23, 25, 48, 50].map((hours) => {
     replica.apply(compactCommand(0, hours * 3_600_000));
-    leader.tick(strangers);
+    leader.tick();
     return claimsOf(token, machine.users.signingKeys) !== undefined;
   });
   expect(isValid).toEqual([true, true, true, false]);

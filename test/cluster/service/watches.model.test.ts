@@ -232,7 +232,7 @@ test("watchers get the events of the model through pauses, compactions and state
       if (prng.chance(1, 60)) scene.isCutOff = true;
       else if (prng.chance(1, 8)) scene.transferState();
       if (prng.chance(1, 10)) clock.standStill(1000);
-      watches.sweep();
+      watches.tick();
       for (let turns = prng.int(0, 6); turns > 0; turns--) watches.turnEnds();
     }
     scene.transferState();

@@ -11,6 +11,6 @@ test("a core outside of a simulation may refuse a message, also after a simulati
   expect((await runPlan(drawPlan(3))).reason).toBeUndefined();
   const node = new ManualNode([1, 1]).lead();
   const { term } = node.state;
-  const refusal = node.cluster.run(node.state.id, (raft) => raft.step(heartbeat(term)));
+  const refusal = node.cluster.run(node.state.id, (raft) => raft.step(heartbeat(term)))?.message;
   expect(refusal).toBe(`this node leads term ${term}`);
 });

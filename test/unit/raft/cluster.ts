@@ -237,7 +237,7 @@ export class Cluster {
     const at = this.network.indexOf(message);
     if (at >= 0) this.network.splice(at, 1);
     if (!this.isConnected(message)) return false;
-    const problem = this.run(message.to, (raft) => raft.step(message));
+    const problem = this.run(message.to, (raft) => raft.step(message))?.message;
     if (problem !== undefined) this.#event(() => `${message.to} refuses it: ${problem}`);
     assert(
       problem === undefined || this.#options.mayRefuse === true,

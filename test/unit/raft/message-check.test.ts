@@ -18,7 +18,7 @@ const installSnapshot = (term: number, index: number): RaftMessage => ({
 
 function refusalOf(node: ManualNode, message: RaftMessage): string | undefined {
   const before = JSON.stringify(node.state);
-  const refusal = node.cluster.run(n1, (raft) => raft.step(message));
+  const refusal = node.cluster.run(n1, (raft) => raft.step(message))?.message;
   if (refusal !== undefined) expect(JSON.stringify(node.state)).toBe(before);
   return refusal;
 }

@@ -93,7 +93,7 @@ class Scene {
     for (let passed = 0; passed < ms; passed += 50) {
       this.clock.run(50);
       for (const voter of voters) this.hear(voter, offMs);
-      this.time.check();
+      this.time.tick();
     }
   }
 }

@@ -105,7 +105,7 @@ export class Bench {
       {
         send: (message) => this.sent.push(message) > 0,
         applied: () => {},
-        lostLeadership: () => {},
+        lostLeadership: () => this.events.push("lost"),
         configured: () => {},
         configurationApplied: () => {},
         reached: () => {},
@@ -123,7 +123,6 @@ export class Bench {
       { applied: (id: EntryId, result: Result) => this.events.push(`applied ${id.index} ${result.status}`) },
       {
         readable: (context) => this.events.push(`readable ${context}`),
-        lostLeadership: () => this.events.push("lost"),
         turnBegins: () => {},
         turnEnds: () => {
           this.events.push("turn");

@@ -74,12 +74,12 @@ class Leader {
 
 test("the leader raises the level by one, and goes on when that is applied", () => {
   const leader = new Leader();
-  for (let times = 0; times < 3; times++) leader.level.check();
+  for (let times = 0; times < 3; times++) leader.level.tick();
   expect([leader.proposed, leader.level.inLog]).toEqual([[2], 2]);
   leader.machine.featureLevel = 2;
-  leader.level.check();
+  leader.level.tick();
   leader.machine.featureLevel = 3;
-  leader.level.check();
+  leader.level.tick();
   expect(leader.proposed).toEqual([2, 3]);
   expect(leader.lines).toEqual([
     "The cluster has level 2 now: older servers cannot join it any more",
@@ -92,7 +92,7 @@ test("a request that comes while the level rises is told to try again", () => {
   const leader = new Leader();
   const wanted = { status: "ErrBusy", text: expect.stringContaining("the level rises in a moment") } as const;
   expect(leader.level.refusalOf(2)).toEqual(wanted);
-  leader.level.check();
+  leader.level.tick();
   expect(leader.level.refusalOf(2)).toEqual(wanted);
   expect(new Leader(1).level.refusalOf(2)).toEqual({
     status: "ErrLevel",
@@ -102,10 +102,10 @@ test("a request that comes while the level rises is told to try again", () => {
 
 test("a proposal of an earlier term does not count", () => {
   const leader = new Leader();
-  leader.level.check();
+  leader.level.tick();
   leader.raft.term++;
   expect(leader.level.inLog).toBe(1);
-  leader.level.check();
+  leader.level.tick();
   expect(leader.proposed).toEqual([2, 2]);
 });
 
@@ -139,21 +139,21 @@ for (const [what, put, text, status] of obstacles)
   test(`the level stays while ${what}, and a refusal says so`, () => {
     const leader = new Leader();
     put(leader);
-    leader.level.check();
+    leader.level.tick();
     expect(leader.proposed).toEqual([]);
     expect(leader.level.refusalOf(2)).toEqual({ status, text: expect.stringContaining(text) });
   });
 
 test("the level stays at levelMax, and on a node that does not lead or has too much to do", () => {
   const held = new Leader(1);
-  held.level.check();
+  held.level.tick();
   const [follower, busy] = [new Leader(), new Leader()];
   follower.isReady = false;
-  follower.level.check();
+  follower.level.tick();
   busy.isBusy = true;
-  busy.level.check();
+  busy.level.tick();
   expect([held.proposed, follower.proposed, busy.proposed, busy.level.inLog]).toEqual([[], [], [], 1]);
   busy.isBusy = false;
-  busy.level.check();
+  busy.level.tick();
   expect(busy.proposed).toEqual([2]);
 });

@@ -64,7 +64,7 @@ class Leader {
       const head = { ...nobody, timeMs: this.clock.monotonicMs(), session: undefined };
       encodeCommand(writer, { type: "put", ...head, key: toUtf8("a"), value: new Uint8Array(bytes) });
       this.replica.apply(writer.take());
-      this.compaction.check();
+      this.compaction.tick();
     }
   }
 }
@@ -99,13 +99,13 @@ test("a database that rests ends up with no history", () => {
   const leader = new Leader({ ageMs: 2 * minuteMs });
   leader.run(100);
   leader.clock.standStill(3 * minuteMs);
-  leader.compaction.check();
+  leader.compaction.tick();
   expect(leader.oldest).toBe(leader.replica.machine.revision);
   // The store must write the new floor, or it would never free the space.
   const { seals } = leader;
   for (let second = 0; second < 180; second++) {
     leader.clock.standStill(1000);
-    leader.compaction.check();
+    leader.compaction.tick();
   }
   expect(leader.seals).toBe(seals + 1);
 });
@@ -143,7 +143,7 @@ test("an error of the store does not end the leader, and is logged once", () => 
   leader.replica.db.close();
   for (let look = 0; look < 3; look++) {
     leader.clock.standStill(10_000);
-    leader.compaction.check();
+    leader.compaction.tick();
   }
   expect(leader.lines).toEqual([
     "Old revisions are kept, because this node cannot find their age: " +
