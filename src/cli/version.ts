@@ -1,11 +1,7 @@
-import packageJson from "../../package.json" with { type: "json" };
+import { buildOfProgram } from "../env/program-version.ts";
 import type { Command, Context } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output/output.ts";
-
-/** The build defines these constants. They do not exist when kvraft runs from source. */
-declare const KVRAFT_VERSION: string;
-declare const KVRAFT_COMMIT: string;
 
 export const versionCommand: Command = {
   name: "version",
@@ -17,16 +13,6 @@ export const versionCommand: Command = {
   examples: ["kvraft version", "kvraft version -o json"],
   run: async (context, call) => printVersion(context, call.settings.format),
 };
-
-/** Returns the version of this program. */
-export function programVersion(): string {
-  return typeof KVRAFT_VERSION === "string" ? KVRAFT_VERSION : packageJson.version;
-}
-
-export function buildOfProgram(): { version: string; commit: string; runtime: string } {
-  const commit = typeof KVRAFT_COMMIT === "string" ? KVRAFT_COMMIT : "source";
-  return { version: programVersion(), commit, runtime: `Bun ${Bun.version}` };
-}
 
 export function printVersion(context: Context, format: "plain" | "json"): number {
   const { version, commit, runtime } = buildOfProgram();

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 import { messageOf } from "../lib/error.ts";
-import { runtimeArguments } from "./own-program.ts";
+import { isBuilt, runtimeArguments } from "./own-program.ts";
 
 /** A helper that is told to end has this long to remove its temporary files. */
 const endMsMax = 1_000;
@@ -19,6 +19,8 @@ type FromHelper =
 export interface HelperOptions {
   /** The argument by which `main.ts` knows the helper. */
   readonly argument: string;
+  /** The file that the helper runs when kvraft is a library, whose main file is that of its user. */
+  readonly entry: URL;
   /** Answers the helper's questions, which come one at a time. If it rejects, the helper is ended. */
   readonly answer: (question: unknown) => Promise<unknown>;
   /** A helper that says nothing for this long is ended. */
@@ -33,11 +35,14 @@ export interface Helper {
   stop(): void;
 }
 
-export function startHelper({ argument, answer, silenceMsMax }: HelperOptions): Helper {
+export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOptions): Helper {
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
   // After an upgrade, the path of the program names another version than the one that runs.
   const program = existsSync("/proc/self/exe") ? "/proc/self/exe" : process.execPath;
-  const child = Bun.spawn([program, ...runtimeArguments(), argument], {
+  const args = isBuilt
+    ? [...runtimeArguments(), argument]
+    : ["--no-env-file", "--config=/dev/null", "--no-install", Bun.fileURLToPath(entry)];
+  const child = Bun.spawn([program, ...args], {
     argv0: process.execPath,
     stdio: ["ignore", "ignore", "ignore"],
     ipc(message: FromHelper) {

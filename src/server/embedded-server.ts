@@ -13,29 +13,44 @@ import { parseServerConfig } from "../config/server-config.ts";
 import { envOf } from "../embedded/open-options.ts";
 import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
 import { realEnv } from "../env/real-env.ts";
-import { KVServer, type KVServerOptions } from "./kv-server.ts";
+import { warn } from "../env/warn.ts";
+import { assembleServer } from "./assembly/assemble.ts";
+import type { KVServer, KVServerOptions } from "./kv-server.ts";
 
 export type { KVServer };
+
+const optionalParts = ["http", "etcd", "backup"] as const;
 
 /**
  * Starts a server with the configuration file that `kvraft server` takes. Environment variables do not change the
  * configuration. Resolves when the server listens, and rejects with a KvraftError when it cannot start.
  *
+ * The settings `http`, `etcd` and `backup` count only if the option of the same name is true. Without the option, each
+ * causes a warning.
+ *
  * The server shares the event loop with the program. While the program blocks the loop, the server does not answer.
  */
 export async function startKVServer(
   path: string,
-  options: Pick<KVServerOptions, "log" | "join"> = {},
+  options: Pick<KVServerOptions, "log" | "join"> & {
+    readonly [Part in (typeof optionalParts)[number]]?: boolean;
+  } = {},
 ): Promise<KVServer> {
   const given = new GivenSettings({}, new Map(), "", homeFolder());
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path, given);
-  const { http, etcd, backup, ...obeyed } = config;
-  if (http !== undefined) warnings.push(`${path}: http is ignored; only "kvraft server" serves HTTP`);
-  if (etcd !== undefined) warnings.push(`${path}: etcd is ignored; only "kvraft server" serves etcd's API`);
-  if (backup !== undefined) warnings.push(`${path}: backup is ignored; only "kvraft server" makes backups`);
-  for (const warning of warnings) options.log?.("warn", warning);
-  // Replace the worker threads of `realEnv` with those of the embedded database (`envOf`), which do the same work. The
-  // threads of `realEnv` cannot be used here: they run main.ts, which is not in the npm package.
+  const obeyed = { ...config };
+  for (const part of optionalParts) {
+    if (options[part] === true && config[part] === undefined)
+      warnings.push(`${path}: {${part}: true} starts nothing, because the file has no setting ${part}`);
+    if (options[part] === true || config[part] === undefined) continue;
+    delete obeyed[part];
+    if (options[part] === undefined)
+      warnings.push(`${path}: ${part} is ignored; pass {${part}: true} to startKVServer to use it`);
+  }
+  for (const warning of warnings)
+    if (options.log === undefined) warn("KVRAFT_CONFIG", warning);
+    else options.log("warn", warning);
+  // The threads of the embedded database do the same work, and do not keep the program alive.
   const { workers } = envOf({});
-  return KVServer.start(obeyed, { ...options, env: { ...realEnv(), workers } });
+  return assembleServer(obeyed, { ...options, env: { ...realEnv(), workers } });
 }

@@ -50,27 +50,18 @@ const layers: Record<string, readonly string[]> = {
     "replica",
     "service",
     "native",
+    "http",
+    "etcd",
+    "port",
+    "backup",
+    "client",
   ],
   client: ["lib", "env", "rpc", "kv", "config"],
   "cluster-level": ["lib", "env", "client"],
   backup: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
   json: ["lib", "env", "kv", "config", "client"],
   http: ["backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port", "json"],
-  cli: [
-    "http",
-    "json",
-    "etcd",
-    "port",
-    "lib",
-    "env",
-    "rpc",
-    "kv",
-    "config",
-    "replica",
-    "server",
-    "client",
-    "backup",
-  ],
+  cli: ["json", "etcd", "lib", "env", "rpc", "kv", "config", "replica", "server", "client", "backup"],
 };
 
 /** From these rooms only types may be imported by the ones named. */
@@ -90,7 +81,7 @@ const impureAllowed = new Set(["src/lib/checksum.ts"]);
 /** Rooms that may touch the world: everything else goes through env. */
 const worldly = ["env", "cli"];
 const world =
-  /\b(Bun\.|process\.|Date\.now|Math\.random|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
+  /\b(Bun\.|process\.(?!ts")|Date\.now|Math\.random|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
 
 const columnsMax = 125;
 const folderFilesMax = 28;
@@ -210,9 +201,10 @@ test("every file is used", () => {
     "src/cli/commands.ts",
     "src/cli/open-client.ts",
     "src/cli/auth/ask-secret.ts",
-    "src/cli/server/http-port.ts",
-    "src/cli/server/etcd-port.ts",
-    "src/cli/server/backups.ts",
+    "src/server/assembly/http-port.ts",
+    "src/server/assembly/etcd-port.ts",
+    "src/server/assembly/backups.ts",
+    "src/backup/schedule/job-main.ts",
     "src/backup/listing.ts",
     "src/env/storage/s3-storage.ts",
     "src/etcd/snapshot/export.ts",

@@ -34,7 +34,8 @@ export class JobProcess {
       // A view would be sent with its whole buffer.
       return done ? { rowCount: snapshot.rowCount } : { chunk: new Uint8Array(value) };
     };
-    this.#helper = startHelper({ argument: "--backup-job", answer, silenceMsMax });
+    const entry = new URL("job-main.ts", import.meta.url);
+    this.#helper = startHelper({ argument: "--backup-job", entry, answer, silenceMsMax });
     return (await this.#helper.result) as JobResult;
   }
 

@@ -1,8 +1,8 @@
+import { programVersion } from "../../env/program-version.ts";
 import { globalFlags, usageOf } from "../args.ts";
 import type { Command, CommandGroup, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { endpointsHelp, exitStatusHelp, flagRows } from "../help.ts";
-import { programVersion } from "../version.ts";
 
 export const manCommand: Command = {
   name: "man",

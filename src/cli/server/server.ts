@@ -1,9 +1,8 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
-import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
 import { type Address, parseFindableAddress } from "../../lib/address.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import type { KVServer, KVServerOptions } from "../../server/kv-server.ts";
+import type { KVServer } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
@@ -77,9 +76,8 @@ export const serverCommand: Command = {
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
     const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
     const config = await readServerConfig(formatted, source);
-    await checkDataDir(config);
-    await loadBackups(config);
-    await checkCredentials(formatted, config);
+    const { checkServer } = await import("../../server/assembly/assemble.ts");
+    await checkServer(config, (_, line) => formatted.stderr.write(`kvraft: warning: ${line}\n`));
     printDone(context, call.settings, "OK", { valid: true });
     return exitStatus.done;
   },
@@ -106,16 +104,6 @@ function joinOf(call: Call): Address | undefined {
   const address = parseFindableAddress(text);
   if (address !== undefined) return address;
   throw usageError(`--join is ${JSON.stringify(text)}, must be the host:port of a member`, serverCommand);
-}
-
-/** Checks that the server could load its certificates and keys. Throws a KvraftError (CONFIG) if one cannot be used. */
-async function checkCredentials(context: Context, config: ServerConfig): Promise<void> {
-  if ((config.tls ?? config.peerTls ?? config.clusterKey) === undefined) return;
-  const { realEnv } = await import("../../env/real-env.ts");
-  const { ServerSecurity } = await import("../../server/security/server-security.ts");
-  new ServerSecurity(realEnv(), config, (_, line) =>
-    context.stderr.write(`kvraft: warning: ${line}\n`),
-  ).stop();
 }
 
 interface RunOptions {
@@ -166,20 +154,15 @@ async function runServer(
   const stopRequest = new StopRequest(log, context.stderr.isTerminal ? undefined : reload);
   stopRequest.listen(endsWithStdin);
   try {
-    const { startKVServer } = await import("../../server/kv-server.ts");
-    const options: KVServerOptions & { readonly join?: Address } = {
-      log,
-      ...(join === undefined ? {} : { join }),
-    };
-    const startBackups = await loadBackups(config);
-    const server = await startKVServer(config, options).catch(async (error: unknown) => {
-      if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
-      const { refuseOldFolders } = await import("../snapshot/migration.ts");
-      refuseOldFolders([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
-      throw error;
-    });
-    await openSidePorts(server, config, log);
-    startBackups?.(server, log);
+    const { assembleServer } = await import("../../server/assembly/assemble.ts");
+    const server = await assembleServer(config, { log, ...(join && { join }) }).catch(
+      async (error: unknown) => {
+        if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
+        const { refuseOldFolders } = await import("../snapshot/migration.ts");
+        refuseOldFolders([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
+        throw error;
+      },
+    );
     reload.serve(server);
     stopRequest.serve(server);
     void notifySystemd((line) => log("warn", line));
@@ -194,44 +177,6 @@ async function runServer(
   } finally {
     stopRequest.unlisten();
     setTimeout(() => process.exit(), lingerMs).unref();
-  }
-}
-
-async function checkDataDir({ dataDir }: ServerConfig): Promise<void> {
-  const { BunDisk } = await import("../../env/disk/bun-disk.ts");
-  try {
-    refuseEtcdFolder(new BunDisk(), dataDir, "use");
-  } catch (error) {
-    // Whoever checks a configuration need not have the rights of the server.
-    if (!(error instanceof KvraftError) || error.code === "FORMAT") throw error;
-  }
-}
-
-/** Checks the setting `backup`, and returns the function that starts the backups. Without the setting, loads nothing. */
-async function loadBackups({ backup, dataDir }: ServerConfig) {
-  if (backup === undefined) return undefined;
-  const { checkBackupFolder, startBackups } = await import("./backups.ts");
-  checkBackupFolder(backup, dataDir);
-  if (backup.ca !== undefined) (await import("../../env/storage/aws-http.ts")).readCas(backup.ca);
-  return (server: KVServer, log: ServerLog["log"]) => startBackups(server, backup, log);
-}
-
-/** Opens the side ports that the server has, and loads only their code. If that fails, stops the server and throws. */
-async function openSidePorts(
-  server: KVServer,
-  config: ServerConfig,
-  log: (level: LogLevel, line: string) => void,
-): Promise<void> {
-  const { http, etcd } = config;
-  let setting = "http.listen";
-  try {
-    if (http !== undefined) (await import("./http-port.ts")).openHttpPort(server, { ...config, http }, log);
-    setting = "etcd.listen";
-    if (etcd !== undefined) (await import("./etcd-port.ts")).openEtcdPort(server, { ...config, etcd }, log);
-  } catch (error) {
-    await server.stop();
-    if (!(error instanceof KvraftError)) throw error;
-    throw new KvraftError(error.code, `${error.message} (the setting ${setting})`);
   }
 }
 

@@ -7,6 +7,7 @@ import { publint } from "publint";
 import { devDependencies, exports, optionalDependencies } from "../../../package.json";
 import { isThorough } from "../../faults/repetitions.ts";
 import { Cluster } from "../cluster.ts";
+import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { Project } from "./project.ts";
 import { pathWith, root, run, runtimes, shellTools, tsc } from "./run.ts";
@@ -41,7 +42,9 @@ const documented = ["README.md", "docs/library.md", "docs/cluster-level.md"].fla
 test("the package holds no tests and no binary, its pages have no dead links, and publint finds nothing", async () => {
   const folder = join(project.folder, "node_modules/kvraft");
   const files = [...new Glob("**").scanSync({ cwd: folder, dot: true })];
-  const others = files.filter((file) => !/^(dist\/(library|program)|src|docs|config|ops)\/|\.md$/.test(file));
+  const others = files.filter(
+    (file) => !/^(dist\/(console|library|program)|src|docs|config|ops)\/|\.md$/.test(file),
+  );
   expect(others.sort()).toEqual(["LICENSE", "package.json"]);
   const dead = files
     .filter((file) => /^(README|docs\/).*\.md$/.test(file))
@@ -144,6 +147,47 @@ test("on Bun, a program starts a server and opens an embedded store, and both ke
     }`;
   const output = await project.run(bun, project.write("server.js", source), single.servers[0]!.configPath);
   expect(output).toBe("1n undefined\n2n 3\n");
+});
+
+describe("a server in a program, with the settings http, etcd and backup", () => {
+  function runServer(name: string, options: string, body: string): Promise<string> {
+    const [port, http, etcd] = freePorts(3).map((each) => `127.0.0.1:${each}`);
+    const parts = {
+      http: { listen: http },
+      etcd: { listen: etcd },
+      backup: { to: `${name}-backups`, every: "1s" },
+    };
+    project.write(`${name}.yml`, JSON.stringify({ me: 0, servers: [port], dataDir: name, ...parts }));
+    const source = `import { appendFileSync } from "node:fs";
+      import { startKVServer } from "kvraft/server";
+      appendFileSync("${name}.starts", "x");
+      const [http, etcd] = ["http://${http}", "http://${etcd}"];
+      process.on("warning", ({ message }) => console.log(message));
+      const server = await startKVServer("${name}.yml", ${options});
+      ${body}
+      await server.stop();`;
+    return project.run(bun, project.write(`${name}.js`, source));
+  }
+
+  test("warns about each, and opens no port", async () => {
+    const body = `for (const url of [http, etcd]) console.log(await fetch(url).catch(() => "closed"));`;
+    const output = await runServer("unasked", "{}", body);
+    for (const part of ["http", "etcd", "backup"])
+      expect(output).toContain(`${part} is ignored; pass {${part}: true}`);
+    expect(output).toEndWith("closed\nclosed\n");
+  });
+
+  test("obeys each when it is asked to, and the backup does not run the program again", async () => {
+    const body = `await fetch(etcd + "/v3/kv/put", { method: "POST", body: '{"key": "YQ==", "value": "Yg=="}' });
+      const text = async (path) => (await fetch(http + path)).text();
+      console.log(await text("/v1/kv/a"), (await text("/")).slice(0, 15), (await text("/v1/snapshot")).slice(0, 6));
+      const isSaved = () => [...new Bun.Glob("asked-backups/*.kvraft").scanSync()].length > 0;
+      for (let round = 0; round < 300 && !isSaved(); round++) await Bun.sleep(100);
+      console.log(isSaved());`;
+    const output = await runServer("asked", "{ http: true, etcd: true, backup: true }", body);
+    expect(output).toBe("b <!doctype html> SQLite\ntrue\n");
+    expect(readFileSync(join(project.folder, "asked.starts"), "utf8")).toBe("x");
+  });
 });
 
 test.each([

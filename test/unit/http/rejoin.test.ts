@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from "bun:test";
-import { openEtcdPort } from "../../../src/cli/server/etcd-port.ts";
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
 import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { openEtcdPort } from "../../../src/server/assembly/etcd-port.ts";
 import { HttpWorld, RawHttp } from "./http-world.ts";
 
 // Goal: the HTTP port and the etcd port outlive the node that a rejoin replaces. Method: servers with a cluster key in

@@ -1,11 +1,10 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { HttpSettings } from "../../config/http-settings.ts";
-import { realEnv } from "../../env/real-env.ts";
 import { HttpServer } from "../../http/http-server.ts";
 import { formatAddress } from "../../lib/address.ts";
-import type { KVServer } from "../../server/kv-server.ts";
 import type { HttpHost } from "../../service/port-host.ts";
-import { buildOfProgram } from "../version.ts";
+import type { KVServer } from "../kv-server.ts";
+import { portHostOf } from "./port-host-of.ts";
 
 /**
  * Opens the HTTP port of a running server. The port closes when the server stops. Throws KvraftError if the port
@@ -13,28 +12,16 @@ import { buildOfProgram } from "../version.ts";
  */
 export function openHttpPort(
   server: KVServer,
-  { http, limits, timings }: Pick<ServerConfig, "limits" | "timings"> & { readonly http: HttpSettings },
+  { http, ...config }: Pick<ServerConfig, "limits" | "timings"> & { readonly http: HttpSettings },
   log: HttpHost["log"],
-  env: HttpHost["env"] = realEnv(),
+  env: HttpHost["env"],
 ): HttpServer {
-  const { gateway, monitor, address } = server;
-  const port = new HttpServer({
-    env,
-    limits,
-    log,
-    address,
-    timings,
-    services: gateway,
-    monitor,
-    settings: http,
-    tls: server.security.tls,
-    build: buildOfProgram(),
-  });
+  const port = new HttpServer({ ...portHostOf(server, config), settings: http, env, log });
   server.closeAtStop(() => port.close());
   const protocol = server.security.tls ? "HTTPS" : "HTTP";
   log(
     "info",
-    `serves ${protocol} on ${formatAddress(http.listen)}, for up to ${gateway.connectionsMax} connections`,
+    `serves ${protocol} on ${formatAddress(http.listen)}, for up to ${server.gateway.connectionsMax} connections`,
   );
   return port;
 }

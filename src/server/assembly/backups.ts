@@ -1,4 +1,3 @@
-import { resolve } from "node:path";
 import { BackupSchedule } from "../../backup/schedule/backup-schedule.ts";
 import { JobProcess } from "../../backup/schedule/job-process.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
@@ -6,13 +5,14 @@ import { clientEndsOf, KVClient } from "../../client/kv-client.ts";
 import type { BackupSettings } from "../../config/backup-settings.ts";
 import type { LogLevel } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
-import { BunClock } from "../../env/bun-clock.ts";
+import { isWithinFolder } from "../../env/disk/is-within.ts";
+import type { Env } from "../../env/env.ts";
+import { programVersion } from "../../env/program-version.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { hasScheme } from "../../lib/s3-address.ts";
 import { localDialer } from "../../port/local-dialer.ts";
-import type { KVServer } from "../../server/kv-server.ts";
-import { programVersion } from "../version.ts";
+import type { KVServer } from "../kv-server.ts";
 
 /** The time limit for a flush of the store, and for each chunk of rows. */
 const snapshotMsMax = 60_000;
@@ -20,7 +20,7 @@ const catchUpMsMax = 5_000;
 
 /** Throws a KvraftError (CONFIG) if the backups would be lost together with the data. */
 export function checkBackupFolder({ to }: BackupSettings, dataDir: string): void {
-  if (hasScheme(to) || !`${resolve(to)}/`.startsWith(`${resolve(dataDir)}/`)) return;
+  if (hasScheme(to) || !isWithinFolder(to, dataDir)) return;
   throw new KvraftError(
     "CONFIG",
     `backup.to: found ${JSON.stringify(to)}; wanted a folder outside of the data folder`,
@@ -32,13 +32,13 @@ export function startBackups(
   server: KVServer,
   settings: BackupSettings,
   log: (level: LogLevel, line: string) => void,
+  { clock, random32 }: Env,
 ): void {
   const { gateway, address } = server;
-  const clock = new BunClock();
   const jobs = new JobProcess();
   const schedule = new BackupSchedule({
     clock,
-    random: Math.random,
+    random: () => random32() / 2 ** 32,
     settings,
     log,
     member: () => gateway.member && { clusterId: gateway.member.clusterId, isLeader: server.isLeader },

@@ -1,0 +1,25 @@
+import type { ServerConfig } from "../../config/config.ts";
+import type { EtcdSettings } from "../../config/etcd-settings.ts";
+import { EtcdPort } from "../../etcd/etcd-port.ts";
+import { formatAddress } from "../../lib/address.ts";
+import type { EtcdHost } from "../../service/port-host.ts";
+import type { KVServer } from "../kv-server.ts";
+import { portHostOf } from "./port-host-of.ts";
+
+/** Opens the etcd port of a running server. It closes when the server stops. Throws KvraftError if it cannot be opened. */
+export function openEtcdPort(
+  server: KVServer,
+  { etcd, ...config }: Pick<ServerConfig, "limits" | "timings"> & { readonly etcd: EtcdSettings },
+  log: EtcdHost["log"],
+  env: EtcdHost["env"],
+): EtcdPort {
+  const port = new EtcdPort({ ...portHostOf(server, config), settings: etcd, env, log });
+  server.closeAtStop(
+    () => port.close(),
+    () => port.drain(),
+  );
+  const most = server.gateway.connectionsMaxOf("etcd");
+  const how = server.security.tls === undefined ? "" : " with TLS";
+  log("info", `serves etcd's API${how} on ${formatAddress(etcd.listen)}, for up to ${most} connections`);
+  return port;
+}

@@ -1,0 +1,12 @@
+import type { ServerConfig } from "../../config/config.ts";
+import { buildOfProgram } from "../../env/program-version.ts";
+import type { PortHost } from "../../service/port-host.ts";
+import type { KVServer } from "../kv-server.ts";
+
+/** Returns what every port gets from a running server. */
+export function portHostOf(
+  { gateway, monitor, address, security }: KVServer,
+  { limits, timings }: Pick<ServerConfig, "limits" | "timings">,
+): Omit<PortHost<never>, "settings" | "env" | "log"> {
+  return { services: gateway, monitor, address, tls: security.tls, limits, timings, build: buildOfProgram() };
+}
