@@ -12,7 +12,7 @@ import { DirtyConnections } from "./dirty-connections.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { answerRevisionBefore } from "./history-requests.ts";
 import { LoginRequests } from "./login-requests.ts";
-import { MemberRequests } from "./member-requests.ts";
+import { MemberRequests } from "../service/members/member-service.ts";
 import { Replies } from "./replies.ts";
 import { SnapshotRequests } from "./snapshot-requests.ts";
 import { type EachClient, UnauthenticatedClients } from "./unauthenticated-clients.ts";

@@ -1,7 +1,7 @@
 /** Goal: a request that comes at an unlucky moment is answered with "try again", not with a final refusal. */
 import { expect, test } from "bun:test";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { MemberRequests, type MemberRequestsOptions } from "../../../src/native/member-requests.ts";
+import { MemberRequests, type MemberRequestsOptions } from "../../../src/service/members/member-service.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";
 import { encodeChangeMembers, encodeJoin } from "../../../src/rpc/member-messages.ts";

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A member that starts at the address of another member is refused, and stops.",
   edits: [
     {
-      file: "src/native/members/joins.ts",
+      file: "src/service/members/joins.ts",
       from: `    const member = progress.find((each) => each.nodeId === nodeId);
 `,
       to: `    if (progress.some((member) => member.nodeId !== nodeId && member.address === profile.address))

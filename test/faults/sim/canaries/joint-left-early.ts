@@ -9,7 +9,7 @@ export const canary: Canary = {
       to: "if (!leadership.hasCommittedInTerm || leadership.isTransferring)",
     },
     {
-      file: "src/native/members/configuration-changes.ts",
+      file: "src/service/members/configuration-changes.ts",
       from: "    const mayChange = driver.isReady && raft.isSettled && !raft.isTransferring;",
       to: "    const mayChange = driver.isReady && !raft.isTransferring;",
     },

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A server that is too old for the level of the cluster is let in as a learner.",
   edits: [
     {
-      file: "src/native/members/joins.ts",
+      file: "src/service/members/joins.ts",
       from: "    if (supported < level) {",
       to: "    if (supported < level - 9) {",
     },

@@ -4,13 +4,13 @@ export const canary: Canary = {
   fault: "A rejoining server becomes a voter before it has the state.",
   edits: [
     {
-      file: "src/native/members/successions.ts",
+      file: "src/service/members/successions.ts",
       from: `    if (clock.monotonicMs() - silence.sinceMs < silenceMs()) return false;
 `,
       to: ``,
     },
     {
-      file: "src/native/members/successions.ts",
+      file: "src/service/members/successions.ts",
       from: `    return hasCaughtUp && hasMajority && isReached(nodeId);`,
       to: `    return hasMajority;`,
     },

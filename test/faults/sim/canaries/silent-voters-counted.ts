@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A leader begins a change of the voters although no majority of the future voters answers.",
   edits: [
     {
-      file: "src/native/members/voter-changes.ts",
+      file: "src/service/members/voter-changes.ts",
       from: `      if (id === nodeId) return true;`,
       to: `      if (id !== "") return true;`,
     },

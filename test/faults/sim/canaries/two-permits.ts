@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A second damaged member may set its folder aside before the first one is replaced.",
   edits: [
     {
-      file: "src/native/members/successions.ts",
+      file: "src/service/members/successions.ts",
       from: `    const text = this.#whyNoPermit(place);
 `,
       to: `    const text = undefined;

@@ -4,7 +4,7 @@ import type { Driver } from "../../replica/driver.ts";
 import { type Members, wasRemoved } from "../../replica/members/members.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import { noId } from "../../rpc/hello.ts";
-import type { Replies, ReplyTo } from "../replies.ts";
+import type { Replies, ReplyTo } from "../../native/replies.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
 export interface LeadershipTransferOptions {

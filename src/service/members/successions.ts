@@ -17,7 +17,7 @@ import {
   withSuccessor,
 } from "../../replica/members/succession.ts";
 import type { Rejoin } from "../../rpc/member-messages.ts";
-import type { Replies, ReplyTo } from "../replies.ts";
+import type { Replies, ReplyTo } from "../../native/replies.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";

@@ -1,19 +1,19 @@
-import { type ByteReader, DecodeError } from "../lib/codec.ts";
-import type { NodeId } from "../raft/types.ts";
-import { decodeChangeMembers, decodeJoin } from "../rpc/member-messages.ts";
-import { method } from "../rpc/method.ts";
-import type { RequestHead } from "../rpc/request.ts";
-import type { Authorizer } from "../service/access/authorizer.ts";
-import { memberWaitersMax } from "../service/service-limits.ts";
-import { senderOf } from "./login-requests.ts";
-import { ConfigurationChanges, type ConfigurationChangesOptions } from "./members/configuration-changes.ts";
-import { Joins, type JoinsOptions, problemOfProfile } from "./members/joins.ts";
-import { transferLeadership } from "./members/leadership-transfer.ts";
-import { progressOfMembers } from "./members/member-progress.ts";
-import { PendingRequests } from "./members/pending-requests.ts";
-import { Successions, type SuccessionsOptions } from "./members/successions.ts";
-import { VoterChanges, type VoterChangesOptions } from "./members/voter-changes.ts";
-import type { ReplyTo } from "./replies.ts";
+import { type ByteReader, DecodeError } from "../../lib/codec.ts";
+import type { NodeId } from "../../raft/types.ts";
+import { decodeChangeMembers, decodeJoin } from "../../rpc/member-messages.ts";
+import { method } from "../../rpc/method.ts";
+import type { RequestHead } from "../../rpc/request.ts";
+import type { Authorizer } from "../../service/access/authorizer.ts";
+import { memberWaitersMax } from "../../service/service-limits.ts";
+import { senderOf } from "../../native/login-requests.ts";
+import { ConfigurationChanges, type ConfigurationChangesOptions } from "./configuration-changes.ts";
+import { Joins, type JoinsOptions, problemOfProfile } from "./joins.ts";
+import { transferLeadership } from "./leadership-transfer.ts";
+import { progressOfMembers } from "./member-progress.ts";
+import { PendingRequests } from "./pending-requests.ts";
+import { Successions, type SuccessionsOptions } from "./successions.ts";
+import { VoterChanges, type VoterChangesOptions } from "./voter-changes.ts";
+import type { ReplyTo } from "../../native/replies.ts";
 
 export interface MemberRequestsOptions
   extends ConfigurationChangesOptions,

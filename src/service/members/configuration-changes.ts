@@ -5,7 +5,7 @@ import type { Driver } from "../../replica/driver.ts";
 import { encodeMembers, type Members } from "../../replica/members/members.ts";
 import { afterJoint, isJoint, withProfile } from "../../replica/members/membership.ts";
 import { isSameProfile, type Profile } from "../../replica/members/profile.ts";
-import type { Replies, ReplyTo } from "../replies.ts";
+import type { Replies, ReplyTo } from "../../native/replies.ts";
 
 export interface ConfigurationChangesOptions {
   readonly nodeId: NodeId;

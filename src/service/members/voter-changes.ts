@@ -4,7 +4,7 @@ import { planChange } from "../../replica/members/change-plan.ts";
 import { afterJoint, type VoterChange, withVoters } from "../../replica/members/membership.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import type { ChangeMembers } from "../../rpc/member-messages.ts";
-import type { Replies, ReplyTo } from "../replies.ts";
+import type { Replies, ReplyTo } from "../../native/replies.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";

@@ -8,7 +8,7 @@ import { withLearner, withProfile } from "../../replica/members/membership.ts";
 import { isSameProfile, type Profile, peerAddressIn } from "../../replica/members/profile.ts";
 import { membersMax } from "../../replica/replica-limits.ts";
 import type { Rejoin } from "../../rpc/member-messages.ts";
-import type { Replies, ReplyTo } from "../replies.ts";
+import type { Replies, ReplyTo } from "../../native/replies.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberProgress, type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import { memberWaitersMax } from "../../service/service-limits.ts";
-import type { Replies, ReplyTo } from "../replies.ts";
+import type { Replies, ReplyTo } from "../../native/replies.ts";
 
 /** A request to change the members or transfer the leadership. It is answered when the change or transfer is complete. */
 export interface PendingRequest {
