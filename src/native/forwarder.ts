@@ -4,15 +4,17 @@ import { type DecidedStatus, isDecided, isRetryable, type Status, statusOf } fro
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { AssertionError } from "../lib/assert.ts";
 import { type Bytes, copyBytes, ownedBytes } from "../lib/bytes.ts";
-import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { messageOf } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
+import { type ChangeMembers, encodeChangeMembers, reasonOfOlderLeader } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
 import type { CallResult, PendingCall } from "../rpc/pending-calls.ts";
 import { decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
 import { encodeRequestHead, isForwarded, withLife } from "../rpc/request.ts";
 import type { Caller, KeyRead, PageRead, Read, ReadHead, RefusalFacts } from "../service/caller.ts";
 import type { Forwarding, OnIndex } from "../service/forwarding.ts";
+import type { MemberCaller, MemberLeader } from "../service/members/member-caller.ts";
 
 export interface ForwarderOptions {
   /** Returns the id of the leader. Undefined when this node knows no leader, or when it leads itself. */
@@ -25,7 +27,7 @@ export interface ForwarderOptions {
  * Forwards requests of clients to the leader, and passes the answers back. A request makes at most one such hop: if the
  * receiver is no longer the leader, it refuses the request instead of forwarding it again.
  */
-export class Forwarder implements Forwarding {
+export class Forwarder implements Forwarding, MemberLeader {
   readonly #options: ForwarderOptions;
   #count = 0;
 
@@ -97,6 +99,30 @@ export class Forwarder implements Forwarding {
     if (leader === undefined) return false;
     this.#send(leader, new RelayedCall(this, number, copyBytes(body), remainingMs, onResult, login));
     return true;
+  }
+
+  change(caller: MemberCaller, change: ChangeMembers): void {
+    this.#askLeader(caller, method.changeMembers, (body) => encodeChangeMembers(body, change));
+  }
+
+  transferLeadership(caller: MemberCaller, to: string): void {
+    this.#askLeader(caller, method.transferLeader, (body) => body.id(to));
+  }
+
+  #askLeader(caller: MemberCaller, number: number, write: (body: ByteWriter) => void): void {
+    const body = new ByteWriter();
+    write(body);
+    const onResult = (result: CallResult): void => {
+      const reply = replyOf(result);
+      if (reply.kind === "answer") caller.answered();
+      else if (reply.kind === "unknown") caller.unknown(reply.text);
+      else
+        caller.refused(reply.status, reply.text, {
+          reason: reply.facts.reason ?? reasonOfOlderLeader(reply.text),
+        });
+    };
+    if (!this.relay(number, body.view(), caller.remainingMs, onResult, caller.login))
+      caller.refused("ErrWrongLeader", "No leader is known");
   }
 
   /** Decrements `count`. Called when a forwarded request has received its reply or has failed. */
@@ -196,9 +222,9 @@ function replyOf(result: CallResult): Reply {
   if (status === undefined) throw new DecodeError("it has an unknown status");
   if (isDecided(status))
     return { kind: "answer", status, revision: decodeAnswerHead(payload).revision, payload };
-  const { text, wasProposed, timeMs, oldestRevision } = decodeRefusal(payload);
+  const { text, wasProposed, timeMs, oldestRevision, reason } = decodeRefusal(payload);
   if (wasProposed) return { kind: "unknown", text };
-  return { kind: "refusal", status, text, facts: { leaseMs: timeMs, oldestRevision } };
+  return { kind: "refusal", status, text, facts: { leaseMs: timeMs, oldestRevision, reason } };
 }
 
 class CommandCall extends ForwardedCall {

@@ -1,6 +1,5 @@
 import type { Clock } from "../env/clock.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
-import type { Profile } from "../replica/members/profile.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
@@ -12,7 +11,7 @@ import { DirtyConnections } from "./dirty-connections.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { answerRevisionBefore } from "./history-requests.ts";
 import { LoginRequests } from "./login-requests.ts";
-import { MemberRequests } from "../service/members/member-service.ts";
+import { dispatchMemberRequest } from "./member-requests.ts";
 import { Replies } from "./replies.ts";
 import { SnapshotRequests } from "./snapshot-requests.ts";
 import { type EachClient, UnauthenticatedClients } from "./unauthenticated-clients.ts";
@@ -24,27 +23,24 @@ export interface NativeRequestsOptions {
   readonly service: RequestProcessor;
   readonly forwarder: Forwarder;
   readonly services: MemberServices;
-  readonly profile: Profile;
+
   /** The highest feature level that this node supports. */
   readonly level: FeatureLevel;
   /** Says why this node cannot serve a backup now, or returns undefined. */
   readonly problemOfBackup: () => string | undefined;
   readonly statusJson: () => string;
   readonly eachClient: EachClient;
-  readonly electionMaxMs: number;
-  readonly log: (level: "warn" | "info", line: string) => void;
 }
 
 /**
  * The native protocol of one member.
  *
- *     a request --> ClientRequests --> RequestProcessor, or LoginRequests, WatchRequests, MemberRequests, SnapshotRequests
+ *     a request --> ClientRequests --> RequestProcessor, or LoginRequests, WatchRequests, MemberService, SnapshotRequests
  *     an answer --> Replies --> its connection, at the end of the turn
  */
 export class NativeRequests {
   readonly series: SeriesByMethod;
   readonly strangers: UnauthenticatedClients;
-  readonly members: MemberRequests;
   readonly snapshots: SnapshotRequests;
   readonly #options: NativeRequestsOptions;
   readonly #clients: ClientRequests;
@@ -72,7 +68,6 @@ export class NativeRequests {
       logBytes: () => replica.log.bytes,
       problemOfBackup: options.problemOfBackup,
     });
-    this.members = this.#makeMemberRequests(replies);
     const logins = new LoginRequests(services.logins, replies);
     this.#clients = new ClientRequests({
       service,
@@ -85,7 +80,7 @@ export class NativeRequests {
         logins.dispatch(replyTo, reader, head) ||
         this.#watches.dispatch(replyTo, reader) ||
         answerRevisionBefore(status, replies, replyTo, reader) ||
-        this.members.dispatch(replyTo, reader, head) ||
+        dispatchMemberRequest(services.members, replies, replyTo, reader, head) ||
         this.snapshots.dispatch(replyTo, reader, head.remainingMs),
       statusJson: options.statusJson,
       beginScrub: () => services.scrub.begin("asked"),
@@ -110,50 +105,18 @@ export class NativeRequests {
   /** Sends the replies of this turn. Call it after the service has ended the turn. */
   turnEnds(): void {
     this.#watches.turnEnds();
-    this.members.turn();
     this.#dirty.flush();
   }
 
   /** Ends the requests whose time is over. */
   tick(): void {
     this.strangers.sweep(this.#options.eachClient);
-    this.members.expire();
     this.snapshots.expire();
-  }
-
-  lostLeadership(): void {
-    this.members.lostLeadership();
   }
 
   /** Sends the last replies. Call it after the service has answered its waiting requests. */
   stop(): void {
     this.snapshots.stop();
-    this.members.lostLeadership();
     this.#dirty.flush();
-  }
-
-  #makeMemberRequests(replies: Replies): MemberRequests {
-    const { clock, replica, service, profile, electionMaxMs, log } = this.#options;
-    const { identity, raft, driver } = replica;
-    return new MemberRequests({
-      clusterId: identity.clusterId,
-      nodeId: identity.nodeId,
-      profile,
-      clock,
-      raft,
-      driver,
-      replies,
-      leaderAddress: () => replica.leaderAddress,
-      authorizer: service.authorizer,
-      levelInLog: () => replica.levelRaiser.inLog,
-      members: () => replica.members.inForce,
-      logBytesAfter: (index) => replica.log.bytesAfter(index),
-      stateSentTo: (nodeId) => this.snapshots.sentTo(nodeId),
-      announcedAddress: replica.announcedAddress,
-      featureLevel: () => replica.machine.featureLevel,
-      silenceMs: () => 2 * electionMaxMs + 2 * replica.writeMs,
-      isReached: (nodeId) => replica.peers.isMet(nodeId),
-      log,
-    });
   }
 }

@@ -112,6 +112,7 @@ export class Replies {
       wasProposed: status === "CommitTimeout",
       leader,
       text,
+      reason: facts.reason,
       ...(status === "ErrSessionEnded" ? { timeMs: facts.leaseMs ?? this.#status.leaseMs } : {}),
       ...(facts.oldestRevision === undefined ? {} : { oldestRevision: facts.oldestRevision }),
     });

@@ -58,7 +58,9 @@
  *
  * `removed` lists the last few removed nodes, with the addresses that they had.
  */
+
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import type { RefusalReason } from "./reply.ts";
 
 /** Identifies a member in a membership change. */
 export interface NamedMember {
@@ -156,6 +158,13 @@ export function decodeJoin(reader: ByteReader): Join {
       rejoin: { oldId: reader.id(), perDay: reader.varint(), mayBeNew: reader.u8() !== 0 },
     }),
   };
+}
+
+/** Releases up to 0.6.0 send no reason with a refusal. Their texts can no longer change, so these stand for the reasons. */
+export function reasonOfOlderLeader(text: string): RefusalReason | undefined {
+  if (text.endsWith("was removed from the cluster; start with an empty folder")) return "removed";
+  if (text.startsWith("Cannot remove all voters")) return "no-voter-left";
+  return text.startsWith("Cannot change the members: only ") ? "no-quorum" : undefined;
 }
 
 function writeMember(body: ByteWriter, { nodeId, address }: NamedMember): void {

@@ -4,8 +4,8 @@
  *
  *     reply    = status u8 (kv/result-status.ts), answer | refusal
  *     answer   = term varint, revision varint, fields bytes, payload      status OK, ErrNoKey, and the like (`isDecided`)
- *     refusal  = flags u8, leader bytes, text bytes, timeMs varint, [revision varint]    every other status
- *     flags    = retryable 1 | wasProposed 2 | hasRevision 4
+ *     refusal  = flags u8, leader bytes, text bytes, timeMs varint, [revision varint], [reason u8]    the others
+ *     flags    = retryable 1 | wasProposed 2 | hasRevision 4 | hasReason 8
  *     payload  = value bytes                                                     Get that found its key
  *              | record (kv/key-record.ts)                                       the same, with the flag `withLife`
  *              | text bytes                                                      Status: JSON
@@ -36,6 +36,10 @@ import { startOfBytes } from "../lib/text.ts";
 import { timeMsMax } from "./hello.ts";
 import { printableQuote } from "./printable.ts";
 
+/** Tells refusals with the same status apart. A reason is sent as its place in this list, so add new ones at the end. */
+const reasons = ["removed", "no-voter-left", "no-quorum"] as const;
+export type RefusalReason = (typeof reasons)[number];
+
 /** The reply to a request that the node refuses or cannot finish. It contains the reason, and no answer. */
 export interface Refusal {
   /** Whether the client may send the same request again, to this node or to the leader. */
@@ -52,6 +56,7 @@ export interface Refusal {
   readonly timeMs?: number;
   /** Only in the refusal ErrCompacted: the oldest revision that can still be read. */
   readonly oldestRevision?: number;
+  readonly reason?: RefusalReason | undefined;
 }
 
 /** The first part of every answer: the term of the node and the revision of its database when it answered. */
@@ -118,12 +123,18 @@ function readFields(fields: ByteReader): Pick<AnswerHead, "ageMs" | "wallMs"> {
 
 export function encodeRefusal(body: ByteWriter, status: number, refusal: Refusal): void {
   body.u8(status);
-  const { retryable, wasProposed, oldestRevision } = refusal;
-  body.u8((retryable ? 1 : 0) | (wasProposed ? 2 : 0) | (oldestRevision === undefined ? 0 : 4));
+  const { retryable, wasProposed, oldestRevision, reason } = refusal;
+  body.u8(
+    (retryable ? 1 : 0) |
+      (wasProposed ? 2 : 0) |
+      (oldestRevision === undefined ? 0 : 4) |
+      (reason === undefined ? 0 : 8),
+  );
   body.text(refusal.leader);
   body.bytes(startOfBytes(toUtf8(refusal.text), refusalTextBytesMax));
   body.varint(refusal.timeMs ?? 0);
   if (oldestRevision !== undefined) body.varint(oldestRevision);
+  if (reason !== undefined) body.u8(reasons.indexOf(reason));
 }
 
 export function decodeRefusal(reader: ByteReader): Refusal {
@@ -140,6 +151,7 @@ export function decodeRefusal(reader: ByteReader): Refusal {
     ...refusal,
     ...(timeMs === 0 ? {} : { timeMs }),
     ...((flags & 4) === 0 ? {} : { oldestRevision: reader.varint() }),
+    ...((flags & 8) === 0 ? {} : { reason: reasons[reader.u8()] }),
   };
 }
 

@@ -10,7 +10,7 @@ import { type OwnServer, profileOf } from "../replica/members/profile.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { type SecuredDialer, withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
-import { encodeJoin, type Rejoin } from "../rpc/member-messages.ts";
+import { encodeJoin, type Rejoin, reasonOfOlderLeader } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
 import { decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
@@ -138,11 +138,11 @@ export class Joining {
       this.#done.resolve({ clusterId, flags: reader.rest() });
       return;
     }
-    const { leader, retryable, text } = decodeRefusal(reader);
+    const { leader, retryable, text, reason = reasonOfOlderLeader(text) } = decodeRefusal(reader);
     // A server of 0.5.0 does not know the request for a permit.
     if (!retryable && !(this.#options.asksPermit === true && status === "NoKeyValue")) {
       const message = `Cannot join the cluster: ${text}`;
-      if (/^Node \w+ was removed/.test(text)) throw new LostFolder(message);
+      if (reason === "removed") throw new LostFolder(message);
       throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", message);
     }
     this.#tell(text);

@@ -12,6 +12,9 @@ import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
 import { Traffic } from "../rpc/traffic.ts";
 import { KeyValues } from "../service/key-values.ts";
+import type { MemberContext } from "../service/members/member-context.ts";
+import { MemberService } from "../service/members/member-service.ts";
+import { Membership } from "../service/members/membership.ts";
 import { ReplicaStatus } from "../service/replica-status.ts";
 import { RequestMeter } from "../service/request-meter.ts";
 import { RequestProcessor } from "../service/request-processor.ts";
@@ -91,7 +94,7 @@ export class Node implements Answerer {
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
     this.service = jobs.add(this.#makeService(forwarder));
     this.users = jobs.add(new NodeUsers(options, replica, this.service));
-    this.services = this.#makeServices();
+    this.services = this.#makeServices(forwarder);
     this.native = jobs.add(
       new NativeRequests({
         clock,
@@ -99,13 +102,11 @@ export class Node implements Answerer {
         service: this.service,
         forwarder,
         services: this.services,
-        profile: ownProfile(config, level),
+
         level,
         problemOfBackup: () => problemOfBackup(env),
         statusJson: () => JSON.stringify(this.#status()),
         eachClient: options.eachClient,
-        electionMaxMs: config.timings.electionMaxMs,
-        log: options.log,
       }),
     );
     driver.serve(this.service, this);
@@ -128,7 +129,7 @@ export class Node implements Answerer {
   }
 
   readable(context: number): void {
-    if (!this.native.members.readable(context)) this.service.readable(context);
+    if (!this.services.members.readable(context)) this.service.readable(context);
   }
 
   turnBegins(): void {
@@ -138,6 +139,7 @@ export class Node implements Answerer {
 
   turnEnds(): void {
     this.service.turnEnds();
+    this.services.members.turn();
     this.native.turnEnds();
     this.requestMeter.turnEnded();
     this.#garbage.turnEnded();
@@ -152,7 +154,7 @@ export class Node implements Answerer {
   /** Sends the waiting clients to other members. Call it after the driver has retired. */
   retire(): void {
     this.service.stop();
-    this.native.lostLeadership();
+    this.services.members.lostLeadership();
     this.replica.driver.schedule();
   }
 
@@ -186,14 +188,26 @@ export class Node implements Answerer {
     });
   }
 
-  #makeServices(): MemberServices {
+  #makeServices(forwarder: Forwarder): MemberServices {
     const { replica, service } = this;
-    const { env, identity, audit } = this.#options;
+    const { env, identity, audit, config, level, log } = this.#options;
+    const context: MemberContext = {
+      clock: env.clock,
+      config,
+      replica,
+      authorizer: service.authorizer,
+      profile: ownProfile(config, level),
+      stateSentTo: (nodeId) => this.native.snapshots.sentTo(nodeId),
+      log,
+    };
+    const members = replica.jobs.add(new MemberService(context));
     return {
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
       db: new KeyValues(env.clock, service, replica),
       status: new ReplicaStatus(replica),
+      members,
+      membership: new Membership(context, members, forwarder),
       quota: replica.quota,
       scrub: replica.scrub,
       users: replica.machine.users,
@@ -273,7 +287,7 @@ export class Node implements Answerer {
       backup: this.#options.backupStatus?.(),
       requests: summaryOf(this.requestMeter),
       counters: countersOf(replica, this.clientTraffic),
-      ...(replica.raft.isLeader ? { followers: this.native.members.followers() } : {}),
+      ...(replica.raft.isLeader ? { followers: this.services.members.followers() } : {}),
     };
   }
 }

@@ -1,4 +1,5 @@
 /** Single attempts of the calls of `KeyValues`: requests to `RequestProcessor` whose answer is a promise. */
+
 import type { KeyRecord } from "../kv/key-record.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
@@ -6,7 +7,16 @@ import { isDecided, type Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
-import type { Asker, Caller, IndexRead, KeyRead, PageRead, ReadHead, Source } from "./caller.ts";
+import type {
+  Asker,
+  Caller,
+  IndexRead,
+  KeyRead,
+  PageRead,
+  ReadHead,
+  RefusalFacts,
+  Source,
+} from "./caller.ts";
 import { ServiceError } from "./service-error.ts";
 
 /** The sender of a request. */
@@ -47,8 +57,8 @@ export abstract class Attempt<Answer> implements Caller {
 
   done(_: Result): void {}
 
-  refused(status: Status, text: string): void {
-    this.#reject(new ServiceError(status, text));
+  refused(status: Status, text: string, facts?: RefusalFacts): void {
+    this.#reject(new ServiceError(status, text, undefined, facts?.reason));
   }
 
   unknown(text: string): void {

@@ -8,6 +8,7 @@ import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Age } from "../replica/freshness.ts";
+import type { RefusalReason } from "../rpc/reply.ts";
 
 /**
  * The connection that a request came from. The service takes turns between connections, and answers a few reads from each.
@@ -71,6 +72,7 @@ export interface RefusalFacts {
   readonly leaseMs?: number | undefined;
   /** Only with the status ErrCompacted: the oldest revision that can still be read. */
   readonly oldestRevision?: number | undefined;
+  readonly reason?: RefusalReason | undefined;
 }
 
 /**

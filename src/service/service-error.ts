@@ -1,4 +1,5 @@
 import type { Status } from "../kv/result-status.ts";
+import type { RefusalReason } from "../rpc/reply.ts";
 
 /**
  * The failure of a call of `KeyValues`. With the status CommitTimeout a write may have been applied, or may still be. With
@@ -6,12 +7,14 @@ import type { Status } from "../kv/result-status.ts";
  */
 export class ServiceError extends Error {
   readonly status: Status;
+  readonly reason: RefusalReason | undefined;
 
   /** The revision that a query or a compaction could not use. */
   readonly wantedRevision: number | undefined;
 
-  constructor(status: Status, text: string, wantedRevision?: number) {
+  constructor(status: Status, text: string, wantedRevision?: number, reason?: RefusalReason) {
     super(text);
+    this.reason = reason;
     this.wantedRevision = wantedRevision;
     this.status = status;
   }

@@ -8,6 +8,8 @@ import type { Authorizer } from "./access/authorizer.ts";
 import type { Logins } from "./access/logins.ts";
 import { ownSource } from "./caller.ts";
 import type { KeyValues } from "./key-values.ts";
+import type { MemberService } from "./members/member-service.ts";
+import type { Membership } from "./members/membership.ts";
 import type { PeerAnswer, ReplicaStatus } from "./replica-status.ts";
 import type { RequestMeter } from "./request-meter.ts";
 import { ServiceError } from "./service-error.ts";
@@ -18,6 +20,9 @@ export interface MemberServices {
   readonly nodeId: string;
   readonly db: KeyValues;
   readonly status: ReplicaStatus;
+  readonly members: MemberService;
+  /** The calls of `members` with promises, on any member. */
+  readonly membership: Membership;
   readonly quota: Pick<Quota, "usedBytes" | "bytesMax" | "isExceeded" | "reclaim">;
   readonly scrub: Pick<Scrub, "begin">;
   readonly users: ReadonlyUserTable;

@@ -1,10 +1,11 @@
-import type { MemberChange } from "../../client/cluster/member-calls.ts";
-import { KVError } from "../../client/kv-error.ts";
 import type { Member } from "../../replica/members/members.ts";
+import type { RefusalReason } from "../../rpc/reply.ts";
+import type { Membership } from "../../service/members/membership.ts";
+import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
-import { code, errors, ownError } from "../errors.ts";
+import { code, type EtcdError, errors, ownError } from "../errors.ts";
 import type { Draft } from "../wire/messages.ts";
-import { awaitApplied, clientOf, permit } from "./access.ts";
+import { awaitApplied, permit } from "./access.ts";
 
 export const clusterMethods: readonly GrpcMethod[] = [
   grpcMethod({
@@ -25,7 +26,9 @@ export const clusterMethods: readonly GrpcMethod[] = [
     output: "MemberRemoveResponse",
     async answer(call, { ID }) {
       const { nodeId } = await memberToChange(call, ID);
-      await change(call, { remove: [nodeId] });
+      const removal = membershipOf(call).change(call, { remove: [{ nodeId, address: "" }] });
+      // A member that removes itself gets nothing more to apply.
+      await (nodeId === call.host.services.member!.nodeId ? removal.catch(asEtcd) : changed(call, removal));
       return listOf(
         call,
         listedMembers(call).filter((member) => member.nodeId !== nodeId),
@@ -40,7 +43,7 @@ export const clusterMethods: readonly GrpcMethod[] = [
     async answer(call, { ID }) {
       const { nodeId, role } = await memberToChange(call, ID);
       if (role !== "learner") throw errors.notLearner;
-      await change(call, { promote: [nodeId] });
+      await changed(call, membershipOf(call).change(call, { promote: [{ nodeId, address: "" }] }));
       return listOf(
         call,
         listedMembers(call).map((member) =>
@@ -73,8 +76,12 @@ export const clusterMethods: readonly GrpcMethod[] = [
   }),
 ];
 
-export function listedMembers({ host }: GrpcCall): readonly Member[] {
-  return host.services.parts.status.members;
+function membershipOf({ host }: GrpcCall): Membership {
+  return host.services.parts.membership;
+}
+
+export function listedMembers(call: GrpcCall): readonly Member[] {
+  return membershipOf(call).list;
 }
 
 export function memberIdOf(nodeId: string): bigint {
@@ -93,17 +100,21 @@ async function memberToChange(call: GrpcCall, id: bigint): Promise<Member> {
   return member;
 }
 
-async function change(call: GrpcCall, wanted: MemberChange): Promise<void> {
-  try {
-    await clientOf(call).changeMembers(wanted);
-    if (!wanted.remove?.includes(call.host.services.member!.nodeId)) await awaitApplied(call);
-  } catch (error) {
-    if (!(error instanceof KVError)) throw error;
-    if (error.code === "ErrBehind") throw errors.learnerNotReady;
-    if (error.code !== "ErrMembers") throw error;
-    if (error.message.includes("Cannot remove all voters")) throw errors.tooFewStarted;
-    throw error.message.includes("can be reached") ? errors.unhealthy : error;
-  }
+async function changed<Answer>(call: GrpcCall, change: Promise<Answer>): Promise<Answer> {
+  const answer = await change.catch(asEtcd);
+  await awaitApplied(call);
+  return answer;
+}
+
+const byReason: Partial<Record<RefusalReason, EtcdError>> = {
+  "no-voter-left": errors.tooFewStarted,
+  "no-quorum": errors.unhealthy,
+};
+
+function asEtcd(error: unknown): never {
+  if (!(error instanceof ServiceError)) throw error;
+  if (error.status === "ErrBehind") throw errors.learnerNotReady;
+  throw (error.reason && byReason[error.reason]) ?? error;
 }
 
 function listOf(call: GrpcCall, list: readonly Member[]): Draft<"MemberListResponse"> {

@@ -11,7 +11,7 @@ import { numberOf } from "../kv/translation.ts";
 import { sendSnapshot } from "../snapshot/snapshot-method.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
 import type { Draft, Message } from "../wire/messages.ts";
-import { awaitApplied, clientOf, permit } from "./access.ts";
+import { awaitApplied, permit } from "./access.ts";
 import { findMember, memberIdOf } from "./cluster-methods.ts";
 
 const [anyAlarm, noSpace] = [0, 1];
@@ -77,7 +77,7 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
       if (services.parts.status.leader !== services.member!.nodeId) throw errors.notLeader;
       const target = findMember(call, targetID);
       if (target === undefined || target.role === "learner") throw errors.badTransferee;
-      await clientOf(call).transferLeadership(target.nodeId);
+      await call.host.services.parts.membership.transferLeadership(call, target.nodeId);
       return {};
     },
   }),

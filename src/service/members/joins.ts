@@ -1,4 +1,3 @@
-import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { isServerName } from "../../lib/server-name.ts";
@@ -8,84 +7,70 @@ import { withLearner, withProfile } from "../../replica/members/membership.ts";
 import { isSameProfile, type Profile, peerAddressIn } from "../../replica/members/profile.ts";
 import { membersMax } from "../../replica/replica-limits.ts";
 import type { Rejoin } from "../../rpc/member-messages.ts";
-import type { Replies, ReplyTo } from "../../native/replies.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
-import { type MemberProgress, type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
+import type { MemberCaller, MemberRefusal } from "./member-caller.ts";
+import type { MemberContext } from "./member-context.ts";
+import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
-import type { RejoinRefusal, Successions } from "./successions.ts";
+import type { Successions } from "./successions.ts";
 
-export interface JoinsOptions extends MemberProgressOptions {
-  readonly clusterId: string;
-  readonly replies: Replies;
-  /**
-   * Returns the highest feature level that the Raft log sets, including its unapplied entries. A joining server must support
-   * this level. The result is valid only on the leader.
-   */
-  readonly levelInLog: () => FeatureLevel;
-  /**
-   * Returns the address for peer connections that the node `nodeId` announced in its handshake. Returns undefined while that
-   * node is not connected.
-   */
-  readonly announcedAddress: (nodeId: NodeId) => string | undefined;
+export interface JoinAnswer {
+  readonly hasPredecessor: boolean;
 }
 
 /** Handles join requests. A new server sends one to become a learner; a member sends one to update its address or name. */
 export class Joins {
-  readonly #options: JoinsOptions;
+  readonly #context: MemberContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
   readonly #successions: Successions;
 
   constructor(
-    options: JoinsOptions,
+    context: MemberContext,
     configurations: ConfigurationChanges,
     pending: PendingRequests,
     successions: Successions,
   ) {
     this.#successions = successions;
-    this.#options = options;
+    this.#context = context;
     this.#configurations = configurations;
     this.#pending = pending;
   }
 
   /**
    * Handles a join request. A new node becomes a learner. If the node is already a member, the leader updates its addresses,
-   * name and supported feature level. Replies with the cluster id once the list of members is committed.
+   * name and supported feature level. Answers once the list of members is committed.
    */
   join(
-    replyTo: ReplyTo,
+    caller: MemberCaller<JoinAnswer>,
     nodeId: NodeId,
     profile: Profile,
     rejoin: Rejoin | undefined,
     deadlineMs: number,
   ): void {
-    const { members, replies, clusterId, raft } = this.#options;
-    const found = () => members().list.find((member) => member.nodeId === nodeId);
+    const { members, raft } = this.#context.replica;
+    const found = () => members.inForce.list.find((member) => member.nodeId === nodeId);
     const isKnown = () => {
       const member = found();
       return member !== undefined && isSameProfile(member, profile);
     };
     const refusal = this.#whyNotLetIn(nodeId, profile);
-    if (refusal !== undefined) return replies.refuse(replyTo, refusal.status, refusal.text);
+    if (refusal !== undefined) return caller.refused(refusal.status, refusal.text, refusal);
     const wanted =
       found() !== undefined
-        ? withProfile(members(), nodeId, profile)
+        ? withProfile(members.inForce, nodeId, profile)
         : rejoin === undefined
-          ? withLearner(members(), nodeId, profile)
+          ? withLearner(members.inForce, nodeId, profile)
           : this.#successions.withNewcomer(nodeId, profile, rejoin);
-    if ("status" in wanted) return replies.refuse(replyTo, wanted.status, wanted.text);
-    if (!isKnown() && !this.#configurations.propose(replyTo, wanted)) return;
+    if ("status" in wanted) return caller.refused(wanted.status, wanted.text);
+    if (!isKnown() && !this.#configurations.propose(caller, wanted)) return;
     const settle = () => {
       if (!raft.isSettled || !isKnown()) return false;
-      replies.answer(replyTo, "OK", (body) => {
-        body.id(clusterId);
-        if (rejoin !== undefined) body.u8(Number(found()!.rejoins !== undefined));
-      });
+      caller.answered({ hasPredecessor: found()!.rejoins !== undefined });
       return true;
     };
-    const lost = () =>
-      replies.unknown(replyTo, "This node lost the leadership before the change was complete");
-    this.#pending.add({ replyTo, deadlineMs, settle, lost });
+    const lost = () => caller.unknown("This node lost the leadership before the change was complete");
+    this.#pending.add({ caller, deadlineMs, settle, lost });
   }
 
   /**
@@ -95,18 +80,18 @@ export class Joins {
    * member's configuration file. An existing member, however, may move to another member's address, because the two still
    * have different node ids.
    */
-  #whyNotLetIn(nodeId: NodeId, profile: Profile): RejoinRefusal | undefined {
-    const { members, raft } = this.#options;
-    if (wasRemoved(members(), nodeId)) {
+  #whyNotLetIn(nodeId: NodeId, profile: Profile): MemberRefusal | undefined {
+    const { members, raft } = this.#context.replica;
+    if (wasRemoved(members.inForce, nodeId)) {
       const text = `Node ${nodeId} was removed from the cluster; start with an empty folder`;
-      return { status: raft.isSettled ? "ErrMembers" : "ErrBusy", text };
+      return { status: raft.isSettled ? "ErrMembers" : "ErrBusy", text, reason: "removed" };
     }
-    const [level, supported] = [this.#options.levelInLog(), profile.level ?? 1];
+    const [level, supported] = [this.#context.replica.levelRaiser.inLog, profile.level ?? 1];
     if (supported < level) {
       const text = `the cluster has level ${level}, and this server supports levels up to ${supported}; upgrade this server`;
       return { status: "ErrLevel", text };
     }
-    const progress = progressOfMembers(this.#options);
+    const progress = progressOfMembers(this.#context);
     const member = progress.find((each) => each.nodeId === nodeId);
     if (member !== undefined) return this.#whyNotMoved(member, profile);
     if (progress.length >= membersMax) {
@@ -128,12 +113,13 @@ export class Joins {
    * and has announced an address other than the requested one. Otherwise returns undefined. This prevents a server that runs
    * on a copy of the member's data folder from replacing the real member.
    */
-  #whyNotMoved(member: MemberProgress, profile: Profile): RejoinRefusal | undefined {
+  #whyNotMoved(member: MemberProgress, profile: Profile): MemberRefusal | undefined {
     // Find the member's current address. Normally that is the address that the member announced when it connected. But an
     // active member has no announced address if it is the leader itself, or if it is reconnecting. In that case, use its
     // address from the list of members.
     const announced =
-      this.#options.announcedAddress(member.nodeId) ?? (member.active ? peerAddressIn(member) : undefined);
+      this.#context.replica.announcedAddress(member.nodeId) ??
+      (member.active ? peerAddressIn(member) : undefined);
     const address = peerAddressIn(profile);
     if (isSameProfile(member, profile) || announced === undefined || announced === address) return undefined;
     const text =

@@ -1,46 +1,37 @@
-import type { Raft } from "../../raft/raft.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { Driver } from "../../replica/driver.ts";
 import { type Members, wasRemoved } from "../../replica/members/members.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import { noId } from "../../rpc/hello.ts";
-import type { Replies, ReplyTo } from "../../native/replies.ts";
+import type { MemberCaller } from "./member-caller.ts";
+import type { MemberContext } from "./member-context.ts";
 import type { PendingRequests } from "./pending-requests.ts";
-
-export interface LeadershipTransferOptions {
-  readonly nodeId: NodeId;
-  readonly raft: Raft;
-  readonly driver: Driver;
-  readonly replies: Replies;
-  /** Returns the members in the newest configuration that this node knows. It may not be committed yet. */
-  readonly members: () => Members;
-}
 
 /** Transfers the leadership to the node `to`. If `to` is `noId` (no node), any other voter may become the leader. */
 export function transferLeadership(
-  options: LeadershipTransferOptions,
+  context: MemberContext,
   pending: PendingRequests,
-  replyTo: ReplyTo,
+  caller: MemberCaller,
   to: string,
   deadlineMs: number,
 ): void {
-  const { raft, driver, replies, nodeId, members } = options;
-  if (to === nodeId) return replies.answer(replyTo, "OK");
+  const { raft, driver, members } = context.replica;
+  const { nodeId } = context.replica.identity;
+  if (to === nodeId) return caller.answered();
   if (!driver.transferLeadership(to === noId ? undefined : (to as NodeId)))
-    return replies.refuse(replyTo, "ErrMembers", whyNoTransfer(members(), to));
+    return caller.refused("ErrMembers", whyNoTransfer(members.inForce, to));
   const settle = () => {
     if (raft.isTransferring) return false;
     const text = "The other node did not take over in time, so this node still leads; try again";
-    replies.refuse(replyTo, "ErrMembers", text);
+    caller.refused("ErrMembers", text);
     return true;
   };
   // Answers the client when this node stops leading. If the client accepts any successor (`to` is `noId`), the answer is OK.
   // Otherwise the answer is "unknown", because this node does not know whether `to` has won the election.
   const lost = () =>
     to === noId
-      ? replies.answer(replyTo, "OK")
-      : replies.unknown(replyTo, "This node does not lead any more, and does not know which node leads now");
-  pending.add({ replyTo, deadlineMs, settle, lost });
+      ? caller.answered()
+      : caller.unknown("This node does not lead any more, and does not know which node leads now");
+  pending.add({ caller, deadlineMs, settle, lost });
 }
 
 function whyNoTransfer(members: Members, to: string): string {

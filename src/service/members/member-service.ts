@@ -1,33 +1,28 @@
-import { type ByteReader, DecodeError } from "../../lib/codec.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { decodeChangeMembers, decodeJoin } from "../../rpc/member-messages.ts";
-import { method } from "../../rpc/method.ts";
-import type { RequestHead } from "../../rpc/request.ts";
-import type { Authorizer } from "../../service/access/authorizer.ts";
-import { memberWaitersMax } from "../../service/service-limits.ts";
-import { senderOf } from "../../native/login-requests.ts";
-import { ConfigurationChanges, type ConfigurationChangesOptions } from "./configuration-changes.ts";
-import { Joins, type JoinsOptions, problemOfProfile } from "./joins.ts";
+import type { ChangeMembers, Join, Rejoin } from "../../rpc/member-messages.ts";
+import { memberWaitersMax } from "../service-limits.ts";
+import { ConfigurationChanges } from "./configuration-changes.ts";
+import { type JoinAnswer, Joins, problemOfProfile } from "./joins.ts";
 import { transferLeadership } from "./leadership-transfer.ts";
-import { progressOfMembers } from "./member-progress.ts";
+import { type MemberCaller, refuseAsBusy, refuseAsFollower } from "./member-caller.ts";
+import type { MemberContext } from "./member-context.ts";
+import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
 import { PendingRequests } from "./pending-requests.ts";
-import { Successions, type SuccessionsOptions } from "./successions.ts";
-import { VoterChanges, type VoterChangesOptions } from "./voter-changes.ts";
-import type { ReplyTo } from "../../native/replies.ts";
+import { type PermitAnswer, Successions } from "./successions.ts";
+import { VoterChanges } from "./voter-changes.ts";
 
-export interface MemberRequestsOptions
-  extends ConfigurationChangesOptions,
-    VoterChangesOptions,
-    SuccessionsOptions,
-    JoinsOptions {
-  /** `host:port` of the leader. Empty when this node knows no leader. */
-  readonly leaderAddress: () => string;
-  readonly authorizer: Pick<Authorizer, "refusalOf">;
+/** The members as one node knows them. rpc/member-messages.ts describes the fields. */
+export interface MemberReport {
+  readonly clusterId: string;
+  readonly leader: string;
+  readonly leaderId: NodeId | undefined;
+  readonly members: readonly MemberProgress[];
+  readonly removed: readonly { nodeId: NodeId; address: string; name: string | undefined }[];
 }
 
 /** A request that waits until a quorum has confirmed the leadership of this node. */
 interface ConfirmingRequest {
-  readonly replyTo: ReplyTo;
+  readonly caller: MemberCaller<never>;
   readonly run: () => void;
 }
 
@@ -35,11 +30,11 @@ interface ConfirmingRequest {
  * Handles the requests to list the members, change the members, join the cluster, and transfer the leadership. Any node can
  * list the members. The remaining requests need the leader.
  *
- *     a request --> dispatch --> #asLeader --> VoterChanges, Joins, Successions, transferLeadership
- *                                              --> ConfigurationChanges (proposes), PendingRequests (waits for the result)
+ *     a request --> #asLeader --> VoterChanges, Joins, Successions, transferLeadership
+ *                                 --> ConfigurationChanges (proposes), PendingRequests (waits for the result)
  */
-export class MemberRequests {
-  readonly #options: MemberRequestsOptions;
+export class MemberService {
+  readonly #context: MemberContext;
   readonly #pending: PendingRequests;
   readonly #configurations: ConfigurationChanges;
   readonly #voterChanges: VoterChanges;
@@ -51,66 +46,48 @@ export class MemberRequests {
    * The id that this class passed to its last `driver.readIndex` call. The ids are negative, so that they cannot collide
    * with the positive ids of `RequestProcessor`.
    */
-  #context = 0;
+  #readId = 0;
 
-  constructor(options: MemberRequestsOptions) {
-    this.#options = options;
-    this.#pending = new PendingRequests(options);
-    this.#configurations = new ConfigurationChanges(options);
-    this.#voterChanges = new VoterChanges(options, this.#configurations, this.#pending);
-    this.#successions = new Successions(options, this.#configurations, this.#pending);
-    this.#joins = new Joins(options, this.#configurations, this.#pending, this.#successions);
+  constructor(context: MemberContext) {
+    this.#context = context;
+    this.#pending = new PendingRequests(context);
+    this.#configurations = new ConfigurationChanges(context);
+    this.#voterChanges = new VoterChanges(context, this.#configurations, this.#pending);
+    this.#successions = new Successions(context, this.#configurations, this.#pending);
+    this.#joins = new Joins(context, this.#configurations, this.#pending, this.#successions);
   }
 
-  /**
-   * Handles a request about members. Returns false for any other request. Throws DecodeError when the request is not valid.
-   */
-  dispatch(replyTo: ReplyTo, reader: ByteReader, head: RequestHead): boolean {
-    const { clock, replies } = this.#options;
-    const deadlineMs = clock.monotonicMs() + head.remainingMs;
-    switch (replyTo.method) {
-      case method.members:
-        replies.answer(replyTo, "OK", (body) => body.text(this.#membersJson()));
-        return true;
-      case method.changeMembers: {
-        const change = decodeChangeMembers(reader);
-        const isHeard = this.#voterChanges.heardSinceNow();
-        const permit = () => this.#permitAgain(replyTo, head, "change-members");
-        this.#asLeader(replyTo, () =>
-          this.#voterChanges.start({ replyTo, change, isHeard, permit, deadlineMs }),
-        );
-        return true;
-      }
-      case method.transferLeader: {
-        const to = reader.id();
-        reader.end();
-        this.#asLeader(replyTo, () => {
-          if (this.#permitAgain(replyTo, head, "transfer-leader"))
-            transferLeadership(this.#options, this.#pending, replyTo, to, deadlineMs);
-        });
-        return true;
-      }
-      case method.join: {
-        const { nodeId, rejoin, ...profile } = decodeJoin(reader);
-        const text = problemOfProfile(profile);
-        if (text !== undefined) replies.refuse(replyTo, "ErrMembers", text);
-        else
-          this.#asLeader(replyTo, () =>
-            this.#joins.join(replyTo, nodeId as NodeId, profile, rejoin, deadlineMs),
-          );
-        return true;
-      }
-      case method.permit: {
-        const { nodeId, rejoin, ...profile } = decodeJoin(reader);
-        if (rejoin === undefined) throw new DecodeError("it names no data folder");
-        this.#asLeader(replyTo, () =>
-          this.#successions.permit(replyTo, nodeId as NodeId, profile, rejoin, deadlineMs),
-        );
-        return true;
-      }
-      default:
-        return false;
-    }
+  /** Promotes, removes and replaces members, in one change. */
+  change(caller: MemberCaller, change: ChangeMembers): void {
+    const isHeard = this.#voterChanges.heardSinceNow();
+    const permit = () => this.#permitAgain(caller, "change-members");
+    this.#asLeader(caller, (deadlineMs) =>
+      this.#voterChanges.start({ caller, change, isHeard, permit, deadlineMs }),
+    );
+  }
+
+  /** `to` is a node id, or `noId` for any voter. */
+  transferLeadership(caller: MemberCaller, to: string): void {
+    this.#asLeader(caller, (deadlineMs) => {
+      if (this.#permitAgain(caller, "transfer-leader"))
+        transferLeadership(this.#context, this.#pending, caller, to, deadlineMs);
+    });
+  }
+
+  /** Throws DecodeError if an address or the name is malformed. */
+  join(caller: MemberCaller<JoinAnswer>, { nodeId, rejoin, ...profile }: Join): void {
+    const text = problemOfProfile(profile);
+    if (text !== undefined) return caller.refused("ErrMembers", text);
+    this.#asLeader(caller, (deadlineMs) =>
+      this.#joins.join(caller, nodeId as NodeId, profile, rejoin, deadlineMs),
+    );
+  }
+
+  /** Asks whether a server may set its damaged data folder aside. */
+  permit(caller: MemberCaller<PermitAnswer>, asker: Join, rejoin: Rejoin): void {
+    this.#asLeader(caller, (deadlineMs) =>
+      this.#successions.permit(caller, asker.nodeId as NodeId, asker, rejoin, deadlineMs),
+    );
   }
 
   /**
@@ -123,53 +100,65 @@ export class MemberRequests {
     this.#pending.settle();
   }
 
-  expire(): void {
+  tick(): void {
     this.#pending.expire();
     this.#successions.check();
   }
 
   /**
-   * Call this when the ReadIndex round with the id `context` has confirmed that this node is still the leader. Runs the
+   * Call this when the ReadIndex round with the id `readId` has confirmed that this node is still the leader. Runs the
    * request that waited for this confirmation. Returns false if there is none.
    */
-  readable(context: number): boolean {
-    const request = this.#confirming.get(context);
+  readable(readId: number): boolean {
+    const request = this.#confirming.get(readId);
     if (request === undefined) return false;
-    this.#confirming.delete(context);
+    this.#confirming.delete(readId);
     request.run();
     return true;
   }
 
   lostLeadership(): void {
-    for (const { replyTo } of this.#confirming.values()) this.#options.replies.refuseAsFollower(replyTo);
+    for (const { caller } of this.#confirming.values()) refuseAsFollower(caller);
     this.#confirming.clear();
     this.#pending.lostLeadership();
   }
 
+  stop(): void {
+    this.lostLeadership();
+  }
+
   /** Returns every member except this node, with its replication progress, for `kvraft status`. */
   followers(): Record<string, unknown>[] {
-    const { raft, nodeId } = this.#options;
-    return progressOfMembers(this.#options)
+    const { raft } = this.#context.replica;
+    const { nodeId } = this.#context.replica.identity;
+    return progressOfMembers(this.#context)
       .filter((member) => member.nodeId !== nodeId)
       .map((member) => ({ ...member, state: raft.progress.get(member.nodeId)?.state }));
   }
 
-  #membersJson(): string {
-    const { clusterId, leaderAddress, members, raft } = this.#options;
-    const leader = { leader: leaderAddress(), leaderId: raft.leader };
-    const removed = members().removed.map(({ nodeId, address, name }) => ({ nodeId, address, name }));
-    return JSON.stringify({ clusterId, ...leader, members: progressOfMembers(this.#options), removed });
+  get clusterId(): string {
+    return this.#context.replica.identity.clusterId;
+  }
+
+  list(): MemberReport {
+    const { leaderAddress, members, raft } = this.#context.replica;
+    const removed = members.inForce.removed.map(({ nodeId, address, name }) => ({ nodeId, address, name }));
+    return {
+      clusterId: this.clusterId,
+      leader: leaderAddress,
+      leaderId: raft.leader,
+      members: progressOfMembers(this.#context),
+      removed,
+    };
   }
 
   /**
    * Checks the user's permission again, because it may have changed since the request arrived. If the user no longer has it,
    * refuses the request and returns false.
    */
-  #permitAgain(replyTo: ReplyTo, head: RequestHead, type: "change-members" | "transfer-leader"): boolean {
-    const { authorizer, replies } = this.#options;
-    const { connection } = replyTo;
-    const problem = authorizer.refusalOf({ source: connection, login: senderOf(connection, head) }, { type });
-    if (problem !== undefined) replies.refuse(replyTo, problem.status, problem.text);
+  #permitAgain(caller: MemberCaller, type: "change-members" | "transfer-leader"): boolean {
+    const problem = this.#context.authorizer.refusalOf(caller, { type });
+    if (problem !== undefined) caller.refused(problem.status, problem.text);
     return problem === undefined;
   }
 
@@ -177,12 +166,13 @@ export class MemberRequests {
    * Calls `run` when a quorum has confirmed that this node leads. Without this check, a deposed leader could refuse a valid
    * request based on an outdated member list, and the client would take that refusal as final.
    */
-  #asLeader(replyTo: ReplyTo, run: () => void): void {
-    const { driver, replies } = this.#options;
-    if (this.#confirming.size + this.#pending.count >= memberWaitersMax) return replies.refuseAsBusy(replyTo);
-    const context = --this.#context;
-    if (!driver.isReady || !driver.readIndex(context)) return replies.refuseAsFollower(replyTo);
-    this.#confirming.set(context, { replyTo, run });
+  #asLeader(caller: MemberCaller<never>, run: (deadlineMs: number) => void): void {
+    const { driver } = this.#context.replica;
+    if (this.#confirming.size + this.#pending.count >= memberWaitersMax) return refuseAsBusy(caller);
+    const readId = --this.#readId;
+    if (!driver.isReady || !driver.readIndex(readId)) return refuseAsFollower(caller);
+    const deadlineMs = this.#context.clock.monotonicMs() + caller.remainingMs;
+    this.#confirming.set(readId, { caller, run: () => run(deadlineMs) });
     driver.schedule();
   }
 }

@@ -1,10 +1,10 @@
-import type { Clock } from "../../env/clock.ts";
-import { memberWaitersMax } from "../../service/service-limits.ts";
-import type { Replies, ReplyTo } from "../../native/replies.ts";
+import { memberWaitersMax } from "../service-limits.ts";
+import { type MemberCaller, refuseAsBusy } from "./member-caller.ts";
+import type { MemberContext } from "./member-context.ts";
 
 /** A request to change the members or transfer the leadership. It is answered when the change or transfer is complete. */
 export interface PendingRequest {
-  readonly replyTo: ReplyTo;
+  readonly caller: MemberCaller<never>;
   readonly deadlineMs: number;
   /**
    * Tries to finish the request. Returns false if the request must keep waiting; `settle` is then called again later.
@@ -21,18 +21,13 @@ export interface PendingRequest {
   readonly lost: () => void;
 }
 
-export interface PendingRequestsOptions {
-  readonly clock: Clock;
-  readonly replies: Replies;
-}
-
 /** Holds the requests to change the members or to transfer the leadership, until their outcome is known. */
 export class PendingRequests {
-  readonly #options: PendingRequestsOptions;
+  readonly #context: MemberContext;
   #pending: PendingRequest[] = [];
 
-  constructor(options: PendingRequestsOptions) {
-    this.#options = options;
+  constructor(context: MemberContext) {
+    this.#context = context;
   }
 
   get count(): number {
@@ -45,7 +40,7 @@ export class PendingRequests {
    */
   add(request: PendingRequest): void {
     if (request.settle()) return;
-    if (this.#pending.length >= memberWaitersMax) this.#options.replies.refuseAsBusy(request.replyTo);
+    if (this.#pending.length >= memberWaitersMax) refuseAsBusy(request.caller);
     else this.#pending.push(request);
   }
 
@@ -58,10 +53,10 @@ export class PendingRequests {
 
   /** Replies "outcome unknown" to each request whose deadline has passed. The requested change is not cancelled. */
   expire(): void {
-    const nowMs = this.#options.clock.monotonicMs();
-    this.#pending = this.#pending.filter(({ replyTo, deadlineMs }) => {
+    const nowMs = this.#context.clock.monotonicMs();
+    this.#pending = this.#pending.filter(({ caller, deadlineMs }) => {
       if (deadlineMs > nowMs) return true;
-      this.#options.replies.unknown(replyTo, "The change is not complete yet, and continues");
+      caller.unknown("The change is not complete yet, and continues");
       return false;
     });
   }

@@ -1,7 +1,5 @@
-import type { Clock } from "../../env/clock.ts";
-import { type FeatureLevel, permitLevel } from "../../kv/feature-level.ts";
+import { permitLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { Driver } from "../../replica/driver.ts";
 import { encodeMembers, type Member, type Members } from "../../replica/members/members.ts";
 import { withLearner } from "../../replica/members/membership.ts";
 import type { Profile } from "../../replica/members/profile.ts";
@@ -17,28 +15,16 @@ import {
   withSuccessor,
 } from "../../replica/members/succession.ts";
 import type { Rejoin } from "../../rpc/member-messages.ts";
-import type { Replies, ReplyTo } from "../../native/replies.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
-import { type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
+import { type MemberCaller, type MemberRefusal, refuseAsFollower } from "./member-caller.ts";
+import { type MemberContext, silenceMsOf } from "./member-context.ts";
+import { progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
-export interface SuccessionsOptions extends MemberProgressOptions {
-  readonly clock: Clock;
-  readonly clusterId: string;
-  readonly driver: Driver;
-  readonly replies: Replies;
-  readonly featureLevel: () => FeatureLevel;
-  /** A member is replaced only after it has been silent for this many ms. */
-  readonly silenceMs: () => number;
-  /** Whether the member has answered on a connection that this node has dialled. */
-  readonly isReached: (nodeId: NodeId) => boolean;
-  readonly log: (level: "warn" | "info", line: string) => void;
-}
-
-/** After ErrBusy the server asks again. ErrMembers ends it. */
-export interface RejoinRefusal {
-  readonly status: "ErrBusy" | "ErrMembers" | "ErrLevel";
-  readonly text: string;
+export interface PermitAnswer {
+  readonly wasVoter: boolean;
+  /** Whether every other voter has the whole log up to the permit. */
+  readonly allHold: boolean;
 }
 
 /** A member that goes on running loses its permit after this many ms, so that another one can have it. */
@@ -48,7 +34,7 @@ const unusedPermitMs = 5_000;
  * The leader's part of a rejoin: it gives permits, takes successors as learners, and lets them replace their predecessors.
  */
 export class Successions {
-  readonly #options: SuccessionsOptions;
+  readonly #context: MemberContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
   /** For each successor: since when its predecessor is silent, and how long the log was then. */
@@ -56,102 +42,109 @@ export class Successions {
   /** Since when the holder of the permit answers. */
   #holderHeardMs: number | undefined;
 
-  constructor(options: SuccessionsOptions, configurations: ConfigurationChanges, pending: PendingRequests) {
-    this.#options = options;
+  constructor(context: MemberContext, configurations: ConfigurationChanges, pending: PendingRequests) {
+    this.#context = context;
     this.#configurations = configurations;
     this.#pending = pending;
   }
 
   /** Returns the members with the rejoining server as a learner, or why that is not possible. */
-  withNewcomer(nodeId: NodeId, profile: Profile, rejoin: Rejoin): Members | RejoinRefusal {
-    const { members, clock } = this.#options;
-    if (rejoin.mayBeNew && placesOf(members(), rejoin.oldId, profile).length === 0)
-      return withLearner(members(), nodeId, profile);
+  withNewcomer(nodeId: NodeId, profile: Profile, rejoin: Rejoin): Members | MemberRefusal {
+    const { clock } = this.#context;
+    const { members } = this.#context.replica;
+    if (rejoin.mayBeNew && placesOf(members.inForce, rejoin.oldId, profile).length === 0)
+      return withLearner(members.inForce, nodeId, profile);
     const place = this.#placeOf(nodeId, profile, rejoin);
-    return "status" in place ? place : withSuccessor(members(), place, nodeId, profile, clock.wallMs());
+    return "status" in place ? place : withSuccessor(members.inForce, place, nodeId, profile, clock.wallMs());
   }
 
   /**
    * Answers when the other voters alone hold all that the asker can have acknowledged, and know of its permit. A member that
    * still votes asks with its own id as `nodeId`.
    */
-  permit(replyTo: ReplyTo, nodeId: NodeId, profile: Profile, rejoin: Rejoin, deadlineMs: number): void {
-    const { members, raft, replies, clusterId } = this.#options;
+  permit(
+    caller: MemberCaller<PermitAnswer>,
+    nodeId: NodeId,
+    profile: Profile,
+    rejoin: Rejoin,
+    deadlineMs: number,
+  ): void {
+    const { members, raft } = this.#context.replica;
     const place = this.#placeOf(nodeId, profile, rejoin);
-    if ("status" in place) return replies.refuse(replyTo, place.status, place.text);
-    const grant = (wasVoter: boolean, allHold: boolean): void =>
-      replies.answer(replyTo, "OK", (body) => {
-        body.id(clusterId);
-        body.u8(Number(wasVoter));
-        body.u8(Number(allHold));
-      });
+    if ("status" in place) return caller.refused(place.status, place.text);
+    const grant = (wasVoter: boolean, allHold: boolean): void => caller.answered({ wasVoter, allHold });
     // A learner has promised nothing.
-    if (place.role === "learner" || members().learners.includes(rejoin.oldId as NodeId))
+    if (place.role === "learner" || members.inForce.learners.includes(rejoin.oldId as NodeId))
       return grant(false, true);
     const text = this.#whyNoPermit(place);
-    if (text !== undefined) return replies.refuse(replyTo, "ErrBusy", text);
+    if (text !== undefined) return caller.refused("ErrBusy", text);
     if (place.mayLeave === undefined) {
-      if (!this.#configurations.propose(replyTo, withPermit(members(), place))) return;
-      this.#options.log(
+      if (!this.#configurations.propose(caller, withPermit(members.inForce, place))) return;
+      this.#context.log(
         "warn",
         `${nameOf(place)} has a damaged or outdated data folder, and may set it aside`,
       );
     }
     const { index } = raft.getState().last;
     const settle = (): boolean => {
-      const { list, incoming } = members();
+      const { list, incoming } = members.inForce;
       const holders = this.#othersThan(place, (id) => this.#heldIndexOf(id) >= index);
       const isStill = list.some(({ nodeId, mayLeave }) => nodeId === place.nodeId && mayLeave);
       if (isStill && (this.#configurations.isChanging || holders <= incoming.length / 2)) return false;
       if (isStill) grant(true, holders === incoming.length - 1);
-      else this.#configurations.refuseAsChanging(replyTo);
+      else this.#configurations.refuseAsChanging(caller);
       return true;
     };
-    this.#pending.add({ replyTo, deadlineMs, settle, lost: () => replies.refuseAsFollower(replyTo) });
+    this.#pending.add({ caller, deadlineMs, settle, lost: () => refuseAsFollower(caller) });
   }
 
   /** Called several times a second. */
   check(): void {
-    const { driver, members, clock } = this.#options;
-    const holder = members().list.find(({ mayLeave }) => mayLeave);
+    const { clock } = this.#context;
+    const { driver, members } = this.#context.replica;
+    const holder = members.inForce.list.find(({ mayLeave }) => mayLeave);
     const isHolderHeard = driver.isReady && holder !== undefined && this.#isHeard(holder.nodeId);
     this.#holderHeardMs = isHolderHeard ? (this.#holderHeardMs ?? clock.monotonicMs()) : undefined;
     if (!driver.isReady) return this.#silences.clear();
-    for (const learner of members().list) {
-      const place = predecessorOf(members(), learner);
+    for (const learner of members.inForce.list) {
+      const place = predecessorOf(members.inForce, learner);
       if (place === undefined || this.#isHeard(place.nodeId)) this.#silences.delete(learner.nodeId);
       else if (this.#mayReplace(place, learner)) this.#replace(place, learner);
       // The volume of the predecessor has come back, in the place of the learner's.
       if (place !== undefined && this.#isAbandoned(place, learner))
-        this.#propose(withoutSuccessors(members(), place));
+        this.#propose(withoutSuccessors(members.inForce, place));
     }
     if (clock.monotonicMs() - (this.#holderHeardMs ?? Number.POSITIVE_INFINITY) >= unusedPermitMs)
-      this.#propose(withPermit(members(), undefined));
+      this.#propose(withPermit(members.inForce, undefined));
   }
 
   #isAbandoned(place: Member, learner: Member): boolean {
-    const isBack = place.nodeId === this.#options.nodeId || this.#options.isReached(place.nodeId);
+    const isBack =
+      place.nodeId === this.#context.replica.identity.nodeId ||
+      this.#context.replica.peers.isMet(place.nodeId);
     return isBack && this.#isHeard(place.nodeId) && !this.#isHeard(learner.nodeId);
   }
 
   #mayReplace(place: Member, learner: Member): boolean {
-    const { clock, raft, members, silenceMs, isReached } = this.#options;
+    const { clock } = this.#context;
+    const { raft, members, peers } = this.#context.replica;
     const { nodeId } = learner;
     const silence = this.#silences.get(nodeId) ?? {
       sinceMs: clock.monotonicMs(),
       index: raft.getState().last.index,
     };
     this.#silences.set(nodeId, silence);
-    if (clock.monotonicMs() - silence.sinceMs < silenceMs()) return false;
-    const { behind } = progressOfMembers(this.#options).find((member) => member.nodeId === nodeId)!;
+    if (clock.monotonicMs() - silence.sinceMs < silenceMsOf(this.#context)) return false;
+    const { behind } = progressOfMembers(this.#context).find((member) => member.nodeId === nodeId)!;
     const hasCaughtUp = behind === undefined && this.#heldIndexOf(nodeId) >= silence.index;
-    const hasMajority = this.#othersThan(place, (id) => this.#isHeard(id)) > members().incoming.length / 2;
-    return hasCaughtUp && hasMajority && isReached(nodeId);
+    const hasMajority =
+      this.#othersThan(place, (id) => this.#isHeard(id)) > members.inForce.incoming.length / 2;
+    return hasCaughtUp && hasMajority && peers.isMet(nodeId);
   }
 
   #replace(place: Member, learner: Member): void {
-    if (this.#propose(withSuccession(this.#options.members(), place, learner)))
-      this.#options.log(
+    if (this.#propose(withSuccession(this.#context.replica.members.inForce, place, learner)))
+      this.#context.log(
         "warn",
         `${nameOf(learner)} has rejoined and caught up, and replaces the silent member ${place.nodeId}`,
       );
@@ -159,20 +152,22 @@ export class Successions {
 
   #propose(wanted: Members): boolean {
     return (
-      !this.#configurations.isChanging && this.#options.driver.changeConfiguration(encodeMembers(wanted)).ok
+      !this.#configurations.isChanging &&
+      this.#context.replica.driver.changeConfiguration(encodeMembers(wanted)).ok
     );
   }
 
   /** Returns the member whose place the server claims, or why it cannot have one now. */
-  #placeOf(nodeId: NodeId, profile: Profile, { oldId, perDay }: Rejoin): Member | RejoinRefusal {
-    const { members, clock } = this.#options;
+  #placeOf(nodeId: NodeId, profile: Profile, { oldId, perDay }: Rejoin): Member | MemberRefusal {
+    const { clock } = this.#context;
+    const { members } = this.#context.replica;
     if (this.#configurations.isChanging) return busy("another change of the members is under way");
-    if (members().removed.some((gone) => gone.nodeId === oldId && gone.wasReplaced === undefined))
+    if (members.inForce.removed.some((gone) => gone.nodeId === oldId && gone.wasReplaced === undefined))
       return final(
         `node ${oldId} was removed from the cluster by a command; to use this server again, empty its data folder ` +
           "and start it with --join",
       );
-    const places = placesOf(members(), oldId, profile);
+    const places = placesOf(members.inForce, oldId, profile);
     const place = places[0];
     if (place === undefined)
       return busy(
@@ -182,12 +177,12 @@ export class Successions {
       return busy(
         `this server could be ${places.map(nameOf).join(" or ")}; remove those that are gone with "kvraft member remove"`,
       );
-    const living = [place, ...successorsOf(members(), place)].find(
+    const living = [place, ...successorsOf(members.inForce, place)].find(
       (member) => member.nodeId !== nodeId && this.#isHeard(member.nodeId),
     );
     if (living !== undefined)
       return busy(`the member ${nameOf(living)} answers, so this server cannot take its place`);
-    const count = rejoinsOf(members(), place, clock.wallMs()).length;
+    const count = rejoinsOf(members.inForce, place, clock.wallMs()).length;
     if (count < perDay) return place;
     return final(
       `this server has lost its data folder ${count + 1} times within 24 hours, and rejoinsPerDay is ${perDay}; check ` +
@@ -196,39 +191,47 @@ export class Successions {
   }
 
   #whyNoPermit(place: Member): string | undefined {
-    const { members, featureLevel } = this.#options;
-    if (featureLevel() < permitLevel)
+    const { members, machine } = this.#context.replica;
+    if (machine.featureLevel < permitLevel)
       return (
-        `the cluster has level ${featureLevel()}, and permits need level ${permitLevel}; stop this server, move its data ` +
-        "folder away, and start it again"
+        `the cluster has level ${machine.featureLevel}, and permits need level ${permitLevel}; stop this ` +
+        "server, move its data folder away, and start it again"
       );
-    const holder = members().list.find(({ mayLeave }) => mayLeave);
+    const holder = members.inForce.list.find(({ mayLeave }) => mayLeave);
     if (holder !== undefined && holder !== place)
       return `${nameOf(holder)} is being repaired, and only one member is at a time`;
-    const [count, voters] = [this.#othersThan(place, (id) => this.#isHeard(id)), members().incoming.length];
+    const [count, voters] = [
+      this.#othersThan(place, (id) => this.#isHeard(id)),
+      members.inForce.incoming.length,
+    ];
     return count > voters / 2
       ? undefined
       : `only ${count} other of the ${voters} voters can be reached, and a majority must go on without this one`;
   }
 
   #othersThan(place: Member, counts: (nodeId: NodeId) => boolean): number {
-    return this.#options.members().incoming.filter((id) => id !== place.nodeId && counts(id)).length;
+    return this.#context.replica.members.inForce.incoming.filter((id) => id !== place.nodeId && counts(id))
+      .length;
   }
 
   #isHeard(id: NodeId): boolean {
-    return id === this.#options.nodeId || this.#options.raft.progress.get(id)?.isHeard === true;
+    return (
+      id === this.#context.replica.identity.nodeId ||
+      this.#context.replica.raft.progress.get(id)?.isHeard === true
+    );
   }
 
   #heldIndexOf(id: NodeId): number {
-    const { raft, nodeId } = this.#options;
+    const { raft } = this.#context.replica;
+    const { nodeId } = this.#context.replica.identity;
     return id === nodeId ? raft.getState().durable : (raft.progress.get(id)?.match ?? 0);
   }
 }
 
-function busy(text: string): RejoinRefusal {
+function busy(text: string): MemberRefusal {
   return { status: "ErrBusy", text };
 }
 
-function final(text: string): RejoinRefusal {
+function final(text: string): MemberRefusal {
   return { status: "ErrMembers", text };
 }

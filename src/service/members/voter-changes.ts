@@ -1,12 +1,12 @@
-import type { Clock } from "../../env/clock.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { planChange } from "../../replica/members/change-plan.ts";
 import { afterJoint, type VoterChange, withVoters } from "../../replica/members/membership.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import type { ChangeMembers } from "../../rpc/member-messages.ts";
-import type { Replies, ReplyTo } from "../../native/replies.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
-import { type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
+import { type MemberCaller, refuseAsFollower } from "./member-caller.ts";
+import type { MemberContext } from "./member-context.ts";
+import { progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
 /** Before a membership change, the leader waits at most this many ms to hear from the voters of the new configuration. */
@@ -16,17 +16,12 @@ const answerMsMax = 1_000;
 export type IsHeard = (nodeId: NodeId) => boolean;
 
 export interface ChangeRequest {
-  readonly replyTo: ReplyTo;
+  readonly caller: MemberCaller;
   readonly change: ChangeMembers;
   readonly isHeard: IsHeard;
   /** Returns whether the user may still make the change. If not, this function also sends the refusal to the client. */
   readonly permit: () => boolean;
   readonly deadlineMs: number;
-}
-
-export interface VoterChangesOptions extends MemberProgressOptions {
-  readonly clock: Clock;
-  readonly replies: Replies;
 }
 
 /**
@@ -37,12 +32,12 @@ export interface VoterChangesOptions extends MemberProgressOptions {
  * 3. ConfigurationChanges proposes the final configuration. The request is answered when that is committed.
  */
 export class VoterChanges {
-  readonly #options: VoterChangesOptions;
+  readonly #context: MemberContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
 
-  constructor(options: VoterChangesOptions, configurations: ConfigurationChanges, pending: PendingRequests) {
-    this.#options = options;
+  constructor(context: MemberContext, configurations: ConfigurationChanges, pending: PendingRequests) {
+    this.#context = context;
     this.#configurations = configurations;
     this.#pending = pending;
   }
@@ -56,7 +51,8 @@ export class VoterChanges {
    * cluster without a live majority.
    */
   heardSinceNow(): IsHeard {
-    const { raft, nodeId } = this.#options;
+    const { raft } = this.#context.replica;
+    const { nodeId } = this.#context.replica.identity;
     const before = new Map([...raft.progress].map(([id, { confirmedContext }]) => [id, confirmedContext]));
     return (id) => {
       if (id === nodeId) return true;
@@ -76,18 +72,18 @@ export class VoterChanges {
    * Refuses the change if the needed members seem to be down, or do not reply within `answerMsMax`.
    */
   start(request: ChangeRequest): void {
-    const { replyTo, change, isHeard, permit, deadlineMs } = request;
-    const { clock, replies } = this.#options;
+    const { caller, change, isHeard, permit, deadlineMs } = request;
+    const { clock } = this.#context;
     const untilMs = Math.min(deadlineMs, clock.monotonicMs() + answerMsMax);
     const settle = () => {
-      const plan = planChange(this.#options.members(), change);
+      const plan = planChange(this.#context.replica.members.inForce, change);
       const isWorthWaiting =
         plan.kind === "change" && !this.#hasEnough(plan, isHeard) && this.#mayGetEnough(plan);
       if (isWorthWaiting && clock.monotonicMs() < untilMs) return false;
       if (permit()) this.#change(request);
       return true;
     };
-    this.#pending.add({ replyTo, deadlineMs, settle, lost: () => replies.refuseAsFollower(replyTo) });
+    this.#pending.add({ caller, deadlineMs, settle, lost: () => refuseAsFollower(caller) });
   }
 
   /**
@@ -96,7 +92,7 @@ export class VoterChanges {
    * - A majority of the voters of the new configuration has replied.
    */
   #hasEnough(change: VoterChange, isHeard: IsHeard): boolean {
-    const after = afterJoint(withVoters(this.#options.members(), change)).incoming;
+    const after = afterJoint(withVoters(this.#context.replica.members.inForce, change)).incoming;
     return change.promote.every(isHeard) && after.filter(isHeard).length > after.length / 2;
   }
 
@@ -105,69 +101,68 @@ export class VoterChanges {
    * that has replied recently will reply again.
    */
   #mayGetEnough(change: VoterChange): boolean {
-    const { raft, nodeId } = this.#options;
+    const { raft } = this.#context.replica;
+    const { nodeId } = this.#context.replica.identity;
     return this.#hasEnough(change, (id) => id === nodeId || raft.progress.get(id)?.isHeard === true);
   }
 
-  #change({ replyTo, change, isHeard, deadlineMs }: ChangeRequest): void {
-    const { members, replies } = this.#options;
-    const plan = planChange(members(), change);
+  #change({ caller, change, isHeard, deadlineMs }: ChangeRequest): void {
+    const { members } = this.#context.replica;
+    const plan = planChange(members.inForce, change);
     if (plan.kind !== "done") {
       // While another membership change is in progress, the member list is not final, so this request cannot be validated
       // yet. Reply with ErrBusy, which lets the client retry.
-      if (this.#configurations.isChanging) return this.#configurations.refuseAsChanging(replyTo);
-      if (plan.kind === "refused") return replies.refuse(replyTo, "ErrMembers", plan.text);
-      if (!this.#begin(replyTo, plan, isHeard)) return;
+      if (this.#configurations.isChanging) return this.#configurations.refuseAsChanging(caller);
+      if (plan.kind === "refused") return caller.refused("ErrMembers", plan.text);
+      if (!this.#begin(caller, plan, isHeard)) return;
     }
     const settle = () => {
-      if (this.#configurations.isChanging || planChange(members(), change).kind !== "done") return false;
-      replies.answer(replyTo, "OK");
+      if (this.#configurations.isChanging || planChange(members.inForce, change).kind !== "done")
+        return false;
+      caller.answered();
       return true;
     };
-    const lost = () =>
-      replies.unknown(replyTo, "This node lost the leadership before the change was complete");
-    this.#pending.add({ replyTo, deadlineMs, settle, lost });
+    const lost = () => caller.unknown("This node lost the leadership before the change was complete");
+    this.#pending.add({ caller, deadlineMs, settle, lost });
   }
 
   /**
-   * Proposes the joint configuration for `change` if it is safe. Otherwise sends a refusal to `replyTo` and returns false.
+   * Proposes the joint configuration for `change` if it is safe. Otherwise sends a refusal to `caller` and returns false.
    */
-  #begin(replyTo: ReplyTo, change: VoterChange, isHeard: IsHeard): boolean {
-    const { members, replies } = this.#options;
-    const wanted = withVoters(members(), change);
+  #begin(caller: MemberCaller, change: VoterChange, isHeard: IsHeard): boolean {
+    const { members } = this.#context.replica;
+    const wanted = withVoters(members.inForce, change);
     const after = afterJoint(wanted).incoming;
-    const progress = progressOfMembers(this.#options);
+    const progress = progressOfMembers(this.#context);
     const behind = progress.find(
       ({ nodeId, behind: why }) => why !== undefined && change.promote.includes(nodeId),
     );
     const active = after.filter(isHeard).length;
     const silent = progress.find(({ nodeId }) => change.promote.includes(nodeId) && !isHeard(nodeId));
     if (after.length === 0)
-      replies.refuse(
-        replyTo,
+      caller.refused(
         "ErrMembers",
         "Cannot remove all voters: the cluster could decide nothing any more; keep at least one",
+        { reason: "no-voter-left" },
       );
     else if (behind !== undefined)
-      replies.refuse(
-        replyTo,
+      caller.refused(
         "ErrBehind",
         `Cannot make a voter of ${titleOf(behind)} (${behind.nodeId}) yet: ${behind.behind}; wait until it has caught up`,
       );
     else if (silent !== undefined)
-      replies.refuse(
-        replyTo,
+      caller.refused(
         "ErrBehind",
         `Cannot make a voter of ${titleOf(silent)} (${silent.nodeId}) yet: it does not answer now; check that it runs`,
       );
     else if (active <= after.length / 2)
-      replies.refuse(
-        replyTo,
+      caller.refused(
         "ErrMembers",
         `Cannot change the members: only ${active} of the ${after.length} voters after the change can be reached, so the ` +
           "cluster could decide nothing; start the others first",
+        { reason: "no-quorum" },
       );
-    else return this.#configurations.propose(replyTo, wanted);
+    else return this.#configurations.propose(caller, wanted);
     return false;
   }
 }

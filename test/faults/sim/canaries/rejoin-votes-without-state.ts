@@ -5,13 +5,13 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/members/successions.ts",
-      from: `    if (clock.monotonicMs() - silence.sinceMs < silenceMs()) return false;
+      from: `    if (clock.monotonicMs() - silence.sinceMs < silenceMsOf(this.#context)) return false;
 `,
       to: ``,
     },
     {
       file: "src/service/members/successions.ts",
-      from: `    return hasCaughtUp && hasMajority && isReached(nodeId);`,
+      from: `    return hasCaughtUp && hasMajority && peers.isMet(nodeId);`,
       to: `    return hasMajority;`,
     },
   ],

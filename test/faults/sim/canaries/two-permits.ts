@@ -8,7 +8,7 @@ export const canary: Canary = {
       from: `    const text = this.#whyNoPermit(place);
 `,
       to: `    const text = undefined;
-    if (members().list.some((other) => other.mayLeave && other !== place)) return grant(true, false);
+    if (members.inForce.list.some((other) => other.mayLeave && other !== place)) return grant(true, false);
 `,
     },
     {

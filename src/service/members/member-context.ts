@@ -1,0 +1,25 @@
+import type { ServerConfig } from "../../config/config.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { SentState } from "../../replica/members/caught-up.ts";
+import type { Profile } from "../../replica/members/profile.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { Authorizer } from "../access/authorizer.ts";
+
+/** What the parts of `MemberService` share. */
+export interface MemberContext {
+  readonly clock: Clock;
+  readonly config: ServerConfig;
+  readonly replica: Replica;
+  readonly authorizer: Authorizer;
+  /** This node's configured addresses and name, and the highest feature level that it supports. */
+  readonly profile: Profile;
+  /** Returns how many bytes of a snapshot a member has fetched from this node. Undefined if it is not fetching one. */
+  readonly stateSentTo: (nodeId: NodeId) => SentState | undefined;
+  readonly log: (level: "warn" | "info", line: string) => void;
+}
+
+/** A member counts as gone after it has been silent for this many ms. */
+export function silenceMsOf({ config, replica }: MemberContext): number {
+  return 2 * config.timings.electionMaxMs + 2 * replica.writeMs;
+}
