@@ -1,6 +1,7 @@
 /**
  * Three members of etcd and three of kvraft get the same workloads, in turns. Both sync their logs. etcd's Go client runs
- * against both, and kvraft's own client against kvraft. Each load has one shared client.
+ * against both, and kvraft's own client against kvraft. Each load has one shared client. A measurement ends
+ * when the watch has every event and the servers rest.
  */
 
 import { Cluster } from "../e2e/cluster.ts";
@@ -9,90 +10,126 @@ import { cleanUp, track } from "../e2e/processes.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { printTable } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
-import { awaitIdle, totalCpuMs } from "./processes.ts";
+import { awaitIdle, totalCpuMs, totalDiskWrittenBytes, totalMegabytes } from "./processes.ts";
 import { workloads } from "./workloads.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];
 const load = await goProgram("load");
 
-async function measureGo({ urls, pids }, name, callers, forSeconds) {
-  const flags = [`-workload=${name}`, `-callers=${callers}`, `-duration=${forSeconds}s`];
-  const child = track(
-    Bun.spawn([load, `-endpoints=${urls}`, ...flags], { stdout: "pipe", stderr: "inherit" }),
-  );
-  let [output, beforeMs] = ["", undefined];
+/** Returns a function that waits until the servers rest, and gives their cost for each request. */
+function beginCounting(pids) {
+  const [beforeMs, beforeBytes] = [totalCpuMs(pids), totalDiskWrittenBytes(pids)];
+  return async (rate, count) => {
+    const megabytes = totalMegabytes(pids);
+    await awaitIdle(pids, 300, 60_000);
+    const kilobytes = (totalDiskWrittenBytes(pids) - beforeBytes) / 1000 / count;
+    return { rate, megabytes, kilobytes, micros: (1000 * (totalCpuMs(pids) - beforeMs)) / count };
+  };
+}
+
+async function leaderOf(urls) {
+  for (const url of urls) {
+    const { header, leader } = await (
+      await fetch(`${url}/v3/maintenance/status`, { method: "POST", body: "{}" })
+    ).json();
+    if (header.member_id === leader) return url;
+  }
+}
+
+async function measureGo({ urls, pids }, { name, callers, seconds, rate = Infinity, count = 0, isAtLeader }) {
+  const endpoints = isAtLeader ? await leaderOf(urls) : urls;
+  const flags = Object.entries({ endpoints, workload: name, callers, duration: `${seconds}s`, rate, count });
+  const command = [load, ...flags.map(([flag, value]) => `-${flag}=${value}`)];
+  const child = track(Bun.spawn(command, { stdout: "pipe", stderr: "inherit" }));
+  let [output, endCounting] = ["", undefined];
   for await (const chunk of child.stdout) {
-    beforeMs ??= totalCpuMs(pids);
+    endCounting ??= beginCounting(pids);
     output += Buffer.from(chunk);
   }
   if ((await child.exited) !== 0) throw new Error(`The workload ${name} has failed`);
-  const [rate, count] = output.split("\n")[1].split(" ").map(Number);
-  return { rate, micros: (1000 * (totalCpuMs(pids) - beforeMs)) / count };
+  return endCounting(...output.split("\n")[1].split(" ").map(Number));
 }
 
-async function measureNative({ cluster, pids }, name, callers, forSeconds) {
+async function measureNative({ cluster, pids }, { begin, callers, seconds, rate = Infinity, count }) {
   await using client = cluster.client({ timeoutMs: 60_000 });
-  const request = await workloads[name].begin(client, callers);
-  const [beforeMs, beganMs] = [totalCpuMs(pids), performance.now()];
-  let count = 0;
+  const request = await begin(client, callers);
+  const [endCounting, beganMs] = [beginCounting(pids), performance.now()];
+  const passedMs = () => performance.now() - beganMs;
+  let begun = 0;
   const repeat = async (_, caller) => {
-    for (; performance.now() - beganMs < 1000 * forSeconds; count++) await request(caller);
+    while (count ? begun < count : passedMs() < 1000 * seconds) {
+      const earlyMs = (1000 * ++begun) / rate - passedMs();
+      if (earlyMs > 0) await Bun.sleep(earlyMs);
+      await request(caller);
+    }
   };
   await Promise.all(Array.from({ length: callers }, repeat));
-  return {
-    rate: (1000 * count) / (performance.now() - beganMs),
-    micros: (1000 * (totalCpuMs(pids) - beforeMs)) / count,
-  };
+  await request.end?.();
+  if (count) await client.compact(request.firstRevision);
+  return await endCounting((1000 * begun) / passedMs(), begun);
+}
+
+async function startKvraft(binary) {
+  const cluster = new Cluster({ etcd: {}, timings: {} });
+  for (const server of cluster.servers) {
+    server.binary = binary ?? server.binary;
+    server.start();
+  }
+  await cluster.awaitLeader();
+  return { cluster, urls: cluster.etcdUrls, pids: cluster.servers.map(({ pid }) => pid) };
 }
 
 const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
+const measures = { port: measureGo, library: measureNative };
 
 async function compare(name) {
-  await using cluster = await Cluster.start({ etcd: {} });
-  const ours = { cluster, urls: cluster.etcdUrls, pids: cluster.servers.map(({ pid }) => pid) };
-  const theirs = await startEtcdCluster();
-  const callers = numberOption("CLIENTS", workloads[name].callers);
-  for (const { urls } of [theirs, ours])
-    await outputOf([load, `-endpoints=${urls}`, `-workload=${name}`, "-prepare"]);
-  const sides = [
-    (forSeconds) => measureGo(theirs, name, callers, forSeconds),
-    (forSeconds) => measureNative(ours, name, callers, forSeconds),
-    (forSeconds) => measureGo(ours, name, callers, forSeconds),
-  ];
-  for (const measure of sides) await measure(numberOption("WARM_UP", 10));
-  const results = [];
-  for (let round = 0; round < rounds; round++) {
-    results.push([]);
-    for (const measure of sides) {
-      await awaitIdle([...ours.pids, ...theirs.pids], 300, 5000);
-      results[round].push(await measure(seconds));
-    }
-  }
-  const figure = (of) => median(results.map(of));
-  const ratios = (side) => [
-    figure((all) => all[side].micros),
-    figure((all) => all[0].micros / all[side].micros),
-    figure((all) => all[side].rate / all[0].rate),
-  ];
-  return [
+  const workload = {
+    ...workloads[name],
     name,
-    callers,
-    figure(([etcd]) => etcd.rate),
-    figure(([etcd]) => etcd.micros),
-    ...ratios(1),
-    ...ratios(2),
-  ];
+    seconds,
+    callers: numberOption("CLIENTS", workloads[name].callers),
+  };
+  const sides = [{ title: "etcd", store: await startEtcdCluster(), measure: measureGo }];
+  // Each side has its own servers, so that none pays for the merges of another.
+  for (const binary of [undefined, ...(process.env.OTHERS?.split(",") ?? [])])
+    for (const way of namesOption("THROUGH", Object.keys(measures)))
+      sides.push({
+        title: `${binary ?? "kvraft"}, ${way}`,
+        store: await startKvraft(binary),
+        measure: measures[way],
+      });
+  for (const { store, measure } of sides) {
+    await outputOf([load, `-endpoints=${store.urls}`, `-workload=${name}`, "-prepare"]);
+    await measure(store, { ...workload, count: 0, seconds: numberOption("WARM_UP", 3) });
+  }
+  const results = sides.map(() => []);
+  for (let round = 0; round < rounds; round++)
+    for (const [at, { store, measure }] of sides.entries()) results[at].push(await measure(store, workload));
+  const [etcd] = results;
+  const sum = (own, figure) => own.reduce((total, each) => total + each[figure], 0);
+  return results.map((own, at) => [
+    `${name}: ${sides[at].title}`,
+    median(own.map(({ rate }) => rate)),
+    median(own.map(({ micros }) => micros)),
+    median(own.map(({ micros }, round) => etcd[round].micros / micros)),
+    sum(etcd, "micros") / sum(own, "micros"),
+    median(own.map(({ rate }, round) => rate / etcd[round].rate)),
+    sum(own, "kilobytes") / rounds,
+    median(own.map(({ megabytes }) => megabytes)),
+  ]);
 }
 
 const rows = [];
 for (const name of namesOption("ONLY", Object.keys(workloads))) {
   console.error(`Measuring ${name}`);
   try {
-    rows.push(await compare(name));
+    rows.push(...(await compare(name)));
   } finally {
     await cleanUp();
   }
 }
-const ofSide = (side) => [`${side} µs`, "etcd's µs / these", "rate / etcd's"];
-printTable(["", "callers", "etcd per s", "etcd µs", ...ofSide("native"), ...ofSide("etcd port")], rows);
+printTable(
+  ["", "per s", "CPU µs", "etcd's CPU / this", "of all rounds", "rate / etcd's", "written kB", "memory MB"],
+  rows,
+);
 process.exit();

@@ -23,7 +23,16 @@ export function totalMegabytes(pids: readonly number[]): number {
 
 /** Returns how many bytes these processes have read from the disk. Reads from the kernel's page cache do not count. */
 export function totalDiskReadBytes(pids: readonly number[]): number {
-  const bytesOf = (pid: number) => /^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1];
+  return totalIo(pids, "read_bytes");
+}
+
+export function totalDiskWrittenBytes(pids: readonly number[]): number {
+  return totalIo(pids, "write_bytes");
+}
+
+function totalIo(pids: readonly number[], name: string): number {
+  const bytesOf = (pid: number) =>
+    new RegExp(`^${name}: (\\d+)`, "m").exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1];
   return pids.reduce((sum, pid) => sum + Number(bytesOf(pid)), 0);
 }
 

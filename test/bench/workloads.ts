@@ -2,6 +2,7 @@
 
 import { compare } from "../../src/client/writes/comparisons.ts";
 import { operations } from "../../src/client/writes/operations.ts";
+import { until } from "../e2e/wait.ts";
 
 const [small, large] = ["v".repeat(256), "v".repeat(2048)];
 const keyOf = (at) => `key/${String(at).padStart(6, "0")}`;
@@ -10,6 +11,34 @@ const each = (request) => async (client) => () => request(client);
 
 function check(isRight) {
   if (!isRight) throw new Error("the answer is wrong");
+}
+
+async function compareAndPut(client, callers) {
+  const revisions = [];
+  const scan = client.scan({ prefix: "key/" });
+  for await (const { modified } of scan) revisions.push(modified);
+  let unseen = 0;
+  // The watch fails when the client is closed.
+  void (async () => {
+    for await (const { previous } of client.watch({
+      prefix: "key/",
+      previous: true,
+      from: scan.revision + 1,
+    }))
+      if (previous !== undefined) unseen--;
+  })().catch(() => {});
+  const request = async (caller) => {
+    const at = caller + callers * below(Math.floor(revisions.length / callers));
+    const { isTrue, revision } = await client
+      .transaction()
+      .if(compare.modifiedOf(keyOf(at)).is(revisions[at]))
+      .then(operations.put(keyOf(at), large));
+    check(isTrue);
+    unseen++;
+    revisions[at] = revision;
+  };
+  const end = () => until("the watch has every event", () => unseen === 0, 60_000);
+  return Object.assign(request, { end, firstRevision: scan.revision });
 }
 
 /** Each `begin` returns the request that the callers repeat. It gets the number of its caller. */
@@ -33,27 +62,10 @@ export const workloads = {
     ),
   },
   lock: { callers: 1, begin: each(async (client) => (await client.lock("key")).release()) },
-  compare: {
-    callers: 64,
-    async begin(client, callers) {
-      const revisions = [];
-      for await (const { modified } of client.scan({ prefix: "key/" })) revisions.push(modified);
-      const watch = client.watch({ prefix: "key/" });
-      // The watch fails when the client is closed.
-      void (async () => {
-        for await (const _ of watch);
-      })().catch(() => {});
-      return async (caller) => {
-        const at = caller + callers * below(Math.floor(revisions.length / callers));
-        const { isTrue, revision } = await client
-          .transaction()
-          .if(compare.modifiedOf(keyOf(at)).is(revisions[at]))
-          .then(operations.put(keyOf(at), large));
-        check(isTrue);
-        revisions[at] = revision;
-      };
-    },
-  },
+  compare: { callers: 64, begin: compareAndPut },
+  paced: { callers: 64, rate: 500, begin: compareAndPut },
+  // Five rounds write 120,000 times. After each, the history before it is compacted, as Kubernetes does it.
+  overwrite: { callers: 64, count: 24_000, isAtLeader: true, begin: compareAndPut },
   mixed: {
     callers: 64,
     begin: each((client) => {

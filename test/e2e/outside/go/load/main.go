@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"math"
 	"math/rand"
 	"strings"
 	"sync"
@@ -45,7 +46,9 @@ var workloads = map[string]workload{
 		mutex := concurrency.NewMutex(must(concurrency.NewSession(client)), "key")
 		return func() { expect(mutex.Lock(ctx) == nil && mutex.Unlock(ctx) == nil) }
 	}},
-	"compare": {fill(50_000, large), compareAndPut},
+	"compare":   {fill(50_000, large), compareAndPut},
+	"paced":     {fill(5_000, large), compareAndPut},
+	"overwrite": {fill(50_000, large), compareAndPut},
 	"mixed": {fill(100_000, small), func(caller int) func() {
 		zipf := rand.NewZipf(rand.New(rand.NewSource(int64(caller))), 1.01, 1, 99_999)
 		return func() {
@@ -58,22 +61,34 @@ var workloads = map[string]workload{
 	}},
 }
 
-var revisions []int64
+var (
+	revisions []int64
+	// The writes whose event the watch has not got yet.
+	unseen sync.WaitGroup
+)
 
 // Each caller has keys of its own, and knows their revisions.
 func compareAndPut(caller int) func() {
 	if caller == 0 {
-		for _, record := range must(client.Get(ctx, "key/", clientv3.WithPrefix(), clientv3.WithKeysOnly())).Kvs {
+		list := must(client.Get(ctx, "key/", clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+		for _, record := range list.Kvs {
 			revisions = append(revisions, record.ModRevision)
 		}
 		go func() {
-			for range client.Watch(ctx, "key/", clientv3.WithPrefix()) {
+			from := clientv3.WithRev(list.Header.Revision + 1)
+			for page := range client.Watch(ctx, "key/", clientv3.WithPrefix(), clientv3.WithPrevKV(), from) {
+				expect(page.Err() == nil)
+				for _, event := range page.Events {
+					expect(len(event.PrevKv.Value) == len(large))
+					unseen.Done()
+				}
 			}
 		}()
 	}
 	return func() {
 		at := caller + *callers*rand.Intn(len(revisions) / *callers)
 		isUnchanged := clientv3.Compare(clientv3.ModRevision(keyOf(at)), "=", revisions[at])
+		unseen.Add(1)
 		answer := must(client.Txn(ctx).If(isUnchanged).Then(clientv3.OpPut(keyOf(at), large)).Commit())
 		expect(answer.Succeeded)
 		revisions[at] = answer.Header.Revision
@@ -85,6 +100,8 @@ func main() {
 	name := flag.String("workload", "put", "")
 	prepares := flag.Bool("prepare", false, "")
 	duration := flag.Duration("duration", 3*time.Second, "")
+	total := flag.Int64("count", 0, "ends after so many requests instead, and compacts the history before them")
+	rate := flag.Float64("rate", math.Inf(1), "requests per second")
 	flag.Parse()
 	client = must(clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 10 * time.Second}))
 	if *prepares {
@@ -95,19 +112,26 @@ func main() {
 	for caller := range *callers {
 		requests = append(requests, workloads[*name].begin(caller))
 	}
+	first := must(client.Get(ctx, "none")).Header.Revision
 	// The caller begins to measure here.
 	fmt.Println("ready")
-	var count atomic.Int64
+	var count, tickets atomic.Int64
 	var group sync.WaitGroup
 	began := time.Now()
 	for _, request := range requests {
 		group.Go(func() {
-			for ; time.Since(began) < *duration; count.Add(1) {
+			for ; count.Load() < *total || (*total == 0 && time.Since(began) < *duration); count.Add(1) {
+				due := time.Duration(float64(tickets.Add(1)) / *rate * float64(time.Second))
+				time.Sleep(due - time.Since(began))
 				request()
 			}
 		})
 	}
 	group.Wait()
+	unseen.Wait()
+	if *total > 0 {
+		must(client.Compact(ctx, first, clientv3.WithCompactPhysical()))
+	}
 	fmt.Println(float64(count.Load())/time.Since(began).Seconds(), count.Load())
 }
 

@@ -1,2 +1,0 @@
-// Gives a program the host name of its pod. The program loads this file before its own code (BUN_OPTIONS=--preload).
-require("node:os").hostname = () => process.env.HOSTNAME;
