@@ -31,26 +31,37 @@ $(STAMP): package.json package-lock.json
 	@$(BUN) --version >/dev/null 2>&1 || $$(command -v node || command -v bun) node_modules/bun/install.js
 	@touch $@
 
+# Bun calls compiling ahead of time experimental. So only the target on which all tests have passed that way gets it.
+AOT_TARGET := linux-x64
+AOT ?= $(shell [ "$$(uname -sm)" = 'Linux x86_64' ] && getconf GNU_LIBC_VERSION >/dev/null 2>&1 && echo 1)
+MACHINE_CODE := --aot --aot-harden=proof-checks,bounds-checks
+BYTECODE := --bytecode --sourcemap
+OWN_CODE := $(if $(filter 1,$(AOT)),$(MACHINE_CODE),$(BYTECODE))
+
 # Keeps class and function names (--minify alone would not), and reads no .env and no bunfig.toml of the folder it runs in.
-# The second line shortens the start-up: the binary parses nothing, and loads only the code of its command.
-# Source maps have a hash in their name, so those of earlier builds would pile up.
-COMPILE = rm -f $(@D)/*.js.map; $(BUN) build --compile --minify-whitespace --minify-syntax --sourcemap --format=esm \
-	  --bytecode --splitting \
+# With --splitting, the binary loads only the code of its command. Source maps have a hash in their name, so those of earlier
+# builds would pile up. The compiler's remarks are shown only if it fails.
+COMPILE = echo 'Compiling $@'; rm -f $(@D)/*.js.map; \
+	remarks=$$($(BUN) build --compile $(1) --minify-whitespace --minify-syntax --format=esm --splitting \
 	  --no-compile-autoload-dotenv --no-compile-autoload-bunfig \
 	  --define process.env.NODE_ENV='"production"' --define KVRAFT_VERSION='"$(VERSION)"' \
-	  --define KVRAFT_COMMIT='"$(COMMIT)"' --outfile $@ src/main.ts
+	  --define KVRAFT_COMMIT='"$(COMMIT)"' --outfile $@ src/main.ts 2>&1) || { printf '%s\n' "$$remarks" >&2; exit 1; }
+BINARY_INPUTS := $(STAMP) $(SOURCES) Makefile dist/.commit
 
-dist/kvraft: $(STAMP) $(SOURCES) Makefile dist/.commit
-	$(COMPILE) >/dev/null
+dist/kvraft: $(BINARY_INPUTS)
+	@$(call COMPILE,$(OWN_CODE))
 
-# The binary for another kind of machine, such as dist/targets/linux-arm64/kvraft.
-dist/targets/%/kvraft: $(STAMP) $(SOURCES) Makefile dist/.commit
-	$(COMPILE) --target=bun-$* >/dev/null
+dist/bytecode/kvraft: $(BINARY_INPUTS)
+	@$(call COMPILE,$(BYTECODE))
 
-# Changes only when the commit does, so that the binary names the right one and is not built for nothing.
+# The binary for a kind of machine, such as dist/targets/linux-arm64/kvraft.
+dist/targets/%/kvraft: $(BINARY_INPUTS)
+	@$(call COMPILE,--target=bun-$* $(if $(filter $(AOT_TARGET),$*),$(OWN_CODE),$(BYTECODE)))
+
+# Changes only when the commit or AOT does, so that the binary names the right commit and is not built for nothing.
 dist/.commit: FORCE
 	@mkdir -p dist
-	@echo '$(COMMIT)' | cmp -s - $@ || echo '$(COMMIT)' > $@
+	@echo '$(COMMIT) $(AOT)' | cmp -s - $@ || echo '$(COMMIT) $(AOT)' > $@
 
 dist/console: $(STAMP) $(wildcard web/*.* web/*/*)
 	ops/package/build.sh console
@@ -62,7 +73,7 @@ dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json
 dist/program/main.js: $(STAMP) $(SOURCES) ops/package/build.sh dist/.commit
 	ops/package/build.sh program
 
-build: dist/kvraft library dist/program/main.js ## Build the one binary, dist/kvraft, and the library and the command of the npm package
+build: dist/kvraft library dist/program/main.js ## Build the one binary, dist/kvraft, and the library and the command of the npm package. AOT=0: as bytecode
 
 library: dist/.library ## Compile the library to JavaScript with declarations, which `npm pack` makes a package of
 
@@ -101,7 +112,7 @@ E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faul
 SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES)
 WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
 
-test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
+test: check build dist/bytecode/kvraft ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
 	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
 
 .PHONY: references
@@ -125,7 +136,7 @@ unit: dist/console ## Tests of the parts, in process
 searches: $(STAMP) ## The simulator with its canaries, and crashes at every step of the log and the store
 	$(SEARCH)
 
-e2e: build ## Tests of the built binary and the package: kill -9, damage, the README's commands
+e2e: build dist/bytecode/kvraft ## Tests of the built binary and the package: kill -9, damage, the README's commands
 	$(E2E)
 
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
@@ -163,7 +174,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 
 # `make bench NAME=x` runs test/bench/x.ts. The lines below are the list that it prints.
 #bench peers: kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
-#bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,mixed,put,get, ROUNDS=5, SECONDS=3, WARM_UP=10, CLIENTS=64
+#bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get, THROUGH=port,library, OTHERS=binary, ROUNDS=5, SECONDS=3, WARM_UP=3, CLIENTS=64
 #bench kubernetes: Node leases, pods and lists through kube-apiserver, in turns with etcd (needs Go, micromamba): NODES=5000, ROUNDS=5, SECONDS=20, WARM_UP=30
 #bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
 #bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
@@ -209,6 +220,10 @@ bench-most: dist/kvraft
 $(patsubst %,bench-%,$(filter-out $(WITHOUT_BINARY),$(BENCHMARKS))): dist/kvraft
 $(patsubst %,bench-%,$(filter-out peers,$(BENCHMARKS))): bench-%: $(STAMP)
 	@$(BUN) test/bench/$*.ts $(if $(filter http,$*),$(SECONDS))
+
+# It loads code into the servers, which only bytecode allows.
+bench-cold: dist/bytecode/kvraft
+bench-cold: export KVRAFT_BINARY = dist/bytecode/kvraft
 
 bench-peers:
 	@test/bench/peers/build "$(PEERS)"

@@ -1,14 +1,18 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Bytes } from "../../src/lib/bytes.ts";
+import { withFaults } from "./injection/faults.ts";
 import { track } from "./processes.ts";
 
 /** The binary under test. KVRAFT_BINARY names another one, for example a build with a deliberate fault. */
 export const binary = resolve(process.env["KVRAFT_BINARY"] ?? join(import.meta.dir, "../../dist/kvraft"));
+/** The build of the targets that are not compiled ahead of time. */
+export const bytecodeBinary = join(import.meta.dir, "../../dist/bytecode/kvraft");
 
 if (!existsSync(binary)) throw new Error(`Cannot test "${binary}": there is no such file; run make build`);
 
 export interface RunOptions {
+  readonly binary?: string;
   readonly stdin?: string | Bytes;
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
@@ -34,7 +38,7 @@ export function cleanEnvironment(extra: Readonly<Record<string, string>> = {}): 
 export async function kvraft(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
   const { stdin = "", env = {}, cwd, timeoutMs = 20_000 } = options;
   const child = track(
-    Bun.spawn([binary, ...args], {
+    Bun.spawn(withFaults([options.binary ?? binary, ...args], env), {
       stdin: typeof stdin === "string" ? Buffer.from(stdin) : stdin,
       stdout: "pipe",
       stderr: "pipe",

@@ -24,9 +24,7 @@ async function started(): Promise<Cluster> {
   const cluster = new Cluster();
   for (const [index, server] of cluster.servers.entries()) {
     setClock(cluster, index, 0);
-    const preload = join(import.meta.dir, "wrong-clock.js");
     server.environment = {
-      BUN_OPTIONS: `--preload=${preload}`,
       KVRAFT_TEST_CLOCK: clockPath(cluster, index),
     };
     server.start();

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { kvraft } from "./binary.ts";
+import { bytecodeBinary, kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
@@ -31,14 +31,18 @@ const hostile = {
     console.log("probed");`,
 };
 
-test("the binary obeys no bunfig.toml, .env, package.json or tsconfig.json, but BUN_OPTIONS and BUN_BE_BUN", async () => {
+test("the binary obeys no bunfig.toml, .env, package.json or tsconfig.json, but as bytecode BUN_OPTIONS and BUN_BE_BUN", async () => {
   const cwd = folderWith(hostile);
-  const asBun = await kvraft(["probe.js"], { cwd, env: { BUN_BE_BUN: "1" } });
+  const asBun = await kvraft(["probe.js"], { binary: bytecodeBinary, cwd, env: { BUN_BE_BUN: "1" } });
   expect(asBun.stdout).toBe("bunfig.toml\n.env\n#package.json\n@/tsconfig.json\nprobed\n");
   const version = (await kvraft(["version"])).stdout;
   expect(await kvraft(["version"], { cwd })).toMatchObject({ stdout: version, stderr: "" });
-  const probed = await kvraft(["version"], { cwd, env: { BUN_OPTIONS: `--preload=${cwd}/probe.js` } });
-  expect(probed.stdout).toBe(`probed\n${version}`);
+  const probed = await kvraft(["version"], {
+    binary: bytecodeBinary,
+    cwd,
+    env: { BUN_OPTIONS: `--preload=${cwd}/probe.js` },
+  });
+  expect(probed.stdout).toStartWith("probed\nkvraft ");
 });
 
 test("kvraft repl takes the configuration of a client as its argument", async () => {

@@ -27,7 +27,6 @@ function through(
   const others = cluster.ports.filter((_, at) => at !== index);
   writeFileSync(routes, JSON.stringify(Object.fromEntries(others.map((port) => [port, elsewhere]))));
   const env = {
-    BUN_OPTIONS: `--preload=${join(import.meta.dir, "rerouted-dials.js")}`,
     KVRAFT_TEST_ROUTES: routes,
   };
   return (...args) => kvraft(["-e", cluster.address(index), ...args], { env, cwd: cluster.folder });

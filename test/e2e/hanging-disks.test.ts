@@ -12,7 +12,7 @@ import { smallLimits } from "./small-limits.ts";
 import { until } from "./wait.ts";
 
 // Goal: clients wait only for a moment when the disk of one server hangs, for its log or for its store. Method: the
-// binary runs with syncs that the test can block (hanging-syncs.js), under a load that fills the store.
+// binary runs with syncs that the test can block (injection/faults.ts), under a load that fills the store.
 
 afterAll(cleanUp);
 
@@ -24,7 +24,6 @@ class HangingCluster {
     for (const [index, server] of cluster.servers.entries()) {
       mkdirSync(folderOf(cluster, index));
       server.environment = {
-        BUN_OPTIONS: `--preload=${join(import.meta.dir, "hanging-syncs.js")}`,
         KVRAFT_TEST_HANGS: folderOf(cluster, index),
         KVRAFT_HTTP_LISTEN: `127.0.0.1:${httpPorts[index]}`,
       };
@@ -237,12 +236,10 @@ test("a server that gets no thread for its store stops, tells how to correct it,
   await using cluster = new Cluster({ nodes: 1, limits: smallLimits });
   const [server] = cluster.servers;
   const path = join(cluster.folder, "no-threads");
-  writeFileSync(path, "");
-  server!.environment = {
-    BUN_OPTIONS: `--preload=${join(import.meta.dir, "no-threads.js")}`,
-    KVRAFT_TEST_NO_THREADS: path,
-  };
+  server!.environment = { KVRAFT_TEST_NO_THREADS: path };
   server!.start();
+  await cluster.awaitLeader();
+  writeFileSync(path, "");
   const client = cluster.client({ timeoutMs: 10_000 });
   let acknowledged = 0;
   let isOver = false;
@@ -250,7 +247,7 @@ test("a server that gets no thread for its store stops, tells how to correct it,
     for (; !isOver; acknowledged++) await client.put(`k${acknowledged}`, "v".repeat(16 * 1024));
   })();
   expect(await server!.ended(20_000)).toBe(1);
-  expect(cluster.logOf(0)).toContain("Cannot start a thread for the store: Resource temporarily unavailable");
+  expect(cluster.logOf(0)).toContain("Cannot start a thread for the store: Failed to spawn worker thread");
   expect(cluster.logOf(0)).toContain("ulimit -u");
   expect(acknowledged).toBeGreaterThan(5);
   isOver = true;

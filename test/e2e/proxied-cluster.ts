@@ -42,8 +42,7 @@ export class Proxies {
       // The rename is atomic, so a server reads either the old routes or the new ones.
       writeFileSync(`${path}.new`, JSON.stringify(Object.fromEntries(routes)));
       renameSync(`${path}.new`, path);
-      const preload = join(import.meta.dir, "rerouted-dials.js");
-      servers[from]!.environment = { BUN_OPTIONS: `--preload=${preload}`, KVRAFT_TEST_ROUTES: path };
+      servers[from]!.environment = { KVRAFT_TEST_ROUTES: path };
     }
   }
 

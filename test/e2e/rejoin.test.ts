@@ -120,8 +120,7 @@ describe("a wiped follower and a damaged leader are repaired", () => {
 
   test("on slow disks", async () => {
     const slow = join(temporaryFolder(), "slow");
-    const preload = `--preload=${join(import.meta.dir, "slow-syncs.js")}`;
-    await using cluster = await formed(settings, {}, { BUN_OPTIONS: preload, KVRAFT_TEST_SLOW: slow });
+    await using cluster = await formed(settings, {}, { KVRAFT_TEST_SLOW: slow });
     writeFileSync(slow, "");
     await loseBoth(cluster);
   }, 300_000);

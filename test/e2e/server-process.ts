@@ -1,5 +1,6 @@
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { binary, cleanEnvironment, codeOf } from "./binary.ts";
+import { withFaults } from "./injection/faults.ts";
 import { track } from "./processes.ts";
 import { until } from "./wait.ts";
 
@@ -83,7 +84,7 @@ function spawnServer(
   const log = openSync(logPath, "a");
   try {
     return track(
-      Bun.spawn([...command], {
+      Bun.spawn(withFaults([...command], environment), {
         stdin: "pipe",
         stdout: log,
         stderr: log,

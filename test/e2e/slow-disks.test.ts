@@ -5,7 +5,7 @@ import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { smallLimits } from "./small-limits.ts";
 
-// Goal: real servers whose disks are all slow elect a leader and keep it. Method: slow-syncs.js delays their syncs.
+// Goal: real servers whose disks are all slow elect a leader and keep it. Method: injection/faults.ts delays their syncs.
 
 afterAll(cleanUp);
 
@@ -13,8 +13,7 @@ test("on slow disks a leader is elected, and stays while its log gets new files 
   await using cluster = new Cluster({ limits: smallLimits });
   const slow = join(cluster.folder, "slow");
   for (const server of cluster.servers) {
-    const preload = `--preload=${join(import.meta.dir, "slow-syncs.js")}`;
-    server.environment = { BUN_OPTIONS: preload, KVRAFT_TEST_SLOW: slow };
+    server.environment = { KVRAFT_TEST_SLOW: slow };
     server.start();
   }
   const first = await cluster.awaitLeader();

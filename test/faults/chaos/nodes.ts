@@ -42,22 +42,17 @@ const statusMsMax = 250;
  */
 export const limitedWrapper = ["sh", "-c", `trap "" XFSZ; ulimit -n ${descriptorsMax}; exec "$@"`, "sh"];
 
-/** Returns the folder whose files make a node's disk hang, see `test/e2e/hanging-syncs.js`. */
+/** Returns the folder whose files make a node's disk hang, see `test/e2e/injection/faults.ts`. */
 export function hangsFolderOf(cluster: Cluster, index: number): string {
   return join(cluster.folder, `hangs${index + 1}`);
 }
 
-/** Makes the next starts of a node load `hanging-syncs.js`, before its other preload files. */
+/** Makes the next starts of a node obey that folder. */
 export function prepareHangs(cluster: Cluster, index: number): void {
   const server = cluster.servers[index]!;
   mkdirSync(hangsFolderOf(cluster, index), { recursive: true });
-  const preload = `--preload=${join(import.meta.dir, "../../e2e/hanging-syncs.js")}`;
-  const { BUN_OPTIONS: options = "" } = server.environment;
-  if (options.includes(preload)) return;
   server.environment = {
     ...server.environment,
-    // This file must come first, because it cannot change modules that another preload file has imported.
-    BUN_OPTIONS: `${preload} ${options}`.trim(),
     KVRAFT_TEST_HANGS: hangsFolderOf(cluster, index),
   };
 }

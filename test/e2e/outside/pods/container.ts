@@ -1,4 +1,4 @@
-/** Containers as plain processes. They use only a network namespace and bind mounts, which need root. */
+/** Containers as plain processes. They use only namespaces and bind mounts, which need root. */
 import { chmodSync, chownSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary } from "../../binary.ts";
@@ -16,7 +16,6 @@ export function makeImage(release?: string): string {
   const folder = temporaryFolder();
   const program = join(folder, "bin/kvraft");
   mkdirSync(join(folder, "bin"));
-  copyFileSync(join(import.meta.dir, "host-name.js"), join(folder, "host-name.js"));
   if (release === undefined) copyFileSync(binary, program);
   else {
     copyFileSync(process.execPath, join(folder, "bin/bun"));
@@ -45,10 +44,11 @@ export function makeVolume(group: number, files = {}, mode = 0o644): string {
  * Returns the start of a command that runs a program with the user and the mounts of the pod's container. `folders` has the
  * folder of each volume, and `files` further files by their place in the container.
  */
-export function enter({ spec }, image: string, folders, files): string[] {
+export function enter({ metadata, spec }, image: string, folders, files): string[] {
   const bind = (from, to, flags = "--bind") => `mount -n --no-canonicalize ${flags} '${from}' '${to}'`;
   const { runAsUser, runAsGroup, fsGroup } = spec.securityContext;
   const steps = [
+    `hostname ${spec.hostname ?? metadata.name}`,
     `umask 022 && cd '${temporaryFolder()}' && mkdir -p ${ownFolders.join(" ")}`,
     bind(image, "usr/local"),
     ...Object.entries(files).map(([place, file]) => `touch .${place} && ${bind(file, `.${place}`)}`),
@@ -60,7 +60,7 @@ export function enter({ spec }, image: string, folders, files): string[] {
     `cd ${instruction("WORKDIR")}`,
     `exec setpriv --reuid ${runAsUser} --regid ${runAsGroup} --groups ${fsGroup} --no-new-privs "$@"`,
   ];
-  return ["unshare", "--mount", "sh", "-c", steps.join(" && "), "sh"];
+  return ["unshare", "--mount", "--uts", "sh", "-c", steps.join(" && "), "sh"];
 }
 
 export function commandOf({ command, args }): string[] {
@@ -72,7 +72,6 @@ export function environmentOf({ metadata, spec }) {
     PATH: "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     HOME: "/",
     HOSTNAME: spec.hostname ?? metadata.name,
-    BUN_OPTIONS: "--preload=/usr/local/host-name.js",
     ...Object.fromEntries((spec.containers[0].env ?? []).map(({ name, value }) => [name, value])),
   };
 }
@@ -80,5 +79,8 @@ export function environmentOf({ metadata, spec }) {
 /** Whether this machine lets a process have its own mounts and another user. */
 export function canContain(): boolean {
   const script = "mount -n --rbind /tmp /var && setpriv --reuid 1 --regid 1 --groups 1 --no-new-privs true";
-  return Bun.which("unshare") !== null && Bun.spawnSync(["unshare", "--mount", "sh", "-c", script]).success;
+  return (
+    Bun.which("unshare") !== null &&
+    Bun.spawnSync(["unshare", "--mount", "--uts", "sh", "-c", script]).success
+  );
 }
