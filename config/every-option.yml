@@ -84,6 +84,7 @@ servers:
 #   agreementEntries: 4096    # the nodes compare the hashes of their states once in so many entries; 0 for never
 #   uncommittedBytes: 64MiB   # commands no majority has stored yet; a further one is refused as busy
 #   quotaBytes: 0             # beyond this size of the data folder, writes that need space are refused; 0 for no quota
+#   transferBytesPerSecond: 256MiB # how fast this server sends its state, to all members and backups together
 
 # The HTTP port for health checks, metrics, the JSON API and the console (docs/http.md). By default there is none. Its keys:
 # - listen: 127.0.0.1:8001
@@ -138,7 +139,8 @@ servers:
 # levelMax: 65535
 
 # error, warn, info or debug. SIGHUP makes a server without a terminal read this file again: logLevel, history,
-# connections, requestsInFlight, logTailEntries, logTailBytes, uncommittedBytes, quotaBytes and the paths of certificates
+# connections, requestsInFlight, logTailEntries, logTailBytes, uncommittedBytes, quotaBytes, transferBytesPerSecond
+# and the paths of certificates
 # and keys change at once, the rest at the next start.
 # logLevel: info
 

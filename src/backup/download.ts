@@ -29,7 +29,7 @@ export async function saveInThread(
     );
   } catch (cause) {
     // A failed call of the source has its own advice.
-    if (cause instanceof Error && "outcome" in cause) throw cause;
+    if (cause instanceof Error && ("outcome" in cause || "status" in cause)) throw cause;
     if (cause instanceof KvraftError && cause.code === "FORMAT") throw cause;
     const advice = 'give the server another TMPDIR, or use "kvraft snapshot save"';
     throw new KvraftError("IO_ERROR", `Cannot prepare the backup: ${messageOf(cause)}; ${advice}`, { cause });

@@ -165,6 +165,8 @@ export interface Limits {
   readonly uncommittedBytes: number;
   /** The leader refuses writes that need space while its log and store take more bytes than this. 0 means no quota. */
   readonly quotaBytes: number;
+  /** The rate at which this server sends its state, to all members and backups together. */
+  readonly transferBytesPerSecond: number;
 }
 
 /**
@@ -238,6 +240,7 @@ export const defaultLimits: Limits = {
   logTailBytes: 64 * 1024 * 1024,
   uncommittedBytes: 64 * 1024 * 1024,
   quotaBytes: 0,
+  transferBytesPerSecond: 256 * 1024 * 1024,
 };
 
 export const defaultHistory: History = {

@@ -12,6 +12,7 @@ export const liveLimits = [
   "logTailBytes",
   "uncommittedBytes",
   "quotaBytes",
+  "transferBytesPerSecond",
 ] as const satisfies readonly (keyof Limits)[];
 
 export interface Reload {

@@ -195,6 +195,8 @@ const sizeRanges: Record<string, NumberRange> = {
   memtableBytes: { min: 4096, max: 1024 * mebibyte },
   segmentBytes: { min: 4096, max: 1024 * mebibyte },
   logTailBytes: { min: 0, max: 1024 * 1024 * mebibyte },
+  // At a lower rate, the request after the largest value would time out.
+  transferBytesPerSecond: { min: 8 * mebibyte, max: 64 * 1024 * mebibyte },
   quotaBytes: { min: 0, max: 1024 * 1024 * 1024 * mebibyte },
   uncommittedBytes: { min: 4096, max: 1024 * mebibyte },
 };
@@ -288,6 +290,7 @@ function readLimits(from: Mapping, requestBytes: number): Limits | undefined {
     ),
     uncommittedBytes: size("uncommittedBytes"),
     quotaBytes: size("quotaBytes"),
+    transferBytesPerSecond: size("transferBytesPerSecond"),
   };
   if (!isComplete<Limits>(limits)) return undefined;
   const holders = ["clientOutputBytes", "clientBytes", "segmentBytes", "uncommittedBytes"] as const;

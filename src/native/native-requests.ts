@@ -1,6 +1,5 @@
 import type { Clock } from "../env/clock.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
-import type { Replica } from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
@@ -13,21 +12,20 @@ import { answerRevisionBefore } from "./history-requests.ts";
 import { LoginRequests } from "./login-requests.ts";
 import { dispatchMemberRequest } from "./member-requests.ts";
 import { Replies } from "./replies.ts";
-import { SnapshotRequests } from "./snapshot-requests.ts";
+import { answerSnapshot } from "./snapshot-requests.ts";
 import { type EachClient, UnauthenticatedClients } from "./unauthenticated-clients.ts";
 import { WatchRequests } from "./watch-requests.ts";
 
 export interface NativeRequestsOptions {
   readonly clock: Clock;
-  readonly replica: Replica;
+  /** Asks for a turn, at whose end the replies leave. */
+  readonly scheduleTurn: () => void;
   readonly service: RequestProcessor;
   readonly forwarder: Forwarder;
   readonly services: MemberServices;
 
   /** The highest feature level that this node supports. */
   readonly level: FeatureLevel;
-  /** Says why this node cannot serve a backup now, or returns undefined. */
-  readonly problemOfBackup: () => string | undefined;
   readonly statusJson: () => string;
   readonly eachClient: EachClient;
 }
@@ -35,13 +33,12 @@ export interface NativeRequestsOptions {
 /**
  * The native protocol of one member.
  *
- *     a request --> ClientRequests --> RequestProcessor, or LoginRequests, WatchRequests, MemberService, SnapshotRequests
+ *     a request --> ClientRequests --> RequestProcessor, or LoginRequests, WatchRequests, MemberService, Snapshots
  *     an answer --> Replies --> its connection, at the end of the turn
  */
 export class NativeRequests {
   readonly series: SeriesByMethod;
   readonly strangers: UnauthenticatedClients;
-  readonly snapshots: SnapshotRequests;
   readonly #options: NativeRequestsOptions;
   readonly #clients: ClientRequests;
   readonly #watches: WatchRequests;
@@ -49,25 +46,15 @@ export class NativeRequests {
 
   constructor(options: NativeRequestsOptions) {
     this.#options = options;
-    const { clock, replica, service, services } = options;
+    const { clock, service, services } = options;
     const { meter, status } = services;
-    const { driver, machine } = replica;
     const leaderAddress = () => status.leaderAddress;
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     this.series = seriesByMethod(meter.byProtocol.get("native")!);
-    this.#dirty = new DirtyConnections(() => driver.schedule());
+    this.#dirty = new DirtyConnections(options.scheduleTurn);
     const replies = new Replies(meter, status, this.#dirty);
     this.strangers = new UnauthenticatedClients(clock, service.authorizer, replies);
     this.#watches = new WatchRequests({ watches: service.watches, replies, freshness: status, markDirty });
-    this.snapshots = new SnapshotRequests({
-      clock,
-      store: replica.store,
-      driver,
-      replies,
-      level: () => machine.featureLevel,
-      logBytes: () => replica.log.bytes,
-      problemOfBackup: options.problemOfBackup,
-    });
     const logins = new LoginRequests(services.logins, replies);
     this.#clients = new ClientRequests({
       service,
@@ -81,7 +68,7 @@ export class NativeRequests {
         this.#watches.dispatch(replyTo, reader) ||
         answerRevisionBefore(status, replies, replyTo, reader) ||
         dispatchMemberRequest(services.members, replies, replyTo, reader, head) ||
-        this.snapshots.dispatch(replyTo, reader, head.remainingMs),
+        answerSnapshot(services.snapshots, replies, replyTo, reader, head.remainingMs),
       statusJson: options.statusJson,
       beginScrub: () => services.scrub.begin("asked"),
     });
@@ -94,7 +81,7 @@ export class NativeRequests {
 
   /** Drops what a closed connection has asked for. `isInOrder` is true when the other side has closed it normally. */
   left(connection: Connection<ConnectionInfo>, isInOrder: boolean): void {
-    this.snapshots.left(connection, isInOrder);
+    this.#options.services.snapshots.left(connection, isInOrder);
     this.#options.service.left(connection);
   }
 
@@ -111,12 +98,10 @@ export class NativeRequests {
   /** Ends the requests whose time is over. */
   tick(): void {
     this.strangers.sweep(this.#options.eachClient);
-    this.snapshots.expire();
   }
 
   /** Sends the last replies. Call it after the service has answered its waiting requests. */
   stop(): void {
-    this.snapshots.stop();
     this.#dirty.flush();
   }
 }

@@ -25,7 +25,7 @@ export const bornAheadMsMax = 60_000;
 export const membersMax = 64;
 /** The approximate maximum size of one piece of a snapshot. The sender reads this much from its store in about 1 ms. */
 export const snapshotPieceBytes = 256 * 1024;
-/** A snapshot download pauses when this many received pieces are waiting for the store to write them. */
+/** A download asks for this many pieces at a time, and pauses when as many wait for the store to write them. */
 export const snapshotPiecesAheadMax = 4;
 
 /** Returns the memtable's size limit while the store is still small. `bytesMax` is the setting `limits.memtableBytes`. */

@@ -1,6 +1,6 @@
 import type { Clock } from "../env/clock.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
-import { headsLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
+import { askAheadLevel, headsLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import type { Install } from "../leveldb/install/install.ts";
 import type { Store } from "../leveldb/store.ts";
@@ -62,6 +62,8 @@ const pauseMsMax = 10_000;
  * took. The sender does not get this extra time if the last request to it has failed.
  */
 const slowPieces = 4;
+/** A transfer asks ahead only while pieces come within this time. On a slower link, the later requests would time out. */
+const quickPieceMs = 500;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
 const progressEveryMs = 5_000;
 
@@ -70,7 +72,7 @@ const progressEveryMs = 5_000;
  * rows to new files, and keeps serving its old data until all rows and the checksum are verified. It then switches to the
  * new files atomically, by replacing its MANIFEST.
  *
- * Only one transfer runs at a time, and it requests one piece at a time. It pauses while the store is behind with writing.
+ * Only one transfer runs at a time. It pauses while the store is behind with writing.
  * A lost piece is requested again.
  */
 export class SnapshotFetch {
@@ -136,6 +138,8 @@ class Transfer {
   #receivedBytes = 0;
   #waitingBytes = 0;
   #crc = 0;
+  /** The requests under way, from that for the next piece on. */
+  #ahead: Promise<CallResult>[] = [];
   #loggedAtMs: number;
   /** Wakes the pending `#waitUntil`, so that it checks its condition again. */
   #wake: () => void = () => {};
@@ -192,7 +196,10 @@ class Transfer {
    */
   async run(): Promise<string | undefined> {
     const { driver, store, log, level, tooOld } = this.#options;
-    const head = await this.#ask(method.openSnapshot, (body) => body.u8(0), decodeSnapshotHead);
+    const head = decodeReply(
+      await this.#replyTo(this.#ask(method.openSnapshot, (body) => body.u8(0))),
+      decodeSnapshotHead,
+    );
     if (typeof head === "string") return head;
     const problem = problemOfFeatureLevel("the state of the cluster", head.level, level);
     if (problem !== undefined) {
@@ -217,8 +224,10 @@ class Transfer {
 
   /** Receives all pieces of the snapshot. Resolves with undefined on success, or with the reason for the failure. */
   async #receive(head: SnapshotHead): Promise<string | undefined> {
-    for (let number = 0; ; number++) {
-      const piece = await this.#piece(head.token, number);
+    const { clock } = this.#options;
+    for (let number = 0, window = 1; ; number++) {
+      const startMs = clock.monotonicMs();
+      const piece = await this.#piece(head.token, number, window);
       if (typeof piece === "string") return piece;
       if (piece.rows.length > 0) {
         this.#crc = crc32(piece.rows, this.#crc);
@@ -228,6 +237,8 @@ class Transfer {
       }
       if (piece.end !== undefined)
         return piece.end.crc === this.#crc ? undefined : "the checksum of the received rows is wrong";
+      const isQuick = clock.monotonicMs() - startMs < quickPieceMs && piece.rows.length <= snapshotPieceBytes;
+      window = head.level >= askAheadLevel && isQuick ? snapshotPiecesAheadMax : 1;
       this.#logProgress(head);
       await this.#waitUntil(() => this.#waitingBytes < snapshotPiecesAheadMax * snapshotPieceBytes);
       const why = this.#whyEnded();
@@ -259,16 +270,23 @@ class Transfer {
    * Requests one piece of the snapshot. Resolves with the piece, or with an error text. If no reply arrives, retries for up
    * to `snapshotIdleMsMax`. Later retries are useless: the sender closes a snapshot that nobody has read for that long.
    */
-  async #piece(token: number, number: number): Promise<SnapshotPiece | string> {
+  async #piece(token: number, number: number, window: number): Promise<SnapshotPiece | string> {
     const { clock } = this.#options;
     const untilMs = clock.monotonicMs() + snapshotIdleMsMax;
-    for (;;) {
-      const write = (body: ByteWriter): void => {
-        body.varint(token);
-        body.varint(number);
-      };
-      const piece = await this.#ask(method.readSnapshot, write, decodeSnapshotPiece, true);
-      if (piece !== undefined) return piece;
+    for (let wanted = window; ; wanted = 1) {
+      while (this.#ahead.length < wanted) {
+        const next = number + this.#ahead.length;
+        this.#ahead.push(
+          this.#ask(method.readSnapshot, (body) => {
+            body.varint(token);
+            body.varint(next);
+          }),
+        );
+      }
+      const result = await this.#replyTo(this.#ahead.shift()!);
+      if (result.ok) return decodeReply(result, decodeSnapshotPiece);
+      // The sender refuses the later requests if it never got this one.
+      this.#ahead = [];
       if (this.#isReplaced) return replacedText;
       if (this.isStopped || clock.monotonicMs() > untilMs) return "its source cannot be reached";
       await new Promise<void>((resolve) => clock.after(retryMs, resolve));
@@ -276,53 +294,27 @@ class Transfer {
     }
   }
 
-  /**
-   * Sends a request to the snapshot's sender. Resolves with the decoded reply, or with an error text if the request fails.
-   * If `isRetried` is set and no reply arrives, resolves with undefined, so that the caller can retry.
-   */
-  async #ask<T>(
-    number: number,
-    write: (body: ByteWriter) => void,
-    decode: (reader: ByteReader) => T,
-    isRetried: true,
-  ): Promise<T | string | undefined>;
-  async #ask<T>(
-    number: number,
-    write: (body: ByteWriter) => void,
-    decode: (reader: ByteReader) => T,
-  ): Promise<T | string>;
-  async #ask<T>(
-    number: number,
-    write: (body: ByteWriter) => void,
-    decode: (reader: ByteReader) => T,
-    isRetried = false,
-  ): Promise<T | string | undefined> {
+  #ask(number: number, write: (body: ByteWriter) => void): Promise<CallResult> {
     const encode = (body: ByteWriter): void => {
       encodeRequestHead(body, snapshotPieceMsMax);
       write(body);
     };
-    const { clock, call } = this.#options;
+    return this.#options.call(this.#from, number, encode, snapshotPieceMsMax);
+  }
+
+  /** Waits for a reply, unless `replaceBy` gives it up, and notes how long the sender took. */
+  async #replyTo(request: Promise<CallResult>): Promise<CallResult> {
+    const { clock } = this.#options;
     this.#askedAtMs ??= clock.monotonicMs();
     const result = await new Promise<CallResult>((resolve, reject) => {
       this.#giveUp = resolve;
-      call(this.#from, number, encode, snapshotPieceMsMax).then(resolve, reject);
+      request.then(resolve, reject);
     });
     this.#isGone = !result.ok;
-    if (!result.ok) return isRetried ? undefined : result.text;
+    if (!result.ok) return result;
     this.#slowestMs = Math.max(this.#slowestMs, clock.monotonicMs() - this.#askedAtMs);
     this.#askedAtMs = undefined;
-    try {
-      const reader = new ByteReader(result.body);
-      const status = statusOf(reader.u8());
-      // The source's text is about its own folder. In this node's log, its advice would hit the wrong member.
-      if (status === "ErrLevelDB") return "that member cannot read its own files, and its log says why";
-      if (status !== "OK") return decodeRefusal(reader).text;
-      decodeAnswerHead(reader);
-      return decode(reader);
-    } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-      return `the answer cannot be read: ${error.message}`;
-    }
+    return result;
   }
 
   #whyEnded(): string | undefined {
@@ -359,5 +351,22 @@ class Transfer {
     this.#loggedAtMs = nowMs;
     const percent = Math.min(99, Math.floor((100 * this.#receivedBytes) / Math.max(1, head.bytes)));
     this.#options.log(`Fetched ${this.#receivedBytes} bytes of the state, about ${percent} %`);
+  }
+}
+
+/** Returns the decoded answer, or an error text. */
+function decodeReply<T>(result: CallResult, decode: (reader: ByteReader) => T): T | string {
+  if (!result.ok) return result.text;
+  try {
+    const reader = new ByteReader(result.body);
+    const status = statusOf(reader.u8());
+    // The source's text is about its own folder. In this node's log, its advice would hit the wrong member.
+    if (status === "ErrLevelDB") return "that member cannot read its own files, and its log says why";
+    if (status !== "OK") return decodeRefusal(reader).text;
+    decodeAnswerHead(reader);
+    return decode(reader);
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return `the answer cannot be read: ${error.message}`;
   }
 }

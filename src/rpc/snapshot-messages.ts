@@ -16,6 +16,9 @@
  * (leveldb/FORMAT.md). Only the last piece has `rowCount` and `crc`: the total number of rows, and the CRC-32 over the rows
  * of all pieces in order.
  *
+ * From level 6 on, a member may ask for four pieces at a time, and for any of the last four again. For a number past the
+ * end it gets the last piece.
+ *
  * The node closes a snapshot that is not read for a while. The next read gets ErrSnapshot, and the reader has to open a new
  * snapshot.
  */

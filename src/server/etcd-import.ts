@@ -36,23 +36,13 @@ const saveFirst =
 
 /** Imports what `etcdutl snapshot restore` has left in the data folder, and bars etcd from it. Throws a KvraftError. */
 export async function takeOverEtcdFolder(env: Env, config: ServerConfig, log: Log): Promise<void> {
-  const [{ disk }, { dataDir, etcd }] = [env, config];
+  const [{ disk }, { dataDir }] = [env, config];
   const member = `${dataDir}/${guardName}`;
   const hasEtcdData = disk.exists(`${member}/.`);
-  const isOwn = disk.exists(`${dataDir}/identity`);
-  if (hasEtcdData) checkImportable(disk, config);
-  else if (disk.exists(member)) return;
-  else if (isOwn)
+  checkTakeOver(disk, config);
+  if (!hasEtcdData && disk.exists(member)) return;
+  if (!hasEtcdData && disk.exists(`${dataDir}/identity`))
     log("warn", `The file "${member}" was missing. The data of this member lies beside it, and stays in use`);
-  else {
-    refuseEtcdFolder(disk, dataDir, "use");
-    if (etcd?.walDir !== undefined && disk.list(etcd.walDir).some((name) => name.endsWith(".wal")))
-      throw refusal(
-        config,
-        `it is empty, but "${etcd.walDir}" holds a WAL`,
-        "Correct the paths, or move that WAL away",
-      );
-  }
   disk.createFolder(dataDir, "private");
   const lock = lockForRestore(env, dataDir);
   try {
@@ -68,6 +58,20 @@ export async function takeOverEtcdFolder(env: Env, config: ServerConfig, log: Lo
   } finally {
     lock.release();
   }
+}
+
+/** Throws FORMAT for data of etcd that cannot be imported. Changes nothing. */
+export function checkTakeOver(disk: Disk, config: ServerConfig): void {
+  const { dataDir, etcd } = config;
+  if (disk.exists(`${dataDir}/${guardName}/.`)) return void checkImportable(disk, config);
+  if ([guardName, "identity"].some((name) => disk.exists(`${dataDir}/${name}`))) return;
+  refuseEtcdFolder(disk, dataDir, "use");
+  if (etcd?.walDir !== undefined && disk.list(etcd.walDir).some((name) => name.endsWith(".wal")))
+    throw refusal(
+      config,
+      `it is empty, but "${etcd.walDir}" holds a WAL`,
+      "Correct the paths, or move that WAL away",
+    );
 }
 
 function checkImportable(disk: Disk, config: ServerConfig): RestoredWal {

@@ -20,6 +20,7 @@ import { RequestMeter } from "../service/request-meter.ts";
 import { RequestProcessor } from "../service/request-processor.ts";
 import { summaryOf } from "../service/request-summary.ts";
 import type { MemberServices } from "../service/services.ts";
+import { Snapshots } from "../service/snapshots.ts";
 import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { ageProblemOf } from "./monitor/health-checks.ts";
@@ -72,7 +73,7 @@ export class Node implements Answerer {
     const replica = new Replica({
       ...options,
       membersChanged: (removed) => this.#membersChanged(removed),
-      heldIndex: () => this.native.snapshots.heldIndex,
+      heldIndex: () => this.services.snapshots.heldIndex,
     });
     this.replica = replica;
     const { driver, raft, members, jobs } = replica;
@@ -98,13 +99,12 @@ export class Node implements Answerer {
     this.native = jobs.add(
       new NativeRequests({
         clock,
-        replica,
+        scheduleTurn: () => driver.schedule(),
         service: this.service,
         forwarder,
         services: this.services,
 
         level,
-        problemOfBackup: () => problemOfBackup(env),
         statusJson: () => JSON.stringify(this.#status()),
         eachClient: options.eachClient,
       }),
@@ -191,13 +191,16 @@ export class Node implements Answerer {
   #makeServices(forwarder: Forwarder): MemberServices {
     const { replica, service } = this;
     const { env, identity, audit, config, level, log } = this.#options;
+    const snapshots = replica.jobs.add(
+      new Snapshots(env.clock, replica, config.limits, () => problemOfBackup(env)),
+    );
     const context: MemberContext = {
       clock: env.clock,
       config,
       replica,
       authorizer: service.authorizer,
       profile: ownProfile(config, level),
-      stateSentTo: (nodeId) => this.native.snapshots.sentTo(nodeId),
+      stateSentTo: (nodeId) => snapshots.sentTo(nodeId),
       log,
     };
     const members = replica.jobs.add(new MemberService(context));
@@ -206,6 +209,7 @@ export class Node implements Answerer {
       nodeId: identity.nodeId,
       db: new KeyValues(env.clock, service, replica),
       status: new ReplicaStatus(replica),
+      snapshots,
       members,
       membership: new Membership(context, members, forwarder),
       quota: replica.quota,

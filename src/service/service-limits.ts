@@ -22,11 +22,6 @@ export const clientSnapshotsMax = 6;
  */
 export const finishedSnapshotsMax = 8;
 /**
- * The rate limit for sending snapshots, in bytes per second, shared by all transfers from this node. Without it, snapshots
- * could slow down client requests.
- */
-export const snapshotBytesPerSecondMax = 32 * 1024 * 1024;
-/**
  * After a snapshot's receiver loses its connection, the snapshot stays open for this many ms, so that the receiver can
  * reconnect and continue.
  */
@@ -36,11 +31,7 @@ export const snapshotLostMsMax = 3_000;
  * client's request gets ErrBusy. A low limit is enough, because only a few clients can fetch snapshots at once.
  */
 export const clientPiecesMax = 64;
-/**
- * The maximum number of unanswered requests on the connection of a peer that fetches a snapshot. With more than this, a
- * request for a snapshot piece gets ErrBusy if it would have to wait for the rate limit. A real member never sends this many
- * requests.
- */
+/** The same for the requests of one member. A real member never sends this many. */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 
 /**

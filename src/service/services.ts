@@ -13,6 +13,7 @@ import type { Membership } from "./members/membership.ts";
 import type { PeerAnswer, ReplicaStatus } from "./replica-status.ts";
 import type { RequestMeter } from "./request-meter.ts";
 import { ServiceError } from "./service-error.ts";
+import type { Snapshots } from "./snapshots.ts";
 
 /** The typed calls of one member, which all ports share. */
 export interface MemberServices {
@@ -23,6 +24,7 @@ export interface MemberServices {
   readonly members: MemberService;
   /** The calls of `members` with promises, on any member. */
   readonly membership: Membership;
+  readonly snapshots: Snapshots;
   readonly quota: Pick<Quota, "usedBytes" | "bytesMax" | "isExceeded" | "reclaim">;
   readonly scrub: Pick<Scrub, "begin">;
   readonly users: ReadonlyUserTable;

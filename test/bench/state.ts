@@ -1,5 +1,5 @@
 /** `make bench NAME=state` takes a large state through its life: load, join, restart, puts and deletion. See docs/benchmarks.md. */
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../e2e/cluster.ts";
 import { until } from "../e2e/wait.ts";
@@ -29,6 +29,8 @@ const aims: Aim[] = [];
 let peakMegabytes = 0;
 
 await runBenchmark(async () => {
+  if (numberOption("JOINS", 0) > 0)
+    return withCluster({ nodes: 1 }, (cluster) => measureJoins(cluster, numberOption("JOINS", 0)));
   await withCluster({ nodes: 1 }, async (cluster) => {
     await step(cluster, "load", () => load(cluster));
     await step(cluster, "merges settle", () => settle(cluster));
@@ -97,6 +99,39 @@ async function addNode(cluster: Cluster): Promise<void> {
     return ((await cluster.status())[index]!.revision ?? 0) >= revision;
   };
   await until("the new node has the state", hasAll, stepMsMax);
+}
+
+/** Lets learners join, one at a time, beside as many puts as the voter takes. */
+async function measureJoins(cluster: Cluster, count: number): Promise<void> {
+  await load(cluster);
+  const options = { prefix: "other:" };
+  await loadLeader(cluster, warmUpSeconds, options);
+  const joins: number[][] = [];
+  while (joins.length < count) {
+    await settle(cluster);
+    const alone = checked("puts", await loadLeader(cluster, seconds, options));
+    const index = cluster.add();
+    const logged = (line: RegExp) =>
+      until(`${line}`, () => line.exec(cluster.logOf(index)) ?? undefined, stepMsMax);
+    cluster.join(index, 0);
+    await logged(/Fetching the state/);
+    const startMs = performance.now();
+    let megabytesPerSecond = 0;
+    const [beside] = await Promise.all([
+      loadLeader(cluster, () => megabytesPerSecond > 0, options),
+      logged(/Installed the state.*: (\d+) bytes/).then(([, bytes]) => {
+        megabytesPerSecond = Number(bytes) / 1000 / (performance.now() - startMs);
+      }),
+    ]);
+    joins.push([megabytesPerSecond, alone.perSecond, checked("puts", beside).perSecond / alone.perSecond]);
+    await cluster.cli(["member", "remove", cluster.address(index)]);
+    await cluster.kill9(index);
+    rmSync(cluster.dataDir(index), { recursive: true });
+  }
+  printTable(
+    ["join, MB/s", "puts a second before it", "share of that rate during it"],
+    joins.map((row) => row.map(rounded)),
+  );
 }
 
 async function restart(cluster: Cluster, index: number): Promise<void> {

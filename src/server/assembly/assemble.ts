@@ -11,6 +11,7 @@ export async function assembleServer(config: ServerConfig, options: KVServerOpti
   const { env = realEnv(), log = () => {} } = options;
   const { http, etcd, backup } = config;
   await checkBackups(config);
+  if (etcd?.importDataDir) await (await import("../etcd-import.ts")).takeOverEtcdFolder(env, config, log);
   // All code is loaded first, so that the server cannot stop between the starts of its parts.
   const httpPort = http && (await import("./http-port.ts"));
   const etcdPort = etcd && (await import("./etcd-port.ts"));
@@ -34,7 +35,8 @@ export async function checkServer(
 ): Promise<void> {
   const env = realEnv();
   try {
-    refuseEtcdFolder(env.disk, config.dataDir, "use");
+    if (config.etcd?.importDataDir) (await import("../etcd-import.ts")).checkTakeOver(env.disk, config);
+    else refuseEtcdFolder(env.disk, config.dataDir, "use");
   } catch (error) {
     // Whoever checks a configuration need not have the rights of the server.
     if (!(error instanceof KvraftError) || error.code === "FORMAT") throw error;

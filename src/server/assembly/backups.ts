@@ -1,7 +1,6 @@
 import { BackupSchedule } from "../../backup/schedule/backup-schedule.ts";
 import { JobProcess } from "../../backup/schedule/job-process.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
-import { clientEndsOf, KVClient } from "../../client/kv-client.ts";
 import type { BackupSettings } from "../../config/backup-settings.ts";
 import type { LogLevel } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
@@ -11,12 +10,19 @@ import { programVersion } from "../../env/program-version.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { hasScheme } from "../../lib/s3-address.ts";
-import { localDialer } from "../../port/local-dialer.ts";
+import { ownSource } from "../../service/caller.ts";
+import { openLocalSnapshot } from "../../service/local-snapshot.ts";
 import type { KVServer } from "../kv-server.ts";
 
-/** The time limit for a flush of the store, and for each chunk of rows. */
+/** The time limit for a flush of the store. */
 const snapshotMsMax = 60_000;
 const catchUpMsMax = 5_000;
+const requester = {
+  source: { ...ownSource, remote: "the automatic backup" },
+  login: clusterLogin,
+  timeoutMs: snapshotMsMax,
+  isGone: false,
+};
 
 /** Throws a KvraftError (CONFIG) if the backups would be lost together with the data. */
 export function checkBackupFolder({ to }: BackupSettings, dataDir: string): void {
@@ -34,7 +40,7 @@ export function startBackups(
   log: (level: LogLevel, line: string) => void,
   { clock, random32 }: Env,
 ): void {
-  const { gateway, address } = server;
+  const { gateway } = server;
   const jobs = new JobProcess();
   const schedule = new BackupSchedule({
     clock,
@@ -48,17 +54,10 @@ export function startBackups(
     },
     catchUp: () => gateway.catchUp(catchUpMsMax),
     async runJob() {
-      if (gateway.member === undefined) throw new Error("this server is no member now");
-      const { clusterId, nodeId } = gateway.member;
-      const env = {
-        clock,
-        net: localDialer(clock, "the automatic backup", (socket) => gateway.accept(socket, clusterLogin)),
-      };
-      const client = new KVClient(clientEndsOf([address], env), {
-        env,
-        timeoutMs: snapshotMsMax,
-        pinned: true,
-      });
+      const { member } = gateway;
+      if (member === undefined) throw new Error("this server is no member now");
+      const { clusterId, nodeId } = member;
+      const ended = new AbortController();
       try {
         const job = {
           settings,
@@ -67,9 +66,9 @@ export function startBackups(
           version: programVersion(),
           nowMs: Math.floor(clock.wallMs()),
         };
-        return await jobs.run(job, () => client.snapshot({ fresh: true, from: address }));
+        return await jobs.run(job, () => openLocalSnapshot(member, requester, ended.signal));
       } finally {
-        await client.close();
+        ended.abort();
       }
     },
   });

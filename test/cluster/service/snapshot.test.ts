@@ -1,10 +1,11 @@
 import { expect, test } from "bun:test";
 import type { KVClient } from "../../../src/client/kv-client.ts";
+import { defaultLimits } from "../../../src/config/config.ts";
 import { statusOf } from "../../../src/kv/result-status.ts";
 import { decodeManifest } from "../../../src/leveldb/manifest.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { SnapshotRequests, type SnapshotRequestsOptions } from "../../../src/native/snapshot-requests.ts";
+import { answerSnapshot } from "../../../src/native/snapshot-requests.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { type Method, method } from "../../../src/rpc/method.ts";
@@ -14,9 +15,9 @@ import { decodeSnapshotHead, freshSnapshot } from "../../../src/rpc/snapshot-mes
 import {
   clientSnapshotsMax,
   finishedSnapshotsMax,
-  snapshotBytesPerSecondMax,
   snapshotLostMsMax,
 } from "../../../src/service/service-limits.ts";
+import { Snapshots } from "../../../src/service/snapshots.ts";
 import { type Machine, World } from "../server/world.ts";
 import { RawClient } from "./raw-client.ts";
 
@@ -174,9 +175,8 @@ test("finished backups do not take more and more memory", () => {
   let closed = 0;
   const answers: number[] = [];
   const applied = { index: 7, term: 1 };
-  const requests = new SnapshotRequests({
-    clock: { monotonicMs: () => 0 },
-    level: () => 1,
+  const replica = {
+    machine: { featureLevel: 1 },
     store: {
       applied,
       scanDurable: () => ({
@@ -189,21 +189,26 @@ test("finished backups do not take more and more memory", () => {
       }),
     },
     driver: { applied },
-    replies: {
-      answer: (_: unknown, __: unknown, write: (body: ByteWriter) => void) => {
-        const body = new ByteWriter();
-        write(body);
-        answers.push(body.length);
-      },
-      refuse: () => answers.push(-1),
+  };
+  const replies = {
+    answer: (_: unknown, __: unknown, write: (body: ByteWriter) => void) => {
+      const body = new ByteWriter();
+      write(body);
+      answers.push(body.length);
     },
-    logBytes: () => 0,
-  } as unknown as SnapshotRequestsOptions);
+    refuse: () => answers.push(-1),
+  };
+  const snapshots = new Snapshots(
+    { monotonicMs: () => 0 } as never,
+    replica as never,
+    defaultLimits,
+    () => undefined,
+  );
   const ask = (number: Method, ...fields: number[]) => {
     const body = new ByteWriter();
     for (const field of fields) body.varint(field);
     const replyTo = { method: number, requestId: 1, connection: { context: {} } as never };
-    requests.dispatch(replyTo, new ByteReader(body.take()), 1000);
+    answerSnapshot(snapshots, replies as never, replyTo, new ByteReader(body.take()), 1000);
     return answers.at(-1)!;
   };
   for (let token = 1; token <= 100; token++) {
@@ -312,7 +317,8 @@ test("after a crash between the new store and the new start of the log, the next
 });
 
 test("50 connections that ask for one piece again and again get no more than the rate of snapshots", async () => {
-  const world = new World(1);
+  const transferBytesPerSecond = 32 * 1024 * 1024;
+  const world = new World(1, 1, { transferBytesPerSecond });
   world.start();
   await world.until(() => world.leader !== undefined, "a leader");
   const client = world.client(20_000);
@@ -337,7 +343,7 @@ test("50 connections that ask for one piece again and again get no more than the
     }
   }
   expect(bytes).toBeGreaterThan(1_000_000);
-  expect(bytes).toBeLessThan(snapshotBytesPerSecondMax / 8);
+  expect(bytes).toBeLessThan(transferBytesPerSecond / 8);
   await world.wait(client.close());
   await world.stop();
 });

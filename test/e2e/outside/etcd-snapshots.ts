@@ -1,12 +1,15 @@
 /** etcd's own tools, for the tests of snapshots in its format. */
+import { expect } from "bun:test";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { freePorts } from "../ports.ts";
 import { temporaryFolder } from "../processes.ts";
 import { installOnce, runInstaller } from "./install.ts";
-import { etcdTool, goProgram, outputOf, startEtcd } from "./programs.ts";
+import { etcdTool, goProgram, outputOf, run, startEtcd } from "./programs.ts";
 
 export const newPath = (name = "etcd.db") => join(temporaryFolder(), name);
 
-export async function etcdctl(url, words, options) {
+export async function etcdctl(url, words, options = {}) {
   return outputOf([await goProgram("etcdctl"), `--endpoints=${url}`, ...words.split(" ")], options);
 }
 
@@ -42,3 +45,32 @@ export async function restoredEtcd(snapshot, flags = [], version = undefined) {
 }
 
 export const olderReleases = process.env.SLOW === "1" ? ["3.5.37", "3.6.18"] : [];
+
+/** All names below a folder, with the hashes of the files. */
+export function filesOf(folder) {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .sort()
+    .map((name) => [
+      name,
+      statSync(join(folder, name)).isFile() && Bun.hash(readFileSync(join(folder, name))),
+    ]);
+}
+
+/** Checks that a real etcd fails on a folder of kvraft, and changes nothing. */
+export async function startEtcdByMistake(dataDir, flags = [], version = undefined) {
+  const [url, peerUrl] = freePorts(2).map((port) => `http://127.0.0.1:${port}`);
+  const before = filesOf(dataDir);
+  const { status, stderr } = await run([
+    "timeout",
+    "30",
+    (await etcdRelease(version)).etcd,
+    `--data-dir=${dataDir}`,
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    `--listen-peer-urls=${peerUrl}`,
+    ...flags,
+  ]);
+  expect(stderr).toContain("not a directory");
+  expect(status).not.toBe(0);
+  expect(filesOf(dataDir)).toEqual(before);
+}

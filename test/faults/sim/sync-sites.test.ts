@@ -21,6 +21,13 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/env/storage/folder-storage.ts: disk.syncFolder(this.folder);": {
     because: "no simulated server makes backups",
   },
+  "src/etcd/snapshot/bolt-writer.ts: this.#file.sync();": {
+    because: "it only spreads the work of the last sync",
+  },
+  "src/etcd/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
+  "src/server/etcd-import.ts: disk.syncFolder(dataDir);": {
+    because: "no simulated server has a folder of etcd",
+  },
   "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
   "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
   "src/embedded/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,

@@ -122,6 +122,7 @@ logLevel: debug
       },
       limits: {
         quotaBytes: 0,
+        transferBytesPerSecond: 256 * 1024 * 1024,
         keyBytes: 1024,
         valueBytes: 1024 ** 2,
         connections: 10,

@@ -1,14 +1,15 @@
 import { expect, test } from "bun:test";
-import { ByteReader } from "../../../src/lib/codec.ts";
-import { SnapshotRequests, type SnapshotRequestsOptions } from "../../../src/native/snapshot-requests.ts";
+import { defaultLimits } from "../../../src/config/config.ts";
 import { LogCompaction, type LogCompactionOptions } from "../../../src/replica/log-compaction.ts";
-import { method } from "../../../src/rpc/method.ts";
+import { Snapshots } from "../../../src/service/snapshots.ts";
 
 /** Returns up to which entry the log is dropped when the store durably holds everything up to entry 100. */
 function keptWith(heldIndex: number): number {
   let kept = -1;
   const compaction = new LogCompaction({
     persister: {
+      firstIndex: 1,
+      lastIndex: 100,
       compact: ({ upTo }: { upTo: number }) => {
         kept = upTo;
         return false;
@@ -27,45 +28,43 @@ function keptWith(heldIndex: number): number {
  * reads one snapshot.
  */
 function heldBy(peer: string | undefined, logBytes: number): number {
-  const requests = new SnapshotRequests({
-    clock: { monotonicMs: () => 0 },
-    level: () => 1,
-    store: {
-      applied: { index: 70, term: 1 },
-      scanDurable: () => ({ applied: { index: 70, term: 1 }, sequence: 60, bytes: 1000, close: () => {} }),
-    },
-    driver: { applied: { index: 70, term: 1 } },
-    replies: { answer: () => {} },
-    logBytes: () => logBytes,
-  } as unknown as SnapshotRequestsOptions);
-  const replyTo = { method: method.openSnapshot, requestId: 1, connection: { context: { peer } } as never };
-  expect(requests.dispatch(replyTo, new ByteReader(new Uint8Array([0])), 1000)).toBe(true);
-  return requests.heldIndex;
+  const { snapshots, open } = source(logBytes);
+  open(70, peer);
+  return snapshots.heldIndex;
+}
+
+function source(logBytes: number) {
+  const store = {
+    applied: { index: 0, term: 1 },
+    scanDurable: () => ({ applied: store.applied, sequence: 60, bytes: 1000 }),
+  };
+  const replica = { store, machine: { featureLevel: 1 }, log: { bytes: logBytes } };
+  const snapshots = new Snapshots(
+    { monotonicMs: () => 0 } as never,
+    replica as never,
+    defaultLimits,
+    () => undefined,
+  );
+  const open = (index, peer) => {
+    store.applied = { index, term: 1 };
+    snapshots.open(
+      { source: {}, peer, answered: () => {}, refused: () => expect.unreachable() },
+      false,
+      1000,
+    );
+  };
+  return { snapshots, open };
 }
 
 test("when many members fetch the state, the log is kept for the one with the oldest state", () => {
-  const open = { applied: { index: 0, term: 1 } };
-  const requests = new SnapshotRequests({
-    clock: { monotonicMs: () => 0 },
-    level: () => 1,
-    store: {
-      ...open,
-      scanDurable: () => ({ applied: { ...open.applied }, sequence: 60, bytes: 1000, close: () => {} }),
-    },
-    driver: open,
-    replies: { answer: () => {} },
-    logBytes: () => 5_000_000,
-  } as unknown as SnapshotRequestsOptions);
+  const { snapshots, open } = source(5_000_000);
   for (const [index, peer] of [
     [70, "one"],
     [40, "two"],
     [90, "three"],
-  ] as const) {
-    open.applied = { index, term: 1 };
-    const replyTo = { method: method.openSnapshot, requestId: 1, connection: { context: { peer } } as never };
-    expect(requests.dispatch(replyTo, new ByteReader(new Uint8Array([0])), 1000)).toBe(true);
-  }
-  expect(requests.heldIndex).toBe(40);
+  ] as const)
+    open(index, peer);
+  expect(snapshots.heldIndex).toBe(40);
 });
 
 test("a log is dropped up to the durable state of the store, but not beyond the state that a member fetches", () => {

@@ -1,12 +1,17 @@
 /** Goal: a state that cannot be used is not fetched without end, and ends no process. */
+
 import { expect, test } from "bun:test";
+import { Prng } from "../../../src/env/prng.ts";
 import { statusNumber } from "../../../src/kv/result-status.ts";
-import { ByteWriter } from "../../../src/lib/codec.ts";
+import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+import { answerSnapshot } from "../../../src/native/snapshot-requests.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { SnapshotFetch, type SnapshotFetchOptions } from "../../../src/replica/snapshot-fetch.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
+import { decodeRequestHead } from "../../../src/rpc/request.ts";
 import { encodeSnapshotHead, encodeSnapshotPiece } from "../../../src/rpc/snapshot-messages.ts";
+import { Snapshots } from "../../../src/service/snapshots.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
 const [one, two] = ["1".repeat(16), "2".repeat(16)] as [NodeId, NodeId];
@@ -223,4 +228,98 @@ test("a slow source that has ended is replaced as fast as a fast one", async () 
   expect(opened.map(({ from }) => from)).toEqual([one, two]);
   expect(opened[1]!.atMs - electedMs).toBeLessThan(electionMs + 5_000 + 100);
   expect(isFinished()).toBe(true);
+});
+
+/** Fetches 60 pieces from the real sender, over a link that loses some requests and replies. */
+async function fetchOverLink(level: number, lostPercent: number, seed: number, delayMs = 10) {
+  const [clock, prng, applied] = [new ManualClock(), new Prng(seed), { index: 9, term: 1 }];
+  const seen = { pieces: [] as number[], underWayMax: 0, isFinished: false };
+  let [next, underWay] = [0, 0];
+  const read = () => (next < 60 ? new Uint8Array(100_000).fill(next++) : undefined);
+  const scanDurable = () => ({
+    applied,
+    sequence: 60,
+    bytes: 1,
+    rows: 60,
+    historyFloor: 1,
+    read,
+    close() {},
+  });
+  const replica = { store: { applied, scanDurable }, machine: { featureLevel: level } };
+  const sender = new Snapshots(clock, replica as never, { transferBytesPerSecond: 2e7 }, () => undefined);
+  const call = (_from, number, write) =>
+    new Promise((resolve) => {
+      seen.underWayMax = Math.max(seen.underWayMax, ++underWay);
+      const isLost = () => number === method.readSnapshot && prng.int(1, 100) <= lostPercent;
+      const [request, reply] = [new ByteWriter(), new ByteWriter()];
+      const end = (ok) =>
+        void clock.after(delayMs, () => {
+          underWay--;
+          resolve({ ok, body: reply.take() });
+        });
+      if (isLost()) return end(false);
+      write(request);
+      const reader = new ByteReader(request.take());
+      decodeRequestHead(reader);
+      const replies = {
+        answer(_to, status, encode) {
+          encodeAnswerHead(reply, statusNumber(status), { term: 1, revision: 60 });
+          encode(reply);
+          end(!isLost());
+        },
+        refuse(_to, status, text) {
+          encodeRefusal(reply, statusNumber(status), {
+            retryable: false,
+            wasProposed: false,
+            leader: "",
+            text,
+          });
+          end(true);
+        },
+      };
+      answerSnapshot(
+        sender,
+        replies as never,
+        { method: number, connection: { context: { peer: two } } } as never,
+        reader,
+        1000,
+      );
+    });
+  const beginInstall = ({ consumed }) => ({
+    add(rows) {
+      seen.pieces.push(rows[0]);
+      consumed(rows.length);
+    },
+    finish() {
+      seen.isFinished = true;
+    },
+    abandon() {},
+  });
+  const driver = { applied: { index: 5 }, beginInstall: () => true };
+  new SnapshotFetch({
+    clock,
+    level,
+    call,
+    driver,
+    store: { sequence: 50, keepHeads() {}, beginInstall },
+    log() {},
+  } as never).offered(one);
+  for (let turn = 0; turn < 3000 && !seen.isFinished; turn++) {
+    await new Promise(setImmediate);
+    clock.run(delayMs);
+  }
+  return seen;
+}
+
+const whole = { pieces: [...Array(60).keys()], isFinished: true };
+
+test("a member asks ahead, but not in a cluster that may have a sender of 0.6.0, and not on a slow link", async () => {
+  expect(await fetchOverLink(6, 0, 1)).toEqual({ ...whole, underWayMax: 4 });
+  expect(await fetchOverLink(5, 0, 1)).toEqual({ ...whole, underWayMax: 1 });
+  expect(await fetchOverLink(6, 0, 1, 1500)).toEqual({ ...whole, underWayMax: 1 });
+});
+
+test("a transfer that asks ahead goes on after lost requests and replies", async () => {
+  for (let seed = 1; seed <= 20; seed++)
+    expect(await fetchOverLink(6, 10, seed), `seed ${seed}`).toMatchObject(whole);
 });

@@ -6,13 +6,13 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/replica/folder/data-folder.ts",
-      from: "  const identity = aloneIdentity(place, newId(env) as NodeId, origin);",
+      from: "  const identity = aloneIdentity(place, nodeId, origin);",
       to: [
         "  const list = origin!.servers.split(' ').map((address, at) =>",
         "    ({ nodeId: ('00000000000000a' + at) as NodeId, address, role: 'voter' as const }));",
         "  const clusterId = '00000000000000c1';",
-        "  const { nodeId } = list[place]!;",
-        "  const identity: Identity = { state: 'forming', place, nodeId, clusterId, members: membersOf(list, []), origin };",
+        "  const identity: Identity = { state: 'forming', place, nodeId: list[place]!.nodeId, clusterId,",
+        "    members: membersOf(list, []), origin };",
       ].join("\n"),
     },
     {

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A fetched state lacks the sessions, so a retry is applied again.",
   edits: [
     {
-      file: "src/native/snapshot-requests.ts",
+      file: "src/service/snapshots.ts",
       from: "const scan = store.scanDurable({ limit, withHistory });",
       to: "const scan = store.scanDurable({ limit: new Uint8Array([0x73]), withHistory });",
     },

@@ -1,0 +1,50 @@
+import type { Bytes } from "../lib/bytes.ts";
+import type { SnapshotHead, SnapshotPiece } from "../rpc/snapshot-messages.ts";
+import type { Requester } from "./attempts.ts";
+import { ServiceError } from "./service-error.ts";
+import type { MemberServices } from "./services.ts";
+import type { SnapshotCaller } from "./snapshots.ts";
+
+/** The rows of this member's state, for a backup that its own server writes. */
+export interface LocalSnapshot extends SnapshotHead, AsyncIterable<Bytes> {
+  readonly clusterId: string;
+  /** It is known after the last chunk. */
+  rowCount: number | undefined;
+}
+
+/**
+ * Opens a snapshot with all that this member has applied. `signal` closes it. Rejects with a ServiceError, as its reads do.
+ */
+export async function openLocalSnapshot(
+  { snapshots, authorizer, clusterId }: MemberServices,
+  requester: Requester,
+  signal: AbortSignal,
+): Promise<LocalSnapshot> {
+  const ask = <Answer>(send: (caller: SnapshotCaller<Answer>) => void): Promise<Answer> =>
+    new Promise((answered, reject) => {
+      const refused: SnapshotCaller<Answer>["refused"] = (status, text) =>
+        reject(new ServiceError(status, text));
+      const problem = authorizer.refusalOf(requester, { type: "snapshot" });
+      if (problem !== undefined) refused(problem.status, problem.text);
+      else if (signal.aborted) refused("ErrSnapshot", "The snapshot was given up");
+      else send({ source: signal, peer: undefined, answered, refused });
+    });
+  signal.addEventListener("abort", () => snapshots.left(signal, true));
+  const head = await ask<SnapshotHead>((caller) => snapshots.open(caller, true, requester.timeoutMs));
+  authorizer.record(requester, "snapshot", {});
+  return {
+    ...head,
+    clusterId,
+    rowCount: undefined,
+    async *[Symbol.asyncIterator](this: LocalSnapshot) {
+      for (let number = 0; this.rowCount === undefined; number++) {
+        const { rows, end } = await ask<SnapshotPiece>((caller) =>
+          snapshots.read(caller, head.token, number),
+        );
+        this.rowCount = end?.rowCount;
+        // Also an empty chunk is passed on: the wait for its reader gives other requests a turn.
+        if (end === undefined) yield rows;
+      }
+    },
+  };
+}

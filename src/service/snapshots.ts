@@ -1,0 +1,266 @@
+import type { Limits } from "../config/config.ts";
+import type { Clock, Timer } from "../env/clock.ts";
+import { historyLevel } from "../kv/feature-level.ts";
+import { localPrefix, signingKeysKey } from "../kv/keys.ts";
+import type { Status } from "../kv/result-status.ts";
+import { emptyBytes } from "../lib/bytes.ts";
+import { crc32 } from "../lib/checksum.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { Index, NodeId } from "../raft/types.ts";
+import type { SentState } from "../replica/members/caught-up.ts";
+import type { Replica } from "../replica/replica.ts";
+import { snapshotPieceBytes, snapshotPiecesAheadMax } from "../replica/replica-limits.ts";
+import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../rpc/snapshot-messages.ts";
+import {
+  clientPiecesMax,
+  clientSnapshotsMax,
+  finishedSnapshotsMax,
+  peerPiecesMax,
+  snapshotLostMsMax,
+  snapshotsMax,
+} from "./service-limits.ts";
+
+/** One request, which gets one answer. */
+export interface SnapshotCaller<Answer> {
+  /** Its connection, which `left` names when it ends. */
+  readonly source: object;
+  /** The member that asks. Undefined for a client. */
+  readonly peer: NodeId | undefined;
+  answered(answer: Answer): void;
+  refused(status: Status, text: string): void;
+}
+
+/** One transfer to a member or a client. */
+interface Reading {
+  /** It is closed after the last row. */
+  readonly scan: ReturnType<Replica["store"]["scanDurable"]>;
+  readonly peer: NodeId | undefined;
+  /** The connection of the last request, and when it was lost. */
+  source: object;
+  lostAtMs: number | undefined;
+  sentBytes: number;
+  readAtMs: number;
+  /** The number of the next new piece. */
+  next: number;
+  /** The pieces before it whose answers may have been lost. */
+  readonly kept: SnapshotPiece[];
+  isFinished: boolean;
+  crc: number;
+}
+
+/** A request that waits until the store has flushed the entries up to `index`: a snapshot has only flushed data. */
+interface Opening {
+  readonly caller: SnapshotCaller<SnapshotHead>;
+  readonly index: Index;
+  readonly deadlineMs: number;
+}
+
+interface PieceRequest {
+  readonly caller: SnapshotCaller<SnapshotPiece>;
+  readonly token: number;
+  readonly number: number;
+}
+
+/** The log is kept for a member's snapshot until it has this many bytes plus twice the snapshot's size. */
+const heldLogBytesMin = 256 * 1024 * 1024;
+/** Timers are late by about this much, which must not lower the rate. */
+const timerSlackMs = 1;
+const busyText = "Too many requests wait already; try again in a moment";
+const goneText = "The snapshot is not kept any more; begin again";
+
+/**
+ * Serves snapshots of the replicated state, piece by piece: to members that are too far behind to catch up from the log, and
+ * for backups. Opening one copies nothing. It pins the store's current files until it is closed.
+ */
+export class Snapshots {
+  readonly #clock: Clock;
+  readonly #replica: Replica;
+  readonly #limits: Pick<Limits, "transferBytesPerSecond">;
+  readonly #problemOfBackup: () => string | undefined;
+  readonly #readings = new Map<number, Reading>();
+  #openings: Opening[] = [];
+  /** The requests that wait for the rate limit. They keep their order, because a member asks ahead. */
+  #queue: PieceRequest[] = [];
+  #tokens = 0;
+  /** When the next piece of any transfer may be read. */
+  #freeAtMs = 0;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  /** `problemOfBackup` says why this server cannot afford a snapshot for a client now. */
+  constructor(
+    clock: Clock,
+    replica: Replica,
+    limits: Pick<Limits, "transferBytesPerSecond">,
+    problemOfBackup: () => string | undefined,
+  ) {
+    this.#clock = clock;
+    this.#replica = replica;
+    this.#limits = limits;
+    this.#problemOfBackup = problemOfBackup;
+  }
+
+  /**
+   * The index of the oldest snapshot that a member is fetching, or Infinity. The member needs the entries after it next. A
+   * slow one stops counting before the log can fill the disk.
+   */
+  get heldIndex(): Index {
+    let held = Number.POSITIVE_INFINITY;
+    for (const { scan, peer } of this.#readings.values())
+      if (peer !== undefined && this.#replica.log.bytes < heldLogBytesMin + 2 * scan.bytes)
+        held = Math.min(held, scan.applied.index);
+    return held;
+  }
+
+  /** Returns the progress of the latest transfer to a member, if there is one. */
+  sentTo(nodeId: NodeId): SentState | undefined {
+    const reading = [...this.#readings.values()].findLast(({ peer }) => peer === nodeId);
+    return reading && { sentBytes: reading.sentBytes, bytes: reading.scan.bytes };
+  }
+
+  /** A fresh snapshot has every entry that this member has applied. */
+  open(caller: SnapshotCaller<SnapshotHead>, isFresh: boolean, remainingMs: number): void {
+    const isClient = caller.peer === undefined;
+    const open =
+      [...this.#readings.values()].filter(({ isFinished }) => !isFinished).length + this.#openings.length;
+    if (this.#isStopped || open >= (isClient ? clientSnapshotsMax : snapshotsMax))
+      return caller.refused("ErrBusy", busyText);
+    const problem = isClient ? this.#problemOfBackup() : undefined;
+    if (problem !== undefined) return caller.refused("ErrLevelDB", problem);
+    const nowMs = this.#clock.monotonicMs();
+    const opening = {
+      caller,
+      index: isFresh ? this.#replica.driver.applied.index : 0,
+      deadlineMs: nowMs + remainingMs,
+    };
+    if (!this.#settle(opening, nowMs)) this.#openings.push(opening);
+  }
+
+  /** Answers as soon as the rate limit allows, which all transfers share. */
+  read(caller: SnapshotCaller<SnapshotPiece>, token: number, number: number): void {
+    if (this.#isStopped) return caller.refused("ErrSnapshot", goneText);
+    const waiting = this.#queue.filter((each) => each.caller.peer === caller.peer).length;
+    if (waiting >= (caller.peer === undefined ? clientPiecesMax : peerPiecesMax))
+      return caller.refused("ErrBusy", busyText);
+    this.#queue.push({ caller, token, number });
+    if (this.#timer === undefined) this.#serve();
+  }
+
+  /**
+   * Called when a connection has ended. If it broke, its snapshots stay for a few seconds, so that their reader can go on.
+   */
+  left(source: object, isInOrder: boolean): void {
+    this.#refuseWaiting((each) => each === source);
+    for (const [token, reading] of this.#readings) {
+      if (reading.source !== source) continue;
+      if (isInOrder) this.#close(token, reading);
+      else reading.lostAtMs = this.#clock.monotonicMs();
+    }
+  }
+
+  /** Closes the snapshots that nobody reads any more, and answers those who waited for a flush. */
+  tick(): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [token, reading] of this.#readings) {
+      const { readAtMs, lostAtMs = Number.POSITIVE_INFINITY } = reading;
+      if (nowMs - readAtMs > snapshotIdleMsMax || nowMs - lostAtMs > snapshotLostMsMax)
+        this.#close(token, reading);
+    }
+    this.#openings = this.#openings.filter((opening) => !this.#settle(opening, nowMs));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#refuseWaiting(() => true);
+  }
+
+  #refuseWaiting(isGone: (source: object) => boolean): void {
+    const gone = [...this.#openings, ...this.#queue].filter(({ caller }) => isGone(caller.source));
+    this.#openings = this.#openings.filter(({ caller }) => !isGone(caller.source));
+    this.#queue = this.#queue.filter(({ caller }) => !isGone(caller.source));
+    for (const { caller } of gone) caller.refused("ErrSnapshot", goneText);
+  }
+
+  #close(token: number, { scan }: Reading): void {
+    scan.close();
+    this.#readings.delete(token);
+  }
+
+  /** Returns whether the request got its answer. */
+  #settle({ caller, index, deadlineMs }: Opening, nowMs: number): boolean {
+    const { store, driver, machine } = this.#replica;
+    const { peer, source } = caller;
+    if (store.applied.index < index) {
+      driver.sealUpTo(index);
+      if (nowMs < deadlineMs) return false;
+      caller.refused("ErrBusy", "The state was not on the disk in time; try again");
+      return true;
+    }
+    // Only a member must serve reads at past revisions.
+    const withHistory = peer !== undefined && machine.featureLevel >= historyLevel;
+    // The secrets that sign tokens would let a client log in as any user.
+    const limit = peer === undefined ? signingKeysKey : localPrefix;
+    const scan = store.scanDurable({ limit, withHistory });
+    const token = ++this.#tokens;
+    const progress = { sentBytes: 0, next: 0, kept: [], isFinished: false, crc: 0 };
+    this.#readings.set(token, { scan, peer, source, lostAtMs: undefined, readAtMs: nowMs, ...progress });
+    const { applied, sequence: revision, bytes } = scan;
+    const historyFloor = withHistory ? scan.historyFloor : undefined;
+    caller.answered({ token, ...applied, revision, bytes, level: machine.featureLevel, historyFloor });
+    return true;
+  }
+
+  /** The clock is read once, so that the time spent on one piece never pays for the next, and other requests get turns. */
+  #serve(): void {
+    const nowMs = this.#clock.monotonicMs();
+    while (this.#queue.length > 0 && this.#freeAtMs <= nowMs) this.#answer(this.#queue.shift()!, nowMs);
+    const waitMs = Math.max(0, Math.ceil(this.#freeAtMs - this.#clock.monotonicMs()));
+    this.#timer = this.#freeAtMs <= nowMs ? undefined : this.#clock.after(waitMs, () => this.#serve());
+  }
+
+  #answer({ caller, token, number }: PieceRequest, nowMs: number): void {
+    const reading = this.#readings.get(token);
+    if (reading === undefined || reading.peer !== caller.peer) return caller.refused("ErrSnapshot", goneText);
+    try {
+      if (number === reading.next && !reading.isFinished) this.#advance(reading);
+    } catch (error) {
+      // A store error fails only this transfer. The node keeps running.
+      if (!(error instanceof KvraftError)) throw error;
+      this.#close(token, reading);
+      return caller.refused("ErrLevelDB", error.message);
+    }
+    const { kept, next, isFinished, peer } = reading;
+    const isPastEnd = isFinished && peer !== undefined && number >= next;
+    const piece = isPastEnd ? kept.at(-1) : kept[kept.length + number - next];
+    if (piece === undefined) return caller.refused("ErrSnapshot", goneText);
+    reading.readAtMs = nowMs;
+    reading.source = caller.source;
+    reading.lostAtMs = undefined;
+    // A piece that is sent again counts, too. Otherwise readers that repeat one piece would take all time of the server.
+    const tookMs = (1000 * piece.rows.length) / this.#limits.transferBytesPerSecond;
+    this.#freeAtMs = Math.max(this.#freeAtMs, nowMs - timerSlackMs) + tookMs;
+    caller.answered(piece);
+  }
+
+  #advance(reading: Reading): void {
+    const { scan, kept, peer } = reading;
+    const rows = scan.read(snapshotPieceBytes);
+    reading.next++;
+    if (kept.length === (peer === undefined ? 1 : snapshotPiecesAheadMax)) kept.shift();
+    if (rows !== undefined) {
+      reading.sentBytes += rows.length;
+      reading.crc = crc32(rows, reading.crc);
+      kept.push({ rows, end: undefined });
+      return;
+    }
+    scan.close();
+    reading.isFinished = true;
+    kept.push({ rows: emptyBytes, end: { rowCount: scan.rows, crc: reading.crc } });
+    // The newest finished transfers of members, and those of clients, stay: their last answers may have been lost.
+    const finished = [...this.#readings].filter(
+      ([, each]) => each.isFinished && (each.peer === undefined) === (peer === undefined),
+    );
+    for (const [token, each] of finished.slice(0, -finishedSnapshotsMax)) this.#close(token, each);
+  }
+}

@@ -1,0 +1,212 @@
+// Goal: etcd's restore runbook works, and nobody serves stale data. Method: folders that the real etcdutl and etcd have made.
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { parseServerConfig } from "../../../src/config/server-config.ts";
+import { realEnv } from "../../../src/env/real-env.ts";
+import { KvraftError } from "../../../src/lib/error.ts";
+import { readIdentity } from "../../../src/replica/folder/identity.ts";
+import { takeOverEtcdFolder } from "../../../src/server/etcd-import.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp } from "../processes.ts";
+import { until } from "../wait.ts";
+import {
+  contentOf,
+  etcdctl,
+  etcdRelease,
+  etcdutlRestore,
+  filesOf,
+  newPath,
+  olderReleases,
+  restoredEtcd,
+  startEtcdByMistake,
+} from "./etcd-snapshots.ts";
+import { startEtcd } from "./programs.ts";
+
+const etcd = { importDataDir: true };
+let snapshot;
+let content;
+
+beforeAll(async () => {
+  for (const version of [undefined, ...olderReleases]) await etcdRelease(version);
+  await using source = await startEtcd((await etcdRelease(olderReleases[0])).etcd);
+  snapshot = newPath();
+  const lease = (await etcdctl(source.url, "lease grant 3600")).split(" ")[1];
+  for (const words of [
+    "put a 1",
+    `put a 2 --lease=${lease}`,
+    "put b 1",
+    "put c 1",
+    "del b",
+    `snapshot save ${snapshot}`,
+  ])
+    await etcdctl(source.url, words);
+  content = await contentOf(source.url);
+}, 1_800_000);
+afterAll(cleanUp);
+
+function flagsOf(cluster, index) {
+  const urls = cluster.ports.map((port) => `http://127.0.0.1:${port}`);
+  return [
+    `--name=m${index}`,
+    `--initial-advertise-peer-urls=${urls[index]}`,
+    `--initial-cluster=${urls.map((url, at) => `m${at}=${url}`)}`,
+  ];
+}
+
+async function restore(cluster, index, flags = [], version = undefined) {
+  rmSync(cluster.dataDir(index), { recursive: true, force: true });
+  await etcdutlRestore(snapshot, cluster.dataDir(index), [...flagsOf(cluster, index), ...flags], version);
+}
+
+async function idsOf(url) {
+  return (await (await fetch(`${url}/v3/maintenance/status`, { method: "POST", body: "{}" })).json()).header;
+}
+
+async function refusalOf(cluster) {
+  const [before, logged] = [filesOf(`${cluster.dataDir(0)}/member`), cluster.logOf(0).length];
+  cluster.restart(0);
+  expect(await cluster.servers[0].ended(30_000)).toBe(2);
+  expect(filesOf(`${cluster.dataDir(0)}/member`)).toEqual(before);
+  return cluster.logOf(0).slice(logged);
+}
+
+test("three restored folders form their cluster only with the same content, although each server lists only itself", async () => {
+  await using cluster = new Cluster({ etcd });
+  const logged = (text) =>
+    until(
+      text,
+      () => cluster.logOf(0).includes(text),
+      30_000,
+      () => cluster.logOf(0),
+    );
+  for (const index of [0, 1, 2]) {
+    cluster.configure(index, [cluster.ports[index]]);
+    await restore(cluster, index, index === 2 ? ["--bump-revision=9", "--mark-compacted"] : []);
+    cluster.restart(index);
+    await logged("to do with fewer");
+  }
+  await logged("the data folders differ");
+  await cluster.kill9(2);
+  await restore(cluster, 2);
+  cluster.restart(2);
+  await cluster.awaitLeader();
+  for (const url of cluster.etcdUrls) expect(await contentOf(url)).toEqual(content);
+  await cluster.client().put("d", "1");
+  for (const index of [0, 1, 2]) await cluster.kill9(index);
+  for (const index of [0, 1, 2]) cluster.restart(index);
+  await cluster.awaitLeader();
+  expect((await contentOf(cluster.etcdUrls[0])).revision).toBe(content.revision + 1);
+
+  // The same flags give the same id, but this folder has forgotten its votes.
+  await cluster.kill9(1);
+  await restore(cluster, 1);
+  cluster.restart(1);
+  expect(await cluster.servers[1].ended(30_000)).toBe(2);
+  expect(cluster.logOf(1)).toContain("must not vote again");
+}, 180_000);
+
+test("a folder from before a second restore does not come back, although it has the same ids", async () => {
+  await using cluster = new Cluster({ etcd });
+  const old = newPath("old");
+  for (const value of ["first", "second"]) {
+    for (const index of [0, 1, 2]) await cluster.kill9(index);
+    if (value === "second") cpSync(cluster.dataDir(0), old, { recursive: true });
+    for (const index of [0, 1, 2]) {
+      await restore(cluster, index);
+      cluster.restart(index);
+    }
+    await cluster.awaitLeader();
+    await cluster.client().put("life", value);
+    await cluster.awaitEqual();
+  }
+  await cluster.kill9(0);
+  rmSync(cluster.dataDir(0), { recursive: true });
+  cpSync(old, cluster.dataDir(0), { recursive: true });
+  cluster.restart(0);
+  expect(await cluster.servers[0].ended(60_000)).toBe(2);
+  expect(await cluster.client({ timeoutMs: 30_000 }).get("life")).toBe("second");
+}, 180_000);
+
+test.each([["3.7", undefined], ...olderReleases.map((each) => [each, each])])(
+  "a restore by etcdutl %s with --bump-revision gives etcd's ids and revision, and ends old watches",
+  async (_, version) => {
+    const [flags, walDir] = [["--bump-revision=1000", "--mark-compacted"], newPath("wal")];
+    await using control = await restoredEtcd(snapshot, flags, version);
+    await using cluster = new Cluster({ nodes: 1, etcd });
+    await etcdutlRestore(snapshot, cluster.dataDir(0), [...flags, `--wal-dir=${walDir}`], version);
+    expect(await refusalOf(cluster)).toContain("--wal-dir");
+    cluster.configure(0, undefined, { etcd: { ...etcd, walDir } });
+    cluster.restart(0);
+    await cluster.awaitLeader();
+    const { cluster_id, member_id } = await idsOf(control.url);
+    for (const url of [control.url, cluster.etcdUrls[0]]) {
+      expect(await contentOf(url)).toEqual({ ...content, revision: content.revision + 1000 });
+      expect(await idsOf(url)).toMatchObject({ cluster_id, member_id });
+      await expect(etcdctl(url, `watch a --rev=${content.revision + 1}`)).rejects.toThrow("compacted");
+    }
+    expect(readdirSync(cluster.dataDir(0))).toContain("member.imported");
+    await cluster.stop(0);
+    await startEtcdByMistake(cluster.dataDir(0), [`--wal-dir=${walDir}`], version);
+  },
+  120_000,
+);
+
+test("a folder in which etcd has run, a damaged WAL, and a restore beside kvraft's data are refused", async () => {
+  await using used = await restoredEtcd(snapshot);
+  await etcdctl(used.url, "put late 1");
+  await used.kill("SIGTERM");
+  await using cluster = new Cluster({ nodes: 1, etcd });
+  const dataDir = cluster.dataDir(0);
+  cpSync(used.dataDir, dataDir, { recursive: true });
+  expect(await refusalOf(cluster)).toMatch(
+    /etcd has run in it.*etcdctl snapshot save.*etcdutl snapshot restore/s,
+  );
+  expect(readdirSync(dataDir)).toEqual(["member"]);
+
+  await restore(cluster, 0);
+  cpSync(`${used.dataDir}/member/snap/db`, `${dataDir}/member/snap/db`);
+  expect(await refusalOf(cluster)).toContain("not those of one finished restore");
+  const wal = `${dataDir}/member/wal/0000000000000000-0000000000000000.wal`;
+  writeFileSync(wal, readFileSync(wal, "latin1").slice(0, 4096).replace('"m0"', '"m1"'), "latin1");
+  expect(await refusalOf(cluster)).toContain("checksum");
+
+  rmSync(dataDir, { recursive: true });
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  await cluster.stop(0);
+  await startEtcdByMistake(dataDir);
+  rmSync(`${dataDir}/member`);
+  cpSync(await etcdutlRestore(snapshot, newPath("data")), dataDir, { recursive: true });
+  expect(await refusalOf(cluster)).toContain("holds data of kvraft");
+}, 120_000);
+
+test("an import that is interrupted at any change of a name begins again, and ends the same", async () => {
+  await using cluster = new Cluster({ nodes: 1, etcd });
+  const { config } = parseServerConfig(readFileSync(cluster.servers[0].configPath, "utf8"), "c.yml");
+  const checksums = [];
+  for (let isWhole = false; !isWhole; ) {
+    await restore(cluster, 0);
+    const env = realEnv();
+    let left = checksums.length;
+    for (const name of ["rename", "syncFolder"]) {
+      const real = env.disk[name].bind(env.disk);
+      env.disk[name] = (...paths) => {
+        if (left-- <= 0) throw new KvraftError("IO_ERROR", "interrupted");
+        real(...paths);
+      };
+    }
+    isWhole = await takeOverEtcdFolder(env, config, () => {}).then(
+      () => true,
+      (error) => expect(error.message).toContain("interrupted"),
+    );
+    await takeOverEtcdFolder(realEnv(), config, () => {});
+    expect(statSync(`${config.dataDir}/member`).isFile()).toBe(true);
+    checksums.push(readIdentity(env.disk, config.dataDir).origin.checksum);
+    cluster.restart(0);
+    await cluster.awaitLeader();
+    expect(await contentOf(cluster.etcdUrls[0])).toEqual(content);
+    await cluster.kill9(0);
+  }
+  expect(checksums.length).toBeGreaterThan(8);
+  expect(new Set(checksums).size).toBe(1);
+}, 180_000);
