@@ -76,6 +76,9 @@ export const errors = {
   permissionNotGranted: etcd(code.failedPrecondition, "permission is not granted to the role"),
   authNotEnabled: etcd(code.failedPrecondition, "authentication is not enabled"),
   memberNotFound: etcd(code.notFound, "member not found"),
+  peerUrlExists: etcd(code.failedPrecondition, "Peer URLs already exists"),
+  badMemberUrls: etcd(code.invalidArgument, "given member URLs are invalid"),
+  tooManyLearners: etcd(code.failedPrecondition, "too many learner members in cluster"),
   notLearner: etcd(code.failedPrecondition, "can only promote a learner member"),
   learnerNotReady: etcd(
     code.failedPrecondition,

@@ -61,12 +61,20 @@ export function roleJson({ name, permissions }: Role, encoding?: Encoding): obje
 }
 
 /** Returns the list of members for JSON. Unknown values of a member, such as its lag, are left out. */
-export function memberListJson({ clusterId, leader, leaderId, members, removed }: MemberList): object {
+export function memberListJson({
+  clusterId,
+  leader,
+  leaderId,
+  members,
+  removed,
+  reserved,
+}: MemberList): object {
   return {
     clusterId,
     leader: leader === "" ? null : leader,
     leaderId: leaderId === "" ? null : leaderId,
     removed,
+    ...(reserved && { reserved }),
     members: members.map(({ isActive, ...member }) => ({ ...member, active: isActive })),
   };
 }

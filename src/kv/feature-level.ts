@@ -45,6 +45,9 @@ export const rootRoleLevel = 6;
 /** From this level on, every member keeps enough pieces of a snapshot for a peer that asks ahead. */
 export const askAheadLevel = 6;
 
+/** From this feature level on, the list of members may hold reservations. */
+export const reservationLevel = 6;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

@@ -11,3 +11,11 @@ export function parsePeerUrl(url: string): Address | undefined {
 export function isClientUrl(url: string): boolean {
   return isServerUrl(url) || /^unixs?:[!-~]{1,260}$/.test(url);
 }
+
+export function arePeerUrls(urls: readonly string[]): boolean {
+  return urls.length > 0 && urls.length <= memberUrlsMax && urls.every(parsePeerUrl);
+}
+
+export function areClientUrls(urls: readonly string[]): boolean {
+  return urls.length > 0 && urls.length <= memberUrlsMax && urls.every(isClientUrl);
+}

@@ -25,7 +25,7 @@ export function dispatchMemberRequest(
     remainingMs: head.remainingMs,
     answered: (answer) => replies.answer(replyTo, "OK", write && ((body) => write(body, answer))),
     refused: (status, text, facts) =>
-      status === "ErrWrongLeader"
+      status === "ErrWrongLeader" && facts === undefined
         ? replies.refuseAsFollower(replyTo, text)
         : replies.refuse(replyTo, status, text, facts),
     unknown: (text) => replies.unknown(replyTo, text),
@@ -45,9 +45,11 @@ export function dispatchMemberRequest(
     }
     case method.join: {
       const join = decodeJoin(reader);
-      const caller = callerOf<JoinAnswer>((body, { hasPredecessor }) => {
+      const caller = callerOf<JoinAnswer>((body, { nodeId, hasPredecessor }) => {
         body.id(members.clusterId);
-        if (join.rejoin !== undefined) body.u8(Number(hasPredecessor));
+        const isClaim = nodeId !== join.nodeId;
+        if (isClaim || join.rejoin !== undefined) body.u8(Number(hasPredecessor));
+        if (isClaim) body.id(nodeId);
       });
       members.join(caller, join);
       return true;

@@ -100,7 +100,7 @@ export class Replies {
     const body = this.#begin(replyTo);
     if (body === undefined) return;
     const { series, level = 1 } = replyTo.connection.context ?? {};
-    const leader = this.#status.leaderAddress;
+    const leader = facts.leader ?? this.#status.leaderAddress;
     // Do not count these two refusals as failed reads or writes. The client resends the request at once, and the outcome of
     // that attempt is counted instead.
     const isRedirect = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && leader !== "");

@@ -42,7 +42,7 @@ import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
 import { KnownMembers, storedMembers } from "./members/known-members.ts";
 import { MemberAddresses } from "./members/member-addresses.ts";
-import { ownProfile, peerAddressIn } from "./members/profile.ts";
+import { ownProfile, ownServer, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { Quota } from "./quota.ts";
@@ -596,7 +596,7 @@ export class Replica {
       env,
       clusterId,
       nodeId,
-      address: config.servers[config.me]!,
+      address: ownServer(config),
       listed: config.servers,
       members: () => this.members.inForce.list,
       isMet: (id) => this.peers.isMet(id),

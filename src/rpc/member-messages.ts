@@ -3,12 +3,14 @@
  * others. They have this format (`head` is the request header of request.ts):
  *
  *     Members           = head                                       answer: JSON as bytes (see below)
- *     ChangeMembers     = head, promote, remove, replace             answer: nothing, after the change is complete
+ *     ChangeMembers     = head, promote, remove, replace, [peer]     answer: nothing, after the change is complete
  *     TransferLeader    = head, node id (zeros: any voter)           answer: nothing, after that node leads
  *     Join              = head, node id, address bytes, peer address bytes, level u16, name bytes,
- *                         [etcd URL bytes, [rejoin]]                 answer: cluster id, [has predecessor u8]
+ *                         [etcd URL bytes, [rejoin, [URLs]]]         answer: cluster id, [has predecessor u8, [id]]
  *     Permit            = as Join, with rejoin                       answer: cluster id, was voter u8, all hold u8
  *     rejoin            = old node id (zeros: unknown), rejoins per day varint, may be new u8
+ *     URLs              = peer URLs bytes, client URLs bytes         each with spaces between them
+ *     peer              = node id, kind u8 (update 0, add a voter 1, add a learner 2), peer URLs bytes
  *     promote, remove   = count varint, member*
  *     replace           = count varint, (old member, new member)*
  *     member            = node id, address bytes
@@ -37,12 +39,17 @@
  * With `rejoin`, the learner will replace the server's earlier member. Permit asks whether the server may set its damaged
  * data folder aside. `all hold` says that every other voter has the whole log up to the permit.
  *
+ * With 0 rejoins per day, the server does not rejoin, and only `may be new` counts. A new server whose peer URL is reserved
+ * claims that member, and the answer ends with the id that it has from then on. `peer` makes such a reservation, or changes
+ * the peer URLs of a member; the three lists before it are then empty.
+ *
  * The answer to Members is this JSON:
  *
  *     {"clusterId": "…", "leader": "host:port" or "", "leaderId"?: "…",
  *      "members": [{"nodeId": "…", "address": "host:port", "role": "voter" | "incoming" | "outgoing" | "learner",
  *                   "peerAddress"?: "host:port", "level"?: n, "name"?: "…", "etcdUrl"?: "…",
  *                   "match"?: n, "lag"?: n, "lagBytes"?: n, "behind"?: "…", "active"?: true}],
+ *      "reserved"?: [{"nodeId": "…", "address": "host:port", "role": "voter" | "learner"}],
  *      "removed": [{"nodeId": "…", "address": "host:port", "name"?: "…"}]}
  *
  * `peerAddress` is missing when it equals the address, `level` when it is 1, and `name` when there is none. Only the leader
@@ -60,6 +67,8 @@
  */
 
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { areClientUrls, arePeerUrls, memberUrlsMax } from "../lib/member-url.ts";
+import { noId } from "./hello.ts";
 import type { RefusalReason } from "./reply.ts";
 
 /** Identifies a member in a membership change. */
@@ -77,6 +86,15 @@ export interface Replacement {
   readonly new: NamedMember;
 }
 
+const peerKinds = ["update", "add-voter", "add-learner"] as const;
+
+/** Reserves a member, or changes the peer URLs of one. The caller draws the new id, so that it can repeat the request. */
+export interface PeerUrlChange {
+  readonly kind: (typeof peerKinds)[number];
+  readonly nodeId: string;
+  readonly peerUrls: readonly string[];
+}
+
 export interface ChangeMembers {
   /** Learners that become voters. */
   readonly promote: readonly NamedMember[];
@@ -84,6 +102,7 @@ export interface ChangeMembers {
   readonly remove: readonly NamedMember[];
   /** Voters that leave, each with the learner that takes its place. */
   readonly replace: readonly Replacement[];
+  readonly peer?: PeerUrlChange;
 }
 
 export interface Join {
@@ -96,7 +115,11 @@ export interface Join {
   readonly level?: number;
   readonly name?: string;
   readonly etcdUrl?: string;
+  readonly peerUrls?: readonly string[];
+  readonly clientUrls?: readonly string[];
   readonly rejoin?: Rejoin;
+  /** The server joins only with a reservation. With `rejoin`, `mayBeNew` says this. */
+  readonly needsReservation?: boolean;
 }
 
 export interface Rejoin {
@@ -117,6 +140,10 @@ export function encodeChangeMembers(body: ByteWriter, change: ChangeMembers): vo
     writeMember(body, pair.old);
     writeMember(body, pair.new);
   }
+  if (change.peer === undefined) return;
+  body.id(change.peer.nodeId);
+  body.u8(peerKinds.indexOf(change.peer.kind));
+  body.text(change.peer.peerUrls.join(" "));
 }
 
 export function decodeChangeMembers(reader: ByteReader): ChangeMembers {
@@ -125,8 +152,25 @@ export function decodeChangeMembers(reader: ByteReader): ChangeMembers {
     remove: readList(reader, readMember),
     replace: readList(reader, () => ({ old: readMember(reader), new: readMember(reader) })),
   };
+  const isEmpty = change.promote.length + change.remove.length + change.replace.length === 0;
+  const peer = isEmpty && reader.remaining > 0 ? readPeerChange(reader) : undefined;
   reader.end();
-  return change;
+  return { ...change, ...(peer && { peer }) };
+}
+
+function readPeerChange(reader: ByteReader): PeerUrlChange {
+  const [nodeId, kind, peerUrls] = [reader.id(), peerKinds[reader.u8()], readUrls(reader, arePeerUrls)];
+  if (nodeId === noId || kind === undefined || peerUrls === undefined)
+    throw new DecodeError("a change of peer URLs needs an id, a known kind and a URL");
+  return { kind, nodeId, peerUrls };
+}
+
+function readUrls(reader: ByteReader, areValid: (urls: string[]) => boolean): string[] | undefined {
+  const text = reader.remaining > 0 ? reader.text(memberUrlsMax * addressBytesMax) : "";
+  if (text === "") return undefined;
+  const urls = text.split(" ");
+  if (!areValid(urls)) throw new DecodeError("its URLs are none");
+  return urls;
 }
 
 export function encodeJoin(body: ByteWriter, join: Join): void {
@@ -135,18 +179,27 @@ export function encodeJoin(body: ByteWriter, join: Join): void {
   body.text(join.peerAddress ?? "");
   body.u16(join.level ?? 1);
   body.text(join.name ?? "");
-  const { etcdUrl, rejoin } = join;
+  const { etcdUrl, peerUrls = [], clientUrls = [], needsReservation = false } = join;
+  const hasUrls = peerUrls.length + clientUrls.length > 0;
+  const noRejoin = { oldId: noId, perDay: 0, mayBeNew: !needsReservation };
+  const rejoin = join.rejoin ?? (hasUrls || needsReservation ? noRejoin : undefined);
   if ((etcdUrl ?? rejoin) !== undefined) body.text(etcdUrl ?? "");
   if (rejoin === undefined) return;
   body.id(rejoin.oldId);
   body.varint(rejoin.perDay);
   body.u8(Number(rejoin.mayBeNew));
+  if (hasUrls) for (const urls of [peerUrls, clientUrls]) body.text(urls.join(" "));
 }
 
 export function decodeJoin(reader: ByteReader): Join {
   const [nodeId, address] = [reader.id(), reader.text(addressBytesMax)];
   const [peerAddress, level, name] = [reader.text(addressBytesMax), reader.u16(), reader.text(nameBytesMax)];
   const etcdUrl = reader.remaining > 0 ? reader.text(addressBytesMax) : "";
+  const rejoin =
+    reader.remaining > 0
+      ? { oldId: reader.id(), perDay: reader.varint(), mayBeNew: reader.u8() !== 0 }
+      : undefined;
+  const [peerUrls, clientUrls] = [readUrls(reader, arePeerUrls), readUrls(reader, areClientUrls)];
   return {
     nodeId,
     address,
@@ -154,9 +207,10 @@ export function decodeJoin(reader: ByteReader): Join {
     ...(level > 1 && { level }),
     ...(name !== "" && { name }),
     ...(etcdUrl !== "" && { etcdUrl }),
-    ...(reader.remaining > 0 && {
-      rejoin: { oldId: reader.id(), perDay: reader.varint(), mayBeNew: reader.u8() !== 0 },
-    }),
+    ...(peerUrls && { peerUrls }),
+    ...(clientUrls && { clientUrls }),
+    ...(rejoin && rejoin.perDay > 0 && { rejoin }),
+    ...(rejoin?.perDay === 0 && !rejoin.mayBeNew && { needsReservation: true }),
   };
 }
 

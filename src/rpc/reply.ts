@@ -37,7 +37,14 @@ import { timeMsMax } from "./hello.ts";
 import { printableQuote } from "./printable.ts";
 
 /** Tells refusals with the same status apart. A reason is sent as its place in this list, so add new ones at the end. */
-const reasons = ["removed", "no-voter-left", "no-quorum"] as const;
+const reasons = [
+  "removed",
+  "no-voter-left",
+  "no-quorum",
+  "url-exists",
+  "no-member",
+  "too-many-learners",
+] as const;
 export type RefusalReason = (typeof reasons)[number];
 
 /** The reply to a request that the node refuses or cannot finish. It contains the reason, and no answer. */

@@ -6,7 +6,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import { KvraftError, LostFolder } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
-import { type OwnServer, profileOf } from "../replica/members/profile.ts";
+import { joinAddressOf, type OwnServer, profileOf } from "../replica/members/profile.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { type SecuredDialer, withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
@@ -34,12 +34,16 @@ export interface JoiningOptions {
   readonly rejoin?: Rejoin | undefined;
   /** If true, the server asks for the permit to set its folder aside, and does not join. */
   readonly asksPermit?: boolean;
+  /** If true, the server joins only if a member is reserved for it. */
+  readonly needsReservation?: boolean;
 }
 
 export interface Joined {
   readonly clusterId: string;
   /** The bytes of the answer after the id. rpc/member-messages.ts names them. */
   readonly flags: Bytes;
+  /** The id of the reserved member that the server has claimed. */
+  readonly claimedId: NodeId | undefined;
 }
 
 /** The delay before an unsuccessful join request is retried, in ms. */
@@ -54,7 +58,7 @@ const askTimeoutMs = 5_000;
 export class Joining {
   readonly #options: JoiningOptions;
   readonly #done = Promise.withResolvers<Joined>();
-  /** The client-facing address of the server to which this node currently sends its join request. */
+  /** The address of the server to which this node currently sends its join request. */
   #asked: Address;
   #end: ClientEnd;
   /**
@@ -94,8 +98,8 @@ export class Joining {
   }
 
   async #ask(): Promise<void> {
-    const { nodeId, address, level, rejoin, asksPermit } = this.#options;
-    const request = { nodeId, ...profileOf(address, level), ...(rejoin && { rejoin }) };
+    const { nodeId, address, level, rejoin, asksPermit, needsReservation = false } = this.#options;
+    const request = { nodeId, ...profileOf(address, level), ...(rejoin && { rejoin }), needsReservation };
     const end = this.#end;
     const result = await end.call(
       asksPermit === true ? method.permit : method.join,
@@ -134,8 +138,10 @@ export class Joining {
     if (status === "OK") {
       decodeAnswerHead(reader);
       const clusterId = reader.id();
+      const flags = reader.rest();
+      const claimedId = flags.length > 8 ? (new ByteReader(flags, 1).id() as NodeId) : undefined;
       this.stop();
-      this.#done.resolve({ clusterId, flags: reader.rest() });
+      this.#done.resolve({ clusterId, flags, claimedId });
       return;
     }
     const { leader, retryable, text, reason = reasonOfOlderLeader(text) } = decodeRefusal(reader);
@@ -157,14 +163,16 @@ export class Joining {
    */
   #follow(named: Address | undefined): void {
     const { servers } = this.#end;
-    if (servers !== "" && !this.#isLocating)
+    if (servers !== "" && !this.#isLocating && this.#options.address.peerUrls === undefined)
       this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
     // Ignore a redirect to the address that was just asked. This can happen if a follower now runs at the leader's old
     // address: the follower then names its own address as the leader's.
     const asked = formatAddress(this.#asked);
+    const own = this.#options.address;
     const isUseless = (address: Address) =>
       formatAddress(address) === asked ||
-      (this.#options.asksPermit === true && formatAddress(address) === formatAddress(this.#options.address));
+      (this.#options.asksPermit === true &&
+        formatAddress(address) === formatAddress(joinAddressOf(own, own)));
     const leader = named !== undefined && !isUseless(named) ? named : undefined;
     const next = leader ?? this.#nextServer();
     if (formatAddress(next) === asked && this.#options.env.net.credentials === undefined) return;
@@ -188,7 +196,7 @@ export class Joining {
   }
 
   /**
-   * Returns a connection to `address`, for joining the cluster.
+   * Returns a connection to `address`, for joining the cluster. A node with peer URLs is given peer addresses.
    *
    * If this node has neither a cluster key nor a peer certificate, it sends its join request on that connection.
    *
@@ -199,6 +207,8 @@ export class Joining {
   #endAt(address: Address): ClientEnd {
     const { env, clusterId = noId } = this.#options;
     const hello = makeHello({ clusterId, nodeId: noId, role: "client", purpose: "client" });
+    const asPeer = { ...hello, role: "peer", purpose: "join" } as const;
+    if (this.#options.address.peerUrls !== undefined) return new ClientEnd(env, address, asPeer);
     if (env.net.credentials === undefined) return new ClientEnd(env, address, hello);
     this.#isLocating = true;
     const plain = { clock: env.clock, net: withCredentials(env.net, undefined) };
@@ -211,11 +221,7 @@ export class Joining {
           if (reply === undefined) return;
           void this.#end.close();
           this.#isLocating = false;
-          this.#end = new ClientEnd(env, parseAddress(reply.leader) ?? address, {
-            ...hello,
-            role: "peer",
-            purpose: "join",
-          });
+          this.#end = new ClientEnd(env, parseAddress(reply.leader) ?? address, asPeer);
         },
       },
     );

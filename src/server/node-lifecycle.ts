@@ -26,7 +26,7 @@ import {
   writeMark,
 } from "../replica/folder/set-aside.ts";
 import type { Members } from "../replica/members/members.ts";
-import { ownServer } from "../replica/members/profile.ts";
+import { joinAddressOf, ownServer } from "../replica/members/profile.ts";
 import { nameOf, placesOf, predecessorOf } from "../replica/members/succession.ts";
 import { noId } from "../rpc/hello.ts";
 import { answerFormed, Formation, foundingServers } from "./formation.ts";
@@ -184,12 +184,13 @@ export class NodeLifecycle {
   /** The servers that may know the cluster. */
   get #others(): Address[] {
     const { config, join } = this.#options;
+    const own = ownServer(config);
     const all = [
       ...(join === undefined ? [] : [join]),
-      ...config.servers,
-      ...(this.node?.replica.addresses.clientAddresses ?? []),
+      ...config.servers.map((server) => joinAddressOf(own, server)),
+      ...(this.node?.replica.addresses.joinAddresses ?? []),
     ];
-    return all.filter((address) => placeOf(address) !== placeOf(config.servers[config.me]!));
+    return all.filter((address) => placeOf(address) !== placeOf(joinAddressOf(own, own)));
   }
 
   #open(): void {
@@ -226,9 +227,10 @@ export class NodeLifecycle {
     const { config, join } = this.#options;
     const identity = this.#folder?.identity;
     if (identity === undefined) return this.#askPermit(this.#loss!);
+    const isEmpty = identity.state === "alone" && identity.origin === undefined;
     if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity);
     else if (config.rejoin !== undefined && this.#mark?.stage === "empty") this.#join(this.#mark.clusterId);
-    else if (join === undefined) this.#form();
+    else if (join === undefined && !(isEmpty && config.membership?.state === "existing")) this.#form();
     else this.#join(undefined);
   }
 
@@ -342,18 +344,35 @@ export class NodeLifecycle {
   #join(clusterId: string | undefined): void {
     const { config, join, log } = this.#options;
     const oldId = this.#mark?.stage === "empty" ? this.#mark.oldId : noId;
-    const rejoin = config.rejoin && { ...config.rejoin, oldId, mayBeNew: clusterId === undefined };
+    const needsReservation = config.membership?.state === "existing";
+    const rejoin = config.rejoin && {
+      ...config.rejoin,
+      oldId,
+      mayBeNew: clusterId === undefined && !needsReservation,
+    };
     const isOwn = join !== undefined && placeOf(join) === placeOf(config.servers[config.me]!);
     const via = join !== undefined && rejoin === undefined && !isOwn ? [join] : this.#others;
     if (via.length === 0)
       throw new KvraftError(
         "CONFIG",
-        "Cannot join: --join is this server's own address, and the list of servers has no other; name a member",
+        join === undefined
+          ? 'Cannot join: the state of the cluster is "existing", and the list of servers has no other; list the members'
+          : "Cannot join: --join is this server's own address, and the list of servers has no other; name a member",
       );
     this.#ask(
-      { via: () => via, nodeId: this.identity.nodeId, rejoin, ...(clusterId && { clusterId }) },
-      ({ clusterId, flags }) => {
-        const identity = this.#folder!.joined(clusterId);
+      {
+        via: () => via,
+        nodeId: this.identity.nodeId,
+        needsReservation,
+        rejoin,
+        ...(clusterId && { clusterId }),
+      },
+      ({ clusterId, flags, claimedId }) => {
+        const identity = this.#folder!.joined(clusterId, claimedId);
+        if (claimedId !== undefined) {
+          log("info", `this server has claimed the reserved member ${claimedId} of cluster ${clusterId}`);
+          return this.#startNode(identity);
+        }
         const next =
           flags[0] === 1
             ? "it replaces its earlier member when it has caught up"
@@ -493,7 +512,7 @@ export class NodeLifecycle {
 
 function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
   const own = members.list.find((member) => member.nodeId === nodeId);
-  if (own?.role !== "learner") return undefined;
+  if (own?.role !== "learner" || own.claimant !== undefined) return undefined;
   const predecessor = predecessorOf(members, own);
   if (predecessor !== undefined)
     return `This server has rejoined, and replaces ${nameOf(predecessor)} when it has caught up and that member is silent`;

@@ -195,6 +195,7 @@ export class Node implements Answerer {
       new Snapshots(env.clock, replica, config.limits, () => problemOfBackup(env)),
     );
     const context: MemberContext = {
+      env,
       clock: env.clock,
       config,
       replica,
@@ -211,7 +212,7 @@ export class Node implements Answerer {
       status: new ReplicaStatus(replica),
       snapshots,
       members,
-      membership: new Membership(context, members, forwarder),
+      membership: replica.jobs.add(new Membership(context, members, forwarder)),
       quota: replica.quota,
       scrub: replica.scrub,
       users: replica.machine.users,
@@ -234,7 +235,7 @@ export class Node implements Answerer {
       level,
       listed: config.servers,
       join: options.join,
-      others: () => replica.addresses.clientAddresses,
+      others: () => replica.addresses.joinAddresses,
       log: options.log,
       failed: options.failed,
     });
@@ -289,6 +290,7 @@ export class Node implements Answerer {
       ...(problems.length > 0 && { problems }),
       ...(behind !== "" && { behind }),
       backup: this.#options.backupStatus?.(),
+      reserved: this.services.members.reserved,
       requests: summaryOf(this.requestMeter),
       counters: countersOf(replica, this.clientTraffic),
       ...(replica.raft.isLeader ? { followers: this.services.members.followers() } : {}),

@@ -27,7 +27,7 @@ export interface OwnAddressOptions {
   readonly level: FeatureLevel;
   /** All servers in the configuration of this node. */
   readonly listed: readonly ListedServer[];
-  /** Returns the addresses at which clients find the other members. */
+  /** Returns the addresses at which the other members take a join request. */
   readonly others: () => readonly Address[];
   /** The server from the flag --join. Undefined without the flag. */
   readonly join: Address | undefined;
@@ -75,13 +75,14 @@ export class OwnAddress {
   }
 
   /**
-   * Sends a new URL of the etcd port over the link to the leader, which is quick and needs no other port. Called several
+   * Sends new URLs of this node over the link to the leader, which is quick and needs no other port. Called several
    * times a second.
    */
   publish({ members, raft, machine, peers }: Replica): void {
-    const { nodeId, env } = this.#options;
+    const { nodeId, env, level } = this.#options;
     const known = members.inForce.list.find((member) => member.nodeId === nodeId);
-    if (known === undefined || known.etcdUrl === this.#own.etcdUrl || placeOf(known) !== placeOf(this.#own))
+    if (known === undefined) return;
+    if (isSameProfile({ ...known, level }, { ...this.#own, level }) || placeOf(known) !== placeOf(this.#own))
       return;
     if (raft.leader === undefined || raft.leader === nodeId || machine.featureLevel < wideLevel) return;
     if (env.clock.monotonicMs() < this.#publishAtMs) return;

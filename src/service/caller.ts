@@ -73,6 +73,8 @@ export interface RefusalFacts {
   /** Only with the status ErrCompacted: the oldest revision that can still be read. */
   readonly oldestRevision?: number | undefined;
   readonly reason?: RefusalReason | undefined;
+  /** Where the caller finds the leader, if that is not the address for clients. */
+  readonly leader?: string;
 }
 
 /**

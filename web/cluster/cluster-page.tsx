@@ -31,6 +31,11 @@ export function ClusterPage({ data, error }: Cluster) {
             <Chart title="Latency" unit="ms" lines={{ median: "medianMs", p99: "p99Ms" }} points={points} />
           </div>
           <Members status={data.status} />
+          {leaderOf(data.status)?.reserved?.map(({ nodeId, address, role }) => (
+            <p class="note" key={nodeId}>
+              {address} is reserved for a {role} ({nodeId}), and has not started.
+            </p>
+          ))}
         </>
       )}
     </>

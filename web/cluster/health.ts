@@ -25,6 +25,7 @@ export interface Node {
   readonly problems?: readonly string[];
   readonly behind?: string;
   readonly backup?: { everyMs: number; ageMs: number; last?: string; problem?: string };
+  readonly reserved?: readonly { nodeId: string; address: string; role: string }[];
   readonly followers?: readonly { address?: string; role?: string; state?: string; lag?: number }[];
 }
 

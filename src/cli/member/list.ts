@@ -27,6 +27,7 @@ export const memberListCommand: Command = {
     "  learner   receives all data and does not vote",
     "  incoming  becomes a voter in a change that is not finished",
     "  outgoing  stops being a voter in a change that is not finished",
+    "  reserved  was added with etcdctl, and has not started; ADDRESS is its peer address",
   ].join("\n"),
   examples: ["kvraft member list", "kvraft member list -o json"],
   run: (context, call) =>
@@ -35,15 +36,21 @@ export const memberListCommand: Command = {
       context.stdout.write(
         call.settings.format === "json"
           ? jsonLine(memberListJson(list))
-          : narrowTable(columns, list.members, notesOf(list)),
+          : narrowTable(columns, rowsOf(list), notesOf(list)),
       );
       return exitStatus.done;
     }),
 };
 
+type Row = Partial<Omit<MemberStatus, "role">> & { readonly role: string };
+
+function rowsOf({ members, reserved = [] }: MemberList): Row[] {
+  return [...members, ...reserved.map((member) => ({ ...member, role: "reserved" }))];
+}
+
 // Do not use role names such as "voter" in a column's `meaning`. These texts are printed below the table, and
 // `kvraft member list | grep voter` should find only the rows of voters.
-const columns: readonly Column<MemberStatus>[] = [
+const columns: readonly Column<Row>[] = [
   { title: "ID", cell: ({ nodeId }) => nodeId },
   { title: "ADDRESS", isLong: true, cell: ({ address }) => address },
   { title: "ROLE", meaning: "whether the member votes, or only receives the data", cell: ({ role }) => role },

@@ -43,8 +43,14 @@ export interface FoundNode {
  * when there is none. Throws a KvraftError (USAGE) when several members have this address or name. That happens when a
  * server has lost its data folder: it joins as a new node while its old node is still a member.
  */
-export function findNode({ members, removed }: MemberList, name: MemberName): FoundNode | undefined {
-  const found = members.filter((member) => isNamed(member, name));
+export function findNode(
+  { members, removed, reserved = [] }: MemberList,
+  name: MemberName,
+): FoundNode | undefined {
+  const unstarted = reserved.map(
+    (each): MemberStatus => ({ ...each, role: "learner", match: undefined, lag: undefined, isActive: false }),
+  );
+  const found = [...members, ...unstarted].filter((member) => isNamed(member, name));
   if (found.length > 1) {
     const ids = found.map(({ nodeId, role }) => `${nodeId} (${role})`).join(", ");
     throw new KvraftError(

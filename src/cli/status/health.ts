@@ -94,10 +94,12 @@ export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   const voters = members.filter(({ isVoter }) => isVoter);
   const hasMajority = 2 * voters.filter(({ follows }) => follows).length > voters.length;
   const answered = members.filter(({ node }) => node.reachable).length;
+  const reserved =
+    leader.reserved === undefined ? "" : `, ${leader.reserved.length} reserved and not started`;
   return {
     health: !hasMajority ? "unavailable" : problems.length > 0 ? "degraded" : "healthy",
     leader: leader.address,
-    summary: `${answered} of ${members.length} members answer, ${leader.address} leads`,
+    summary: `${answered} of ${members.length} members answer, ${leader.address} leads${reserved}`,
     problems,
   };
 }

@@ -125,6 +125,9 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
   return narrowTable(columns, nodes, [
     ...nodes.flatMap(problemsOf),
     ...nodes.flatMap(rejoinOf),
+    ...(leaderOf(nodes)?.reserved ?? []).map(
+      ({ address, role, nodeId }) => `${address}: is reserved for a ${role} (${nodeId}), and has not started`,
+    ),
     ...backupLines(nodes),
   ]);
 }

@@ -10,6 +10,17 @@ export interface MemberList {
   readonly members: readonly MemberStatus[];
   /** The nodes that were most recently removed from the cluster, with their last addresses. */
   readonly removed: readonly RemovedNode[];
+  /** Absent if there are none. */
+  readonly reserved?: readonly ReservedMember[];
+}
+
+/** A member that was added through etcd's API, and whose server has not started. It counts for no quorum. */
+export interface ReservedMember {
+  readonly nodeId: string;
+  /** The peer address at which its server is expected. */
+  readonly address: string;
+  /** What it was added as. */
+  readonly role: "voter" | "learner";
 }
 
 export interface RemovedNode {
@@ -70,6 +81,7 @@ export function memberListOf(json: string): MemberList {
     leaderId: textOf(fields.get("leaderId")) ?? "",
     members: Array.isArray(members) ? members.flatMap((member: unknown) => memberOf(member) ?? []) : [],
     removed: removedOf(fields.get("removed")),
+    ...reservedOf(fields.get("reserved")),
   };
 }
 
@@ -113,6 +125,18 @@ function removedOf(value: unknown): RemovedNode[] {
     const name = textOf(fields.get("name"));
     return { nodeId, address, ...(name !== undefined && { name }) };
   });
+}
+
+export function reservedOf(value: unknown): Pick<MemberList, "reserved"> {
+  if (!Array.isArray(value)) return {};
+  const members = value.flatMap((each: unknown) => memberOf(each) ?? []);
+  return {
+    reserved: members.map(({ nodeId, address, role }) => ({
+      nodeId,
+      address,
+      role: role === "voter" ? role : "learner",
+    })),
+  };
 }
 
 function fieldsOf(value: unknown): Map<string, unknown> {

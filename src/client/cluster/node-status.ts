@@ -1,5 +1,6 @@
 import type { BackupStatus } from "../../lib/backup-status.ts";
 import { printable } from "../../rpc/printable.ts";
+import { type ReservedMember, reservedOf } from "./member-list.ts";
 
 /** The replication state of one follower or learner, as the leader reports it. */
 export interface FollowerStatus {
@@ -88,6 +89,8 @@ export interface NodeStatus {
   readonly memberCount?: number;
   /** The other members. Only a leader reports them. */
   readonly followers?: readonly FollowerStatus[];
+  /** The members whose servers have not started. Absent if there are none. */
+  readonly reserved?: readonly ReservedMember[];
   /** The size of the Raft log on the node's disk, in bytes. */
   readonly logBytes?: number;
   /** The number of open watches on this node. */
@@ -156,6 +159,7 @@ export function nodeStatusOf(address: string, json: string): NodeStatus {
   return {
     ...textsOf(fields, textKeys),
     ...numbersOf(fields, numberKeys),
+    ...reservedOf(fields.get("reserved")),
     ...(Array.isArray(followers) ? { followers: followers.map(followerOf) } : {}),
     ...(fields.has("counters") ? { counters: numbersOf(fieldsOf(fields.get("counters")), counterKeys) } : {}),
     ...(Array.isArray(problems)

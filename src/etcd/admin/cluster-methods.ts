@@ -1,9 +1,10 @@
+import { arePeerUrls } from "../../lib/member-url.ts";
 import type { Member } from "../../replica/members/members.ts";
 import type { RefusalReason } from "../../rpc/reply.ts";
 import type { Membership } from "../../service/members/membership.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
-import { code, type EtcdError, errors, ownError } from "../errors.ts";
+import { type EtcdError, errors } from "../errors.ts";
 import type { Draft } from "../wire/messages.ts";
 import { awaitApplied, permit } from "./access.ts";
 
@@ -26,6 +27,7 @@ export const clusterMethods: readonly GrpcMethod[] = [
     output: "MemberRemoveResponse",
     async answer(call, { ID }) {
       const { nodeId } = await memberToChange(call, ID);
+      if (!membershipOf(call).isSteady(nodeId)) throw errors.unhealthy;
       const removal = membershipOf(call).change(call, { remove: [{ nodeId, address: "" }] });
       // A member that removes itself gets nothing more to apply.
       await (nodeId === call.host.services.member!.nodeId ? removal.catch(asEtcd) : changed(call, removal));
@@ -41,8 +43,9 @@ export const clusterMethods: readonly GrpcMethod[] = [
     input: "MemberPromoteRequest",
     output: "MemberPromoteResponse",
     async answer(call, { ID }) {
-      const { nodeId, role } = await memberToChange(call, ID);
-      if (role !== "learner") throw errors.notLearner;
+      const learner = await memberToChange(call, ID);
+      const { nodeId } = learner;
+      if (!isListedAsLearner(learner)) throw errors.notLearner;
       await changed(call, membershipOf(call).change(call, { promote: [{ nodeId, address: "" }] }));
       return listOf(
         call,
@@ -57,10 +60,13 @@ export const clusterMethods: readonly GrpcMethod[] = [
     routes: ["cluster/member/add"],
     input: "MemberAddRequest",
     output: "MemberAddResponse",
-    async answer(call) {
-      await permit(call, { type: "change-members" });
-      const way = 'start it with "kvraft server CONFIG --join HOST:PORT", and then promote it';
-      throw ownError(code.unimplemented, `a server adds itself, as a learner; ${way}`);
+    async answer(call, { peerURLs, isLearner }) {
+      const peerUrls = peerUrlsOf(peerURLs);
+      await permitChange(call);
+      if (!membershipOf(call).isSteady()) throw errors.unhealthy;
+      const added = await changed(call, membershipOf(call).add(call, peerUrls, isLearner));
+      const others = listedMembers(call).filter(({ nodeId }) => nodeId !== added.nodeId);
+      return { ...listOf(call, [...others, added]), member: etcdMemberOf(call, added) };
     },
   }),
   grpcMethod({
@@ -68,10 +74,14 @@ export const clusterMethods: readonly GrpcMethod[] = [
     routes: ["cluster/member/update"],
     input: "MemberUpdateRequest",
     output: "MemberListResponse",
-    async answer(call) {
-      await permit(call, { type: "change-members" });
-      const way = "change the address in its configuration, and restart it";
-      throw ownError(code.unimplemented, `a member tells the others its address itself; ${way}`);
+    async answer(call, { ID, peerURLs }) {
+      const peerUrls = peerUrlsOf(peerURLs);
+      const { nodeId } = await memberToChange(call, ID);
+      await changed(call, membershipOf(call).update(call, nodeId, peerUrls));
+      return listOf(
+        call,
+        listedMembers(call).map((member) => (member.nodeId === nodeId ? { ...member, peerUrls } : member)),
+      );
     },
   }),
 ];
@@ -92,9 +102,24 @@ export function findMember(call: GrpcCall, id: bigint): Member | undefined {
   return listedMembers(call).find(({ nodeId }) => memberIdOf(nodeId) === id);
 }
 
-async function memberToChange(call: GrpcCall, id: bigint): Promise<Member> {
+/** A member that was added as a voter is listed as one from the start. */
+export function isListedAsLearner(member: Member | undefined): boolean {
+  return member?.role === "learner" && !member.wantsVote;
+}
+
+function peerUrlsOf(given: readonly string[]): string[] {
+  const urls = given.map((url) => url.trim()).toSorted();
+  if (!arePeerUrls(urls)) throw errors.badMemberUrls;
+  return urls;
+}
+
+async function permitChange(call: GrpcCall): Promise<void> {
   await call.db.catchUp(call);
   await permit(call, { type: "change-members" });
+}
+
+async function memberToChange(call: GrpcCall, id: bigint): Promise<Member> {
+  await permitChange(call);
   const member = findMember(call, id);
   if (member === undefined) throw errors.memberNotFound;
   return member;
@@ -109,6 +134,9 @@ async function changed<Answer>(call: GrpcCall, change: Promise<Answer>): Promise
 const byReason: Partial<Record<RefusalReason, EtcdError>> = {
   "no-voter-left": errors.tooFewStarted,
   "no-quorum": errors.unhealthy,
+  "url-exists": errors.peerUrlExists,
+  "no-member": errors.memberNotFound,
+  "too-many-learners": errors.tooManyLearners,
 };
 
 function asEtcd(error: unknown): never {
@@ -118,19 +146,19 @@ function asEtcd(error: unknown): never {
 }
 
 function listOf(call: GrpcCall, list: readonly Member[]): Draft<"MemberListResponse"> {
-  const { services, address: own } = call.host;
-  const members = list
-    .toSorted((one, other) => (one.nodeId < other.nodeId ? -1 : 1))
-    .map(({ nodeId, role, address, peerAddress = address, name = address, etcdUrl }) => {
-      // The URL of a member reaches the list a moment after its start.
-      const url = nodeId === services.member!.nodeId ? own.etcdUrl : etcdUrl;
-      return {
-        ID: memberIdOf(nodeId),
-        name,
-        peerURLs: [`kvraft://${peerAddress}`],
-        clientURLs: url === undefined ? [] : [url],
-        isLearner: role === "learner",
-      };
-    });
-  return { header: call.header(0), members };
+  const sorted = list.toSorted((one, other) => (one.nodeId < other.nodeId ? -1 : 1));
+  return { header: call.header(0), members: sorted.map((member) => etcdMemberOf(call, member)) };
+}
+
+function etcdMemberOf({ host }: GrpcCall, member: Member): Draft<"Member"> {
+  const { nodeId, address, peerAddress = address, name = address } = member;
+  // The URLs of a founder reach the list a moment after its start.
+  const { etcdUrl, clientUrls, peerUrls } = nodeId === host.services.member!.nodeId ? host.address : member;
+  return {
+    ID: memberIdOf(nodeId),
+    name: member.isUnclaimed ? "" : name,
+    peerURLs: [...(member.peerUrls ?? peerUrls ?? [`kvraft://${peerAddress}`])],
+    clientURLs: [...(clientUrls ?? (etcdUrl === undefined ? [] : [etcdUrl]))],
+    isLearner: isListedAsLearner(member),
+  };
 }

@@ -12,7 +12,7 @@ import { sendSnapshot } from "../snapshot/snapshot-method.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
 import type { Draft, Message } from "../wire/messages.ts";
 import { awaitApplied, permit } from "./access.ts";
-import { findMember, memberIdOf } from "./cluster-methods.ts";
+import { findMember, isListedAsLearner, memberIdOf } from "./cluster-methods.ts";
 
 const [anyAlarm, noSpace] = [0, 1];
 const [getAlarms, deactivate] = [0, 2];
@@ -112,7 +112,7 @@ async function status(call: GrpcCall): Promise<Draft<"StatusResponse">> {
     raftIndex: BigInt(indexes.commit),
     raftTerm: BigInt(call.db.term),
     raftAppliedIndex: BigInt(indexes.applied),
-    isLearner: findMember(call, id)?.role === "learner",
+    isLearner: isListedAsLearner(findMember(call, id)),
     errors: [
       ...(leader === undefined ? [errors.noLeader.message] : []),
       ...(quota.isExceeded ? [`memberID:${id} alarm:NOSPACE`] : []),

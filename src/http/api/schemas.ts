@@ -78,16 +78,19 @@ export const schemas = {
     },
     { self: text },
   ),
-  Members: open({
-    clusterId: text,
-    leader: textOrNull,
-    members: listOf(
-      open(
-        { nodeId: text, address: text, role: oneOf("voter", "incoming", "outgoing", "learner") },
-        { name: text, lag: whole, active: truth },
+  Members: open(
+    {
+      clusterId: text,
+      leader: textOrNull,
+      members: listOf(
+        open(
+          { nodeId: text, address: text, role: oneOf("voter", "incoming", "outgoing", "learner") },
+          { name: text, lag: whole, active: truth },
+        ),
       ),
-    ),
-  }),
+    },
+    { reserved: listOf(open({ nodeId: text, address: text, role: oneOf("voter", "learner") })) },
+  ),
   Figures: open(
     {
       members: whole,

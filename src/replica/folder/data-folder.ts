@@ -178,9 +178,9 @@ export class DataFolder {
     );
   }
 
-  /** Records in the file `identity` that this node has joined the cluster `clusterId`. Returns the new identity. */
-  joined(clusterId: string): Identity {
-    const identity: Identity = { ...this.identity, state: "joined", clusterId };
+  /** Records that this node has joined a cluster, perhaps under an id that it has claimed. Returns the new identity. */
+  joined(clusterId: string, nodeId = this.identity.nodeId): Identity {
+    const identity: Identity = { ...this.identity, state: "joined", clusterId, nodeId };
     writeIdentity(this.#env.disk, this.#config.dataDir, identity);
     return identity;
   }

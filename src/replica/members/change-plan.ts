@@ -2,8 +2,9 @@
  * The result of `planChange`: a requested membership change is already done, can be made now, or is refused. If any part
  * of a request is impossible, the whole request is refused.
  */
+
 import type { ChangeMembers, NamedMember } from "../../rpc/member-messages.ts";
-import { type Members, wasRemoved } from "./members.ts";
+import { type Members, recordsOf, wasRemoved } from "./members.ts";
 import type { VoterChange } from "./membership.ts";
 import { titleOf } from "./profile.ts";
 
@@ -35,7 +36,7 @@ export function planChange(members: Members, change: ChangeMembers): ChangePlan 
 }
 
 function standingOf(members: Members, { nodeId }: NamedMember): EffectiveRole {
-  const role = members.list.find((member) => member.nodeId === nodeId)?.role;
+  const role = recordsOf(members).find((member) => member.nodeId === nodeId)?.role;
   if (role === "learner") return "learner";
   if (role === "voter" || role === "incoming") return "voter";
   return role === "outgoing" || wasRemoved(members, nodeId) ? "removed" : "unknown";

@@ -2,18 +2,19 @@ import { type ListedServer, peerAddressOf } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
 import { type Address, formatAddress, parseAddress, parseFindableAddress } from "../../lib/address.ts";
+import { parsePeerUrl } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { AddressBook } from "./address-book.ts";
 import { MemberSearch } from "./member-search.ts";
 import type { Member } from "./members.ts";
-import { peerAddressIn } from "./profile.ts";
+import { joinAddressOf, type OwnServer, peerAddressIn } from "./profile.ts";
 
 export interface MemberAddressesOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
   readonly nodeId: NodeId;
   /** This node's own entry in the setting `servers`. */
-  readonly address: ListedServer;
+  readonly address: OwnServer;
   /** All entries of the setting `servers` in this node's configuration. */
   readonly listed: readonly ListedServer[];
   /** Returns the members in the configuration that Raft uses now. */
@@ -76,13 +77,19 @@ export class MemberAddresses {
       : (announcedClientAddress?.(member.nodeId) ?? place);
   }
 
-  /** The client addresses of all members and all configured servers, without duplicates and without this node's own. */
-  get clientAddresses(): readonly Address[] {
+  /**
+   * Where this node asks to join: at all members and all configured servers but itself. A node with peer URLs uses their
+   * peer addresses, and any other their client addresses.
+   */
+  get joinAddresses(): readonly Address[] {
     const { listed, members, nodeId, address } = this.#options;
     const others = members().filter((member) => member.nodeId !== nodeId);
-    const names = [...others.map((member) => this.clientAddressOf(member)), ...listed.map(formatAddress)];
-    return [...new Set(names)]
-      .filter((name) => name !== formatAddress(address))
+    const nameOf = (server: ListedServer) => formatAddress(joinAddressOf(address, server));
+    const known = others.map((member) =>
+      address.peerUrls === undefined ? this.clientAddressOf(member) : this.addressOf(member),
+    );
+    return [...new Set([...known, ...listed.map(nameOf)])]
+      .filter((name) => name !== nameOf(address))
       .flatMap((name) => parseAddress(name) ?? []);
   }
 
@@ -140,6 +147,7 @@ export class MemberAddresses {
     const names = new Set([
       ...listed.map((server) => formatAddress(peerAddressOf(server))),
       ...members().map(peerAddressIn),
+      ...others.flatMap(({ peerUrls = [] }) => peerUrls.map((url) => formatAddress(parsePeerUrl(url)!))),
     ]);
     return [...names]
       .filter((name) => name !== this.#own && !dialled.has(name))

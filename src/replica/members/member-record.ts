@@ -5,6 +5,8 @@
  *     field  = tag u8, value bytes
  *     tag    = 1 node id, 8 bytes | 2 address | 3 peer address | 4 role u8 | 5 level u16 | 6 name | 7 etcd URL
  *            | 8 replaces, 8 bytes | 9 rejoins, varint* | 10 may leave, empty | 11 was replaced, empty
+ *            | 12 peer URLs | 13 client URLs | 14 unclaimed, empty | 15 claimant, 8 bytes | 16 wants vote, empty
+ *     URLs   = texts with a space between them
  *     role   = voter 0 | incoming 1 | outgoing 2 | learner 3
  *
  * Fields are sorted by tag. Node id and address are required. The peer address defaults to `address`, and the level to 1.
@@ -12,6 +14,7 @@
  *
  * Example, a voter: 1D 01 08 0011223344556677 02 0E "127.0.0.1:5001" 04 01 00.
  */
+
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { isServerUrl, parseAddress } from "../../lib/address.ts";
 import {
@@ -24,6 +27,7 @@ import {
   toUtf8,
 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { areClientUrls, arePeerUrls } from "../../lib/member-url.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Profile } from "./profile.ts";
@@ -49,6 +53,12 @@ export interface MemberRecord extends Profile {
   readonly mayLeave?: true;
   /** The removed member has left through a rejoin, and not by a person's command. */
   readonly wasReplaced?: true;
+  /** A reservation: no server has this id yet. `address` is that of the first peer URL. */
+  readonly isUnclaimed?: true;
+  /** The random number of the folder that has claimed this learner. Only that folder may repeat the claim. */
+  readonly claimant?: NodeId;
+  /** The learner was added as a voter, and becomes one when it has caught up. */
+  readonly wantsVote?: true;
   /**
    * The encoded fields that a newer kvraft version has added. This version cannot decode them, and writes them back
    * unchanged.
@@ -68,8 +78,13 @@ const tags = {
   rejoins: 9,
   mayLeave: 10,
   wasReplaced: 11,
+  peerUrls: 12,
+  clientUrls: 13,
+  isUnclaimed: 14,
+  claimant: 15,
+  wantsVote: 16,
 } as const;
-const lastTag = tags.wasReplaced;
+const lastTag = tags.wantsVote;
 const roles: readonly MemberRole[] = ["voter", "incoming", "outgoing", "learner"];
 /**
  * The maximum size of one encoded member. This is much more than the fields of this build need, so that newer builds can
@@ -96,6 +111,11 @@ export function writeMemberRecord(writer: ByteWriter, record: MemberRecord): voi
   write(tags.rejoins, record.rejoins && bytesOfTimes(record.rejoins));
   write(tags.mayLeave, record.mayLeave && emptyBytes);
   write(tags.wasReplaced, record.wasReplaced && emptyBytes);
+  write(tags.peerUrls, record.peerUrls && toUtf8(record.peerUrls.join(" ")));
+  write(tags.clientUrls, record.clientUrls && toUtf8(record.clientUrls.join(" ")));
+  write(tags.isUnclaimed, record.isUnclaimed && emptyBytes);
+  write(tags.claimant, record.claimant === undefined ? undefined : fromHex(record.claimant));
+  write(tags.wantsVote, record.wantsVote && emptyBytes);
   if (laterFields !== undefined) fields.raw(laterFields);
   writer.bytes(fields.view());
 }
@@ -124,6 +144,9 @@ export function readMemberRecord(reader: ByteReader): MemberRecord {
   const name = nameOf(values.get(tags.name));
   const etcdUrl = urlOf(values.get(tags.etcdUrl));
   const [replaces, rejoins] = [idOf(values.get(tags.replaces)), values.get(tags.rejoins)];
+  const peerUrls = urlsOf(values.get(tags.peerUrls), arePeerUrls);
+  const clientUrls = urlsOf(values.get(tags.clientUrls), areClientUrls);
+  const claimant = idOf(values.get(tags.claimant));
   return {
     nodeId,
     address,
@@ -136,6 +159,11 @@ export function readMemberRecord(reader: ByteReader): MemberRecord {
     ...(rejoins !== undefined && { rejoins: timesOf(rejoins) }),
     ...(values.has(tags.mayLeave) && { mayLeave: true }),
     ...(values.has(tags.wasReplaced) && { wasReplaced: true }),
+    ...(peerUrls && { peerUrls }),
+    ...(clientUrls && { clientUrls }),
+    ...(values.has(tags.isUnclaimed) && { isUnclaimed: true }),
+    ...(claimant !== undefined && { claimant }),
+    ...(values.has(tags.wantsVote) && { wantsVote: true }),
     ...(later.length > 0 && { laterFields: concatBytes(later) }),
   };
 }
@@ -181,6 +209,12 @@ function urlOf(value: Bytes | undefined): string | undefined {
   if (value !== undefined && (text === undefined || !isServerUrl(text)))
     throw new DecodeError("the etcd URL of a member is no URL");
   return text;
+}
+
+function urlsOf(value: Bytes | undefined, areValid: (urls: string[]) => boolean): string[] | undefined {
+  const urls = value && (fromUtf8Strict(value) ?? "").split(" ");
+  if (urls !== undefined && !areValid(urls)) throw new DecodeError("the URLs of a member are no URLs");
+  return urls;
 }
 
 function nameOf(value: Bytes | undefined): string | undefined {

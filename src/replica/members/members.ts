@@ -26,6 +26,8 @@ export type RemovedMember = Pick<MemberRecord, "nodeId" | "address" | "name" | "
 /** Raft's `Configuration` (the ids of voters and learners), plus each member's record and the recently removed nodes. */
 export interface Members extends Configuration {
   readonly list: readonly Member[];
+  /** The learners that no server has claimed. They stand apart from `list`, so that nothing dials, counts or awaits them. */
+  readonly reserved: readonly Member[];
   /** The last removed nodes, the newest at the end. When a removed node connects, it is told about its removal. */
   readonly removed: readonly RemovedMember[];
 }
@@ -39,17 +41,36 @@ const version = 4;
 
 export const noMembers: Members = membersOf([], []);
 
-export function membersOf(list: readonly Member[], removed: readonly RemovedMember[]): Members {
+export function membersOf(
+  list: readonly Member[],
+  removed: readonly RemovedMember[],
+  reserved: readonly Member[] = [],
+): Members {
   const idsOf = (...wanted: readonly MemberRole[]) =>
     list.filter(({ role }) => wanted.includes(role)).map(({ nodeId }) => nodeId);
   const isJoint = list.some(({ role }) => role === "incoming" || role === "outgoing");
   return {
     list,
+    reserved,
     removed: removed.slice(-removedMax),
     incoming: idsOf("voter", "incoming"),
     outgoing: isJoint ? idsOf("voter", "outgoing") : [],
     learners: idsOf("learner"),
   };
+}
+
+/** Returns a copy of `members` with other lists. */
+export function withLists(
+  members: Members,
+  lists: Partial<Pick<Members, "list" | "removed" | "reserved">>,
+): Members {
+  const { list, removed, reserved } = { ...members, ...lists };
+  return membersOf(list, removed, reserved);
+}
+
+/** Returns the members and the reservations. */
+export function recordsOf({ list, reserved }: Members): Member[] {
+  return [...list, ...reserved];
 }
 
 export function encodeMembers(members: Members): Bytes {
@@ -66,9 +87,9 @@ export function decodeMembers(bytes: Bytes): Members {
   return members;
 }
 
-export function writeMembers(writer: ByteWriter, { list, removed }: Members): void {
+export function writeMembers(writer: ByteWriter, members: Members): void {
   writer.u8(version);
-  for (const records of [list, removed]) {
+  for (const records of [recordsOf(members), members.removed]) {
     writer.varint(records.length);
     for (const record of records) writeMemberRecord(writer, record);
   }
@@ -81,6 +102,8 @@ export function readMembers(reader: ByteReader): Members {
   for (let count = reader.varint(); count > 0; count--) {
     const record = readMemberRecord(reader);
     if (record.role === undefined) throw new DecodeError(`the member ${record.nodeId} has no role`);
+    if (record.isUnclaimed && record.role !== "learner")
+      throw new DecodeError(`the unclaimed member ${record.nodeId} is no learner`);
     list.push({ ...record, role: record.role });
   }
   const removed: RemovedMember[] = [];
@@ -89,7 +112,11 @@ export function readMembers(reader: ByteReader): Members {
     if (record.role !== undefined) throw new DecodeError(`the removed member ${record.nodeId} has a role`);
     removed.push(record);
   }
-  return membersOf(list, removed);
+  return membersOf(
+    list.filter(({ isUnclaimed }) => !isUnclaimed),
+    removed,
+    list.filter(({ isUnclaimed }) => isUnclaimed),
+  );
 }
 
 export function wasRemoved({ removed }: Members, nodeId: string): boolean {

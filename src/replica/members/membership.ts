@@ -2,9 +2,11 @@
  * Functions that make the next configuration from the present one (Raft paper, section 6; Raft thesis, chapter 4). They
  * do not check whether the change is allowed.
  */
+
 import type { NodeId } from "../../raft/types.ts";
-import { type Member, type Members, membersOf, type RemovedMember } from "./members.ts";
+import { type Member, type Members, membersOf, type RemovedMember, recordsOf, withLists } from "./members.ts";
 import type { Profile } from "./profile.ts";
+import { updatedProfile } from "./profile.ts";
 
 /** A change of the members: the learners to promote to voters, and the members to remove. */
 export interface VoterChange {
@@ -17,17 +19,17 @@ export function isJoint(members: Members): boolean {
 }
 
 export function withLearner(members: Members, nodeId: NodeId, profile: Profile): Members {
-  return membersOf([...members.list, { nodeId, ...profile, role: "learner" }], members.removed);
+  return withLists(members, { list: [...members.list, { nodeId, ...profile, role: "learner" }] });
 }
 
 /** Returns a copy of `members` in which the member `nodeId` has the given `profile` (addresses, name and feature level). */
 export function withProfile(members: Members, nodeId: NodeId, profile: Profile): Members {
   const list = members.list.map((member): Member => {
     if (member.nodeId !== nodeId) return member;
-    const { address, peerAddress, level, name, etcdUrl, ...rest } = member;
-    return { ...rest, ...profile };
+    const { address, peerAddress, level, name, etcdUrl, peerUrls, clientUrls, ...rest } = member;
+    return { ...rest, ...updatedProfile(member, profile) };
   });
-  return membersOf(list, members.removed);
+  return withLists(members, { list });
 }
 
 /**
@@ -41,8 +43,9 @@ export function withVoters(members: Members, { promote, remove }: VoterChange): 
     if (!remove.includes(member.nodeId)) return [member];
     return member.role === "learner" ? [] : [{ ...member, role: "outgoing" }];
   });
-  const gone = members.list.filter(({ nodeId }) => !list.some((member) => member.nodeId === nodeId));
-  return membersOf(list, [...members.removed, ...gone.map((member) => asRemoved(member, members))]);
+  const reserved = members.reserved.filter(({ nodeId }) => !remove.includes(nodeId));
+  const gone = recordsOf(members).filter(({ nodeId, role }) => role === "learner" && remove.includes(nodeId));
+  return membersOf(list, [...members.removed, ...gone.map((member) => asRemoved(member, members))], reserved);
 }
 
 /**
@@ -51,13 +54,15 @@ export function withVoters(members: Members, { promote, remove }: VoterChange): 
 export function afterJoint(members: Members): Members {
   const list = members.list
     .filter(({ role }) => role !== "outgoing")
-    .map(
-      (member): Member => (member.role === "incoming" ? { ...inOwnRight(member), role: "voter" } : member),
-    );
+    .map((member): Member => (member.role === "incoming" ? asVoter(member) : member));
   const gone = members.list
     .filter(({ role }) => role === "outgoing")
     .map((member) => asRemoved(member, members));
-  return membersOf(list, [...members.removed, ...gone]);
+  return withLists(members, { list, removed: [...members.removed, ...gone] });
+}
+
+function asVoter({ claimant, wantsVote, ...member }: Member): Member {
+  return { ...inOwnRight(member), role: "voter" };
 }
 
 /** Returns the member as one that replaces nobody any more. */

@@ -1,6 +1,7 @@
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { formatAddress, isServerUrl } from "../../lib/address.ts";
+import { type Address, formatAddress, isServerUrl, parseAddress, placeOf } from "../../lib/address.ts";
+import { parsePeerUrl } from "../../lib/member-url.ts";
 
 /** The addresses, supported feature level and name that a node publishes in the list of members. */
 export interface Profile {
@@ -14,13 +15,18 @@ export interface Profile {
   readonly name?: string;
   /** Where clients of etcd find the node. Absent when it has no such port. */
   readonly etcdUrl?: string;
+  /** What etcd's tools know the member by, as they were given. */
+  readonly peerUrls?: readonly string[];
+  /** If present, etcd's list of members shows these instead of `etcdUrl`. */
+  readonly clientUrls?: readonly string[];
 }
 
 /** A server as it knows itself. The list of servers does not tell the others its URL. */
-export type OwnServer = ListedServer & Pick<Profile, "etcdUrl">;
+export type OwnServer = ListedServer & Pick<Profile, "etcdUrl" | "peerUrls" | "clientUrls">;
 
-export function ownServer({ servers, me, etcd, tls }: ServerConfig): OwnServer {
-  const server = servers[me]!;
+export function ownServer({ servers, me, etcd, tls, membership = {} }: ServerConfig): OwnServer {
+  const { peerUrls, clientUrls } = membership;
+  const server = { ...servers[me]!, ...(peerUrls && { peerUrls }), ...(clientUrls && { clientUrls }) };
   if (etcd === undefined) return server;
   const address = formatAddress({ host: server.host, port: etcd.listen.port });
   const etcdUrl = etcd.advertise ?? `${tls === undefined ? "http" : "https"}://${address}`;
@@ -32,13 +38,15 @@ export function ownServer({ servers, me, etcd, tls }: ServerConfig): OwnServer {
  * supports.
  */
 export function profileOf(server: OwnServer, level: FeatureLevel): Profile {
-  const { peerPort, name, etcdUrl } = server;
+  const { peerPort, name, etcdUrl, peerUrls, clientUrls } = server;
   return {
     address: formatAddress(server),
     ...(peerPort !== undefined && { peerAddress: formatAddress(peerAddressOf(server)) }),
     ...(level > 1 && { level }),
     ...(name !== undefined && { name }),
     ...(etcdUrl !== undefined && { etcdUrl }),
+    ...(peerUrls && { peerUrls }),
+    ...(clientUrls && { clientUrls }),
   };
 }
 
@@ -55,19 +63,56 @@ export function peerAddressIn({ address, peerAddress = address }: Profile): stri
   return peerAddress;
 }
 
+/** Returns where `own` sends a join request to `server`. The client ports of servers with peer URLs may refuse it. */
+export function joinAddressOf(own: OwnServer, server: ListedServer): Address {
+  return own.peerUrls === undefined ? server : peerAddressOf(server);
+}
+
 /** Copies the `Profile` fields out of a larger object, such as a `Member`. */
-export function profileIn({ address, peerAddress, level, name, etcdUrl }: Profile): Profile {
+export function profileIn({
+  address,
+  peerAddress,
+  level,
+  name,
+  etcdUrl,
+  peerUrls,
+  clientUrls,
+}: Profile): Profile {
   return {
     address,
     ...(peerAddress !== undefined && { peerAddress }),
     ...(level !== undefined && { level }),
     ...(name !== undefined && { name }),
     ...(etcdUrl !== undefined && { etcdUrl }),
+    ...(peerUrls && { peerUrls }),
+    ...(clientUrls && { clientUrls }),
   };
 }
 
-export function isSameProfile(one: Profile, other: Profile): boolean {
-  return JSON.stringify(profileIn(one)) === JSON.stringify(profileIn(other));
+/** Whether the record `listed` needs no change for a server that tells the profile `told`. */
+export function isSameProfile(listed: Profile, told: Profile): boolean {
+  return JSON.stringify(profileIn(listed)) === JSON.stringify(profileIn(updatedProfile(listed, told)));
+}
+
+/** The listed peer URLs are the operator's word. Only a server that has none of its own loses them, by moving. */
+export function updatedProfile(listed: Profile, told: Profile): Profile {
+  const { peerUrls } = listed;
+  const isStill =
+    told.peerUrls !== undefined ||
+    peerAddressIn(listed) === peerAddressIn(told) ||
+    sharesPeerUrl(listed, told);
+  return peerUrls !== undefined && isStill ? { ...told, peerUrls } : told;
+}
+
+/** Whether two servers name the same host and port, in their peer URLs or else as their peer addresses. */
+export function sharesPeerUrl(one: Profile, other: Profile): boolean {
+  const places = peerPlacesOf(one);
+  return peerPlacesOf(other).some((place) => places.includes(place));
+}
+
+function peerPlacesOf(profile: Profile): string[] {
+  const addresses = profile.peerUrls?.map(parsePeerUrl) ?? [parseAddress(peerAddressIn(profile))];
+  return addresses.filter((address) => address !== undefined).map(placeOf);
 }
 
 /** Formats a node for messages: "NAME at ADDRESS", or just the address if the node has no name. */

@@ -1,8 +1,9 @@
 /** The changes of the members by which a server whose data folder is lost takes the place of its own earlier member. */
+
 import type { NodeId } from "../../raft/types.ts";
-import { type Member, type Members, membersOf } from "./members.ts";
+import { type Member, type Members, membersOf, withLists } from "./members.ts";
 import { inOwnRight, withVoters } from "./membership.ts";
-import { type Profile, titleOf } from "./profile.ts";
+import { type Profile, titleOf, updatedProfile } from "./profile.ts";
 
 const daySeconds = 24 * 3600;
 
@@ -43,9 +44,15 @@ export function withSuccessor(
   nowMs: number,
 ): Members {
   const rejoins = [...rejoinsOf(members, place, nowMs), Math.max(0, Math.floor(nowMs / 1000))];
-  const learner: Member = { nodeId, ...profile, role: "learner", replaces: place.nodeId, rejoins };
+  const learner: Member = {
+    nodeId,
+    ...updatedProfile(place, profile),
+    role: "learner",
+    replaces: place.nodeId,
+    rejoins,
+  };
   const { list, removed } = withoutSuccessors(members, place);
-  return membersOf([...list, learner], removed);
+  return withLists(members, { list: [...list, learner], removed });
 }
 
 /** Removes the learners that were about to replace `place`. */
@@ -57,6 +64,7 @@ export function withoutSuccessors(members: Members, place: Member): Members {
       ...members.removed,
       ...abandoned.map(({ nodeId, address }) => ({ nodeId, address, wasReplaced: true }) as const),
     ],
+    members.reserved,
   );
 }
 
@@ -66,18 +74,21 @@ export function withSuccession(members: Members, place: Member, learner: Member)
     return withVoters(members, { promote: [learner.nodeId], remove: [place.nodeId] });
   const { list, removed } = withVoters(members, { promote: [], remove: [place.nodeId] });
   return membersOf(
-    list.map((member) => (member === learner ? inOwnRight(member) : member)),
+    list.map((member) =>
+      member === learner ? { ...inOwnRight(member), ...(place.wantsVote && { wantsVote: true }) } : member,
+    ),
     removed,
+    members.reserved,
   );
 }
 
 /** Gives the permit to set its folder aside to `holder`, or to nobody. */
-export function withPermit({ list, removed }: Members, holder: Member | undefined): Members {
+export function withPermit({ list, removed, reserved }: Members, holder: Member | undefined): Members {
   const changed = list.map(
     ({ mayLeave, ...member }): Member =>
       member.nodeId === holder?.nodeId ? { ...member, mayLeave: true } : member,
   );
-  return membersOf(changed, removed);
+  return membersOf(changed, removed, reserved);
 }
 
 export function nameOf(member: Member): string {

@@ -2,11 +2,18 @@ import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/addre
 import { DecodeError } from "../../lib/codec.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { wasRemoved } from "../../replica/members/members.ts";
+import { type Members, wasRemoved } from "../../replica/members/members.ts";
 import { withLearner, withProfile } from "../../replica/members/membership.ts";
-import { isSameProfile, type Profile, peerAddressIn } from "../../replica/members/profile.ts";
+import {
+  isSameProfile,
+  type Profile,
+  peerAddressIn,
+  profileIn,
+  sharesPeerUrl,
+} from "../../replica/members/profile.ts";
+import { reservationFor, withClaim } from "../../replica/members/reservation.ts";
 import { membersMax } from "../../replica/replica-limits.ts";
-import type { Rejoin } from "../../rpc/member-messages.ts";
+import type { Join } from "../../rpc/member-messages.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import type { MemberCaller, MemberRefusal } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";
@@ -15,6 +22,8 @@ import type { PendingRequests } from "./pending-requests.ts";
 import type { Successions } from "./successions.ts";
 
 export interface JoinAnswer {
+  /** The id of the member. After a claim, it is not the one of the request. */
+  readonly nodeId: NodeId;
   readonly hasPredecessor: boolean;
 }
 
@@ -38,39 +47,61 @@ export class Joins {
   }
 
   /**
-   * Handles a join request. A new node becomes a learner. If the node is already a member, the leader updates its addresses,
-   * name and supported feature level. Answers once the list of members is committed.
+   * Handles a join request. A new node becomes a learner, under the reserved id if its peer URL has one. If the node is
+   * already a member, the leader updates its profile. Answers once the list of members is committed.
    */
-  join(
-    caller: MemberCaller<JoinAnswer>,
-    nodeId: NodeId,
-    profile: Profile,
-    rejoin: Rejoin | undefined,
-    deadlineMs: number,
-  ): void {
+  join(caller: MemberCaller<JoinAnswer>, request: Join, deadlineMs: number): void {
     const { members, raft } = this.#context.replica;
+    const profile = profileIn(request);
+    const askerId = request.nodeId as NodeId;
+    const own = members.inForce.list.find(
+      ({ nodeId, claimant }) => nodeId === askerId || claimant === askerId,
+    );
+    const reservation = own === undefined ? reservationFor(members.inForce, profile) : undefined;
+    const nodeId = (own ?? reservation)?.nodeId ?? askerId;
     const found = () => members.inForce.list.find((member) => member.nodeId === nodeId);
     const isKnown = () => {
       const member = found();
       return member !== undefined && isSameProfile(member, profile);
     };
-    const refusal = this.#whyNotLetIn(nodeId, profile);
+    const refusal = this.#whyNotLetIn(own?.nodeId ?? askerId, profile);
     if (refusal !== undefined) return caller.refused(refusal.status, refusal.text, refusal);
     const wanted =
-      found() !== undefined
+      own !== undefined
         ? withProfile(members.inForce, nodeId, profile)
-        : rejoin === undefined
-          ? withLearner(members.inForce, nodeId, profile)
-          : this.#successions.withNewcomer(nodeId, profile, rejoin);
+        : reservation !== undefined
+          ? withClaim(members.inForce, reservation, askerId, profile)
+          : this.#withUnreserved(nodeId, profile, request);
     if ("status" in wanted) return caller.refused(wanted.status, wanted.text);
     if (!isKnown() && !this.#configurations.propose(caller, wanted)) return;
     const settle = () => {
       if (!raft.isSettled || !isKnown()) return false;
-      caller.answered({ hasPredecessor: found()!.rejoins !== undefined });
+      caller.answered({ nodeId, hasPredecessor: found()!.rejoins !== undefined });
       return true;
     };
     const lost = () => caller.unknown("This node lost the leadership before the change was complete");
     this.#pending.add({ caller, deadlineMs, settle, lost });
+  }
+
+  #withUnreserved(
+    nodeId: NodeId,
+    profile: Profile,
+    { rejoin, needsReservation }: Join,
+  ): Members | MemberRefusal {
+    const { config, replica } = this.#context;
+    const members = replica.members.inForce;
+    const mayBeNew = !config.membership?.reservedOnly && (rejoin?.mayBeNew ?? !needsReservation);
+    if (rejoin !== undefined) return this.#successions.withNewcomer(nodeId, profile, { ...rejoin, mayBeNew });
+    if (mayBeNew) return withLearner(members, nodeId, profile);
+    const url = profile.peerUrls?.join(",") ?? `http://${peerAddressIn(profile)}`;
+    const add = `"etcdctl member add ${profile.name ?? "NAME"} --peer-urls ${url}"`;
+    const lost = members.list.find((member) => sharesPeerUrl(member, profile));
+    const text =
+      lost === undefined
+        ? `no member is reserved for ${url}; run ${add} first`
+        : `member ${lost.nodeId} at ${url} has already been bootstrapped, and this data folder is empty; put its folder ` +
+          `back, or run "etcdctl member remove ${lost.nodeId}" and ${add}`;
+    return { status: this.#configurations.isChanging ? "ErrBusy" : "ErrMembers", text };
   }
 
   /**

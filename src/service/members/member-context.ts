@@ -1,5 +1,6 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { Env } from "../../env/env.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { SentState } from "../../replica/members/caught-up.ts";
 import type { Profile } from "../../replica/members/profile.ts";
@@ -9,6 +10,7 @@ import type { Authorizer } from "../access/authorizer.ts";
 /** What the parts of `MemberService` share. */
 export interface MemberContext {
   readonly clock: Clock;
+  readonly env: Pick<Env, "random32">;
   readonly config: ServerConfig;
   readonly replica: Replica;
   readonly authorizer: Authorizer;

@@ -1,13 +1,17 @@
+import { clusterLogin } from "../../kv/users/login.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { ChangeMembers, Join, Rejoin } from "../../rpc/member-messages.ts";
+import { ownSource } from "../caller.ts";
 import { memberWaitersMax } from "../service-limits.ts";
 import { ConfigurationChanges } from "./configuration-changes.ts";
 import { type JoinAnswer, Joins, problemOfProfile } from "./joins.ts";
 import { transferLeadership } from "./leadership-transfer.ts";
 import { type MemberCaller, refuseAsBusy, refuseAsFollower } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";
+import { silenceMsOf } from "./member-context.ts";
 import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
 import { PendingRequests } from "./pending-requests.ts";
+import { Reservations } from "./reservations.ts";
 import { type PermitAnswer, Successions } from "./successions.ts";
 import { VoterChanges } from "./voter-changes.ts";
 
@@ -17,6 +21,7 @@ export interface MemberReport {
   readonly leader: string;
   readonly leaderId: NodeId | undefined;
   readonly members: readonly MemberProgress[];
+  readonly reserved: readonly { nodeId: NodeId; address: string; role: "voter" | "learner" }[] | undefined;
   readonly removed: readonly { nodeId: NodeId; address: string; name: string | undefined }[];
 }
 
@@ -30,7 +35,7 @@ interface ConfirmingRequest {
  * Handles the requests to list the members, change the members, join the cluster, and transfer the leadership. Any node can
  * list the members. The remaining requests need the leader.
  *
- *     a request --> #asLeader --> VoterChanges, Joins, Successions, transferLeadership
+ *     a request --> #asLeader --> VoterChanges, Joins, Successions, Reservations, transferLeadership
  *                                 --> ConfigurationChanges (proposes), PendingRequests (waits for the result)
  */
 export class MemberService {
@@ -39,6 +44,8 @@ export class MemberService {
   readonly #configurations: ConfigurationChanges;
   readonly #voterChanges: VoterChanges;
   readonly #joins: Joins;
+  readonly #reservations: Reservations;
+  #isPromoting = false;
   readonly #successions: Successions;
   /** Requests that wait until a quorum confirms this node's leadership, keyed by the id passed to `driver.readIndex`. */
   readonly #confirming = new Map<number, ConfirmingRequest>();
@@ -52,18 +59,21 @@ export class MemberService {
     this.#context = context;
     this.#pending = new PendingRequests(context);
     this.#configurations = new ConfigurationChanges(context);
-    this.#voterChanges = new VoterChanges(context, this.#configurations, this.#pending);
+    this.#reservations = new Reservations(context, this.#configurations, this.#pending);
+    this.#voterChanges = new VoterChanges(context, this.#configurations, this.#pending, this.#reservations);
     this.#successions = new Successions(context, this.#configurations, this.#pending);
     this.#joins = new Joins(context, this.#configurations, this.#pending, this.#successions);
   }
 
-  /** Promotes, removes and replaces members, in one change. */
+  /** Promotes, removes and replaces members in one change, or reserves one, or changes the peer URLs of one. */
   change(caller: MemberCaller, change: ChangeMembers): void {
     const isHeard = this.#voterChanges.heardSinceNow();
     const permit = () => this.#permitAgain(caller, "change-members");
-    this.#asLeader(caller, (deadlineMs) =>
-      this.#voterChanges.start({ caller, change, isHeard, permit, deadlineMs }),
-    );
+    this.#asLeader(caller, (deadlineMs) => {
+      if (change.peer === undefined)
+        this.#voterChanges.start({ caller, change, isHeard, permit, deadlineMs });
+      else if (permit()) this.#reservations.change(caller, change.peer, deadlineMs);
+    });
   }
 
   /** `to` is a node id, or `noId` for any voter. */
@@ -75,12 +85,17 @@ export class MemberService {
   }
 
   /** Throws DecodeError if an address or the name is malformed. */
-  join(caller: MemberCaller<JoinAnswer>, { nodeId, rejoin, ...profile }: Join): void {
-    const text = problemOfProfile(profile);
+  join(caller: MemberCaller<JoinAnswer>, request: Join): void {
+    const { raft, members, addresses } = this.#context.replica;
+    const leader = members.inForce.list.find(({ nodeId }) => nodeId === raft.leader);
+    // A server with peer URLs dials no client address.
+    if (request.peerUrls !== undefined && !raft.isLeader)
+      return caller.refused("ErrWrongLeader", "This node does not lead", {
+        leader: leader === undefined ? "" : addresses.addressOf(leader),
+      });
+    const text = problemOfProfile(request);
     if (text !== undefined) return caller.refused("ErrMembers", text);
-    this.#asLeader(caller, (deadlineMs) =>
-      this.#joins.join(caller, nodeId as NodeId, profile, rejoin, deadlineMs),
-    );
+    this.#asLeader(caller, (deadlineMs) => this.#joins.join(caller, request, deadlineMs));
   }
 
   /** Asks whether a server may set its damaged data folder aside. */
@@ -103,6 +118,29 @@ export class MemberService {
   tick(): void {
     this.#pending.expire();
     this.#successions.check();
+    const nodeId = this.#reservations.dueVoter();
+    if (nodeId !== undefined && !this.#isPromoting) this.#promote(nodeId);
+  }
+
+  /**
+   * Asks for the promotion as an operator would, so that the same checks hold. After a refusal, the next tick asks again.
+   */
+  #promote(nodeId: NodeId): void {
+    const end = (): void => {
+      this.#isPromoting = false;
+    };
+    this.#isPromoting = true;
+    this.change(
+      {
+        source: ownSource,
+        login: clusterLogin,
+        remainingMs: silenceMsOf(this.#context),
+        answered: end,
+        refused: end,
+        unknown: end,
+      },
+      { promote: [{ nodeId, address: "" }], remove: [], replace: [] },
+    );
   }
 
   /**
@@ -140,6 +178,17 @@ export class MemberService {
     return this.#context.replica.identity.clusterId;
   }
 
+  /** The members that no server has claimed. Undefined if there are none. */
+  get reserved(): MemberReport["reserved"] {
+    const { reserved } = this.#context.replica.members.inForce;
+    if (reserved.length === 0) return undefined;
+    return reserved.map(({ nodeId, address, wantsVote }) => ({
+      nodeId,
+      address,
+      role: wantsVote ? "voter" : "learner",
+    }));
+  }
+
   list(): MemberReport {
     const { leaderAddress, members, raft } = this.#context.replica;
     const removed = members.inForce.removed.map(({ nodeId, address, name }) => ({ nodeId, address, name }));
@@ -148,6 +197,7 @@ export class MemberService {
       leader: leaderAddress,
       leaderId: raft.leader,
       members: progressOfMembers(this.#context),
+      reserved: this.reserved,
       removed,
     };
   }

@@ -1,5 +1,10 @@
+import { reservationLevel } from "../../kv/feature-level.ts";
+import type { NodeId } from "../../raft/types.ts";
+import { newId } from "../../replica/folder/ids.ts";
 import type { Member } from "../../replica/members/members.ts";
-import type { ChangeMembers } from "../../rpc/member-messages.ts";
+import { recordsOf } from "../../replica/members/members.ts";
+import { reservationOf } from "../../replica/members/reservation.ts";
+import type { ChangeMembers, PeerUrlChange } from "../../rpc/member-messages.ts";
 import { Attempt, type Requester } from "../attempts.ts";
 import { ServiceError } from "../service-error.ts";
 import type { MemberCaller, MemberLeader } from "./member-caller.ts";
@@ -17,6 +22,7 @@ export class Membership {
   readonly #context: MemberContext;
   readonly #service: MemberService;
   readonly #forwarder: MemberLeader;
+  #connectedMs = new Map<NodeId, number>();
 
   constructor(context: MemberContext, service: MemberService, forwarder: MemberLeader) {
     this.#context = context;
@@ -24,9 +30,63 @@ export class Membership {
     this.#forwarder = forwarder;
   }
 
-  /** The newest configuration that this member knows. It may not be committed yet. */
+  /** The members and reservations of the newest configuration that this member knows. It may not be committed yet. */
   get list(): readonly Member[] {
-    return this.#context.replica.members.inForce.list;
+    return recordsOf(this.#context.replica.members.inForce);
+  }
+
+  /** Reserves a member with a new id, and resolves with its record. The URLs must pass `arePeerUrls`. */
+  async add(requester: Requester, peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
+    const peer: PeerUrlChange = {
+      kind: isLearner ? "add-learner" : "add-voter",
+      nodeId: newId(this.#context.env),
+      peerUrls,
+    };
+    await this.#changePeer(requester, peer);
+    return reservationOf(peer);
+  }
+
+  update(requester: Requester, nodeId: string, peerUrls: readonly string[]): Promise<void> {
+    return this.#changePeer(requester, { kind: "update", nodeId, peerUrls });
+  }
+
+  /** An older leader could not read the request. */
+  async #changePeer(requester: Requester, peer: PeerUrlChange): Promise<void> {
+    const { machine, levelRaiser } = this.#context.replica;
+    const problem =
+      machine.featureLevel < reservationLevel ? levelRaiser.refusalOf(reservationLevel) : undefined;
+    if (problem?.status === "ErrLevel") throw new ServiceError(problem.status, problem.text);
+    await this.change(requester, { peer });
+  }
+
+  /** Notes since when each voter is connected. Called several times a second. */
+  tick(): void {
+    const { clock, config, replica } = this.#context;
+    if (!config.membership?.healthyForMs) return;
+    const met = replica.members.inForce.list.filter(({ nodeId }) => replica.peers.isMet(nodeId));
+    this.#connectedMs = new Map(
+      met.map(({ nodeId }) => [nodeId, this.#connectedMs.get(nodeId) ?? clock.monotonicMs()]),
+    );
+  }
+
+  /**
+   * Whether a majority of the voters, without `leaving`, has been connected to this member for `healthyFor`. A member that
+   * does not vote may always leave.
+   */
+  isSteady(leaving?: NodeId): boolean {
+    const { clock, config, replica } = this.#context;
+    const { healthyForMs = 0 } = config.membership ?? {};
+    const { incoming } = replica.members.inForce;
+    const isOwn = (id: NodeId) => id === replica.identity.nodeId;
+
+    if (healthyForMs === 0 || incoming.length === 1 || (leaving !== undefined && !incoming.includes(leaving)))
+      return true;
+    const nowMs = clock.monotonicMs();
+    const staying = incoming.filter((id) => id !== leaving);
+    const steady = staying.filter(
+      (id) => isOwn(id) || nowMs - (this.#connectedMs.get(id) ?? nowMs) >= healthyForMs,
+    );
+    return steady.length > staying.length / 2;
   }
 
   change(requester: Requester, wanted: Partial<ChangeMembers>): Promise<void> {

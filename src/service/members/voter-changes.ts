@@ -8,6 +8,7 @@ import { type MemberCaller, refuseAsFollower } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";
 import { progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
+import type { Reservations } from "./reservations.ts";
 
 /** Before a membership change, the leader waits at most this many ms to hear from the voters of the new configuration. */
 const answerMsMax = 1_000;
@@ -35,8 +36,15 @@ export class VoterChanges {
   readonly #context: MemberContext;
   readonly #configurations: ConfigurationChanges;
   readonly #pending: PendingRequests;
+  readonly #reservations: Reservations;
 
-  constructor(context: MemberContext, configurations: ConfigurationChanges, pending: PendingRequests) {
+  constructor(
+    context: MemberContext,
+    configurations: ConfigurationChanges,
+    pending: PendingRequests,
+    reservations: Reservations,
+  ) {
+    this.#reservations = reservations;
     this.#context = context;
     this.#configurations = configurations;
     this.#pending = pending;
@@ -114,7 +122,7 @@ export class VoterChanges {
       // yet. Reply with ErrBusy, which lets the client retry.
       if (this.#configurations.isChanging) return this.#configurations.refuseAsChanging(caller);
       if (plan.kind === "refused") return caller.refused("ErrMembers", plan.text);
-      if (!this.#begin(caller, plan, isHeard)) return;
+      if (this.#mustWait(caller, plan) || !this.#begin(caller, plan, isHeard)) return;
     }
     const settle = () => {
       if (this.#configurations.isChanging || planChange(members.inForce, change).kind !== "done")
@@ -124,6 +132,25 @@ export class VoterChanges {
     };
     const lost = () => caller.unknown("This node lost the leadership before the change was complete");
     this.#pending.add({ caller, deadlineMs, settle, lost });
+  }
+
+  /** Refuses a change that comes too early for a reserved member, and returns whether it did. */
+  #mustWait(caller: MemberCaller, { promote, remove }: VoterChange): boolean {
+    const { reserved, incoming } = this.#context.replica.members.inForce;
+    const unclaimed = reserved.find(({ nodeId }) => promote.includes(nodeId));
+    // The operator counts such a member as a voter already.
+    const coming = this.#reservations
+      .comingVoters()
+      .find(({ nodeId }) => ![...promote, ...remove].includes(nodeId));
+    if (unclaimed !== undefined)
+      caller.refused(
+        "ErrBehind",
+        `Cannot make a voter of ${unclaimed.nodeId} yet: it is only reserved; start its server at ${unclaimed.address}`,
+      );
+    else if (coming !== undefined && remove.some((id) => incoming.includes(id)))
+      caller.refused("ErrBusy", `Cannot remove a voter yet: ${titleOf(coming)} is catching up to become one`);
+    else return false;
+    return true;
   }
 
   /**

@@ -209,10 +209,8 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
     expect(await cluster.awaitLeader()).toBe(next);
 
     const peer = `--peer-urls=http://${cluster.address(0)}`;
-    expect(await ctl.refusal(`member add new ${peer}`)).toContain("kvraft server CONFIG --join");
-    expect(await ctl.refusal(`member update ${idOf(0)} ${peer}`)).toContain(
-      "change the address in its configuration",
-    );
+    expect(await ctl.refusal(`member add new ${peer}`)).toContain("Peer URLs already exists");
+    expect(await ctl.refusal(`member update ${idOf(1)} ${peer}`)).toContain("Peer URLs already exists");
     if (version === "3.7")
       for (const line of ["validate 3.6", "enable 3.6", "cancel"])
         expect(await ctl.refusal(`downgrade ${line}`)).toContain("set levelMax before an upgrade");

@@ -32,6 +32,7 @@ export async function search(
     hasLocks,
     hasUsers,
     hasSlowDisks,
+    hasReservations,
     losses,
   } = canary;
   const first = from ?? canary.firstSeed ?? 1;
@@ -49,6 +50,7 @@ export async function search(
         hasLocks,
         hasUsers,
         hasSlowDisks,
+        hasReservations,
         losses,
       }),
     );

@@ -35,6 +35,8 @@ export interface Canary {
   readonly hasUsers?: boolean;
   /** Search only worlds in which all disks are slow. */
   readonly hasSlowDisks?: boolean;
+  /** Search only worlds in which members are reserved before they join. */
+  readonly hasReservations?: boolean;
   /** Search only worlds with `rejoin` and these kinds of loss. */
   readonly losses?: readonly LossKind[];
   /**

@@ -2,6 +2,7 @@ import type { MemberChange, MemberReference } from "../../../src/client/kv-clien
 import { assert } from "../../../src/lib/assert.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import type { Members } from "../../../src/replica/members/members.ts";
+import { recordsOf } from "../../../src/replica/members/members.ts";
 
 /**
  * Checks that each decided change of the members was requested. A wrong command counts as requested, but only for its
@@ -17,6 +18,8 @@ export class ChangeChecker {
   /** How often a member got another address, and how often two members had the same address. */
   addressChanges = 0;
   sharedAddresses = 0;
+  claims = 0;
+  claimedVoters = 0;
 
   /** Called before the change is requested. */
   asked({ promote = [], remove = [], replace = [] }: MemberChange): void {
@@ -33,6 +36,7 @@ export class ChangeChecker {
     if (before === undefined) return;
     this.#count(before, members);
     this.#noteSuccessions(before);
+    this.#checkReservations(before, members);
     const come = members.incoming.filter((id) => !before.incoming.includes(id));
     const gone = before.list.map(({ nodeId }) => nodeId).filter((id) => !isIn(members, id));
     for (const id of come) {
@@ -42,6 +46,27 @@ export class ChangeChecker {
     for (const id of gone) {
       const isAsked = this.#removed.has(id) || come.some((next) => this.#replaced.has(`${id} ${next}`));
       assert(isAsked, `${id} was removed without a request: ${members.incoming.length} voters are left`);
+    }
+  }
+
+  #checkReservations(before: Members, after: Members): void {
+    for (const { nodeId, claimant, role } of after.list) {
+      const earlier = before.list.find((member) => member.nodeId === nodeId);
+      if (earlier?.wantsVote && role === "voter") this.claimedVoters++;
+      if (claimant === undefined || claimant === earlier?.claimant) continue;
+      assert(earlier === undefined, `${nodeId} was claimed twice`);
+      assert(
+        before.reserved.some((member) => member.nodeId === nodeId),
+        `${nodeId} was claimed without a reservation`,
+      );
+      this.claims++;
+    }
+    for (const { nodeId } of before.reserved) {
+      const count = recordsOf(after).filter((member) => member.nodeId === nodeId).length;
+      assert(
+        count === 1 || this.#removed.has(nodeId),
+        `the reserved member ${nodeId} is listed ${count} times`,
+      );
     }
   }
 

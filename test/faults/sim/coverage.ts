@@ -16,6 +16,9 @@ export interface Coverage
   /** Nodes that learned of their own removal. */
   toldRemoved: number;
   wiped: number;
+  /** Reserved members that were claimed, and how many of them became voters by themselves. */
+  claims: number;
+  claimedVoters: number;
   /** How many of these got a folder from the same backup again. */
   restoredAgain: number;
   /** Founders that were forgotten when the other folders were prepared from the backup. */

@@ -65,3 +65,8 @@ export function withExtras(plan: Plan, { kinds, count, limits, prng }: Extras): 
   const incidents = [...plan.incidents, ...extra].sort((a, b) => a.atMs - b.atMs);
   return { ...plan, incidents, limits: { ...plan.limits, ...limits } };
 }
+
+export function withReservations(plan: Plan, prng: Prng): Plan {
+  if (!plan.incidents.some(({ kind }) => kind === "join")) return plan;
+  return { ...plan, reservations: prng.pick(["by address", "by URL"] as const) };
+}

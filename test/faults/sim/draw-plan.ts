@@ -5,7 +5,7 @@ import { drawIncident, drawOrder } from "./draw-incident.ts";
 import { withUpgrades } from "./draw-levels.ts";
 import { withLockHolders } from "./draw-lock-holders.ts";
 import { withLosses } from "./draw-losses.ts";
-import { drawExtras, withExtras } from "./draw-members.ts";
+import { drawExtras, withExtras, withReservations } from "./draw-members.ts";
 import { withPrograms } from "./draw-programs.ts";
 import { drawSlowDisks } from "./draw-slow-disks.ts";
 import type { LossKind } from "./losses.ts";
@@ -37,6 +37,8 @@ export interface DrawOptions {
   readonly hasSlowDisks?: boolean | undefined;
   /** Whether reads of tables may have to wait for the disk. Default: in some worlds, if no other option is given. */
   readonly hasColdReads?: boolean | undefined;
+  /** Whether members are reserved before they join. Default: in some worlds, if no other option is given. */
+  readonly hasReservations?: boolean | undefined;
   /** A world with `rejoin`, and these kinds of loss or "any". Default: some worlds, if no other option is given. */
   readonly losses?: readonly LossKind[] | "any" | undefined;
 }
@@ -83,7 +85,10 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
     });
     return withLosses(standard, lossPrng, losses === "any" ? undefined : losses);
   }
-  const plan = drawColdReads(seed, options);
+  const { hasReservations = Object.keys(options).length === 0 && seed > 1000 && lossPrng.chance(1, 2) } =
+    options;
+  const drawn = drawColdReads(seed, options);
+  const plan = hasReservations ? withReservations(drawn, lossPrng) : drawn;
   const prng = new Prng(seed ^ slowStream);
   const hasSlowDisks = options.hasSlowDisks ?? (Object.keys(options).length === 0 && prng.chance(1, 12));
   return hasSlowDisks ? drawSlowDisks(plan, prng) : plan;

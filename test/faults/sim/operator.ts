@@ -3,8 +3,12 @@ import type { LoginOptions } from "../../../src/client/client-options.ts";
 import type { MemberStatus } from "../../../src/client/cluster/member-list.ts";
 import { KVClient, KVError, type MemberChange } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { clusterLogin } from "../../../src/kv/users/login.ts";
 import { type Address, formatAddress } from "../../../src/lib/address.ts";
 import { messageOf } from "../../../src/lib/error.ts";
+import { newId } from "../../../src/replica/folder/ids.ts";
+import { ownSource } from "../../../src/service/caller.ts";
+import { ServiceError } from "../../../src/service/service-error.ts";
 import { wrongCommand } from "./mistakes.ts";
 import type { IncidentKind, Mistake } from "./plan.ts";
 import type { SimMachine } from "./sim-machine.ts";
@@ -18,6 +22,8 @@ export interface OperatorWorld {
   readonly net: SimNet;
   readonly trace: Trace;
   readonly machines: readonly SimMachine[];
+  /** Whether `join` reserves the member first. */
+  readonly reserves: boolean;
   /** Empty in a world without users. */
   readonly login: LoginOptions;
   /** All addresses at which servers may be. */
@@ -97,6 +103,7 @@ export class SimOperator {
   }
 
   join(isPromoted: boolean): void {
+    if (this.#world.reserves) return this.#do("reserve and join", () => this.#reserveAndJoin(isPromoted));
     this.#do("join", async () => {
       const [joined] = await this.#letIn(1);
       if (joined === undefined) return;
@@ -183,6 +190,47 @@ export class SimOperator {
         await client.close();
       }
     });
+  }
+
+  /** Adds a member as etcd's tools do. Its machine may lose power during the claim, or its disk after it. */
+  async #reserveAndJoin(isVoter: boolean): Promise<void> {
+    const machine = this.#world.machines.find(({ isSpare }) => isSpare);
+    const nodeId = machine && (await this.#reserve(machine, isVoter));
+    if (machine === undefined || nodeId === undefined || !machine.isSpare || this.#isOver) return;
+    this.#start(machine);
+    if (this.#prng.chance(1, 3))
+      machine.disk.stopAt("rename data/identity", 0, () => {
+        machine.cutPower("torn", true);
+        this.#process.after(lookEveryMs, () => machine.start());
+      });
+    const [joined] = await this.#caughtUp([machine]);
+    if (joined === undefined) return;
+    this.#note("join");
+    if (isVoter || joined.nodeId !== nodeId || this.#isOver) return;
+    if (this.#prng.chance(1, 2)) return this.#change({ promote: [nodeId] });
+    this.readmit(machine);
+  }
+
+  /** Asks any member, as its etcd port would. That member may die, so only the list tells the outcome. */
+  async #reserve({ peerUrl }: SimMachine, isVoter: boolean): Promise<string | undefined> {
+    const members = this.#world.machines.filter(({ holdsNode, isForeign }) => holdsNode && !isForeign);
+    if (members.length === 0) return undefined;
+    const { server, process } = this.#prng.pick(members);
+    const nodeId = newId({ random32: () => this.#prng.u32() });
+    const peer = { kind: isVoter ? "add-voter" : "add-learner", nodeId, peerUrls: [peerUrl] } as const;
+    if (isVoter) this.#world.asked({ promote: [nodeId] });
+    const requester = { source: ownSource, login: clusterLogin, timeoutMs: 2000, isGone: false };
+    this.#world.timeline.after(0, process, () => {
+      server!.gateway.member?.membership.change(requester, { peer }).catch((error: unknown) => {
+        if (!(error instanceof ServiceError)) throw error;
+      });
+    });
+    const untilMs = this.#process.monotonicMs() + requester.timeoutMs;
+    for (; !this.#isOver && this.#process.monotonicMs() < untilMs; await this.#rest(lookEveryMs)) {
+      const { reserved = [] } = await this.#client.members();
+      if (reserved.some((member) => member.nodeId === nodeId)) return nodeId;
+    }
+    return undefined;
   }
 
   /** Requests again and again that a server which has just joined becomes a voter. */

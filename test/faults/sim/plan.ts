@@ -329,6 +329,8 @@ export interface Plan {
   readonly watchers?: number;
   /** The number of users whose rights change all the time. Only a world with such guests has users. */
   readonly guests?: number;
+  /** The incident `join` reserves a member first. With "by URL", all servers have peer URLs. */
+  readonly reservations?: "by address" | "by URL";
   /** The time of a durable write, if all disks are slow all the time. */
   readonly slowWriteMs?: number;
   /** How much of the past the servers keep. Default: little. */
@@ -383,6 +385,7 @@ export function describePlan(plan: Plan): string[] {
   const disks = machines.map(({ writeMsMin, writeMsMax }) => `${writeMsMin}..${writeMsMax}`);
   return [
     `world: ${plan.founders} of ${machines.length} nodes, ${clients.length} clients (depth ${depths}), ${operations} operations on ${plan.keys} keys` +
+      `${plan.reservations ? `; members are reserved ${plan.reservations}` : ""}` +
       `${plan.guests ? `; users are on, with ${plan.guests} guests` : ""}` +
       `${plan.watchers ? `; ${plan.watchers} watchers` : ""}` +
       `${plan.holders === undefined ? "" : `; ${plan.holders} holders of leases`}` +

@@ -149,6 +149,10 @@ export class SimMachine {
     return { host: this.host, port: 5001 };
   }
 
+  get peerUrl(): string {
+    return `http://${this.host}:${this.#world.plan.peerPort ?? this.address.port}`;
+  }
+
   /** Changes the address. The next process listens there. */
   moveTo(host: string): void {
     this.#world.trace.add(`${this.name} has the address ${host} now`);
@@ -222,10 +226,13 @@ export class SimMachine {
         if (line.startsWith("The scrub has found") && !this.isDamaged)
           throw new Error(`${this.name} is sound: ${line}`);
       };
-      const join = this.joinVia;
+      const { reservations, peerPort = 5001 } = this.#world.plan;
+      const isByUrl = reservations === "by URL";
+      const join = this.joinVia && isByUrl ? { ...this.joinVia, port: peerPort } : this.joinVia;
       const { level } = this;
       const config = {
         ...this.#config(),
+        ...(isByUrl && { membership: { peerUrls: [this.peerUrl] } }),
         ...(this.#world.plan.guests ? { clusterKey: ["cluster.key"] } : {}),
       };
       const server = KVServer.start(config, {

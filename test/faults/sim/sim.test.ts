@@ -57,7 +57,7 @@ const foundFromBackup: readonly (readonly [number, string])[] = [
  */
 const rare = new Set([
   ...["wentOn", "hopeless", "behind", "repeated", "succeeded", "refusedMistakes"],
-  ...["reuse", "replace", "lag-handover"],
+  ...["reuse", "replace", "lag-handover", "claims", "claimedVoters"],
 ]);
 
 function mustPass(seed: number, options: DrawOptions = {}): Promise<Report> {
@@ -162,6 +162,20 @@ for (const [seed, what] of foundFromBackup)
     expect(drawPlan(seed).restored).toBeDefined();
     await mustPass(seed, { hasPrograms: false });
   });
+
+test("reserved members are claimed and become voters while servers crash", async () => {
+  const sum = { claims: 0, claimedVoters: 0 };
+  for (let seed = 1; seed <= 4; seed++) {
+    const { coverage } = await mustPass(seed, {
+      kinds: ["join", "remove", "kill", "power-cut"],
+      hasReservations: true,
+    });
+    sum.claims += coverage.claims;
+    sum.claimedVoters += coverage.claimedVoters;
+  }
+  expect(sum.claimedVoters).toBeGreaterThan(0);
+  expect(sum.claims).toBeGreaterThan(sum.claimedVoters);
+});
 
 test("seed 196020402686810: a log segment comes back after its folder was set aside", async () => {
   await mustPass(196020402686810, {});

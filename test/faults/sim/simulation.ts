@@ -180,7 +180,7 @@ export class Simulation implements Observer {
     const idOf = (machine: SimMachine) => this.#idOf(machine);
     const asked = (change: MemberChange) => this.#raft.changes.asked(change);
     const operated = { timeline, net, trace, machines, addresses, idOf, asked, isWise, login: admin };
-    this.#operator = new SimOperator(operated, prng.fork());
+    this.#operator = new SimOperator({ ...operated, reserves: plan.reservations !== undefined }, prng.fork());
     this.#prng = prng;
     const slownessMs = 3 * (plan.slowWriteMs ?? 0);
     if (hasUpgrades(plan))
@@ -244,10 +244,10 @@ export class Simulation implements Observer {
 
   get coverage(): Coverage {
     const { delivered: _, ...weather } = this.net.counts;
-    const { addressChanges, sharedAddresses } = this.#raft.changes;
+    const { addressChanges, sharedAddresses, claims, claimedVoters } = this.#raft.changes;
     const counts = { ...this.#raft.coverage, ...this.#operator.counts, ...weather };
     return {
-      ...{ ...counts, addressChanges, sharedAddresses },
+      ...{ ...counts, addressChanges, sharedAddresses, claims, claimedVoters },
       ...this.#state.lifetimes.counts,
       ...this.#watchers.counts,
       ...this.#state.permissions.counts,
