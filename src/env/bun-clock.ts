@@ -6,7 +6,8 @@ const timerMsMax = 2 ** 31 - 1;
 /** The real clock. A pending timer keeps the process alive, so cancel timers that are no longer needed. */
 export class BunClock implements Clock {
   monotonicMs(): number {
-    return performance.now();
+    // The conversion tells the compiler the type.
+    return Number(performance.now());
   }
 
   wallMs(): number {

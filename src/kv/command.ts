@@ -169,11 +169,9 @@ export function encodeCommand(writer: ByteWriter, command: LogCommand): void {
 
 /** Returns an encoded command that raises the cluster's feature level to `level`. */
 export function featureLevelCommand(level: FeatureLevel): Bytes {
-  const writer = new ByteWriter(32);
   // Pass `timeMs: 0`, so that this command leaves the cluster's lease clock unchanged. A command's `timeMs` normally
   // advances that clock.
-  encodeCommand(writer, { type: "level", timeMs: 0, session: undefined, ...nobody, level });
-  return writer.take();
+  return bytesOfCommand({ type: "level", timeMs: 0, session: undefined, ...nobody, level });
 }
 
 /**
@@ -181,8 +179,7 @@ export function featureLevelCommand(level: FeatureLevel): Bytes {
  * (the clock that the cluster uses to expire leases).
  */
 export function compactCommand(revision: number, timeMs: number): Bytes {
-  const writer = new ByteWriter(40);
-  encodeCommand(writer, {
+  return bytesOfCommand({
     type: "compact",
     timeMs,
     session: undefined,
@@ -190,14 +187,11 @@ export function compactCommand(revision: number, timeMs: number): Bytes {
     ...clusterLogin,
     revision,
   });
-  return writer.take();
 }
 
 /** Returns an encoded command that changes users or roles. The command belongs to no session. */
 export function usersCommand(change: UserChange): Bytes {
-  const writer = new ByteWriter();
-  encodeCommand(writer, { type: "users", timeMs: 0, session: undefined, ...nobody, change });
-  return writer.take();
+  return bytesOfCommand({ type: "users", timeMs: 0, session: undefined, ...nobody, change });
 }
 
 /** Encodes a client's command to renew leases. `leases` must contain between 1 and `renewalsMax` ids. */
@@ -209,9 +203,7 @@ export function renewCommand(leases: readonly string[]): Bytes {
 
 /** Encodes the lease renewals of several client requests as a single `renew` command. */
 export function joinedRenewCommand(renewals: readonly Renewal[]): Bytes {
-  const writer = new ByteWriter(64);
-  encodeCommand(writer, { type: "renew", timeMs: 0, session: undefined, ...nobody, renewals });
-  return writer.take();
+  return bytesOfCommand({ type: "renew", timeMs: 0, session: undefined, ...nobody, renewals });
 }
 
 /**
@@ -220,22 +212,17 @@ export function joinedRenewCommand(renewals: readonly Renewal[]): Bytes {
  * Keys expire by the cluster's wall clock: pass its current time as `upToMs`.
  */
 export function expireCommand(timeMs: number, upToMs: number, count: number): Bytes {
-  const writer = new ByteWriter(48);
-  encodeCommand(writer, { type: "expire", timeMs, session: undefined, ...nobody, upToMs, count });
-  return writer.take();
+  return bytesOfCommand({ type: "expire", timeMs, session: undefined, ...nobody, upToMs, count });
 }
 
 export function sweepCommand(timeMs: number, rows: readonly Bytes[]): Bytes {
-  const writer = new ByteWriter();
-  encodeCommand(writer, { type: "sweep", timeMs, session: undefined, ...nobody, rows });
-  return writer.take();
+  return bytesOfCommand({ type: "sweep", timeMs, session: undefined, ...nobody, rows });
 }
 
-/** Returns an encoded put that belongs to no session. */
-export function putCommand(key: Bytes, value: Bytes): Bytes {
-  const writer = new ByteWriter(40 + key.length + value.length);
+/** Returns a put that belongs to no session. */
+export function sessionlessPut(key: Bytes, value: Bytes): PutCommand {
   const { principal, userGeneration, permissionRevision } = nobody;
-  encodeCommand(writer, {
+  return {
     type: "put",
     timeMs: 0,
     session: undefined,
@@ -244,15 +231,22 @@ export function putCommand(key: Bytes, value: Bytes): Bytes {
     permissionRevision,
     key,
     value,
-  });
-  return writer.view();
+  };
 }
 
 /** Returns an encoded transaction that belongs to no session. */
 export function transactionCommand(transaction: Transaction): Bytes {
-  const writer = new ByteWriter();
-  encodeCommand(writer, { type: "transaction", timeMs: 0, session: undefined, ...nobody, transaction });
-  return writer.take();
+  return bytesOfCommand({ type: "transaction", timeMs: 0, session: undefined, ...nobody, transaction });
+}
+
+const scratch = new ByteWriter();
+const scratchBytesMax = 64 * 1024;
+
+/** One copy from a reused buffer costs less than a buffer that grows, and the log keeps no spare room. */
+export function bytesOfCommand(command: LogCommand): Bytes {
+  scratch.clear();
+  encodeCommand(scratch, command);
+  return scratch.capacity > scratchBytesMax ? scratch.take() : scratch.copy();
 }
 
 /**

@@ -217,17 +217,21 @@ export function readLife(bytes: Bytes, start: number, end: number, life: Mutable
   life.count = 0;
   if ((flags & tombstoneFlag) !== 0) return;
   let at = start + headerBytes;
+  let created = 0;
+  let count = 0;
   for (let scale = 1; at <= end; scale *= 128) {
     const byte = bytes[at++]!;
-    life.created += (byte & 0x7f) * scale;
+    created += (byte & 0x7f) * scale;
     if (byte < 0x80) break;
   }
   for (let scale = 1; at <= end; scale *= 128) {
     const byte = bytes[at++]!;
-    life.count += (byte & 0x7f) * scale;
+    count += (byte & 0x7f) * scale;
     if (byte < 0x80) break;
   }
   if (at > end) throw new DecodeError("a record ends inside its header");
+  life.created = created;
+  life.count = count;
 }
 
 /** The output of `readStored`: a record's metadata, and the offsets of its value in the encoded bytes. */

@@ -12,7 +12,7 @@ const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
 /** Compares two byte strings as memcmp does; a prefix sorts before the longer string. kvraft sorts all keys this way. */
 export function compareBytes(a: Bytes, b: Bytes): number {
-  return Buffer.compare(a, b);
+  return a.length > loopBytesMax ? Buffer.compare(a, b) : Math.sign(compareRange(a, 0, a.length, b));
 }
 
 /** Like `compareBytes`, with source[start, end) as the first operand. Avoids allocating a `subarray`. */
@@ -75,7 +75,7 @@ export function copyRange(source: Bytes, start: number, end: number, target: Byt
   else for (let from = start, to = at; from < end; from++, to++) target[to] = source[from]!;
 }
 
-/** Up to this many bytes, a loop copies faster than a call of native code. */
+/** Up to this many bytes, a loop copies and compares faster than a call of native code. */
 const loopBytesMax = 32;
 
 /** Copies source[start, end) into a new buffer. */

@@ -5,7 +5,13 @@
 export class ColdRead {
   /** Set this to have the bytes fetched before those of other reads. */
   isUrgent = false;
+  /** How much is being fetched. */
+  readonly bytes: number;
   readonly #waiting: (() => void)[] = [];
+
+  constructor(bytes = 0) {
+    this.bytes = bytes;
+  }
 
   /** Calls `resume` when the bytes have come, or their read has failed. Call this in the turn of the throw. */
   whenFetched(resume: () => void): void {

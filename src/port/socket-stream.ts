@@ -34,6 +34,8 @@ export class SocketStream implements SocketHandler, Holder {
   problem: string | undefined;
   /** Called when the socket has taken bytes. */
   onSent: (() => void) | undefined;
+  /** Gets bytes before `input` does, while `more` waits without a deadline. Returns how many it has taken. */
+  onData: ((bytes: Bytes, nowMs: number) => number) | undefined;
   readonly #owner: StreamOwner;
   readonly #output = new ByteQueue();
   readonly #inputEnd = new AbortController();
@@ -149,7 +151,13 @@ export class SocketStream implements SocketHandler, Holder {
   }
 
   data(bytes: Bytes): void {
-    this.input.push(bytes);
+    let taken = 0;
+    if (this.onData !== undefined && this.input.length === 0 && this.#waitsForEver) {
+      this.waitsSinceMs = this.#owner.clock.monotonicMs();
+      taken = this.onData(bytes, this.waitsSinceMs);
+      if (taken === bytes.length) return;
+    }
+    this.input.push(taken === 0 ? bytes : bytes.subarray(taken));
     if (this.input.length >= bufferedBytesMax) {
       this.#isPaused = true;
       this.socket.pause?.();
@@ -177,6 +185,10 @@ export class SocketStream implements SocketHandler, Holder {
 
   closed(): void {
     if (!this.#isClosed) this.#close(undefined);
+  }
+
+  get #waitsForEver(): boolean {
+    return this.deadlineMs === Number.POSITIVE_INFINITY && this.waitsSinceMs !== Number.POSITIVE_INFINITY;
   }
 
   #close(problem: string | undefined): void {

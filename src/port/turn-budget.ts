@@ -21,6 +21,11 @@ export class TurnBudget {
   run<T>(step: () => T, inputBytes = Number.POSITIVE_INFINITY): Promise<T> {
     return (inputBytes <= shortStepBytesMax ? this.#short : this.#long).run(step);
   }
+
+  /** Whether the caller may run a step itself, now. That needs no promise. */
+  mayRun(): boolean {
+    return this.#long.mayRun();
+  }
 }
 
 class StepQueue {
@@ -35,8 +40,12 @@ class StepQueue {
 
   /** Runs `step` now if this turn has time left, and otherwise in a later turn. Steps run in the order of the calls. */
   async run<T>(step: () => T): Promise<T> {
-    if (this.#waiting.length === 0 && this.#hasTime()) return step();
+    if (this.mayRun()) return step();
     return new Promise((resolve) => this.#waiting.push(() => resolve(Promise.try(step))));
+  }
+
+  mayRun(): boolean {
+    return this.#waiting.length === 0 && this.#hasTime();
   }
 
   #hasTime(): boolean {

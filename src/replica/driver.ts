@@ -369,6 +369,10 @@ export class Driver {
     this.#ticker.stop();
   }
 
+  get isResting(): boolean {
+    return this.#ticker.isResting;
+  }
+
   /** See `Ticker.workedAtMs`. */
   get workedAtMs(): number {
     return this.#ticker.workedAtMs;

@@ -37,7 +37,7 @@ export class Ticker {
   #tickedAtMs = 0;
   /** How many ticks the next wake runs. */
   #stride = 1;
-  #calmTicks = 0;
+  #idleTicks = 0;
 
   constructor(options: TickerOptions) {
     this.#options = options;
@@ -54,9 +54,13 @@ export class Ticker {
     return nowMs - this.#tickedAtMs > (this.#stride + lateTicksMax) * tickMs ? this.#tickedAtMs : nowMs;
   }
 
+  get isResting(): boolean {
+    return this.#stride > 1;
+  }
+
   /** Ends or delays a rest, because something is under way that needs each tick in time. */
   wake(): void {
-    this.#calmTicks = 0;
+    this.#idleTicks = 0;
     if (this.#stride === 1 || this.#isStopped) return;
     // A timer that is due must still fire, or nobody would notice a suspension.
     const { clock, tickMs } = this.#options;
@@ -72,7 +76,7 @@ export class Ticker {
   #sleep(): void {
     const { clock, tickMs, restTicks } = this.#options;
     this.#timer?.cancel();
-    this.#stride = this.#calmTicks < restAfterTicks ? 1 : restTicks;
+    this.#stride = this.#idleTicks < restAfterTicks ? 1 : restTicks;
     this.#tickedAtMs = clock.monotonicMs();
     this.#timer = clock.after(this.#stride * tickMs, this.#wake);
   }
@@ -96,8 +100,8 @@ export class Ticker {
   #tick(): void {
     if (this.#isStopped) return;
     // Work that began during the rest must not look as if it had taken all of it.
-    const count = this.#calmTicks === 0 ? 1 : this.#stride;
-    this.#calmTicks += count;
+    const count = this.#idleTicks === 0 ? 1 : this.#stride;
+    this.#idleTicks += count;
     this.#sleep();
     for (let done = 0; done < count && !this.#isStopped; done++) this.#options.tick();
   }

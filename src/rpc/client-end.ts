@@ -33,6 +33,7 @@ import {
   pendingCallsMax,
   silentChecks,
   stableMs,
+  unusedCheckMs,
 } from "./wire-limits.ts";
 
 export interface ClientEndEnv {
@@ -106,6 +107,8 @@ export class ClientEnd {
   readonly #silence: SilenceDetector;
   /** The timer for the next check whether the peer still responds. */
   #check: Timer | undefined = undefined;
+  /** "resting": nothing was sent between two checks, and `#check` is a long timer. */
+  #use: "used" | "unused" | "resting" = "unused";
   #backOffMs = backOffMinMs;
   #connectedAt = 0;
   #servers = "";
@@ -318,6 +321,7 @@ export class ClientEnd {
   }
 
   endMessage(): void {
+    if (this.#options.keepConnected !== undefined) this.#checkLater();
     assert(this.#connection !== undefined, "a message ends on the connection it began on");
     this.#connection.end();
   }
@@ -440,7 +444,10 @@ export class ClientEnd {
   }
 
   #checkLater(): void {
-    if (this.#check !== undefined || this.#closed !== undefined) return;
+    const isChecked = this.#check !== undefined && this.#use !== "resting";
+    this.#use = "used";
+    if (isChecked || this.#closed !== undefined) return;
+    this.#check?.cancel();
     this.#connection?.link.takeHeard();
     this.#silence.reset();
     this.#check = this.#env.clock.after(checkEveryMs, this.#checkNow);
@@ -450,6 +457,7 @@ export class ClientEnd {
     this.#check = undefined;
     const connection = this.#connection;
     if (connection === undefined || connection.isSilent || this.#closed !== undefined) return;
+    if (this.#use === "resting") this.#silence.reset();
     const misses = this.#silence.check(connection.link.takeHeard());
     const isWatched = misses > 0 || this.#calls.size > 0 || this.#options.keepConnected !== undefined;
     if (misses >= silentChecks) {
@@ -459,7 +467,9 @@ export class ClientEnd {
       this.onSilent();
     } else if (isWatched) {
       if (misses > 0) connection.ping();
-      this.#check = this.#env.clock.after(checkEveryMs, this.#checkNow);
+      const rests = this.#use !== "used" && misses === 0 && this.#calls.size === 0;
+      this.#use = rests ? "resting" : "unused";
+      this.#check = this.#env.clock.after(rests ? unusedCheckMs : checkEveryMs, this.#checkNow);
     }
   };
 

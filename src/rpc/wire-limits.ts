@@ -177,6 +177,8 @@ export const deadlineGrainMs = 5;
  */
 export const checkEveryMs = 200;
 export const silentChecks = 3;
+/** A connection that answers, and on which nothing is sent, is checked again after this many ms. */
+export const unusedCheckMs = 1000;
 
 /**
  * A listener checks its connections at this interval, in ms. If nothing has arrived since the last check, it sends a ping.

@@ -34,6 +34,7 @@ import { countersOf, statusReportOf } from "./status-report.ts";
 
 /** How often the background jobs run, in ms. Requests time out with this precision. */
 const jobsEveryMs = 50;
+const restingJobsMsMax = 200;
 
 export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUsersOptions {
   readonly eachClient: EachClient;
@@ -263,7 +264,11 @@ export class Node implements Answerer {
   }
 
   #tick(): void {
-    this.#timer = this.#options.env.clock.after(jobsEveryMs, () => this.#tick());
+    const { env, config } = this.#options;
+    const restMs = this.replica.driver.isResting
+      ? Math.min(restingJobsMsMax, config.timings.electionMinMs / 5)
+      : 0;
+    this.#timer = env.clock.after(Math.max(jobsEveryMs, restMs), () => this.#tick());
     this.replica.jobs.tick();
   }
 

@@ -1,10 +1,11 @@
 import type { Clock } from "../env/clock.ts";
 import {
+  bytesOfCommand,
   compactCommand,
   decodeCommand,
   type LogCommand,
-  putCommand,
   renewCommand,
+  sessionlessPut,
   transactionCommand,
   usersCommand,
 } from "../kv/command.ts";
@@ -166,7 +167,8 @@ export class KeyValues {
 
   /** Sets the value of a key, and takes its lease and its time to live. */
   async put(requester: Requester, key: Bytes, value: Bytes): Promise<Answer> {
-    const result = await this.#write(requester, putCommand(key, value));
+    const put = sessionlessPut(key, value);
+    const result = await this.#write(requester, bytesOfCommand(put), put);
     if (result.status !== "OK") throw new ServiceError(result.status, result.status);
     return result;
   }
@@ -186,7 +188,7 @@ export class KeyValues {
 
   /** Restarts the time to live of a lease. `ttlMs` is 0 if the lease has ended. */
   async renew(requester: Requester, lease: string): Promise<Answer & { readonly ttlMs: number }> {
-    const { status, revision, payload } = await this.#write(requester, renewCommand([lease]), true);
+    const { status, revision, payload } = await this.#write(requester, renewCommand([lease]));
     if (status !== "OK") throw new ServiceError(status, status);
     return { revision, ttlMs: new ByteReader(payload).varint() };
   }
@@ -255,17 +257,17 @@ export class KeyValues {
     return read;
   }
 
-  #write(requester: Requester, bytes: Bytes, isHarmlessTwice = false): Promise<Result> {
+  #write(requester: Requester, bytes: Bytes, command = decodedOrRefused(bytes)): Promise<Result> {
     let isFirst = true;
     const propose = (remainingMs: number): CommandAttempt => {
       // The leader writes its time into the bytes, and its log keeps them.
       const own = isFirst ? bytes : bytes.slice();
       isFirst = false;
       const attempt = new CommandAttempt(requester, remainingMs);
-      this.#service.propose(attempt, decodedOrRefused(own), own, own);
+      this.#service.propose(attempt, command, own, own);
       return attempt;
     };
-    return this.#repeat(requester, propose, isHarmlessTwice);
+    return this.#repeat(requester, propose, command.type === "renew");
   }
 
   async #repeat<Given extends Answer>(
@@ -275,7 +277,7 @@ export class KeyValues {
   ): Promise<Given> {
     const deadlineMs = this.#clock.monotonicMs() + requester.timeoutMs;
     for (
-      let [remainingMs, pauseMs] = [requester.timeoutMs, pauseMsMin];
+      let remainingMs = requester.timeoutMs, pauseMs = pauseMsMin;
       ;
       pauseMs = Math.min(2 * pauseMs, pauseMsMax)
     ) {

@@ -112,8 +112,9 @@ export class RequestMeter {
   ): void {
     const series = this.byProtocol.get(protocol)![kind];
     if (refusal !== undefined) this.refused(series, refusal);
-    this.answered(series, arrivedMs, { remote });
-    this.#options.schedule();
+    const nowMs = this.#options.clock.monotonicMs();
+    series.durations.add(nowMs - arrivedMs);
+    this.#options.measured({ series, arrivedMs, count: 1, remote }, nowMs);
   }
 
   /** Records the latencies of the requests answered in this event loop turn. Call after their replies were sent. */

@@ -101,6 +101,8 @@ export class RequestProcessor {
   /** The number of commands under way that end overdue keys for postponed reads. Those are tried again after the last. */
   #touches = 0;
   #batchNumber = 0;
+  /** Until when new reads wait for the read index that this follower has asked for, to share the next. 0 without one. */
+  #askedUntilMs = 0;
   /** The number of reads that wait for their ReadIndex round, or for this node to apply the resulting index. */
   #waitingReads = 0;
   /** The renewals of leases that have arrived in this turn of the event loop, and are not proposed yet. */
@@ -308,9 +310,10 @@ export class RequestProcessor {
     this.#ready.turnBegins();
     if (this.#ready.count > 0) this.#answerReads();
     if (this.#newReads.length === 0) return;
+    const { driver, clock } = this.#options;
+    if (this.#askedUntilMs > 0 && !driver.isReady && clock.monotonicMs() < this.#askedUntilMs) return;
     const reads = this.#newReads;
     this.#newReads = [];
-    const { driver } = this.#options;
     const batch = ++this.#batchNumber;
     if (!driver.isReady) return this.#askLeader(reads);
     const index = this.#giveTime(reads);
@@ -535,10 +538,14 @@ export class RequestProcessor {
         this.#refuseRead(read);
       }
     }
-    if (asked.length > 0)
-      this.#options.forwarder.readIndex((index, text, leaseMs = 0) =>
-        this.#confirmed(asked, index, text, leaseMs),
-      );
+    if (asked.length === 0) return;
+    const { clock, forwarder, driver } = this.#options;
+    this.#askedUntilMs = clock.monotonicMs() + askedMsMax;
+    forwarder.readIndex((index, text, leaseMs = 0) => {
+      this.#askedUntilMs = 0;
+      if (this.#newReads.length > 0) driver.schedule();
+      this.#confirmed(asked, index, text, leaseMs);
+    });
   }
 
   #confirmed(reads: readonly Read[], index: number | undefined, text: string, leaseMs: number): void {
@@ -596,6 +603,8 @@ const leaderBusyText = "The leader transfers its leadership, or too many writes 
  * follower forwards the read to the leader.
  */
 const behindMsMax = 200;
+/** A leader that is far away or silent holds up the next request for a read index only this long. */
+const askedMsMax = 10;
 
 const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type"]>([
   ...(["put", "delete", "transaction", "compact", "renew", "users", "test"] as const),

@@ -53,6 +53,8 @@ interface Fetch {
 /** The fetched pages are kept until this many newer ones have come, or none for `keptMs`. */
 const keptPagesMax = (32 * 1024 * 1024) / sqlitePageBytes;
 const keptMs = 2000;
+/** Copying so many pages from memory takes about half a ms. */
+const arrivedPagesMax = 128;
 /** A read from memory takes microseconds. One that takes longer than this has waited for a disk, or was preempted. */
 const slowMs = 1;
 /** After two slow reads in a row, no file is read on this thread for this long. */
@@ -107,7 +109,7 @@ export class PageReads implements ColdReads {
   #fetch(file: PagedFile, first: number, count: number): ColdRead {
     const known = file.fetches.get(first);
     if (known !== undefined) return known.cold;
-    const fetch = { file, first, count, cold: new ColdRead() };
+    const fetch = { file, first, count, cold: new ColdRead(count * sqlitePageBytes) };
     file.fetches.set(first, fetch);
     this.#waiting.push(fetch);
     this.#startNext();
@@ -126,9 +128,26 @@ export class PageReads implements ColdReads {
     this.#calls.readLater(fetch.file.descriptor, bytes, fetch.first * sqlitePageBytes, (count) => {
       this.#running--;
       this.#keep(fetch, bytes, count);
+      this.#takeArrived();
       this.#startNext();
       fetch.cold.fetched();
     });
+  }
+
+  /** A failed `readCached` has made Linux begin to read. So waiting pages have often come, and need no other thread. */
+  #takeArrived(): void {
+    for (
+      let pages = 0;
+      this.#waiting[0]?.file.tellsCached === true && performance.now() >= this.#waryUntilMs;
+    ) {
+      const { file, first, count, cold } = this.#waiting[0];
+      pages += count;
+      if (pages > arrivedPagesMax) return;
+      const bytes = new Uint8Array(count * sqlitePageBytes);
+      if (this.#calls.readCached(file.descriptor, bytes, first * sqlitePageBytes) < bytes.length) return;
+      this.#keep(this.#waiting.shift()!, bytes, bytes.length);
+      cold.fetched();
+    }
   }
 
   #keep(fetch: Fetch, bytes: Bytes, readBytes: number): void {

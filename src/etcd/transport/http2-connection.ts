@@ -2,6 +2,7 @@ import { errorCode } from "../../http2/frames.ts";
 import type { RequestHeaders } from "../../http2/header-fields.ts";
 import { Http2Session, type SessionHandler } from "../../http2/session.ts";
 import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { receiveMsMax } from "../../port/http-limits.ts";
 import type { SocketStream } from "../../port/socket-stream.ts";
@@ -51,6 +52,8 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     const { clock } = calls.host.env;
     const greetingMs = clock.monotonicMs() + receiveMsMax;
     const receive = (): unknown => socket.input.take(session.receive(socket.input.view, clock.monotonicMs()));
+    socket.onData = (bytes, nowMs) =>
+      session.controlBytes < controlBytesMax && turns.mayRun() ? this.#receiveNow(bytes, nowMs) : 0;
     calls.budget.consumers.add(this);
     try {
       while (!session.isOver) {
@@ -64,6 +67,18 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
       }
     } finally {
       this.close();
+    }
+  }
+
+  /** Whatever happens here ends `run`, as if it had happened there. */
+  #receiveNow(bytes: Bytes, nowMs: number): number {
+    try {
+      const taken = this.session.receive(bytes, nowMs);
+      if (this.session.isOver) this.close();
+      return taken;
+    } catch (error) {
+      this.#socket.refuse(error as Error);
+      return bytes.length;
     }
   }
 

@@ -6,7 +6,7 @@ import type { RefusalFacts, Source } from "../../service/caller.ts";
 import type { Watcher, WatchSink } from "../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
 import { keyValueOf } from "../kv/translation.ts";
-import { encode } from "../wire/encode.ts";
+import { encode, encodePooled } from "../wire/encode.ts";
 import type { Draft, Message } from "../wire/messages.ts";
 
 /** The stream to which a watch belongs. */
@@ -99,8 +99,9 @@ export class EtcdWatch implements WatchSink {
   }
 
   #send(page: EventPage): void {
-    const batches = encodedPages.get(page) ?? batchesOf(page);
-    encodedPages.set(page, batches);
+    const isShared = this.watcher?.bucket.watcherCount !== 1;
+    const batches = encodedPages.get(page) ?? batchesOf(page, isShared ? encode : encodePooled);
+    if (isShared) encodedPages.set(page, batches);
     this.isQuiet = false;
     const next = page.events[0]?.revision ?? page.upTo + 1;
     if (this.#isInRevision && next > this.#openRevision)
@@ -135,7 +136,7 @@ export class EtcdWatch implements WatchSink {
   }
 }
 
-function batchesOf({ events, upTo }: EventPage): Batch[] {
+function batchesOf({ events, upTo }: EventPage, encodeBatch: typeof encode): Batch[] {
   const batches: Batch[] = [];
   let [start, bytes, revisionBytes] = [0, 0, 0];
   for (const [at, { key, revision, record, previous }] of events.entries()) {
@@ -147,7 +148,7 @@ function batchesOf({ events, upTo }: EventPage): Batch[] {
     // A revision is divided only if it is large by itself.
     const isFull = bytes >= batchBytes && (next !== revision || revisionBytes >= batchBytes);
     if (next !== undefined && !isLastWhole && !isFull) continue;
-    const part = encode("WatchResponse", { events: events.slice(start, at + 1).map(eventOf) });
+    const part = encodeBatch("WatchResponse", { events: events.slice(start, at + 1).map(eventOf) });
     batches.push({
       part,
       revision: isLastWhole ? upTo : revision,

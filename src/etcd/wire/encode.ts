@@ -1,4 +1,5 @@
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { sealChunk, takeChunk } from "./chunk-pool.ts";
 import { type Field, fieldKind, type Layout, layoutOf } from "./layouts.ts";
 import type { Draft, MessageName } from "./messages.ts";
 
@@ -10,6 +11,16 @@ export function encode<Name extends MessageName>(name: Name, draft: Draft<Name>)
   const bytes = new Uint8Array(-new Encoder(undefined).message(layout, draft));
   new Encoder(bytes).message(layout, draft);
   return bytes;
+}
+
+/** Like `encode`. A large result comes from the pool, so it may be sent only once. */
+export function encodePooled<Name extends MessageName>(name: Name, draft: Draft<Name>): Bytes {
+  const layout = layoutOf(name);
+  const length = -new Encoder(undefined).message(layout, draft);
+  const chunk = takeChunk(length);
+  chunk.skip(length);
+  new Encoder(chunk.view()).message(layout, draft);
+  return sealChunk(chunk);
 }
 
 const wide = new BigUint64Array(1);

@@ -20,6 +20,9 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
+/** A watcher that has to wait for the disk asks for the values of so many events at once. */
+const aheadEventsMax = 64;
+const aheadBytesMax = 512 * 1024;
 /**
  * Aligns the ends of pages (batches of events), so that watchers can share the pages that follow. Once a page is a quarter
  * full, it ends before the next revision that is a multiple of this number. Example: two watchers start at revisions 5 and
@@ -128,8 +131,9 @@ export class EventPages {
       try {
         event = this.#withRecords(events[at]!, selection, events === bucket.recent);
       } catch (error) {
-        if (error instanceof ColdRead && at > start) break;
-        throw error;
+        if (!(error instanceof ColdRead)) throw error;
+        if (at > start) break;
+        throw this.#fetchAhead(events.slice(at + 1, at + aheadEventsMax), selection, error);
       }
       if (event === undefined) return undefined;
       const eventBytes =
@@ -152,6 +156,28 @@ export class EventPages {
       bytes,
       isNewest: isAtEnd && events === bucket.recent,
     };
+  }
+
+  /** With one wait for the disk for each event, a watcher would never catch up. Returns the last fetch. */
+  #fetchAhead(events: readonly KeptEvent[], selection: Selection, first: ColdRead): ColdRead {
+    let last = first;
+    let bytes = first.bytes;
+    for (const event of events.filter((each) => isWanted(selection, each)))
+      for (const field of selection.withPrevious
+        ? (["record", "previous"] as const)
+        : (["record"] as const)) {
+        if (bytes >= aheadBytesMax) return last;
+        try {
+          const found = this.#read(event, field, false);
+          if (typeof found === "object") bytes += found.value.length;
+        } catch (error) {
+          // The watcher meets any other error when it gets there.
+          if (!(error instanceof ColdRead)) return last;
+          last = error;
+          bytes += error.bytes;
+        }
+      }
+    return last;
   }
 
   /**

@@ -49,8 +49,11 @@ export class RecentEvents {
    * cache may now exceed its memory limit, so call `trim` afterwards.
    */
   keep(event: KeptEvent, field: "record" | "previous", record: KeyRecord | undefined): void {
-    // Copy the value: as a view, it could keep a large block of the store in memory.
-    event[field] = record && { ...record, value: copyBytes(record.value) };
+    // A view could keep a large block of the store in memory.
+    event[field] =
+      record === undefined || record.value.byteOffset === 0
+        ? record
+        : { ...record, value: copyBytes(record.value) };
     const bytes = record === undefined ? 0 : objectBytes + record.value.length;
     event.bytes += bytes;
     this.#bytes += bytes;

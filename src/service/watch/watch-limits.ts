@@ -1,6 +1,6 @@
 /** Limits of watches. They cannot be configured. */
 
-/** The maximum number of watches on one node. With this many, the periodic `Watches.sweep` takes a few milliseconds. */
+/** The maximum number of watches on one node. With this many, the periodic `Watches.tick` takes a few milliseconds. */
 export const watchesMax = 100_000;
 /** About how many bytes of memory a watch takes besides its keys. */
 export const watcherBytes = 800;
@@ -33,7 +33,7 @@ export const windowBytes = 256 * 1024;
  */
 export const preserveMs = 10;
 /**
- * The interval between cleanups (`Watches.sweep`), in ms. A cleanup drops the events that were cached before the previous
+ * The interval between cleanups (`Watches.tick`), in ms. A cleanup drops the events that were cached before the previous
  * cleanup. So an event stays cached for one to two intervals.
  */
 export const watchSweepEveryMs = 1_000;

@@ -82,6 +82,7 @@ export class Watches implements HistoryListener {
   readonly #grown = new Set<Watcher>();
   #rest: Timer | undefined;
   #window: HistoryWindow | undefined;
+  #wasWindowUsed = false;
   #count = 0;
   #isServing = false;
   /** The last periodic cleanup (`tick`): its serial number, its monotonic time in ms, and the revision at that time. */
@@ -280,7 +281,8 @@ export class Watches implements HistoryListener {
       this.#pages.shared.clear();
       this.#recent.dropUpTo(this.#sweep.revision);
       this.#sweep = { number: this.#sweep.number + 1, atMs, revision };
-      if (this.#catchingUp.first === undefined) this.#window = undefined;
+      if (this.#catchingUp.first === undefined && !this.#wasWindowUsed) this.#window = undefined;
+      this.#wasWindowUsed = false;
     }
     const toldMin = isDue && this.#sweep.number % sweepsPerProgress === 0 ? revision : compactRevision;
     let oldest = revision;
@@ -444,6 +446,7 @@ export class Watches implements HistoryListener {
         : this.#read((from) => new HistoryWindow(machine, this.#index, from), first);
       if (window instanceof ColdRead) return;
       this.#window = window;
+      this.#wasWindowUsed = true;
     } catch (error) {
       return this.#endUnreadable(first, error);
     }

@@ -1,10 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import {
+  bytesOfCommand,
   compactCommand,
   expireCommand,
   featureLevelCommand,
   joinedRenewCommand,
-  putCommand,
+  sessionlessPut,
   sweepCommand,
   usersCommand,
 } from "../../../src/kv/command.ts";
@@ -31,6 +32,8 @@ import {
   TimedReplica,
   transactionOf,
 } from "./timed-replica.ts";
+
+const putCommand = (key, value) => bytesOfCommand(sessionlessPut(key, value));
 
 // Goal: the work of a command has a bound, however it repeats its parts, and all replicas reach a limit at the same place.
 // Method: count the calls and bytes that cost time, below the state machine, and stop a command that exceeds its bound.

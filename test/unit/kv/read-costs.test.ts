@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { featureLevelCommand, putCommand } from "../../../src/kv/command.ts";
+import { bytesOfCommand, featureLevelCommand, sessionlessPut } from "../../../src/kv/command.ts";
 import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { queryOf } from "../../../src/kv/query.ts";
 import { decodePage, decodeRangeRead } from "../../../src/kv/range-read.ts";
@@ -8,6 +8,8 @@ import { RowPointer } from "../../../src/leveldb/run/block.ts";
 import { fromUtf8, successorOf, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { bytesOf, head, put, TimedReplica, transactionOf } from "./timed-replica.ts";
+
+const putCommand = (key, value) => bytesOfCommand(sessionlessPut(key, value));
 
 // Goal: the work of a read follows what it returns, and neither the history nor the size of values.
 // Method: count the rows that cursors touch, and the bytes that are read from files.
