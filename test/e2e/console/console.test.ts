@@ -3,7 +3,8 @@ import { hostname } from "node:os";
 import type { Browser, Download, Page } from "playwright-core";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
-import type { Cluster } from "../cluster.ts";
+import { Cluster } from "../cluster.ts";
+import { startWithHttp } from "../http-cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
@@ -612,6 +613,20 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await click("Log out ann");
     await until("the title forgets the cluster", async () => (await page.title()) === "kvraft");
     await save({ user: "root", password });
+  });
+
+  test("shows a reserved member, and counts the cluster as healthy", async () => {
+    await using single = new Cluster({ nodes: 1, etcd: {} });
+    const [own] = await startWithHttp(single);
+    const address = single.address(single.add());
+    await fetch(`${single.etcdUrls[0]}/v3/cluster/member/add`, {
+      method: "POST",
+      body: JSON.stringify({ peerURLs: [`http://${address}`] }),
+    });
+    await using tab = await browser.newPage();
+    await tab.goto(`${own}/#cluster`);
+    expect(await tab.locator("p.note").textContent()).toStartWith(`${address} is reserved for a voter`);
+    expect(await tab.locator("header").first().textContent()).toMatch(/healthy/i);
   });
 
   test("tells when members and the server itself are gone", async () => {
