@@ -241,16 +241,22 @@ export function randomMembers(prng: Prng): Members {
     ...(prng.chance(1, 4) && { etcdUrl: `https://${address()}` }),
     ...(prng.chance(1, 4) && { replaces: randomNodeId(prng), rejoins: [prng.int(0, 1 << 30)] }),
     ...(prng.chance(1, 8) && { mayLeave: true }),
+    ...(prng.chance(1, 4) && {
+      peerUrls: [`https://${address()}`],
+      clientUrls: [`http://${address()}`, "unix:///run/a"],
+    }),
+    ...(prng.chance(1, 8) && { claimant: randomNodeId(prng), wantsVote: true }),
     role: prng.pick(["voter", "incoming", "outgoing", "learner"]),
   });
   const removed = Array.from({ length: prng.int(0, 3) }, known);
-  return membersOf(Array.from({ length: prng.int(0, 7) }, member), removed);
+  const reserved: Member[] = prng.chance(1, 4) ? [{ ...member(), role: "learner", isUnclaimed: true }] : [];
+  return membersOf(Array.from({ length: prng.int(0, 7) }, member), removed, reserved);
 }
 
 /** Fields of a member that this build does not know. */
 function laterFields(prng: Prng): Uint8Array {
   return encoded((writer) => {
-    for (let tag = prng.int(12, 13); tag < 16; tag += prng.int(1, 4)) {
+    for (let tag = prng.int(17, 18); tag < 21; tag += prng.int(1, 4)) {
       writer.u8(tag);
       writer.bytes(randomBytes(prng, 20));
     }
