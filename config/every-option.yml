@@ -34,6 +34,7 @@ servers:
 # listen: 127.0.0.1:5001
 
 # With a peerPort, "peerListen: 0.0.0.0:6001" says the same for that port. The default is this server's ip and peerPort.
+# It may be a list.
 
 # Where this server keeps its data, relative to the folder it is started in. The default is data/server<me + 1>.
 # dataDir: data/server1
@@ -83,7 +84,8 @@ servers:
 #   logTailBytes: 64MiB       # or fewer, when they take so many bytes
 #   agreementEntries: 4096    # the nodes compare the hashes of their states once in so many entries; 0 for never
 #   uncommittedBytes: 64MiB   # commands no majority has stored yet; a further one is refused as busy
-#   quotaBytes: 0             # beyond this size of the data folder, writes that need space are refused; 0 for no quota
+#   quotaBytes: 0             # beyond this size of the data folder, writes that need space are refused; 0 for no quota.
+#                             # Below 32MiB, the default of segmentBytes is a quarter of it
 #   transferBytesPerSecond: 256MiB # how fast this server sends its state, to all members and backups together
 
 # The HTTP port for health checks, metrics, the JSON API and the console (docs/http.md). By default there is none. Its keys:
@@ -94,17 +96,25 @@ servers:
 # http: {}
 
 # The port for etcd's API (docs/etcd.md). It uses the setting tls. By default there is none. Its keys:
-# - listen: 127.0.0.1:2379
+# - listen: 127.0.0.1:2379        or a list of URLs with http, https, unix or unixs; only https and unixs use tls then
+# - nativeClients: false          true: kvraft's own clients use these URLs too, and the ports in servers are for members
+#                                 only. Names in servers may be any text. It needs membership.peerUrls
+# - gateway: true                 false: no JSON gateway
 # - advertise: https://db1:2379   the URL in the list of members; by default this server's ip with the port above
 # - progressInterval: 10m         for watches that ask for notices of progress
 # - requestBytes: 1536KiB         the largest write; limits.valueBytes grows with it, unless that is set
 # - transactionOperations: 128
 # - connections: 4096
 # - tokenTtl: 1h                  a token ends so long after its last use
+# - tokenRenewal: true            false: a token ends tokenTtl after the login
 # - snapshotFormat: kvraft        or etcd: what "etcdctl snapshot save" gets
 # - importDataDir: false          import a dataDir that "etcdutl snapshot restore" has made, and keep etcd out of dataDir
 # - walDir: FOLDER                where that import finds etcd's WAL, if not in dataDir
 # etcd: {}
+
+# A listener with only /metrics, /health, /livez and /readyz, which need no login there. By default there is none. Its key:
+# - listen: 127.0.0.1:2381   plain HTTP; or a list of URLs, as in etcd.listen
+# metrics: {}
 
 # Backups that the cluster makes by itself (docs/backup.md). Give all servers the same. By default there are none. Its keys:
 # - to: s3://bucket/prefix   or a folder. Credentials come from AWS_ACCESS_KEY_ID and so on, or from ~/.aws/credentials
@@ -126,6 +136,25 @@ servers:
 ## peerTls: {cert: certs/127.0.0.1.crt, key: certs/127.0.0.1.key, ca: certs/ca.crt, crl: certs/ca.crl}
 ## clusterKey: [certs/cluster.key]  # the first is used, all are accepted
 
+# More keys of both tls and peerTls:
+# - allowedNames, allowedHosts   the other side's certificate needs one of these common names, and one of these hosts
+# - minVersion, maxVersion       1.2 or 1.3
+# - ciphers                      fewer suites for TLS 1.2, such as [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]
+# - selfSigned: 365d             at its start the server makes cert and key for so long, if cert is missing or has expired
+# Of tls:
+# - certificateLogin: true       false: the name in a client's certificate is no login
+# Of peerTls:
+# - verify: name                 a peer's certificate must be for: its member's name; the address from which it dials
+#                                (address); anything, if the CA has signed it (ca). With none it needs no certificate
+# - clientCert, clientKey        another certificate for dialling
+
+# true lets members connect without authentication, although tls is set or peerTls.verify is none. Whoever reaches the port
+# for members can then read and change all data.
+# insecurePeers: false
+
+# With "bcryptCost: 10" (4 to 14), new passwords are hashed by bcrypt and not by argon2id, so that etcd can take them over.
+# Only their first 72 bytes count.
+
 # How much of the past can be read, as "kvraft get --revision" and "kvraft history" do. What keeps the least applies. The
 # leader's setting counts. The last minute is always kept, and for some minutes what clients are reading: 0 keeps only that.
 # history:
@@ -146,6 +175,12 @@ servers:
 
 # text, or json for one object on each line.
 # logFormat: text
+
+# stderr, stdout, the path of a file, or a list of these.
+# logTo: stderr
+
+# When a unit of systemd with Type=notify has started: listening, or ready (the server can answer requests).
+# notifyWhen: listening
 
 # A request that takes this long is logged with its stages; 0s logs none.
 # slowRequest: 500ms

@@ -1,4 +1,4 @@
-import { flagsIn, parseCommandLine } from "./args.ts";
+import { flagsIn, parseCommandLine, usageError } from "./args.ts";
 import { authResetCommand } from "./auth/reset.ts";
 import { benchCommand } from "./bench/bench.ts";
 import { certCaCommand } from "./cert/ca.ts";
@@ -12,6 +12,7 @@ import { configShowCommand } from "./config-show.ts";
 import type { Command, CommandGroup, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
 import { doctorCommand } from "./doctor.ts";
+import { etcdCommand } from "./etcd/etcd.ts";
 import { exitStatus, exitStatusOf } from "./exit-status.ts";
 import { generalHelp, helpCommand, helpOn } from "./help.ts";
 import { initCommand } from "./init/init.ts";
@@ -32,7 +33,7 @@ import { printVersion, versionCommand } from "./version.ts";
 
 /** All commands, in the order of the help text. */
 export const groups: readonly CommandGroup[] = [
-  { title: "Start", commands: [devCommand, initCommand, serverCommand, replCommand] },
+  { title: "Start", commands: [devCommand, initCommand, serverCommand, etcdCommand, replCommand] },
   { title: "Keys and values", commands: keyCommands },
   { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
   { title: "Cluster", commands: [...clusterCommands, benchCommand] },
@@ -73,10 +74,19 @@ export async function runCommandLine(context: Context, args: readonly string[]):
   const format = flagsIn(args, commands).get("output") === "json" ? "json" : "plain";
   const formatted = { ...context, stderr: stderrFor(format, context.stderr) };
   try {
-    const parsed = parseCommandLine(args, commands);
+    // etcd's flags follow other rules than ours, so the command reads them itself.
+    const foreign = args[0] === etcdCommand.name ? args.slice(1) : undefined;
+    const parsed = parseCommandLine(foreign ? args.slice(0, 1) : args, commands);
     switch (parsed.kind) {
       case "call":
-        return await runCall(context, parsed.command, parsed.call, groups);
+        if (parsed.command === etcdCommand && foreign === undefined)
+          throw usageError("etcd must be the first word, and takes only its own flags", etcdCommand);
+        return await runCall(
+          context,
+          parsed.command,
+          { ...parsed.call, ...(foreign && { positionals: foreign }) },
+          groups,
+        );
       case "version":
         return printVersion(context, parsed.settings.format);
       case "help":

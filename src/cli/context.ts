@@ -125,7 +125,7 @@ export type Client = Pick<
  * KVRAFT_DATADIR sets `dataDir`.
  */
 export interface Environment {
-  readonly [name: `KVRAFT_${string}`]: string | undefined;
+  readonly [name: `${"KVRAFT" | "ETCD"}_${string}`]: string | undefined;
   /** The servers to ask, in the form `host:port,host:port`. The flag --endpoints overrides this variable. */
   readonly KVRAFT_ENDPOINTS?: string | undefined;
   /** The file that keeps the lines entered at the interactive prompt. When the variable is empty, no lines are kept. */

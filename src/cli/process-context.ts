@@ -1,10 +1,11 @@
+import { homeFolder } from "../env/disk/read-config-file.ts";
 import {
   givenFileChunks,
   openGivenFile,
   readGivenFile,
   readGivenValue,
 } from "../env/disk/read-given-file.ts";
-import { nodeFs, nodeOs } from "../env/node-modules.ts";
+import { nodeFs } from "../env/node-modules.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Context, Input } from "./context.ts";
 import type { InterruptStatus } from "./exit-status.ts";
@@ -17,12 +18,12 @@ import { isTerminal } from "./terminal-modes.ts";
  */
 export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdout" | "stderr"> {
   const { XDG_CONFIG_HOME, XDG_STATE_HOME } = process.env;
-  const own = Object.entries(process.env).filter(([name]) => name.startsWith("KVRAFT_"));
+  const own = Object.entries(process.env).filter(([name]) => /^(KVRAFT|ETCD)_/.test(name));
   const dialling = { exitsSoon, hasConnected: false };
   return {
     stdin: processStdin(),
     environment: { ...Object.fromEntries(own), XDG_CONFIG_HOME, XDG_STATE_HOME },
-    homeDir: nodeOs().homedir(),
+    homeDir: homeFolder(),
     readFile: async (path, bytesMax, pipeWaitMs) =>
       pipeWaitMs === undefined ? readGivenFile(path, bytesMax) : readGivenValue(path, bytesMax, pipeWaitMs),
     openFile: (path) => {

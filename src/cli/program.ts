@@ -13,7 +13,8 @@ const lastOutputMs = 1_000;
 
 /** Runs the command line, and ends the process with its exit status. */
 export async function runProgram(): Promise<void> {
-  const args = processArguments(process.argv.slice(2));
+  const given = processArguments(process.argv.slice(2));
+  const args = /(^|\/)etcd$/.test(process.argv0) ? ["etcd", ...given] : given;
   const shortCall = await shortCallIn(args);
   if (shortCall !== undefined) return run(shortCall, true);
   const { runCommandLine } = await import("./commands.ts");

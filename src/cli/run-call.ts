@@ -11,7 +11,7 @@ export async function runCall(
 ): Promise<number> {
   const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
   try {
-    context.leaveDebugger?.(["server", "dev"].includes(command.name));
+    context.leaveDebugger?.(["server", "dev", "etcd"].includes(command.name));
     return await command.run(command.isShellOnly ? context : formatted, call, groups);
   } catch (error) {
     tellError(formatted, error);

@@ -1,7 +1,9 @@
 import type { Address } from "../lib/address.ts";
+import type { TlsRules } from "../lib/tls-rules.ts";
 import type { BackupSettings } from "./backup-settings.ts";
 import type { EtcdSettings } from "./etcd-settings.ts";
 import type { HttpSettings } from "./http-settings.ts";
+import type { MetricsSettings } from "./listen-settings.ts";
 import type { MembershipSettings } from "./membership-settings.ts";
 
 /** One entry of the setting `servers`. Clients connect to the server at `host` and `port`. */
@@ -26,6 +28,11 @@ export interface TlsConfig {
   /** The path of a PEM file that holds one certificate revocation list per CA. */
   readonly crl?: string | undefined;
   readonly clientAuth: "none" | "optional" | "required";
+  readonly rules?: TlsRules;
+  /** If `cert` is missing or has expired, the server makes it and `key`, for so many ms. */
+  readonly selfSignedMs?: number;
+  /** What a member shows when it dials, if that is not `cert` and `key`. */
+  readonly dialling?: { readonly cert: string; readonly key: string };
 }
 
 export interface SecurityConfig {
@@ -38,6 +45,13 @@ export interface SecurityConfig {
    * secret, and accepts any of them from its peers.
    */
   readonly clusterKey?: readonly string[];
+  /** Members need not authenticate, although this server uses TLS. */
+  readonly insecurePeers?: true;
+}
+
+/** Whether members must prove that they belong to the cluster. */
+export function authenticatesPeers({ peerTls, clusterKey }: SecurityConfig): boolean {
+  return clusterKey !== undefined || peerTls?.clientAuth === "required";
 }
 
 /** The paths of the PEM files of a client. */
@@ -67,6 +81,15 @@ export interface ServerConfig extends SecurityConfig {
    * undefined, the server uses its `host` and `peerPort` from that list.
    */
   readonly peerListen?: Address;
+  /** The addresses after the first, if the setting `peerListen` is a list. */
+  readonly morePeerListen?: readonly Address[];
+  readonly metrics?: MetricsSettings;
+  /** New passwords are hashed by bcrypt with this cost, and not by argon2id. */
+  readonly bcryptCost?: number;
+  /** Where the log goes: `stderr`, `stdout` or paths. Default: `stderr`. */
+  readonly logTo?: readonly string[];
+  /** systemd hears of the start when the server can answer requests, and not when it listens. */
+  readonly notifyWhen?: "ready";
   /** Undefined if the server has no HTTP port. */
   readonly http?: HttpSettings;
   /** Undefined if the server does not speak etcd's API. */
@@ -249,6 +272,8 @@ export const defaultHistory: History = {
   bytes: 256 * 1024 * 1024,
   leastMs: 60_000,
 };
+
+export const historyMax = { revisions: 1e12, ageMs: 10 * 366 * 24 * 3_600_000, bytes: 1024 ** 4 } as const;
 
 export const defaultRejoinsPerDay = 5;
 export const defaultScrubEveryMs = 24 * 3_600_000;

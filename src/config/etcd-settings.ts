@@ -1,11 +1,19 @@
-import { type Address, formatAddress, isServerUrl } from "../lib/address.ts";
-import { httpConnectionsMin, overlaps } from "./http-settings.ts";
-import { readBoolean, readDuration, readListen, readPath, readSize, readWhole, readWord } from "./scalars.ts";
+import { type Address, isServerUrl } from "../lib/address.ts";
+import type { ListenUrl } from "../lib/listen-url.ts";
+import { httpConnectionsMin } from "./http-settings.ts";
+import { readListenUrls } from "./listen-settings.ts";
+import { readBoolean, readDuration, readPath, readSize, readWhole, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
 /** The port on which a server speaks etcd's API. */
 export interface EtcdSettings {
-  readonly listen: Address;
+  readonly listen: readonly ListenUrl[];
+  /** kvraft's own clients use `listen`, too. The addresses in `servers` are then for members only. */
+  readonly nativeClients?: true;
+  /** There is no JSON gateway. */
+  readonly gateway?: false;
+  /** The use of a token does not prolong it. */
+  readonly tokenRenewal?: false;
   /** The URL that the list of members names for this server. By default, its own host with the port of `listen`. */
   readonly advertise?: string;
   /** A quiet watch that asks for notices of progress gets one at this interval. */
@@ -27,6 +35,13 @@ export interface EtcdSettings {
 const mebibyte = 1024 * 1024;
 export const defaultTokenTtlMs = 3_600_000;
 
+export const etcdRanges = {
+  progressInterval: { min: 100, max: 86_400_000 },
+  requestBytes: { min: 1024, max: 16 * mebibyte },
+  transactionOperations: { min: 1, max: 10_000 },
+  tokenTtl: { min: 1000, max: 86_400_000 },
+} as const;
+
 export const defaultEtcd: Omit<EtcdSettings, "listen"> = {
   progressIntervalMs: 600_000,
   requestBytes: 1.5 * mebibyte,
@@ -35,7 +50,11 @@ export const defaultEtcd: Omit<EtcdSettings, "listen"> = {
 };
 
 /** Reads the section `etcd`, as `readHttp` reads its own. `taken` lists the other addresses of the server. */
-export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings | undefined {
+export function readEtcd(
+  file: Mapping,
+  taken: readonly Address[],
+  hasTls: boolean,
+): EtcdSettings | undefined {
   const from = file.mapping("etcd");
   const keys = [
     "listen",
@@ -45,38 +64,29 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     "transactionOperations",
     "connections",
     "tokenTtl",
+    "tokenRenewal",
+    "gateway",
+    "nativeClients",
     "snapshotFormat",
     "importDataDir",
     "walDir",
   ];
   from.allowOnly(keys, { port: "listen" });
-  const listen = readListen(from, "listen", "127.0.0.1:2379");
-  if (listen !== undefined && taken.some((address) => overlaps(address, listen)))
-    from.problems.add(
-      from.lineOf("listen"),
-      "etcd.listen",
-      formatAddress(listen),
-      "a port that this server does not use otherwise",
-    );
+  const listen = readListenUrls(from, "127.0.0.1:2379", taken, hasTls);
   if (!from.has("listen") && keys.some((key) => from.has(key)))
     from.problems.add(from.lineOf("listen"), "etcd.listen", "nothing", "HOST:PORT, such as 127.0.0.1:2379");
   const advertise = from.has("advertise") ? readUrl(from) : undefined;
   const progressIntervalMs = readDuration(
     from,
     "progressInterval",
-    { min: 100, max: 86_400_000 },
+    etcdRanges.progressInterval,
     defaultEtcd.progressIntervalMs,
   );
-  const requestBytes = readSize(
-    from,
-    "requestBytes",
-    { min: 1024, max: 16 * mebibyte },
-    defaultEtcd.requestBytes,
-  );
+  const requestBytes = readSize(from, "requestBytes", etcdRanges.requestBytes, defaultEtcd.requestBytes);
   const transactionOperations = readWhole(
     from,
     "transactionOperations",
-    { min: 1, max: 10_000 },
+    etcdRanges.transactionOperations,
     defaultEtcd.transactionOperations,
   );
   const connections = readWhole(
@@ -85,7 +95,12 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     { min: httpConnectionsMin, max: 65_536 },
     defaultEtcd.connections,
   );
-  const tokenTtlMs = readDuration(from, "tokenTtl", { min: 1000, max: 86_400_000 }, defaultTokenTtlMs);
+  const tokenTtlMs = readDuration(from, "tokenTtl", etcdRanges.tokenTtl, defaultTokenTtlMs);
+  const switches: Partial<EtcdSettings> = {
+    ...(readBoolean(from, "tokenRenewal", true) === false && { tokenRenewal: false }),
+    ...(readBoolean(from, "gateway", true) === false && { gateway: false }),
+    ...(readBoolean(from, "nativeClients", false) && { nativeClients: true }),
+  };
   const migration = readMigration(from);
   if (listen === undefined || progressIntervalMs === undefined || requestBytes === undefined)
     return undefined;
@@ -98,6 +113,7 @@ export function readEtcd(file: Mapping, taken: readonly Address[]): EtcdSettings
     transactionOperations,
     connections,
     ...(from.has("tokenTtl") && tokenTtlMs !== undefined && { tokenTtlMs }),
+    ...switches,
     ...migration,
   };
 }

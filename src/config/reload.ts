@@ -40,6 +40,8 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     if (from === to) continue;
     if (!isLive(key)) restart.push(`limits.${key}`);
     else if (!holdsPut(key, to, running.limits)) restart.push(`limits.${key} (a put must fit into it)`);
+    else if (key === "quotaBytes" && to > 0 && to < 2 * running.limits.segmentBytes)
+      restart.push("limits.quotaBytes (two segments must fit into it)");
     else {
       limits[key] = to;
       changed.push(`limits.${key}: ${textOf(key, from)} → ${textOf(key, to)}`);
@@ -62,8 +64,18 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "levelMax",
     "rejoin",
     "membership",
+    "metrics",
+    "insecurePeers",
+    "bcryptCost",
+    "logTo",
+    "notifyWhen",
   ] as const)
     if (JSON.stringify(running[key]) !== JSON.stringify(file[key])) restart.push(key);
+  if (
+    JSON.stringify(running.morePeerListen) !== JSON.stringify(file.morePeerListen) &&
+    !restart.includes("peerListen")
+  )
+    restart.push("peerListen");
   if (running.logFormat !== file.logFormat) restart.push("logFormat");
   if (running.scrubEveryMs !== file.scrubEveryMs) restart.push("scrub");
   if (running.slowRequestMs !== file.slowRequestMs) restart.push("slowRequest");
@@ -71,12 +83,19 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   for (const key of ["tls", "peerTls", "clusterKey"] as const) {
     if (JSON.stringify(running[key]) === JSON.stringify(file[key])) continue;
     // Turning TLS or the cluster key on or off needs a restart. Other changes, such as new paths, take effect at once.
-    const isSwitched = running[key] === undefined || file[key] === undefined;
+    const isSwitched =
+      running[key] === undefined ||
+      file[key] === undefined ||
+      (key === "peerTls" && modeOf(running) !== modeOf(file));
     (isSwitched ? restart : changed).push(key);
     if (!isSwitched) Object.assign(security, { [key]: file[key] });
   }
   const { logLevel, history } = file;
   return { config: { ...running, ...security, logLevel, history, limits }, changed, restart };
+}
+
+function modeOf({ peerTls }: SecurityConfig): string {
+  return `${peerTls?.rules?.verify} ${peerTls?.dialling === undefined} ${peerTls?.selfSignedMs}`;
 }
 
 function historyText({ revisions, ageMs, bytes, automatic }: History): string {

@@ -1,5 +1,6 @@
-import { placeOf } from "../lib/address.ts";
+import { isLoopbackAddress } from "../lib/address.ts";
 import {
+  authenticatesPeers,
   defaultRejoinsPerDay,
   defaultScrubEveryMs,
   type ListedServer,
@@ -13,13 +14,13 @@ import type { Mapping } from "./yaml-mapping.ts";
 export function readRejoin(
   file: Mapping,
   servers: readonly ListedServer[] = [],
-  { peerTls, clusterKey }: SecurityConfig,
+  security: SecurityConfig,
 ): Pick<ServerConfig, "rejoin"> {
   const isOn = readBoolean(file, "rejoin", false);
   const perDay = readWhole(file, "rejoinsPerDay", { min: 1, max: 1000 }, defaultRejoinsPerDay);
   if (isOn !== true || perDay === undefined) return {};
-  const isLocal = servers.every((server) => /^(127\.[\d.]+|\[::1\]):\d+$/.test(placeOf(server)));
-  if (!isLocal && peerTls === undefined && clusterKey === undefined)
+  const isLocal = servers.every(isLoopbackAddress);
+  if (!isLocal && !authenticatesPeers(security))
     file.problems.add(
       file.lineOf("rejoin"),
       file.pathOf("rejoin"),

@@ -1,6 +1,6 @@
-import { isScalar } from "yaml";
+import { isScalar, isSeq } from "yaml";
 import { type Address, canonicalHost, isAnyHost, isHost, isPort, parseAddress } from "../lib/address.ts";
-import { isServerName } from "../lib/server-name.ts";
+import { isMemberName, isServerName } from "../lib/server-name.ts";
 import { abridged } from "../lib/text.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts";
 import type { Located, Mapping } from "./yaml-mapping.ts";
@@ -143,7 +143,46 @@ export function readListen(
 ): Address | undefined {
   if (from.get(key) === undefined) return undefined;
   return read(from, key, `HOST:PORT, such as ${example}`, undefined, ({ scalar }) =>
-    typeof scalar === "string" ? parseAddress(scalar.replace(/^:(?=\d+$)/, "0.0.0.0:")) : undefined,
+    typeof scalar === "string" ? parseListenAddress(scalar) : undefined,
+  );
+}
+
+export function parseListenAddress(text: string): Address | undefined {
+  return parseAddress(text.replace(/^:(?=\d+$)/, "0.0.0.0:"));
+}
+
+/** Reads a list that is not empty, or its items in one text with commas. Returns undefined if it is absent or wrong. */
+export function readItems<T>(
+  from: Mapping,
+  key: string,
+  wanted: string,
+  parse: (text: string) => T | undefined,
+): T[] | undefined {
+  const whole = from.get(key);
+  if (whole === undefined) return undefined;
+  const items =
+    isSeq(whole.node) || /^\[.*\]$/s.test(String(whole.scalar))
+      ? from.list(key, wanted)
+      : String(whole.scalar ?? "")
+          .split(",")
+          .map((scalar) => ({ ...whole, scalar }));
+  if (items === undefined) return undefined;
+  const values = items.map(({ scalar }) => parse(String(scalar ?? "").trim()));
+  if (values.length > 0 && values.every((value) => value !== undefined)) return values;
+  const wrong = items[values.indexOf(undefined)] ?? whole;
+  from.problems.add(wrong.line, wrong.key, wrong.shown, wanted);
+  return undefined;
+}
+
+/** Like `readName`, but takes the name as it is written. */
+export function readMemberName(from: Mapping, key: string): string | undefined {
+  if (from.get(key) === undefined) return undefined;
+  return read(
+    from,
+    key,
+    "a text of at most 253 bytes, without control characters",
+    undefined,
+    ({ scalar }) => (typeof scalar === "string" && isMemberName(scalar) ? scalar : undefined),
   );
 }
 

@@ -1,5 +1,6 @@
+import { cipherSuites, type TlsRules } from "../lib/tls-rules.ts";
 import type { ClientTlsConfig, ListedServer, SecurityConfig, TlsConfig } from "./config.ts";
-import { pathIn, readPath, readWord } from "./scalars.ts";
+import { pathIn, readBoolean, readDuration, readItems, readPath, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
 /**
@@ -7,19 +8,34 @@ import type { Mapping } from "./yaml-mapping.ts";
  * HMAC each) before it can refuse a connection with a wrong key.
  */
 const clusterKeysMax = 4;
+const sharedKeys = ["allowedNames", "allowedHosts", "minVersion", "maxVersion", "ciphers", "selfSigned"];
+const selfSignedMsMax = 1000 * 366 * 86_400_000;
 
 /** Reads `tls`, `peerTls` and `clusterKey`. Refuses unsafe combinations, such as client TLS with unauthenticated peers. */
-export function readSecurity(file: Mapping, servers: readonly ListedServer[] = []): SecurityConfig {
+export function readSecurity(
+  file: Mapping,
+  servers: readonly ListedServer[] = [],
+  areForPeers = false,
+): SecurityConfig {
   const tls = readTls(file);
   const peerTls = readPeerTls(file);
   const clusterKey = readClusterKey(file);
-  if (peerTls !== undefined && servers.some(({ peerPort }) => peerPort === undefined))
+  const insecurePeers = readBoolean(file, "insecurePeers", false);
+  if (peerTls !== undefined && !areForPeers && servers.some(({ peerPort }) => peerPort === undefined))
     refuse(file.mapping("peerTls"), "cert", "a server without a peerPort", "a peerPort for each of servers");
-  if (tls !== undefined && peerTls === undefined && clusterKey === undefined && servers.length > 1) {
+  const isExposed = !insecurePeers && clusterKey === undefined;
+  if (isExposed && peerTls?.rules?.verify === "none")
+    refuse(file.mapping("peerTls"), "verify", "none", "clusterKey or insecurePeers beside it");
+  if (isExposed && tls !== undefined && peerTls === undefined && servers.length > 1) {
     const wanted = "one of them, because otherwise a stranger can connect as a member and read everything";
     refuse(file.mapping("tls"), "cert", "neither peerTls nor clusterKey", wanted);
   }
-  return { ...(tls && { tls }), ...(peerTls && { peerTls }), ...(clusterKey && { clusterKey }) };
+  return {
+    ...(tls && { tls }),
+    ...(peerTls && { peerTls }),
+    ...(clusterKey && { clusterKey }),
+    ...(insecurePeers && { insecurePeers }),
+  };
 }
 
 /** Reads the `tls` section of a client's configuration. `tls: {}` turns TLS on and trusts the runtime's default CAs. */
@@ -35,25 +51,72 @@ export function readClientTls(file: Mapping): ClientTlsConfig | undefined {
 }
 
 function readTls(file: Mapping): TlsConfig | undefined {
-  const from = sectionOf(file, "tls", ["cert", "key", "clientCa", "clientAuth", "crl"], { ca: "clientCa" });
+  const from = sectionOf(
+    file,
+    "tls",
+    ["cert", "key", "clientCa", "clientAuth", "crl", "certificateLogin", ...sharedKeys],
+    { ca: "clientCa" },
+  );
   if (from === undefined) return undefined;
   const [ca, crl] = [optionalPath(from, "clientCa"), optionalPath(from, "crl")];
   const words = ["none", "optional", "required"] as const;
   const clientAuth = readWord(from, "clientAuth", words, ca === undefined ? "none" : "required") ?? "none";
   if (!from.has("clientCa") && (clientAuth !== "none" || crl !== undefined))
     refuse(from, "clientCa", "nothing", "the CA of the clients, which clientAuth and crl need");
-  return { cert: requiredPath(from, "cert"), key: requiredPath(from, "key"), ca, crl, clientAuth };
+  const rules: TlsRules = readBoolean(from, "certificateLogin", true) ? {} : { certificateLogin: false };
+  return { ...readShared(from, clientAuth, rules), ca, crl };
 }
 
 function readPeerTls(file: Mapping): TlsConfig | undefined {
-  const from = sectionOf(file, "peerTls", ["cert", "key", "ca", "crl"], { clientCa: "ca" });
+  const from = sectionOf(
+    file,
+    "peerTls",
+    ["cert", "key", "ca", "crl", "verify", "clientCert", "clientKey", ...sharedKeys],
+    { clientCa: "ca" },
+  );
   if (from === undefined) return undefined;
+  const verify = readWord(from, "verify", ["name", "address", "ca", "none"], "name") ?? "name";
+  const hasSecond = ["clientCert", "clientKey"].filter((key) => from.has(key)).length > 0;
+  if (verify === "none" && from.has("crl"))
+    refuse(from, "verify", "none", "another word, because crl is given");
   return {
-    cert: requiredPath(from, "cert"),
-    key: requiredPath(from, "key"),
-    ca: requiredPath(from, "ca"),
+    ...readShared(from, verify === "none" ? "none" : "required", verify === "name" ? {} : { verify }),
+    ca: verify === "none" ? optionalPath(from, "ca") : requiredPath(from, "ca"),
     crl: optionalPath(from, "crl"),
-    clientAuth: "required",
+    ...(hasSecond && {
+      dialling: { cert: requiredPath(from, "clientCert"), key: requiredPath(from, "clientKey") },
+    }),
+  };
+}
+
+/** Reads the keys that `tls` and `peerTls` have in common. */
+function readShared(from: Mapping, clientAuth: TlsConfig["clientAuth"], own: TlsRules): TlsConfig {
+  const [cert, key] = [requiredPath(from, "cert"), requiredPath(from, "key")];
+  const [allowedNames, allowedHosts] = ["allowedNames", "allowedHosts"].map((name) => {
+    if (from.has(name) && clientAuth !== "required")
+      refuse(from, name, "it", "it only where a certificate is required");
+    return readItems(from, name, "a list of names", (text) => text || undefined);
+  });
+  const minVersion = readWord(from, "minVersion", ["1.2", "1.3"], "1.2");
+  const maxVersion = readWord(from, "maxVersion", ["1.2", "1.3"], "1.3");
+  if (minVersion === "1.3" && maxVersion === "1.2") refuse(from, "maxVersion", "1.2", "at least minVersion");
+  const wanted = `some of ${[...cipherSuites.keys()].join(", ")}`;
+  const ciphers = readItems(from, "ciphers", wanted, (text) => (cipherSuites.has(text) ? text : undefined));
+  const selfSignedMs = readDuration(from, "selfSigned", { min: 0, max: selfSignedMsMax }, 0);
+  const rules: TlsRules = {
+    ...own,
+    ...(allowedNames && { allowedNames }),
+    ...(allowedHosts && { allowedHosts }),
+    ...(minVersion === "1.3" && { minVersion }),
+    ...(maxVersion === "1.2" && { maxVersion }),
+    ...(ciphers && { ciphers }),
+  };
+  return {
+    cert,
+    key,
+    clientAuth,
+    ...(Object.keys(rules).length > 0 && { rules }),
+    ...(selfSignedMs ? { selfSignedMs } : {}),
   };
 }
 

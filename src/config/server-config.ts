@@ -1,5 +1,6 @@
 import { type Address, placeOf } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
+import { tcpUrlsOf } from "../lib/listen-url.ts";
 import { readBackup } from "./backup-settings.ts";
 import {
   defaultDataDir,
@@ -9,6 +10,7 @@ import {
   defaultSlowRequestMs,
   defaultTimings,
   type History,
+  historyMax,
   type Limits,
   type ListedServer,
   type LogFormat,
@@ -21,15 +23,20 @@ import {
 import { readEtcd } from "./etcd-settings.ts";
 import { GivenSettings } from "./given-settings.ts";
 import { readHttp } from "./http-settings.ts";
+import { readMetrics } from "./listen-settings.ts";
 import { readMembership } from "./membership-settings.ts";
 import { readOwnPlace } from "./own-place.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { readRejoin, readScrub } from "./repair-settings.ts";
 import {
   type NumberRange,
+  parseListenAddress,
   readBoolean,
   readDuration,
+  readItems,
   readListen,
+  readMemberName,
+  readName,
   readPath,
   readSize,
   readWhole,
@@ -55,27 +62,24 @@ export function parseServerConfig(
   const problems = new Problems(fileName);
   const file = parseMapping(text, problems, "a mapping with the keys me and servers", given);
   file.allowOnly(serverKeys, { loglevel: "logLevel" });
-  const { servers, count } = readServers(file);
+  const areForPeers = readBoolean(file.mapping("etcd"), "nativeClients", false) === true;
+  const { servers, count } = readServers(file, areForPeers ? readMemberName : readName);
   const me = readOwnPlace(file, { servers, count }, given.hostName);
-  const listen = readListen(file, "listen");
-  const listed = servers?.[me ?? -1];
-  const peerListen = readPeerListen(file, listed);
-  const peerAddress = listed?.peerPort === undefined ? undefined : peerAddressOf(listed);
-  const taken = [listen ?? listed, peerListen ?? peerAddress].filter((address) => address !== undefined);
-  const http = readHttp(file, taken);
-  const etcd = readEtcd(file, http === undefined ? taken : [...taken, http.listen]);
+  const security = readSecurity(file, servers, areForPeers);
+  const listens = readListens(file, servers?.[me ?? -1], areForPeers, security.tls !== undefined);
   const dataDir = readPath(file, "dataDir", defaultDataDir(me ?? 0));
   const auditLog = readPath(file, "auditLog", "none");
   const backup = readBackup(file);
   const timings = readTimings(file.mapping("timings"));
-  const limits = readLimits(file.mapping("limits"), etcd?.requestBytes ?? 0);
+  const limits = readLimits(file.mapping("limits"), listens.etcd?.requestBytes ?? 0);
   const history = readHistory(file.mapping("history"));
   const logLevel = readWord<LogLevel>(file, "logLevel", ["error", "warn", "info", "debug"], defaultLogLevel, {
     warning: "warn",
   });
   const logging = readLogging(file);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
-  const security = readSecurity(file, servers);
+  if (areForPeers) checkNativeClients(file, servers, levelMax);
+  const passwords = readBcryptCost(file);
   const repair = { ...readRejoin(file, servers, security), ...readScrub(file) };
   const membership = readMembership(file);
   const ignored = unknownVariables(given, problems);
@@ -83,16 +87,18 @@ export function parseServerConfig(
   const config = complete<ServerConfig>({ me, servers, dataDir, timings, limits, history, logLevel });
   if (auditLog !== "none") Object.assign(config, { auditLog });
   if (backup !== undefined) Object.assign(config, { backup });
-  const own = config.servers[config.me]!;
-  const listens = {
-    ...(http && { http }),
-    ...(etcd && { etcd }),
-    ...(isElsewhere(listen, own) && { listen }),
-    ...(isElsewhere(peerListen, peerAddressOf(own)) && { peerListen }),
-  };
   const held = levelMax !== undefined && levelMax < highestLevel && { levelMax };
   return {
-    config: { ...config, ...listens, ...security, ...logging, ...held, ...repair, ...membership },
+    config: {
+      ...config,
+      ...listens,
+      ...security,
+      ...passwords,
+      ...logging,
+      ...held,
+      ...repair,
+      ...membership,
+    },
     warnings: [...ignored, ...problems.warnings, ...warningsOf(config, file)],
   };
 }
@@ -122,10 +128,19 @@ export const serverKeys = [
   "rejoinsPerDay",
   "scrub",
   "membership",
+  "metrics",
+  "insecurePeers",
+  "bcryptCost",
+  "logTo",
+  "notifyWhen",
 ] as const;
 
-/** Reads the settings `logFormat` and `slowRequest`. A setting that has its default value is omitted from the result. */
-function readLogging(file: Mapping): Pick<ServerConfig, "logFormat" | "slowRequestMs"> {
+/** Reads what the server tells, and where. A setting that has its default value is omitted from the result. */
+function readLogging(
+  file: Mapping,
+): Pick<ServerConfig, "logFormat" | "slowRequestMs" | "logTo" | "notifyWhen"> {
+  const logTo = readItems(file, "logTo", "stderr, stdout, or paths of files", (text) => text || undefined);
+  const notifyWhen = readWord(file, "notifyWhen", ["listening", "ready"], "listening");
   const logFormat = readWord<LogFormat>(file, "logFormat", ["text", "json"], "text");
   const slowRequestMs = readDuration(
     file,
@@ -134,6 +149,8 @@ function readLogging(file: Mapping): Pick<ServerConfig, "logFormat" | "slowReque
     defaultSlowRequestMs,
   );
   return {
+    ...(logTo && logTo.join() !== "stderr" && { logTo }),
+    ...(notifyWhen === "ready" && { notifyWhen }),
     ...(logFormat !== "text" && { logFormat }),
     ...(slowRequestMs !== defaultSlowRequestMs && { slowRequestMs }),
   };
@@ -143,18 +160,54 @@ function isElsewhere(listen: Address | undefined, own: Address): listen is Addre
   return listen !== undefined && placeOf(listen) !== placeOf(own);
 }
 
-/**
- * Reads `peerListen`, the address on which this server listens for peers. `own` is this server's entry in `servers`, or
- * undefined if the setting `servers` or `me` is invalid.
- *
- * Reports an error if `peerListen` is set but `own` has no `peerPort`. The peers would not know which port to dial.
- */
-function readPeerListen(file: Mapping, own: ListedServer | undefined): Address | undefined {
-  const listen = readListen(file, "peerListen");
-  if (listen === undefined || own === undefined || own.peerPort !== undefined) return listen;
-  const wanted = "a peerPort of this server in servers, where the others find it, or no peerListen";
-  file.problems.add(file.lineOf("peerListen"), "peerListen", "it without a peerPort", wanted);
-  return undefined;
+/** Reads where the server listens. `own` is its entry in `servers`, or undefined if `servers` or `me` is invalid. */
+function readListens(
+  file: Mapping,
+  own: ListedServer | undefined,
+  areForPeers: boolean,
+  hasTls: boolean,
+): Pick<ServerConfig, "listen" | "peerListen" | "morePeerListen" | "http" | "etcd" | "metrics"> {
+  const listen = readListen(file, "listen");
+  const [peerListen, ...more] =
+    readItems(file, "peerListen", 'HOST:PORT, such as 0.0.0.0:5001 or "[::]:5001"', parseListenAddress) ?? [];
+  const peerAddress = own && (areForPeers || own.peerPort !== undefined) ? peerAddressOf(own) : undefined;
+  if (peerListen !== undefined && own !== undefined && peerAddress === undefined) {
+    const wanted = "a peerPort of this server in servers, where the others find it, or no peerListen";
+    file.problems.add(file.lineOf("peerListen"), "peerListen", "it without a peerPort", wanted);
+  }
+  const taken = [areForPeers ? [] : (listen ?? own ?? []), peerListen ?? peerAddress ?? [], more].flat();
+  const http = readHttp(file, taken);
+  if (http !== undefined) taken.push(http.listen);
+  const etcd = readEtcd(file, taken, hasTls);
+  const metrics = readMetrics(file, [...taken, ...tcpUrlsOf(etcd?.listen)], hasTls);
+  return {
+    ...(http && { http }),
+    ...(etcd && { etcd }),
+    ...(metrics && { metrics }),
+    ...(own && isElsewhere(listen, own) && { listen }),
+    ...(peerAddress && isElsewhere(peerListen, peerAddress) && { peerListen }),
+    ...(more.length > 0 && { morePeerListen: more }),
+  };
+}
+
+/** Records the settings that contradict `etcd.nativeClients`. */
+function checkNativeClients(
+  file: Mapping,
+  servers: readonly ListedServer[] = [],
+  levelMax = highestLevel,
+): void {
+  const refuse = (key: string, found: string, wanted: string): void =>
+    file.problems.add(file.lineOf(key), key, found, `${wanted}, because of etcd.nativeClients`);
+  if (file.has("listen")) refuse("listen", "it", "only etcd.listen and peerListen");
+  if (servers.some(({ peerPort }) => peerPort))
+    refuse("servers", "a peerPort", "the port for members as port");
+  if (!file.mapping("membership").has("peerUrls")) refuse("membership", "no peerUrls", "them");
+  if (levelMax < 6) refuse("levelMax", String(levelMax), "at least 6");
+}
+
+function readBcryptCost(file: Mapping): Pick<ServerConfig, "bcryptCost"> {
+  const bcryptCost = file.has("bcryptCost") ? readWhole(file, "bcryptCost", { min: 4, max: 14 }) : undefined;
+  return bcryptCost === undefined ? {} : { bcryptCost };
 }
 
 /**
@@ -242,15 +295,10 @@ function relate(
 
 function readHistory(from: Mapping): History | undefined {
   from.allowOnly(["revisions", "age", "bytes", "automatic"]);
-  const most = {
-    revisions: 1_000_000_000_000,
-    ageMs: 10 * 366 * 24 * 60 * minuteMs,
-    bytes: 1024 * 1024 * mebibyte,
-  };
   const history = {
-    revisions: readWhole(from, "revisions", { min: 0, max: most.revisions }, defaultHistory.revisions),
-    ageMs: readDuration(from, "age", { min: 0, max: most.ageMs }, defaultHistory.ageMs),
-    bytes: readSize(from, "bytes", { min: 0, max: most.bytes }, defaultHistory.bytes),
+    revisions: readWhole(from, "revisions", { min: 0, max: historyMax.revisions }, defaultHistory.revisions),
+    ageMs: readDuration(from, "age", { min: 0, max: historyMax.ageMs }, defaultHistory.ageMs),
+    bytes: readSize(from, "bytes", { min: 0, max: historyMax.bytes }, defaultHistory.bytes),
     leastMs: defaultHistory.leastMs,
   };
   if (!isComplete<History>(history)) return undefined;
@@ -308,6 +356,9 @@ function readLimits(from: Mapping, requestBytes: number): Limits | undefined {
   // even an empty database could refuse all writes.
   const quotaBytesMin = 2 * limits.segmentBytes;
   if (limits.quotaBytes > 0 && limits.quotaBytes < quotaBytesMin) {
+    // A put that is larger than such a segment gets a file of its own.
+    const segmentBytes = Math.max(sizeRanges["segmentBytes"]!.min, Math.floor(limits.quotaBytes / 4));
+    if (!from.has("segmentBytes")) return { ...limits, valueBytes, segmentBytes };
     const wanted = `at least ${formatSize(quotaBytesMin)} (twice segmentBytes), or 0 for no quota`;
     from.problems.add(
       from.lineOf("quotaBytes"),
@@ -321,7 +372,8 @@ function readLimits(from: Mapping, requestBytes: number): Limits | undefined {
 
 function warningsOf(config: ServerConfig, file: Mapping): string[] {
   const count = config.servers.length;
-  if (count % 2 === 1) return [];
+  // With the state `existing`, the list only says whom to ask.
+  if (count % 2 === 1 || file.mapping("membership").get("state")?.scalar === "existing") return [];
   const survived = (count - 1) >> 1;
   return [
     `${file.problems.nameOf(file.lineOf("servers"))}: servers: found ${count}; wanted an odd number: ` +

@@ -10,7 +10,10 @@ const wantedList = "a list of 1 to 15 servers, each host:port or a mapping with 
  * Reads the setting `servers`, and records an error for each invalid entry. Returns the parsed `servers` (undefined if any
  * entry cannot be parsed) and the `count` of entries, valid or not. Both are undefined if the list is missing.
  */
-export function readServers(from: Mapping): {
+export function readServers(
+  from: Mapping,
+  nameOf = readName,
+): {
   servers: ListedServer[] | undefined;
   count: number | undefined;
 } {
@@ -22,14 +25,14 @@ export function readServers(from: Mapping): {
   const keyByText = new Map<string, string>();
   for (const item of items) {
     const entry = from.asMapping(spelledOut(item), "host:port, or a mapping with ip and port");
-    const server = entry && readServer(entry);
+    const server = entry && readServer(entry, nameOf);
     if (server === undefined) continue;
     servers.push(server);
     const addresses = [server, ...(server.peerPort === undefined ? [] : [peerAddressOf(server)])];
     for (const address of addresses)
       claim(from, item, keyByText, placeOf(address), formatAddress(address), "an address");
     if (server.name !== undefined)
-      claim(from, item, keyByText, server.name, JSON.stringify(server.name), "a name");
+      claim(from, item, keyByText, `name ${server.name}`, JSON.stringify(server.name), "a name");
   }
   return { servers: servers.length === items.length ? servers : undefined, count: items.length };
 }
@@ -67,7 +70,7 @@ function claim(
   else from.problems.add(item.line, item.key, shown, `${what} of its own (${first} has this one)`);
 }
 
-function readServer(entry: Mapping): ListedServer | undefined {
+function readServer(entry: Mapping, nameOf: typeof readName): ListedServer | undefined {
   entry.allowOnly(["ip", "port", "peerPort", "name"], {
     host: "ip",
     hostname: "ip",
@@ -79,7 +82,7 @@ function readServer(entry: Mapping): ListedServer | undefined {
     entry.problems.add(entry.lineOf("name"), entry.pathOf("ip"), "nothing", wanted);
     return undefined;
   }
-  const name = readName(entry, "name");
+  const name = nameOf(entry, "name");
   const host = readHost(entry, "ip");
   const port = readPort(entry, "port");
   const peerPort = entry.has("peerPort") ? readPort(entry, "peerPort") : undefined;

@@ -35,7 +35,7 @@ export class Problems {
   readonly fileName: string;
   /** What is valid, but probably a mistake. */
   readonly warnings = new Set<string>();
-  readonly #found: { line: SettingSource; text: string }[] = [];
+  readonly #found = new Map<string, { line: SettingSource; text: string }>();
 
   constructor(fileName: string) {
     this.fileName = fileName;
@@ -50,7 +50,9 @@ export class Problems {
    * or move the cursor of the terminal.
    */
   addText(line: SettingSource, text: string): void {
-    this.#found.push({ line, text: abridged(text, 5000).replace(/\p{Cc}/gu, "?") });
+    const shown = abridged(text, 5000).replace(/\p{Cc}/gu, "?");
+    // A setting on which several sections depend is read more than once.
+    this.#found.set(`${line} ${shown}`, { line, text: shown });
   }
 
   warn(line: SettingSource, text: string): void {
@@ -67,10 +69,10 @@ export class Problems {
    * line number, and come before those in flags and variables.
    */
   throwIfAny(): void {
-    if (this.#found.length === 0) return;
+    if (this.#found.size === 0) return;
     const rankOf = ({ line }: { line: SettingSource }) =>
       typeof line === "number" ? line : Number.MAX_VALUE;
-    const ordered = this.#found.toSorted((a, b) => rankOf(a) - rankOf(b));
+    const ordered = [...this.#found.values()].sort((a, b) => rankOf(a) - rankOf(b));
     const lines = ordered.slice(0, listedMax).map(({ line, text }) => `${this.nameOf(line)}: ${text}`);
     const more = ordered.length > listedMax ? ` (and ${ordered.length - listedMax} more problems)` : "";
     throw new KvraftError("CONFIG", lines.join("\n") + more);
@@ -166,6 +168,11 @@ export class Mapping {
   /** Empty if it is not known. */
   get homeDir(): string {
     return this.#source.given.homeDir;
+  }
+
+  /** The keys that the file has. */
+  get keys(): string[] {
+    return [...this.#values.keys()];
   }
 
   has(key: string): boolean {

@@ -31,7 +31,7 @@ export class EtcdPort {
     this.#turns = new TurnBudget(env.clock);
     this.#listener = new HttpListener({
       env,
-      address: settings.listen,
+      urls: settings.listen,
       tls,
       turns: this.#turns,
       connectionsMax: services.connectionsMaxOf("etcd"),
@@ -39,12 +39,17 @@ export class EtcdPort {
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
       answered: () => {},
       serveHttp2: (stream) => this.#serve(stream),
+      acceptNative: settings.nativeClients && ((socket, problem) => services.acceptRemote(socket, problem)),
       // Probes offer both protocols, and must get an answer while HTTP/2 waits.
       protocols: () => (calls.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"]),
       log,
     });
     calls.readiness.start();
     monitor.portOpened("etcd", this.#listener);
+  }
+
+  get readiness(): Calls["readiness"] {
+    return this.#calls.readiness;
   }
 
   get port(): number {

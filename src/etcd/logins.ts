@@ -16,7 +16,8 @@ export type ClientIdentity = Pick<Socket, "remote" | "certificate">;
 interface SeenToken {
   /** Without an expiry, so that a call outlives the token with which it began. */
   readonly login: Login;
-  usedAtMs: number;
+  /** Until when the token is valid, even if it is not used again. */
+  untilMs: number;
 }
 
 /** Finds the user of a call: that of its token, or else that of its connection's certificate. Use keeps a token valid. */
@@ -34,7 +35,7 @@ export class CallLogins {
   /** Returns a promise only if it must ask. That rejects with an EtcdError or a ServiceError. */
   loginOf(token: string | undefined, client: ClientIdentity): Login | undefined | Promise<Login | undefined> {
     const { services } = this.#host;
-    if (token === undefined && (client.certificate?.name === undefined || !services.usersAreOn))
+    if (token === undefined && (client.certificate?.loginName === undefined || !services.usersAreOn))
       return undefined;
     const known = token === undefined ? this.#byCertificate.get(client) : this.#use(token);
     return known !== undefined && services.isValid(known) ? known : this.#ask(token, client);
@@ -45,13 +46,19 @@ export class CallLogins {
     if (this.#epoch !== users.tokenEpoch) this.#byToken.clear();
     this.#epoch = users.tokenEpoch;
     const seen = this.#byToken.get(token);
-    if (seen === undefined || seen.usedAtMs === authorizer.wallMs) return seen?.login;
+    const renewedMs = this.#renewedMs;
+    if (seen === undefined || seen.untilMs === renewedMs) return seen?.login;
     this.#byToken.delete(token);
-    if (authorizer.wallMs - seen.usedAtMs >= (this.#host.settings.tokenTtlMs ?? defaultTokenTtlMs))
-      return undefined;
-    seen.usedAtMs = authorizer.wallMs;
+    if (authorizer.wallMs >= seen.untilMs) return undefined;
+    seen.untilMs = renewedMs ?? seen.untilMs;
     this.#byToken.set(token, seen);
     return seen.login;
+  }
+
+  /** When a token that is used now ends. Undefined if use does not prolong it. */
+  get #renewedMs(): number | undefined {
+    const { tokenRenewal = true, tokenTtlMs = defaultTokenTtlMs } = this.#host.settings;
+    return tokenRenewal ? this.#host.services.parts.authorizer.wallMs + tokenTtlMs : undefined;
   }
 
   async #ask(token: string | undefined, client: ClientIdentity): Promise<Login | undefined> {
@@ -64,7 +71,7 @@ export class CallLogins {
     if (admitted.login === undefined) return undefined;
     const login = { ...admitted.login, expiresMs: undefined };
     if (token === undefined) this.#byCertificate.set(client, login);
-    else this.#byToken.set(token, { login, usedAtMs: this.#host.services.parts.authorizer.wallMs });
+    else this.#byToken.set(token, { login, untilMs: this.#renewedMs ?? admitted.login.expiresMs ?? 0 });
     if (this.#byToken.size > tokensMax) this.#byToken.delete(this.#byToken.keys().next().value!);
     return login;
   }
@@ -76,7 +83,7 @@ export function logIn(
   credential: Credential,
   { remote, certificate }: ClientIdentity,
 ): Promise<Admitted> {
-  const origin = { remote, certificateName: certificate?.name, tokenLifeMs: settings.tokenTtlMs };
+  const origin = { remote, certificateName: certificate?.loginName, tokenLifeMs: settings.tokenTtlMs };
   return new Promise((resolve, reject) =>
     services.logIn(credential, origin, (verdict) => {
       if (!("status" in verdict)) resolve(verdict);

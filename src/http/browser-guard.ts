@@ -1,5 +1,5 @@
 /** Stops a malicious web page from reaching a private kvraft server through its visitor's browser. */
-import { canonicalHost, placeOf, withoutFinalDot } from "../lib/address.ts";
+import { isLoopbackAddress, withoutFinalDot } from "../lib/address.ts";
 import { HttpError, quoted } from "../port/http-error.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";
 
@@ -50,5 +50,5 @@ export function checkHost({ headers }: HttpRequestHead, names: readonly string[]
 
 /** Whether only this machine can reach a listener on `host`. */
 export function isLoopback(host: string): boolean {
-  return canonicalHost(host) === "::1" || /^127(\.\d+){3}:/.test(placeOf({ host, port: 0 }));
+  return isLoopbackAddress({ host, port: 0 });
 }

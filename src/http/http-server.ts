@@ -35,7 +35,7 @@ export class HttpServer {
       env,
       log,
       tls,
-      address: settings.listen,
+      urls: [settings.listen],
       turns: this.#turns,
       connectionsMax: host.services.connectionsMax,
       answered: (status) => host.monitor.portAnswered("http", status),

@@ -81,7 +81,7 @@ export class RequestGuard {
     const timer = this.#host.env.clock.after(callMsMax, () => reject(busy("the login takes too long")));
     this.#host.services.logIn(
       credential,
-      { remote: socket.remote, certificateName: socket.certificate?.name },
+      { remote: socket.remote, certificateName: socket.certificate?.loginName },
       (verdict) => {
         if ("login" in verdict) resolve(verdict);
         else if (verdict.status === "ErrUnauthenticated") reject(unauthenticated(verdict.text));

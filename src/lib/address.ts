@@ -170,3 +170,7 @@ function formatIpv6(groups: readonly number[]): string {
 export function isServerUrl(text: string): boolean {
   return /^https?:\/\/[\w.:%[\]-]{1,260}:\d{1,5}$/.test(text);
 }
+
+export function isLoopbackAddress(address: Address): boolean {
+  return /^(127\.[\d.]+|\[::1\]):\d+$/.test(placeOf(address));
+}

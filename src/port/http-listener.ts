@@ -1,8 +1,9 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import { problemOfTrust, type ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
-import type { Acceptor, Socket } from "../env/net/net.ts";
-import type { Address } from "../lib/address.ts";
+import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
+import { placeOf } from "../lib/address.ts";
+import type { ListenUrl } from "../lib/listen-url.ts";
 import { HeldBytes } from "../rpc/held-bytes.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
 import { collections } from "../rpc/wire-limits.ts";
@@ -16,7 +17,8 @@ import type { TurnBudget } from "./turn-budget.ts";
 
 export interface HttpListenerOptions {
   readonly env: Pick<Env, "clock" | "net" | "collect">;
-  readonly address: Address;
+  /** An address without a scheme uses `tls`, if there is one. One that is listed with both schemes takes both. */
+  readonly urls: readonly ListenUrl[];
   readonly tls: ReloadableTls | undefined;
   readonly turns: TurnBudget;
   readonly connectionsMax: number;
@@ -27,6 +29,8 @@ export interface HttpListenerOptions {
   readonly answered: (status: number) => void;
   /** Serves a connection that chooses HTTP/2, by ALPN or by its preface. Without it, the port speaks only HTTP/1.1. */
   readonly serveHttp2?: (stream: SocketStream) => Promise<void>;
+  /** Takes a connection of kvraft's own protocol. With `problem`, it must refuse it. */
+  readonly acceptNative?: ((socket: Socket, problem?: string) => SocketHandler) | undefined;
   /** The protocols to offer in a TLS handshake, the preferred one first. */
   readonly protocols?: () => readonly string[];
   readonly log: (level: "error" | "warn", line: string) => void;
@@ -42,7 +46,8 @@ export class HttpListener implements StreamOwner {
   readonly clock: Clock;
   readonly held: HeldBytes;
   readonly #options: HttpListenerOptions;
-  readonly #acceptor: Acceptor;
+  readonly #acceptors: Acceptor[] = [];
+  readonly #needsTls = new WeakSet<Socket>();
   readonly #streams = new Set<SocketStream>();
   /** The connections that wait for their next request. */
   readonly #idle = new Set<SocketStream>();
@@ -58,7 +63,7 @@ export class HttpListener implements StreamOwner {
   #sweep: Timer | undefined;
 
   constructor(options: HttpListenerOptions) {
-    const { env, address, bytesMax, log } = options;
+    const { env, bytesMax, log } = options;
     this.#options = options;
     this.clock = env.clock;
     this.held = new HeldBytes("HTTP connections", bytesMax, () => {
@@ -66,13 +71,18 @@ export class HttpListener implements StreamOwner {
     });
     this.#warnings = new RateLimitedLog(env.clock, (line) => log("warn", line));
     this.#bugs = new RateLimitedLog(env.clock, (line) => log("error", line));
-    this.#acceptor = env.net.listen(address.host, address.port, (socket) => this.#accept(socket));
+    try {
+      this.#listen();
+    } catch (error) {
+      this.stopAccepting();
+      throw error;
+    }
     options.tls?.onChange(() => this.#closeUntrusted());
     this.#closeOverdue();
   }
 
   get port(): number {
-    return this.#acceptor.port;
+    return this.#acceptors[0]!.port;
   }
 
   get connectionCount(): number {
@@ -81,7 +91,7 @@ export class HttpListener implements StreamOwner {
 
   /** Each connection of HTTP/1.1 ends after its present request. */
   stopAccepting(): void {
-    if (!this.#isClosing) this.#acceptor.close();
+    if (!this.#isClosing) for (const acceptor of this.#acceptors) acceptor.close();
     this.#isClosing = true;
     for (const stream of this.#idle) stream.ended();
   }
@@ -106,10 +116,24 @@ export class HttpListener implements StreamOwner {
       this.#warnings.tell(`Closed the HTTP connection from ${stream.socket.remote}: ${problem}`, problem);
   }
 
-  #accept(socket: Socket): SocketStream {
+  #listen(): void {
+    const { env, urls, tls } = this.#options;
+    const isTls = (url: ListenUrl): boolean => url.isTls ?? tls !== undefined;
+    for (const same of Map.groupBy(urls, (url) => ("path" in url ? `/${url.path}` : placeOf(url))).values()) {
+      const accept = (socket: Socket): SocketStream => {
+        if (same.every(isTls)) this.#needsTls.add(socket);
+        return this.#accept(socket, same.some(isTls) ? tls : undefined);
+      };
+      const url = same[0]!;
+      this.#acceptors.push(
+        "path" in url ? env.net.listenOnPath!(url.path, accept) : env.net.listen(url.host, url.port, accept),
+      );
+    }
+  }
+
+  #accept(socket: Socket, tls: ReloadableTls | undefined): SocketStream {
     const stream = new SocketStream(socket, this);
     this.#streams.add(stream);
-    const { tls } = this.#options;
     if (tls !== undefined)
       socket.acceptTls?.(
         tls.context,
@@ -136,8 +160,14 @@ export class HttpListener implements StreamOwner {
   }
 
   async #serve(stream: SocketStream): Promise<void> {
-    const { serveHttp2 } = this.#options;
+    const { serveHttp2, acceptNative } = this.#options;
     if (serveHttp2 !== undefined && (await this.#isHttp2(stream))) return serveHttp2(stream);
+    // A hello begins with its length, in four bytes of which the upper two are 0. No request of HTTP has such bytes.
+    if (acceptNative !== undefined && stream.input.view[2] === 0 && stream.input.view[3] === 0) {
+      const problem =
+        "this port uses TLS, and the client does not; give the client --cacert or the setting tls";
+      return stream.handOver((socket) => acceptNative(socket, this.#lacksTls(socket) ? problem : undefined));
+    }
     while (await this.#exchange(stream)) {
       if (stream.input.length > 0) continue;
       this.#idle.add(stream);
@@ -155,9 +185,7 @@ export class HttpListener implements StreamOwner {
       if (error instanceof HttpError) return false;
       throw error;
     }
-    const isAllowed =
-      this.#options.tls === undefined ||
-      (socket.isEncrypted === true && this.#problemOfTrust(socket) === undefined);
+    const isAllowed = !this.#lacksTls(socket) && this.#problemOfTrust(socket) === undefined;
     return (
       isAllowed &&
       (socket.protocol === "h2" || input.view.toString("latin1", 0, http2Start.length) === http2Start)
@@ -177,7 +205,7 @@ export class HttpListener implements StreamOwner {
     try {
       const head = await exchange.readHead();
       const { socket } = exchange;
-      if (this.#options.tls !== undefined && socket.isEncrypted !== true)
+      if (this.#lacksTls(socket))
         throw this.#refusal(
           socket,
           400,
@@ -200,6 +228,10 @@ export class HttpListener implements StreamOwner {
   #refusal({ remote }: Socket, status: number, problem: string): HttpError {
     this.#warnings.tell(`Refused the HTTP connection from ${remote}: ${problem}`, problem);
     return new HttpError(status, "Tls", `Cannot accept the connection: ${problem}`);
+  }
+
+  #lacksTls(socket: Socket): boolean {
+    return this.#needsTls.has(socket) && socket.isEncrypted !== true;
   }
 
   #problemOfTrust({ isEncrypted, certificate }: Socket): string | undefined {

@@ -48,6 +48,7 @@ export class SocketStream implements SocketHandler, Holder {
    */
   #isDrainDue = false;
   #wake: (() => void) | undefined;
+  #successor: SocketHandler | undefined;
 
   constructor(socket: Socket, owner: StreamOwner) {
     this.socket = socket;
@@ -133,6 +134,7 @@ export class SocketStream implements SocketHandler, Holder {
 
   /** Sends the remaining output and EOF. Then discards input until the socket closes. Always rejects with ClientGone. */
   async finish(): Promise<never> {
+    if (this.#isClosed) throw new ClientGone();
     await this.sent(0);
     this.socket.shutdown();
     this.socket.resume?.();
@@ -150,7 +152,21 @@ export class SocketStream implements SocketHandler, Holder {
     this.#close(closing?.text);
   }
 
+  /**
+   * Gives the open socket, with the bytes that have arrived, to the handler of another protocol. The stream is gone then.
+   */
+  handOver(accept: (socket: Socket) => SocketHandler): void {
+    if (this.#isClosed) return;
+    const [early, hasEnded] = [new Uint8Array(this.input.view), this.signal.aborted];
+    this.#close(undefined);
+    this.#successor = accept(this.socket);
+    if (this.#isPaused) this.socket.resume?.();
+    this.#successor.data(early);
+    if (hasEnded) this.#successor.ended();
+  }
+
   data(bytes: Bytes): void {
+    if (this.#successor !== undefined) return this.#successor.data(bytes);
     let taken = 0;
     if (this.onData !== undefined && this.input.length === 0 && this.#waitsForEver) {
       this.waitsSinceMs = this.#owner.clock.monotonicMs();
@@ -167,6 +183,7 @@ export class SocketStream implements SocketHandler, Holder {
   }
 
   drain(): void {
+    if (this.#successor !== undefined) return this.#successor.drain();
     if (this.#output.length > 0) {
       const count = this.socket.write(this.#output.view);
       if (count < 0) return this.terminate();
@@ -179,11 +196,13 @@ export class SocketStream implements SocketHandler, Holder {
   }
 
   ended(): void {
+    this.#successor?.ended();
     this.#inputEnd.abort();
     this.#wake?.();
   }
 
-  closed(): void {
+  closed(reason: string): void {
+    this.#successor?.closed(reason);
     if (!this.#isClosed) this.#close(undefined);
   }
 

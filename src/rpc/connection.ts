@@ -1,5 +1,4 @@
 import type { Clock } from "../env/clock.ts";
-import { beginsTls } from "../env/crypto/tls.ts";
 import type { Socket } from "../env/net/net.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
@@ -33,8 +32,8 @@ export interface ConnectionOwner<Context> {
   hasRoomAgain?(connection: Connection<Context>): void;
   /** Called when the peer answers a ping after `markSilent` had marked the connection as unresponsive. */
   answersAgain?(connection: Connection<Context>): void;
-  /** Called when the first bytes of the peer are a TLS handshake instead of a frame. */
-  beganTls?(connection: Connection<Context>): void;
+  /** Called with the first bytes, which may be those of another protocol. */
+  began?(connection: Connection<Context>, bytes: Bytes): void;
   /** Called exactly once, when the connection has closed. No other callback follows for this connection. */
   closed(connection: Connection<Context>, closing: Closing): void;
 }
@@ -273,8 +272,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   read(bytes: Bytes): Bytes {
-    if (this.#frameCount === 0 && this.#parser.partialBytes === 0 && beginsTls(bytes))
-      this.owner.beganTls?.(this);
+    if (this.#frameCount === 0 && this.#parser.partialBytes === 0) this.owner.began?.(this, bytes);
     if (!this.isOpen) return emptyBytes;
     if (this.#skippedBytes > 0) return this.#skip(bytes);
     this.#parser.feed(bytes);

@@ -2,7 +2,7 @@ import type { Clock, Timer } from "../env/clock.ts";
 import type { ConnectFailure, Socket, SocketHandler } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
@@ -128,6 +128,13 @@ class Dial<Context> implements ConnectionOwner<Context> {
     connection.establish();
     connection.owner = this.#owner;
     this.#finish({ ok: true, connection, reply });
+  }
+
+  /** A port that is shared with etcd's API refuses a certificate before it knows the protocol, and does so in HTTP. */
+  began(_: Connection<Context>, bytes: Bytes): void {
+    if (fromUtf8(bytes.subarray(0, 12)) !== "HTTP/1.1 403") return;
+    const [, why = "check the certificate"] = /"message":"([ !#-~]{1,300})"/.exec(fromUtf8(bytes)) ?? [];
+    this.#distrust(`${this.#name} refused the connection: ${why}`);
   }
 
   closed(_: Connection<Context>, closing: Closing): void {

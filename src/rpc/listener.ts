@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "../env/clock.ts";
+import { beginsTls } from "../env/crypto/tls.ts";
 import type { Acceptor, Net, Socket, SocketHandler } from "../env/net/net.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
@@ -63,9 +64,10 @@ export interface ListenerOwner<Context> extends ConnectionOwner<Context> {
 }
 
 export interface ListenerOptions {
-  readonly host: string;
+  /** Without a host, the listener opens no port, and gets its connections through `accept`. */
+  readonly host?: string;
   /** 0 lets the system choose a port. */
-  readonly port: number;
+  readonly port?: number;
   /** The roles (peer, client) that may connect to this port. */
   readonly roles: readonly HelloRole[];
   /**
@@ -108,7 +110,7 @@ export class Listener<Context = unknown> {
   readonly #options: ListenerOptions;
   readonly #linkOptions: LinkOptions;
   readonly #owner: ListenerOwner<Context>;
-  readonly #acceptor: Acceptor;
+  readonly #acceptor: Acceptor | undefined;
   readonly #guard: PortGuard<Context>;
   /**
    * All open connections, each with the timer of its handshake timeout. The timer is undefined after a successful
@@ -164,12 +166,14 @@ export class Listener<Context = unknown> {
     const collect = () => this.#collectSoon();
     this.#held = new HeldBytes("clients", options.clientBytesMax ?? clientBytesMax, collect);
     this.#heldForMembers = new HeldBytes("members", memberBytesMax, collect);
-    this.#acceptor = env.net.listen(options.host, options.port, (socket) => this.accept(socket));
+    const { host, port = 0 } = options;
+    this.#acceptor =
+      host === undefined ? undefined : env.net.listen(host, port, (socket) => this.accept(socket));
     this.#sweepLater();
   }
 
   get port(): number {
-    return this.#acceptor.port;
+    return this.#acceptor?.port ?? 0;
   }
 
   /** Number of open connections, including those whose first message (the hello) has not arrived. */
@@ -202,7 +206,7 @@ export class Listener<Context = unknown> {
   close(): Promise<void> {
     if (this.#closing === undefined) {
       this.#closing = Promise.withResolvers<void>();
-      this.#acceptor.close();
+      this.#acceptor?.close();
       this.#keepAlive.stop();
       this.#sweep?.cancel();
       this.#collection?.cancel();
@@ -212,15 +216,20 @@ export class Listener<Context = unknown> {
     return this.#closing.promise;
   }
 
-  /** Registers a new connection and waits for its handshake. `socket` is an accepted TCP socket or an in-process one. */
-  accept(socket: Socket): SocketHandler {
+  /**
+   * Registers a new connection and waits for its handshake. `socket` is an accepted TCP socket or an in-process one.
+   * With `problem`, the port that has accepted the socket refuses it.
+   */
+  accept(socket: Socket, problem?: string): SocketHandler {
     const connection = new Connection<Context>(this.#env.clock, socket, this.#beforeHello, this.#linkOptions);
     const timeoutMs = this.#options.helloTimeoutMs ?? helloTimeoutMs;
     const text = `no hello came within ${timeoutMs} ms`;
     const timer = this.#env.clock.after(timeoutMs, () => connection.terminate({ cause: "protocol", text }));
     this.#connections.set(connection, timer);
     this.#unaccepted.add(connection);
-    this.#guard.accept(socket, (why) => this.#refuse(connection, refuse("credentials", why)));
+    const reject = (why: string): void => this.#refuse(connection, refuse("credentials", why));
+    if (problem === undefined) this.#guard.accept(socket, reject);
+    else reject(problem);
     if (this.#closing !== undefined) connection.terminate({ cause: "refused", text: "the node is stopping" });
     else if (this.#connections.size > this.#connectionsMax) this.#makeRoom();
     return connection.link;
@@ -260,11 +269,13 @@ export class Listener<Context = unknown> {
       if (problem === undefined) this.#greet(connection, connection.hello);
       else this.#refuse(connection, refuse("credentials", problem));
     },
-    beganTls: (connection) =>
-      this.#refuse(
-        connection,
-        refuse("credentials", "it began a TLS handshake, and this port does not use TLS"),
-      ),
+    began: (connection, bytes) => {
+      if (beginsTls(bytes))
+        this.#refuse(
+          connection,
+          refuse("credentials", "it began a TLS handshake, and this port does not use TLS"),
+        );
+    },
     closed: (connection, closing) => {
       if (closing.cause === "protocol" || closing.cause === "full") this.#logClosed(connection, closing);
       this.#gone(connection);

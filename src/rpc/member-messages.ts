@@ -239,6 +239,6 @@ function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
 }
 
 const addressBytesMax = 512;
-const nameBytesMax = 64;
+const nameBytesMax = 255;
 /** The maximum length of each list (`promote`, `remove`, `replace`) in a request. No real cluster comes close. */
 const changedMax = 1024;

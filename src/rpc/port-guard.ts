@@ -53,7 +53,11 @@ export class PortGuard<Context> {
         ? "this port uses TLS, and the client does not; give the client --cacert or the setting tls"
         : "this port uses TLS, and the dialling server does not; give all members the setting peerTls";
     if (role === "client") return undefined;
-    if (tls?.role === role && socket.certificate?.isForMembers !== true)
+    if (
+      tls?.role === role &&
+      tls.files.context.rules.verify === undefined &&
+      socket.certificate?.isForMembers !== true
+    )
       return 'the certificate is that of a client; a member needs one from "kvraft cert server"';
     if (keys !== undefined && nonce !== undefined && to !== address)
       return `the listening server is at ${address}, not at ${to}; with a clusterKey, list each server as it lists itself`;

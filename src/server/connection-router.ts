@@ -72,6 +72,10 @@ export class ConnectionRouter implements Router {
     return this.ports.sidePorts.find(({ name }) => name === port)?.connections ?? 0;
   }
 
+  acceptRemote(socket: Socket, problem: string | undefined): SocketHandler {
+    return this.ports.accept(socket, problem);
+  }
+
   acceptLocal(socket: Socket, login: Login | undefined, readsStale: boolean): SocketHandler {
     const link = this.ports.accept(socket);
     this.#local.set(link, { login, readsStale });
@@ -158,7 +162,7 @@ export class ConnectionRouter implements Router {
     if (problem) return { ...welcome, refusal: { code: "busy", text: problem } };
     const { purpose, address, clientAddress = address, level = 1 } = hello;
     connection.link.traffic = isPeer ? this.node?.replica.peers.traffic : this.node?.clientTraffic;
-    const certificateName = hello.role === "client" ? connection.socket.certificate?.name : undefined;
+    const certificateName = hello.role === "client" ? connection.socket.certificate?.loginName : undefined;
     connection.context = {
       purpose,
       peer,

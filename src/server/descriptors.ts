@@ -15,7 +15,7 @@ import {
   unknownPeerConnectionsMax,
   unknownPeerConnectionsMin,
 } from "./server-limits.ts";
-import { type SidePort, type SidePortName, sidePortsOf } from "./side-ports.ts";
+import { type SidePort, sidePortsOf } from "./side-ports.ts";
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
@@ -54,7 +54,7 @@ export interface Descriptors {
  */
 export function descriptorsOf(
   limit: number | undefined,
-  config: Pick<ServerConfig, "servers" | SidePortName>,
+  config: Pick<ServerConfig, "servers" | SidePort["name"]>,
 ): Required<Descriptors> & { readonly sidePorts: readonly SidePort[] } {
   const others = config.servers.length - 1;
   const wanted = sidePortsOf(config);

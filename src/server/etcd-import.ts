@@ -16,7 +16,7 @@ import { toUtf8 } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
-import { isServerName } from "../lib/server-name.ts";
+import { isMemberName } from "../lib/server-name.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type Founders, isStarted, readIdentity } from "../replica/folder/identity.ts";
 
@@ -154,7 +154,7 @@ function foundersOf({ clusterId, members, place }: RestoredWal, config: ServerCo
     const address = parseAddress(peerUrl.replace(/^https?:\/\//, ""));
     if (address === undefined)
       throw refusal(config, `the peer URL ${peerUrl} has no host and port`, restoreAgain);
-    return { nodeId: nodeId as NodeId, ...address, ...(isServerName(name) && { name }) };
+    return { nodeId: nodeId as NodeId, ...address, ...(isMemberName(name) && { name }) };
   });
   const { name, peerUrl } = members[place]!;
   if (servers.length > 1 && servers[place]!.port !== own.port)

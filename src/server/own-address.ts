@@ -8,7 +8,14 @@ import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Member } from "../replica/members/members.ts";
-import { isSameProfile, type OwnServer, type Profile, profileOf } from "../replica/members/profile.ts";
+import {
+  isSameProfile,
+  type OwnServer,
+  type Profile,
+  peerAddressIn,
+  profileOf,
+  updatedProfile,
+} from "../replica/members/profile.ts";
 import type { Replica } from "../replica/replica.ts";
 import { encodeJoin } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
@@ -71,7 +78,7 @@ export class OwnAddress {
     // been removed, or all members may have new addresses. So while the list is empty, send the join request again.
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
-    this.#compareLists(members);
+    if (this.#own.peerUrls === undefined) this.#compareLists(members);
   }
 
   /**
@@ -82,8 +89,7 @@ export class OwnAddress {
     const { nodeId, env, level } = this.#options;
     const known = members.inForce.list.find((member) => member.nodeId === nodeId);
     if (known === undefined) return;
-    if (isSameProfile({ ...known, level }, { ...this.#own, level }) || placeOf(known) !== placeOf(this.#own))
-      return;
+    if (isSameProfile({ ...known, level }, { ...this.#own, level }) || this.#hasMoved(known)) return;
     if (raft.leader === undefined || raft.leader === nodeId || machine.featureLevel < wideLevel) return;
     if (env.clock.monotonicMs() < this.#publishAtMs) return;
     this.#publishAtMs = env.clock.monotonicMs() + Math.min(publishMsMax, 10 * 2 ** this.#publishCount++);
@@ -100,6 +106,12 @@ export class OwnAddress {
 
   stop(): void {
     this.#asking?.stop();
+  }
+
+  /** A founder is listed without its `clientAddress`, which the others cannot know. Telling it is no move. */
+  #hasMoved(known: Profile): boolean {
+    if (this.#options.address.clientAddress === undefined) return placeOf(known) !== placeOf(this.#own);
+    return peerAddressIn(known) !== peerAddressIn(updatedProfile(known, this.#own));
   }
 
   #compareLists(members: readonly Member[]): void {
@@ -120,7 +132,7 @@ export class OwnAddress {
   #moved(known: Profile): void {
     const { others } = this.#options;
     if (this.#asking !== undefined || others().length === 0) return;
-    if (placeOf(known) !== placeOf(this.#own))
+    if (this.#hasMoved(known))
       this.#options.log(
         "warn",
         `The cluster looks for this node at ${placeOf(known)}, and it is at ${placeOf(this.#own)} now: asking the others ` +

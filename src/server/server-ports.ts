@@ -1,7 +1,8 @@
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
-import type { Socket, SocketHandler } from "../env/net/net.ts";
+import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
+import { formatListenUrls } from "../lib/listen-url.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";
@@ -40,7 +41,8 @@ export class ServerPorts {
   readonly #sideConnections: number;
   readonly #options: ServerPortsOptions;
   readonly #owner: ListenerOwner<ConnectionInfo>;
-  readonly #listeners: readonly Listener<ConnectionInfo>[];
+  readonly #listeners: Listener<ConnectionInfo>[] = [];
+  readonly #moreAcceptors: Acceptor[] = [];
   /** The last warning about too few file descriptors. Used to avoid logging it twice in a row. */
   #loggedProblem = "";
 
@@ -51,12 +53,17 @@ export class ServerPorts {
     const { sidePorts, side } = descriptorsOf(options.env.descriptorsMax, options.config);
     this.sidePorts = sidePorts;
     this.#sideConnections = side;
-    this.#listeners = this.#listen();
+    try {
+      this.#listen();
+    } catch (error) {
+      void this.close();
+      throw error;
+    }
   }
 
-  /** Accepts an in-process socket as if it had connected to the client port. */
-  accept(socket: Socket): SocketHandler {
-    return this.#listeners[0]!.accept(socket);
+  /** Accepts a socket as if it had connected to the client port. With `problem`, refuses it. */
+  accept(socket: Socket, problem?: string): SocketHandler {
+    return this.#listeners[0]!.accept(socket, problem);
   }
 
   /** Calls `visit` with each accepted connection of this role. */
@@ -86,6 +93,7 @@ export class ServerPorts {
   }
 
   async close(): Promise<void> {
+    for (const acceptor of this.#moreAcceptors.splice(0)) acceptor.close();
     await Promise.all(this.#listeners.map((listener) => listener.close()));
   }
 
@@ -120,44 +128,48 @@ export class ServerPorts {
     return clientsMaxOf(this.#descriptors, this.#connectionsMax, this.#options.config.limits.connections);
   }
 
-  #listen(): readonly Listener<ConnectionInfo>[] {
-    const { listen, peerListen, servers, me } = this.#options.config;
+  #listen(): void {
+    const { env, config } = this.#options;
+    const { listen, peerListen, morePeerListen = [], servers, me, etcd } = config;
     const address = servers[me]!;
-    if (address.peerPort === undefined)
-      return [this.#listenOn(listen ?? address, { roles: ["peer", "client"] }, () => this.#connectionsMax)];
+    if (address.peerPort === undefined && !etcd?.nativeClients)
+      return void this.#listenOn(
+        listen ?? address,
+        { roles: ["peer", "client"] },
+        () => this.#connectionsMax,
+      );
     const peerAddress = peerAddressOf(address);
-    const forClients = this.#listenOn(
-      listen ?? address,
+    this.#listenOn(
+      etcd?.nativeClients ? undefined : (listen ?? address),
       { roles: ["client"], otherRoleAddress: formatAddress(peerAddress) },
       () => clientPortConnectionsMaxOf(this.#clientsMax),
     );
-    try {
-      const forPeers = this.#listenOn(
-        peerListen ?? peerAddress,
-        { roles: ["peer"], otherRoleAddress: formatAddress(address) },
-        () => this.#connectionsMax - clientPortConnectionsMaxOf(this.#clientsMax),
-      );
-      return [forClients, forPeers];
-    } catch (error) {
-      void forClients.close();
-      throw error;
-    }
+    const forPeers = this.#listenOn(
+      peerListen ?? peerAddress,
+      {
+        roles: ["peer"],
+        otherRoleAddress: etcd?.nativeClients ? formatListenUrls(etcd.listen) : formatAddress(address),
+      },
+      () => this.#connectionsMax - clientPortConnectionsMaxOf(this.#clientsMax),
+    );
+    for (const { host, port } of morePeerListen)
+      this.#moreAcceptors.push(env.net.listen(host, port, (socket) => forPeers.accept(socket)));
   }
 
+  /** Without an address, the connections come from the etcd port, which has seen to their TLS. */
   #listenOn(
-    { host, port }: Address,
+    address: Address | undefined,
     roles: Pick<ListenerOptions, "roles" | "otherRoleAddress">,
     connectionsMax: () => number,
   ): Listener<ConnectionInfo> {
     const { env, config, openRequestsMax } = this.#options;
     const { limits } = config;
     const options: ListenerOptions = {
-      host,
-      port,
+      ...address,
       ...roles,
       connectionsMax,
       security: {
-        ...this.#options.security.ofPort(roles.roles),
+        ...(address && this.#options.security.ofPort(roles.roles)),
         address: formatAddress(peerAddressOf(config.servers[config.me]!)),
       },
       clientConnectionsMax: () => this.#clientsMax,
@@ -167,7 +179,9 @@ export class ServerPorts {
       peerTurn: { ms: peerTurnMs, bytesMax: peerTurnBytesMax },
       ...(env.collect && { collect: env.collect }),
     };
-    return new Listener<ConnectionInfo>(env, options, this.#owner);
+    const listener = new Listener<ConnectionInfo>(env, options, this.#owner);
+    this.#listeners.push(listener);
+    return listener;
   }
 }
 
@@ -175,10 +189,15 @@ export class ServerPorts {
 export function describePorts(config: ServerConfig): string {
   const { servers, me, listen, peerListen } = config;
   const address = servers[me]!;
-  const parts = [`listens on ${describePort(listen, address)}`];
+  const parts = [
+    config.etcd?.nativeClients
+      ? `listens for other members on ${describePort(peerListen, address)}`
+      : `listens on ${describePort(listen, address)}`,
+  ];
   if (address.peerPort !== undefined)
     parts.push(`for other members on ${describePort(peerListen, peerAddressOf(address))}`);
-  for (const port of sidePortsOf(config)) parts.push(`${port.title} address ${formatAddress(port.listen)}`);
+  for (const port of sidePortsOf(config))
+    parts.push(`${port.title} address ${formatListenUrls(port.listen)}`);
   return parts.join("; ");
 }
 

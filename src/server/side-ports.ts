@@ -1,26 +1,28 @@
 import type { ServerConfig } from "../config/config.ts";
-import type { Address } from "../lib/address.ts";
+import type { ListenUrl } from "../lib/listen-url.ts";
 
 /** A port for a protocol other than the native one. The server budgets and measures it, and the program opens it. */
 export interface SidePort {
   /** The name of its setting, and of its metrics. */
-  readonly name: "http" | "etcd";
+  readonly name: SidePortName | "metrics";
   /** Its name in a sentence. */
   readonly title: string;
-  readonly listen: Address;
+  readonly listen: readonly ListenUrl[];
   /** How many connections the setting allows. */
   readonly connections: number;
 }
 
-export type SidePortName = SidePort["name"];
+/** The side ports that have metrics of their own. */
+export type SidePortName = "http" | "etcd";
 
 export const sidePortTitles: Readonly<Record<SidePortName, string>> = { http: "HTTP", etcd: "etcd" };
 
-export function sidePortsOf(config: Pick<ServerConfig, SidePortName>): SidePort[] {
-  return (["http", "etcd"] as const).flatMap((name) => {
+export function sidePortsOf(config: Pick<ServerConfig, SidePort["name"]>): SidePort[] {
+  return (["http", "etcd", "metrics"] as const).flatMap((name) => {
     const settings = config[name];
+    const title = name === "metrics" ? name : sidePortTitles[name];
     return settings === undefined
       ? []
-      : { name, title: sidePortTitles[name], listen: settings.listen, connections: settings.connections };
+      : { name, title, listen: [settings.listen].flat(), connections: settings.connections };
   });
 }

@@ -39,6 +39,7 @@ export interface Router {
   /** Undefined while the server belongs to no cluster, or is being repaired. */
   readonly member: MemberServices | undefined;
   connectionsMaxOf(port: string): number;
+  acceptRemote(socket: Socket, problem: string | undefined): SocketHandler;
   acceptLocal(socket: Socket, login: Login | undefined, readsStale: boolean): SocketHandler;
 }
 
@@ -140,6 +141,11 @@ export class Services {
   /** Accepts an in-process socket as a client connection that is already authenticated as `login`. */
   accept(socket: Socket, login: Login | undefined, readsStale = false): SocketHandler {
     return this.#router.acceptLocal(socket, login, readsStale);
+  }
+
+  /** Takes a client of kvraft's own protocol that has come to another port. With `problem`, refuses it. */
+  acceptRemote(socket: Socket, problem: string | undefined): SocketHandler {
+    return this.#router.acceptRemote(socket, problem);
   }
 
   /** Counts a request of a side port in the metrics, and logs it if it was slow. */

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { Glob } from "bun";
 import { globalFlags, usageOf } from "../../src/cli/args.ts";
 import { groups } from "../../src/cli/commands.ts";
+import { etcdFlags } from "../../src/cli/etcd/flag-table.ts";
 import { endpointsHelp, exitStatusHelp, flagRows } from "../../src/cli/help.ts";
 import { statuses } from "../../src/kv/result-status.ts";
 import { binary, cleanEnvironment } from "./binary.ts";
@@ -124,7 +125,30 @@ function errors(): string[] {
   ];
 }
 
+function flagsOfEtcd(): string[] {
+  const sections = {
+    translated: ["Translated", "settings"],
+    "without effect": ["Without effect", "why"],
+    refused: ["Refused", "the way out"],
+  };
+  return [
+    "What [`kvraft etcd`](../etcd.md) does with each flag of etcd 3.5 to 3.7. [Settings](settings.md) explains the settings.",
+    ...Object.entries(sections).flatMap(([fate, [title, column]]) => {
+      const byNote = Map.groupBy(
+        [...etcdFlags].filter(([, flag]) => flag.fate === fate),
+        ([, { note }]) => note,
+      );
+      const rows = [...byNote].map(([note, flags]) => [
+        flags.map(([name]) => `\`--${name}\``).join(", "),
+        note,
+      ]);
+      return [`## ${title}`, table(["flags", column], rows)];
+    }),
+  ];
+}
+
 test.each([
+  ["etcd-flags", "All flags of etcd", flagsOfEtcd],
   ["commands", "All commands", commands],
   ["settings", "All settings", settings],
   ["library", "All methods and options of the client library", library],

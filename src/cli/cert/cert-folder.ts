@@ -1,4 +1,5 @@
 import * as fs from "node:fs";
+import type { KeyPair, Validity } from "../../env/crypto/authority.ts";
 import { ParsedCertificate, pemBlocks } from "../../env/crypto/parsed-certificate.ts";
 import { pemBytesMax } from "../../env/crypto/tls-files.ts";
 import { nodeCrypto } from "../../env/node-modules.ts";
@@ -10,7 +11,6 @@ import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
 import { NewFile } from "../output/new-file.ts";
 import { printDone } from "../output/output.ts";
-import type { KeyPair, Validity } from "./authority.ts";
 
 export const dirFlag: Flag = {
   name: "dir",
@@ -157,7 +157,7 @@ export async function readCertificates(context: Context, path: string): Promise<
  * Loads authority.ts. Its X.509 library needs `reflect-metadata` to be loaded first. The imports are dynamic, because the
  * bundler would change the order of static imports.
  */
-export async function loadAuthority(): Promise<typeof import("./authority.ts")> {
+export async function loadAuthority(): Promise<typeof import("../../env/crypto/authority.ts")> {
   await import("reflect-metadata");
-  return import("./authority.ts");
+  return import("../../env/crypto/authority.ts");
 }

@@ -1,7 +1,7 @@
 import type { MemberList, MemberStatus, RemovedNode } from "../../client/cluster/member-list.ts";
 import { formatAddress, parseAddress, placeOf } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { isServerName } from "../../lib/server-name.ts";
+import { isMemberName } from "../../lib/server-name.ts";
 import { shellWord } from "../../lib/text.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import { usageError } from "../args.ts";
@@ -16,7 +16,8 @@ export function parseMemberName(text: string, command: Command): MemberName {
   const address = parseAddress(text);
   if (address !== undefined) return formatAddress(address);
   const name = text.toLowerCase();
-  if (isServerName(name)) return name;
+  // Digits alone are a port, or the start of an id.
+  if (isMemberName(name) && !/[:\s]|^\d+$/.test(name)) return name;
   throw usageError(
     `${command.name} found ${JSON.stringify(text)}, wanted a node id (16 hexadecimal digits), a host:port or a name`,
     command,
@@ -72,7 +73,7 @@ export function findNode(
 }
 
 function isNamed(node: RemovedNode, name: MemberName): boolean {
-  return [node.nodeId, node.name].includes(name) || isAt(node, name);
+  return [node.nodeId, node.name?.toLowerCase()].includes(name) || isAt(node, name);
 }
 
 function isAt(node: RemovedNode, name: MemberName): boolean {

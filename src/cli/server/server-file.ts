@@ -11,6 +11,8 @@ import { configText } from "../endpoints.ts";
 export interface ServerSource {
   /** The path of the configuration file. Undefined when environment variables give the whole configuration. */
   readonly path: string | undefined;
+  /** Makes the text that takes the place of the file. `path` is only its name then. */
+  readonly generate?: (warn: (text: string) => void) => Promise<string>;
   /** The flags that give a setting, such as --me. They override environment variables, which override the file. */
   readonly flags?: ReadonlyMap<string, string>;
 }
@@ -56,11 +58,14 @@ export async function readServerConfig(
  */
 export async function earlyLogFormat(
   context: Context,
-  { path, flags }: ServerSource,
+  { path, flags, generate }: ServerSource,
 ): Promise<"text" | "json"> {
   const given = new GivenSettings({ ...context.environment }, flags).find("logFormat")?.text;
-  if (given !== undefined || path === undefined) return given?.toLowerCase() === "json" ? "json" : "text";
-  return /^[^#\n]*\blogFormat["']?\s*:\s*["']?json\b/im.test(await textOf(context, path)) ? "json" : "text";
+  if (given !== undefined || path === undefined || generate !== undefined)
+    return given?.toLowerCase() === "json" ? "json" : "text";
+  return /^[^#\n]*\blogFormat["']?\s*:\s*["']?json\b/im.test(await readServerFile(context, path))
+    ? "json"
+    : "text";
 }
 
 /** Like `readServerConfig`, but returns each setting with the source of its value. */
@@ -70,17 +75,17 @@ export async function readServerSettings(context: Context, source: ServerSource)
 
 async function readSource(
   context: Context,
-  { path, flags }: ServerSource,
+  { path, flags, generate }: ServerSource,
   warn: (text: string) => void = (text) => context.stderr.write(`kvraft: warning: ${text}\n`),
 ): Promise<{ config: ServerConfig; given: GivenSettings }> {
-  const text = path === undefined ? undefined : await textOf(context, path);
+  const text = path === undefined ? undefined : await (generate?.(warn) ?? readServerFile(context, path));
   const given = new GivenSettings({ ...context.environment }, flags, hostname(), context.homeDir);
   const { config, warnings } = parseServerConfig(text, path ?? "the environment", given);
   for (const warning of warnings) warn(warning);
   return { config, given };
 }
 
-async function textOf(context: Context, path: string): Promise<string> {
+export async function readServerFile(context: Context, path: string): Promise<string> {
   const content = await context.readFile(path, configBytesMax);
   if (content !== undefined) return configText(content, path);
   throw new KvraftError(

@@ -10,6 +10,7 @@ import { stderrFor } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
 import { isStderrJournal } from "./journal.ts";
 import { ServerLog } from "./log.ts";
+import { logOutputOf } from "./log-output.ts";
 import { notifySystemd } from "./notify-systemd.ts";
 import { checkSource, earlyLogFormat, readServerConfig, type ServerSource } from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
@@ -113,12 +114,18 @@ interface RunOptions {
 }
 
 /** Reads the configuration and runs the server. If the server cannot start, writes the error to the server's log. */
-async function runWithLog(context: Context, source: ServerSource, options: RunOptions): Promise<number> {
-  const serverLog = new ServerLog(context.stderr, new BunClock(), isStderrJournal());
+export async function runWithLog(
+  context: Context,
+  source: ServerSource,
+  options: RunOptions,
+): Promise<number> {
+  let serverLog = new ServerLog(context.stderr, new BunClock(), isStderrJournal());
   try {
     serverLog.logFormat = await earlyLogFormat(context, source);
-    const warnings: string[] = [];
-    const config = await readServerConfig(context, source, (text) => warnings.push(text));
+    const warnings = new Set<string>();
+    const config = await readServerConfig(context, source, (text) => warnings.add(text));
+    if (config.logTo !== undefined)
+      serverLog = new ServerLog(logOutputOf(context, config.logTo), new BunClock());
     serverLog.logLevel = config.logLevel;
     serverLog.logFormat = config.logFormat ?? "text";
     for (const text of warnings) serverLog.log("warn", text);
@@ -155,17 +162,16 @@ async function runServer(
   stopRequest.listen(endsWithStdin);
   try {
     const { assembleServer } = await import("../../server/assembly/assemble.ts");
-    const server = await assembleServer(config, { log, ...(join && { join }) }).catch(
-      async (error: unknown) => {
-        if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
-        const { refuseOldFolders } = await import("../snapshot/migration.ts");
-        refuseOldFolders([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
-        throw error;
-      },
-    );
+    const starting = assembleServer(config, { log, ...(join && { join }) });
+    void notifySystemd(starting, config, (line) => log("warn", line));
+    const server = await starting.catch(async (error: unknown) => {
+      if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
+      const { refuseOldFolders } = await import("../snapshot/migration.ts");
+      refuseOldFolders([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
+      throw error;
+    });
     reload.serve(server);
     stopRequest.serve(server);
-    void notifySystemd((line) => log("warn", line));
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
     serverLog.closeWith(fault.message);

@@ -22,6 +22,10 @@ export class ParsedCertificate implements Certificate {
     return typeof name === "string" && name !== "" ? name : undefined;
   }
 
+  get loginName(): string | undefined {
+    return this.verifiedBy?.rules.certificateLogin === false ? undefined : this.name;
+  }
+
   get hosts(): readonly string[] {
     const names = this.x509.subjectAltName?.split(", ") ?? [];
     return names.flatMap((name) => /^(?:DNS|IP Address):(.*)$/.exec(name)?.[1] ?? []);

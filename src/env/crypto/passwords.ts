@@ -1,5 +1,7 @@
 /** Hashes and verifies passwords on another thread. Each call takes tens of ms. `done` is always called asynchronously. */
 export interface Passwords {
+  /** A hash that no password has, and that takes as long to check as the real ones. Absent for argon2id. */
+  readonly decoy?: string;
   /** Calls `done` with a salted hash, or with undefined if there is not enough memory. */
   hash(password: string, done: (hash: string | undefined) => void): void;
   /** Calls `done` with whether `password` matches `hash`, or with undefined if the check itself failed. */
@@ -16,10 +18,27 @@ export const argon2: Passwords = {
     Bun.password.hash(password, costs).then(done, () => done(undefined));
   },
   verify(password, hash, done) {
-    // bcrypt comes from etcd, which reads only 72 bytes of a password. Bun would hash a longer one first.
     const checked = hash.startsWith("$2")
-      ? Bun.password.verify(Buffer.from(password).subarray(0, 72), hash, "bcrypt")
+      ? Bun.password.verify(bcryptInput(password), hash, "bcrypt")
       : Bun.password.verify(password, hash, "argon2id");
     checked.then(done, () => done(undefined));
   },
 };
+
+/** Hashes as etcd does, so that a snapshot can take the passwords there. */
+export function bcrypt(cost: number): Passwords {
+  return {
+    decoy: `$2b$${String(cost).padStart(2, "0")}$${".".repeat(53)}`,
+    hash(password, done) {
+      Bun.password
+        .hash(bcryptInput(password), { algorithm: "bcrypt", cost })
+        .then(done, () => done(undefined));
+    },
+    verify: argon2.verify,
+  };
+}
+
+/** etcd reads only 72 bytes of a password. Bun would hash a longer one first. */
+function bcryptInput(password: string): Uint8Array {
+  return Buffer.from(password).subarray(0, 72);
+}

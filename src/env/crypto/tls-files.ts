@@ -1,5 +1,6 @@
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { cipherSuites, type TlsRules } from "../../lib/tls-rules.ts";
 import { readGivenFile } from "../disk/read-given-file.ts";
 import { nodeCrypto, nodeTls } from "../node-modules.ts";
 import { ParsedCertificate, pemBlocks } from "./parsed-certificate.ts";
@@ -13,6 +14,7 @@ type Texts = { readonly [Key in Part]?: string };
 /** The TLS settings to load. `cert`, `key`, `ca` and `crl` are each the path of a PEM file, or the PEM text itself. */
 export type TlsSources = { readonly [Key in Part]?: string | Bytes | undefined } & {
   readonly clientAuth?: ClientAuth;
+  readonly rules?: TlsRules;
   readonly insecureSkipVerify?: boolean | undefined;
 };
 
@@ -21,11 +23,6 @@ type CheckOfOwn = (own: Certificate, issuers: readonly Certificate[]) => string 
 
 /** The maximum size of a PEM file in bytes: enough for a revocation list of 50,000 certificates. */
 export const pemBytesMax = 4 * 1024 * 1024;
-
-/** The cipher suites for TLS 1.2: only those with forward secrecy and authenticated encryption, as in TLS 1.3. */
-const ciphers = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"]
-  .flatMap((cipher) => [`ECDHE-ECDSA-${cipher}`, `ECDHE-RSA-${cipher}`])
-  .join(":");
 
 /** Loads a `TlsContext` from PEM files. `reload` replaces it if the files have changed. */
 export class TlsFiles implements ReloadableTls {
@@ -55,7 +52,9 @@ export class TlsFiles implements ReloadableTls {
    */
   reload(): boolean {
     const texts = this.#read();
-    const isSameRule = (this.sources.clientAuth ?? "none") === this.context.clientAuth;
+    const isSameRule =
+      (this.sources.clientAuth ?? "none") === this.context.clientAuth &&
+      JSON.stringify(this.sources.rules ?? {}) === JSON.stringify(this.context.rules);
     if (isSameRule && parts.every((part) => texts[part] === this.#texts[part])) return false;
     this.context = this.#contextOf(texts);
     this.#texts = texts;
@@ -72,6 +71,7 @@ export class TlsFiles implements ReloadableTls {
     const leaf = certificate as ParsedCertificate;
     const { verifiedBy } = leaf;
     if (verifiedBy === this.context) return false;
+    if (verifiedBy?.rules.certificateLogin !== this.context.rules.certificateLogin) return true;
     const { ca = [], crl = [] } = this.context.options;
     const before = verifiedBy?.options;
     const hasAllCas = before?.ca?.every((block) => ca.includes(block)) === true;
@@ -107,7 +107,7 @@ export class TlsFiles implements ReloadableTls {
   }
 
   #contextOf({ cert, key, ca, crl }: Texts): TlsContext {
-    const { clientAuth = "none", insecureSkipVerify = false } = this.sources;
+    const { clientAuth = "none", insecureSkipVerify = false, rules = {} } = this.sources;
     const [own, ...presented] = this.#ownOf(cert, key);
     const authorities = ca === undefined ? [] : this.#certificatesOf("ca", ca);
     // A trusted CA that lasts longer takes the place of its presented copy.
@@ -128,13 +128,14 @@ export class TlsFiles implements ReloadableTls {
       ...(lists && { crl: lists }),
       ...(isPartial && { allowPartialTrustChain: true }),
       requestCert: clientAuth !== "none",
-      minVersion: "TLSv1.2",
-      ciphers,
+      minVersion: `TLSv${rules.minVersion ?? "1.2"}`,
+      ...(rules.maxVersion && { maxVersion: `TLSv${rules.maxVersion}` }),
+      ciphers: (rules.ciphers ?? [...cipherSuites.keys()]).map((name) => cipherSuites.get(name)).join(":"),
       // Disable TLS session tickets: a resumed session would skip verifying a certificate that may have expired since.
       secureOptions: nodeCrypto().constants.SSL_OP_NO_TICKET,
     };
     const secureContext = this.#attempt("cert", () => nodeTls().createSecureContext(options));
-    return { options, secureContext, clientAuth, insecureSkipVerify, own, ownIssuers, authorities };
+    return { options, secureContext, clientAuth, rules, insecureSkipVerify, own, ownIssuers, authorities };
   }
 
   /** Returns this side's certificate, and after it the other certificates of its file. */

@@ -1,5 +1,7 @@
 /** Types for TLS. They do not depend on Bun's or Node.js's type declarations, so any code can import them. */
+
 import type { Bytes } from "../../lib/bytes.ts";
+import type { TlsRules } from "../../lib/tls-rules.ts";
 
 /** Whether a TLS listener asks clients for a certificate, and whether they must present one. */
 export type ClientAuth = "none" | "optional" | "required";
@@ -8,6 +10,8 @@ export type ClientAuth = "none" | "optional" | "required";
 export interface Certificate {
   /** The common name (CN) of the subject. Undefined unless the subject has exactly one. */
   readonly name: string | undefined;
+  /** The user as whom the certificate logs a client in: `name`, unless the port has turned that off. */
+  readonly loginName: string | undefined;
   /** The host names and IP addresses for which the certificate was issued, to show in log and error messages. */
   readonly hosts: readonly string[];
   readonly notBeforeMs: number;
@@ -36,13 +40,15 @@ export interface TlsContext {
     readonly crl?: string[];
     readonly allowPartialTrustChain?: true;
     readonly requestCert: boolean;
-    readonly minVersion: "TLSv1.2";
+    readonly minVersion: "TLSv1.2" | "TLSv1.3";
+    readonly maxVersion?: "TLSv1.2";
     readonly ciphers: string;
     readonly secureOptions: number;
   };
   /** The result of `createSecureContext` of node:tls. All connections share it, so the PEM texts are parsed once. */
   readonly secureContext: { readonly context: unknown };
   readonly clientAuth: ClientAuth;
+  readonly rules: TlsRules;
   /** If true, outgoing connections do not verify the server's certificate. */
   readonly insecureSkipVerify: boolean;
   /** Our own certificate, which is presented to the peer in the handshake. */
@@ -87,8 +93,8 @@ export function beginsTls(bytes: Bytes): boolean {
 }
 
 /**
- * Rechecks the peer's certificate on an open connection after the TLS files were reloaded. Returns the reason to close the
- * connection, or undefined if it may stay open.
+ * Checks the other side's certificate by the present TLS files, which may have been reloaded. Returns the reason to close
+ * the connection, or undefined if it may stay open.
  */
 export function problemOfTrust(
   files: ReloadableTls | undefined,
@@ -96,6 +102,11 @@ export function problemOfTrust(
 ): string | undefined {
   if (certificate === undefined)
     return files?.context.clientAuth === "required" ? "a certificate is required now" : undefined;
+  const { allowedNames, allowedHosts } = files?.context.rules ?? {};
+  if (allowedNames?.includes(certificate.name ?? "") === false)
+    return "the common name of the certificate is not allowed";
+  if (allowedHosts?.some((host) => certificate.covers(host)) === false)
+    return "the certificate is for no allowed host";
   return files?.isWithdrawn(certificate) ? "the certificate was revoked, or the CAs have changed" : undefined;
 }
 

@@ -2,6 +2,7 @@ import type { Socket as RawSocket, TCPSocketListener } from "bun";
 import { assert } from "../../lib/assert.ts";
 import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
+import { nodeFs } from "../node-modules.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import type { Acceptor, Socket, SocketHandler } from "./net.ts";
 import { nameForSystem } from "./resolver.ts";
@@ -91,6 +92,22 @@ export class BunAcceptor implements Acceptor {
       // Listening failed, so try again later. Another process has just taken the port, or no file descriptor is free.
       this.#retry = setTimeout(() => this.#reopen(), retryMs);
     }
+  }
+}
+
+export function acceptOnPath(path: string, accept: (socket: Socket) => SocketHandler): Acceptor {
+  const open = (raw: RawSocket<SocketEvents>): void => new BunSocket(raw, `unix:${path}`).opened(accept);
+  try {
+    if (nodeFs().lstatSync(path, { throwIfNoEntry: false })?.isSocket()) nodeFs().unlinkSync(path);
+    const listener = Bun.listen<SocketEvents>({
+      unix: path,
+      allowHalfOpen: true,
+      socket: { ...events, open },
+    });
+    return { port: 0, close: () => listener.stop() };
+  } catch (cause) {
+    const advice = "choose a short path that no file has, in a folder that this user may write";
+    throw new KvraftError("IO_ERROR", `Cannot listen on "${path}": ${codeOf(cause)}; ${advice}`, { cause });
   }
 }
 

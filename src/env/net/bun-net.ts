@@ -3,7 +3,7 @@ import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
 import { assert } from "../../lib/assert.ts";
 import { BunClock } from "../bun-clock.ts";
 import { codeOf } from "../error-code.ts";
-import { BunAcceptor } from "./bun-acceptor.ts";
+import { acceptOnPath, BunAcceptor } from "./bun-acceptor.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import { HostNames } from "./host-names.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "./net.ts";
@@ -35,6 +35,10 @@ export class BunNet implements Net {
 
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor {
     return new BunAcceptor(host, port, accept);
+  }
+
+  listenOnPath(path: string, accept: (socket: Socket) => SocketHandler): Acceptor {
+    return acceptOnPath(path, accept);
   }
 
   connect(

@@ -16,6 +16,7 @@ import {
   protocolProblemOf,
 } from "../crypto/tls-problems.ts";
 import { whyClosed } from "../error-code.ts";
+import { isCertifiedAddress } from "./certified-address.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
 export type SocketEvents = Pick<BunSocket, "onData" | "onDrain" | "onEnd" | "onHandshake" | "onClose">;
@@ -64,13 +65,13 @@ export class BunSocket implements Socket {
    */
   #owesDrain = false;
 
-  constructor(raw: RawSocket<SocketEvents>) {
+  constructor(raw: RawSocket<SocketEvents>, nameless = "a peer that is gone") {
     this.#raw = raw;
     raw.data = this;
     raw.setKeepAlive(true, keepAliveMs);
     // `remoteAddress` is undefined when the other side has already reset the connection. Bun's types do not say so.
     const host: string | undefined = raw.remoteAddress;
-    if (host === undefined) this.remote = "a peer that is gone";
+    if (!host) this.remote = nameless;
     else this.remote = host.includes(":") ? `[${host}]:${raw.remotePort}` : `${host}:${raw.remotePort}`;
   }
 
@@ -146,8 +147,9 @@ export class BunSocket implements Socket {
       if (!beginsTls(first)) return this.onData(first);
       this.#handshakeEnded = (isComplete, error) => {
         const problem = isComplete ? this.#problemOfDialler(context, error) : protocolProblemOf(error);
-        if (problem === undefined) this.#secured(context);
-        else rejected(problem);
+        if (problem !== undefined) rejected(problem);
+        else if (context.rules.verify === "address") this.#checkAddress(context, rejected);
+        else this.#secured(context);
       };
       // Turn off Bun's own certificate check (`rejectUnauthorized`), and let `#problemOfDialler` check the certificate. Bun
       // would disconnect a rejected client before this server can tell it why.
@@ -200,6 +202,30 @@ export class BunSocket implements Socket {
         : `the certificate of the dialling side ${certificateProblemOf(error)}`;
     if (clientAuth === "optional") return undefined;
     return "this port requires a certificate, and none was shown; give the client --cert and --key";
+  }
+
+  /** Holds the data back until the certificate is known to be for the address of the other side. */
+  #checkAddress(context: TlsContext, rejected: (text: string) => void): void {
+    const ip = this.#raw.remoteAddress ?? "";
+    const early: Bytes[] = [];
+    const conclude = (isCertified: boolean): void => {
+      if (this.#isTerminated || this.#handler === undefined) return;
+      this.#intercept = () => {};
+      if (early.length > 0) this.resume();
+      if (!isCertified)
+        return rejected(
+          `the certificate of the dialling side is not for its address ${ip}; issue one that is`,
+        );
+      this.#secured(context);
+      for (const bytes of early) this.onData(bytes);
+    };
+    const verdict = isCertifiedAddress(new ParsedCertificate(this.#raw.getPeerX509Certificate()), ip);
+    if (typeof verdict === "boolean") return conclude(verdict);
+    this.#intercept = (bytes) => {
+      early.push(bytes);
+      this.pause();
+    };
+    void verdict.then(conclude);
   }
 
   #secured(context: TlsContext): void {

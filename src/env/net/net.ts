@@ -82,6 +82,8 @@ export type ConnectFailure = "refused" | "reset" | "unreachable";
 export interface Net extends Dialer {
   /** Listens on an address. Throws a KvraftError (IO_ERROR or NO_ADDRESS) with the address when this is not possible. */
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor;
+  /** Like `listen`, on a Unix socket. Replaces a socket that an earlier process has left. A simulation has none. */
+  listenOnPath?(path: string, accept: (socket: Socket) => SocketHandler): Acceptor;
 }
 
 /** Opens outgoing connections. This is the only part of `Net` that a client needs. */

@@ -143,7 +143,7 @@ async function alarm(
   );
 }
 
-export async function membersOverQuota({ services }: EtcdHost): Promise<bigint[]> {
+export async function membersOverQuota({ services }: Pick<EtcdHost, "services">): Promise<bigint[]> {
   const peers = (await services.askPeersForStatus())
     .filter(({ member, result }) => statusOfReply(member.address, result).isOverQuota)
     .map(({ member }) => member.nodeId);

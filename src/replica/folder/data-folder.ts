@@ -224,9 +224,13 @@ export function openDataFolder(
   level = supportedLevel,
 ): DataFolder {
   const { dataDir } = config;
-  const found = readIdentity(env.disk, dataDir);
+  let found = readIdentity(env.disk, dataDir);
   if (found !== undefined) {
-    checkIdentity(config, found);
+    // etcd's flags give a member no place in a list, so the place counts only while the cluster forms.
+    const hasNoPlace = config.etcd?.nativeClients === true;
+    if (hasNoPlace && found.state === "alone" && found.origin === undefined)
+      found = { ...found, place: config.me };
+    if (!hasNoPlace || found.state !== "formed") checkIdentity(config, found);
     checkFeatureLevel(`"${dataDir}"`, found.origin?.level ?? 1, level);
     if (isJoining) checkMayJoin(dataDir, found, report);
     if (found.state === "formed") checkHasLog(env.disk, dataDir);

@@ -70,7 +70,7 @@ export class MemberAddresses {
    */
   clientAddressOf(member: Member): string {
     const { nodeId, address, announcedClientAddress } = this.#options;
-    if (member.nodeId === nodeId) return formatAddress(address);
+    if (member.nodeId === nodeId) return address.clientAddress ?? formatAddress(address);
     const place = this.#book.addressOf(member);
     return place === peerAddressIn(member)
       ? member.address

@@ -28,7 +28,7 @@ import {
 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { areClientUrls, arePeerUrls } from "../../lib/member-url.ts";
-import { isServerName } from "../../lib/server-name.ts";
+import { isMemberName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Profile } from "./profile.ts";
 
@@ -219,7 +219,7 @@ function urlsOf(value: Bytes | undefined, areValid: (urls: string[]) => boolean)
 
 function nameOf(value: Bytes | undefined): string | undefined {
   const text = value && fromUtf8Strict(value);
-  if (value !== undefined && (text === undefined || !isServerName(text)))
+  if (value !== undefined && (text === undefined || !isMemberName(text)))
     throw new DecodeError("a member has a name that no configuration can give");
   return text;
 }

@@ -1,6 +1,15 @@
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { type Address, formatAddress, isServerUrl, parseAddress, placeOf } from "../../lib/address.ts";
+import {
+  type Address,
+  formatAddress,
+  isAnyHost,
+  isLoopbackAddress,
+  isServerUrl,
+  parseAddress,
+  placeOf,
+} from "../../lib/address.ts";
+import { tcpUrlsOf } from "../../lib/listen-url.ts";
 import { parsePeerUrl } from "../../lib/member-url.ts";
 
 /** The addresses, supported feature level and name that a node publishes in the list of members. */
@@ -22,15 +31,31 @@ export interface Profile {
 }
 
 /** A server as it knows itself. The list of servers does not tell the others its URL. */
-export type OwnServer = ListedServer & Pick<Profile, "etcdUrl" | "peerUrls" | "clientUrls">;
+export type OwnServer = ListedServer &
+  Pick<Profile, "etcdUrl" | "peerUrls" | "clientUrls"> & {
+    /** Where clients find a server whose listed address is for members only. */
+    readonly clientAddress?: string;
+  };
 
 export function ownServer({ servers, me, etcd, tls, membership = {} }: ServerConfig): OwnServer {
   const { peerUrls, clientUrls } = membership;
   const server = { ...servers[me]!, ...(peerUrls && { peerUrls }), ...(clientUrls && { clientUrls }) };
-  if (etcd === undefined) return server;
-  const address = formatAddress({ host: server.host, port: etcd.listen.port });
-  const etcdUrl = etcd.advertise ?? `${tls === undefined ? "http" : "https"}://${address}`;
-  return isServerUrl(etcdUrl) ? { ...server, etcdUrl } : server;
+  const urls = tcpUrlsOf(etcd?.listen);
+  const url =
+    urls.find(({ host }) => host === server.host || isAnyHost(host)) ??
+    urls.find((each) => !isLoopbackAddress(each)) ??
+    urls[0];
+  if (etcd === undefined || url === undefined)
+    return { ...server, ...(etcd?.advertise && { etcdUrl: etcd.advertise }) };
+  // No two members may have one address, and advertised URLs can be those of a balancer.
+  const isOwn = !isAnyHost(url.host) && (!isLoopbackAddress(url) || isLoopbackAddress(server));
+  const address = formatAddress(etcd.nativeClients && isOwn ? url : { host: server.host, port: url.port });
+  const etcdUrl = etcd.advertise ?? `${(url.isTls ?? tls !== undefined) ? "https" : "http"}://${address}`;
+  return {
+    ...server,
+    ...(isServerUrl(etcdUrl) && { etcdUrl }),
+    ...(etcd.nativeClients && { clientAddress: address }),
+  };
 }
 
 /**
@@ -38,10 +63,10 @@ export function ownServer({ servers, me, etcd, tls, membership = {} }: ServerCon
  * supports.
  */
 export function profileOf(server: OwnServer, level: FeatureLevel): Profile {
-  const { peerPort, name, etcdUrl, peerUrls, clientUrls } = server;
+  const { peerPort, name, etcdUrl, peerUrls, clientUrls, clientAddress } = server;
   return {
-    address: formatAddress(server),
-    ...(peerPort !== undefined && { peerAddress: formatAddress(peerAddressOf(server)) }),
+    address: clientAddress ?? formatAddress(server),
+    ...((peerPort ?? clientAddress) !== undefined && { peerAddress: formatAddress(peerAddressOf(server)) }),
     ...(level > 1 && { level }),
     ...(name !== undefined && { name }),
     ...(etcdUrl !== undefined && { etcdUrl }),
@@ -97,6 +122,16 @@ export function isSameProfile(listed: Profile, told: Profile): boolean {
 /** The listed peer URLs are the operator's word. Only a server that has none of its own loses them, by moving. */
 export function updatedProfile(listed: Profile, told: Profile): Profile {
   const { peerUrls } = listed;
+  // etcd reads the flag with these URLs only at the first start, so operators let it go stale.
+  if (peerUrls !== undefined && told.peerUrls !== undefined && !sharesPeerUrl(listed, told)) {
+    const { peerAddress: _, ...rest } = told;
+    return {
+      ...rest,
+      peerUrls,
+      address: listed.address,
+      ...(listed.peerAddress && { peerAddress: listed.peerAddress }),
+    };
+  }
   const isStill =
     told.peerUrls !== undefined ||
     peerAddressIn(listed) === peerAddressIn(told) ||

@@ -1,25 +1,42 @@
 /** The one place that puts a server together. It loads the code of a port, or of backups, only if the setting is there. */
 import type { ServerConfig } from "../../config/config.ts";
+import { bcrypt } from "../../env/crypto/passwords.ts";
 import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
+import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { tcpUrlsOf } from "../../lib/listen-url.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";
+import { portHostOf } from "./port-host-of.ts";
 
 /** Resolves when all ports listen. If a part cannot start, stops the others, and rejects with a KvraftError. */
 export async function assembleServer(config: ServerConfig, options: KVServerOptions): Promise<KVServer> {
   const { env = realEnv(), log = () => {} } = options;
-  const { http, etcd, backup } = config;
+  const { http, etcd, metrics, backup, bcryptCost } = config;
   await checkBackups(config);
   if (etcd?.importDataDir) await (await import("../etcd-import.ts")).takeOverEtcdFolder(env, config, log);
+  await signOwnCertificates(env, config);
   // All code is loaded first, so that the server cannot stop between the starts of its parts.
   const httpPort = http && (await import("./http-port.ts"));
   const etcdPort = etcd && (await import("./etcd-port.ts"));
+  const metricsPort = metrics && (await import("../../etcd/metrics-port.ts"));
   const backups = backup && (await import("./backups.ts"));
-  const server = KVServer.start(config, { ...options, env });
+  const server = KVServer.start(config, {
+    ...options,
+    env: bcryptCost ? { ...env, passwords: bcrypt(bcryptCost) } : env,
+  });
   try {
     if (http) opening("http.listen", () => httpPort!.openHttpPort(server, { ...config, http }, log, env));
-    if (etcd) opening("etcd.listen", () => etcdPort!.openEtcdPort(server, { ...config, etcd }, log, env));
+    const port =
+      etcd && opening("etcd.listen", () => etcdPort!.openEtcdPort(server, { ...config, etcd }, log, env));
+    if (metrics) {
+      const host = { ...portHostOf(server, config), settings: metrics, env, log };
+      const listener = opening("metrics.listen", () =>
+        metricsPort!.openMetricsPort(host, port?.readiness ?? server.monitor),
+      );
+      server.closeAtStop(() => listener.close());
+    }
     if (backup) backups!.startBackups(server, backup, log, env);
   } catch (error) {
     await server.stop();
@@ -42,7 +59,25 @@ export async function checkServer(
     if (!(error instanceof KvraftError) || error.code === "FORMAT") throw error;
   }
   await checkBackups(config);
-  new ServerSecurity(env, config, log).stop();
+  const checked = { ...config };
+  for (const key of ["tls", "peerTls"] as const)
+    if (config[key]?.selfSignedMs !== undefined) delete checked[key];
+  new ServerSecurity(env, checked, log).stop();
+}
+
+async function signOwnCertificates(
+  { disk }: Env,
+  { tls, peerTls, dataDir, servers, me, etcd }: ServerConfig,
+): Promise<void> {
+  const hosts = [servers[me]!, ...tcpUrlsOf(etcd?.listen)].map(({ host }) => host);
+  for (const files of [tls, peerTls]) {
+    if (files?.selfSignedMs === undefined) continue;
+    // The files may be in the data folder.
+    refuseEtcdFolder(disk, dataDir, "use");
+    disk.createFolder(dataDir, "private");
+    const { keepSelfSigned } = await import("../../env/crypto/self-signed.ts");
+    await keepSelfSigned(files, [...new Set([...hosts, "localhost", "127.0.0.1"])], files.selfSignedMs);
+  }
 }
 
 async function checkBackups({ backup, dataDir }: ServerConfig): Promise<void> {

@@ -1,7 +1,7 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { EtcdSettings } from "../../config/etcd-settings.ts";
 import { EtcdPort } from "../../etcd/etcd-port.ts";
-import { formatAddress } from "../../lib/address.ts";
+import { formatListenUrls } from "../../lib/listen-url.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
 import { portHostOf } from "./port-host-of.ts";
@@ -19,7 +19,8 @@ export function openEtcdPort(
     () => port.drain(),
   );
   const most = server.gateway.connectionsMaxOf("etcd");
-  const how = server.security.tls === undefined ? "" : " with TLS";
-  log("info", `serves etcd's API${how} on ${formatAddress(etcd.listen)}, for up to ${most} connections`);
+  const how =
+    server.security.tls === undefined || etcd.listen.some(({ isTls }) => isTls === false) ? "" : " with TLS";
+  log("info", `serves etcd's API${how} on ${formatListenUrls(etcd.listen)}, for up to ${most} connections`);
   return port;
 }

@@ -17,9 +17,10 @@ export function refusesJoin(
   connection: Connection<ConnectionInfo>,
   frame: Frame,
 ): boolean {
-  if (security.tls === undefined && !security.authenticatesPeers) return false;
-  let text: string | undefined = "only a server with the clusterKey or the peerTls of the members may join";
-  if (security.authenticatesPeers && connection.hello?.role === "peer") {
+  if (security.letsClientsJoin) return false;
+  let text: string | undefined =
+    "only a server with the clusterKey or the peerTls of the members may join, on the port for members";
+  if (security.takesPeers && connection.hello?.role === "peer") {
     const reader = frame.reader();
     decodeRequestHead(reader);
     const { nodeId, ...profile } = decodeJoin(reader);

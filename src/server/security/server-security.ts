@@ -1,7 +1,13 @@
-import type { LogLevel, SecurityConfig, ServerConfig } from "../../config/config.ts";
+import {
+  authenticatesPeers,
+  type LogLevel,
+  type SecurityConfig,
+  type ServerConfig,
+  type TlsConfig,
+} from "../../config/config.ts";
 import type { Timer } from "../../env/clock.ts";
 import { type Certificate, problemOfTrust } from "../../env/crypto/tls.ts";
-import { TlsFiles } from "../../env/crypto/tls-files.ts";
+import { TlsFiles, type TlsSources } from "../../env/crypto/tls-files.ts";
 import { readGivenFile } from "../../env/disk/read-given-file.ts";
 import type { Env } from "../../env/env.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -39,12 +45,18 @@ export class ServerSecurity {
   readonly tls: TlsFiles | undefined;
   /** Whether peers must authenticate, with a cluster key or a certificate. */
   readonly authenticatesPeers: boolean;
+  /** Whether any connection can be that of a member. With TLS for clients, it must authenticate, or be allowed not to. */
+  readonly takesPeers: boolean;
+  /** Whether a server may ask to join on a client's connection. */
+  readonly letsClientsJoin: boolean;
   /**
    * The `Env` for connecting to peers: its outgoing connections use this server's cluster key and peer certificate, if any.
    */
   readonly env: Env;
   readonly #host: string;
   readonly #peerTls: TlsFiles | undefined;
+  /** Present if dialling needs other files or rules than listening. */
+  readonly #dialTls: TlsFiles | undefined;
   readonly #keys: ClusterKeyFiles | undefined;
   readonly #log: (level: LogLevel, line: string) => void;
   /** The connections that this server has dialled, each with the id of the node that answered. */
@@ -68,15 +80,22 @@ export class ServerSecurity {
     this.#host = host;
     this.#log = log;
     this.tls = tls && new TlsFiles(tls, problemOf);
-    const files =
-      peerTls &&
+    const peerFiles = (sources: TlsSources | undefined, check: typeof problemOf): TlsFiles | undefined =>
+      sources &&
       new TlsFiles(
-        peerTls,
-        (own, issuers) => problemOf(own, issuers) ?? problemAsPeer(own, issuers, host, name),
+        sources,
+        (own, issuers) =>
+          check(own, issuers) ??
+          (sources.rules?.verify === undefined ? problemAsPeer(own, issuers, host, name) : undefined),
       );
-    this.#peerTls = files;
+    this.#peerTls = peerFiles(peerTls, problemOf);
+    this.#dialTls = peerFiles(dialSourcesOf(peerTls), () => undefined);
+    const files = this.#dialTls ?? this.#peerTls;
     this.#keys = clusterKey && new ClusterKeyFiles(clusterKey, readFile, () => env.random32());
-    this.authenticatesPeers = peerTls !== undefined || clusterKey !== undefined;
+    this.authenticatesPeers = authenticatesPeers(config);
+    const dialsAsPeer = this.authenticatesPeers || config.insecurePeers === true;
+    this.takesPeers = tls === undefined || dialsAsPeer;
+    this.letsClientsJoin = tls === undefined && !dialsAsPeer && !config.etcd?.nativeClients;
     const credentials: DialCredentials = {
       tls: files && (() => files.context),
       keys: this.#keys,
@@ -86,14 +105,14 @@ export class ServerSecurity {
       },
     };
     const net = { ...withCredentials(env.net, credentials), listen: env.net.listen.bind(env.net) };
-    this.env = this.authenticatesPeers ? { ...env, net } : env;
+    this.env = dialsAsPeer ? { ...env, net } : env;
     this.#warn(servers.length);
   }
 
   /** Starts polling the certificate and key files for changes. */
   start(server: Guarded): void {
     this.#server = server;
-    if (this.tls !== undefined || this.authenticatesPeers) this.#reloadLater();
+    if (this.tls !== undefined || "credentials" in this.env.net) this.#reloadLater();
   }
 
   stop(): void {
@@ -113,7 +132,7 @@ export class ServerSecurity {
    */
   problemOf(connection: Link, { role, nodeId }: Hello): string | undefined {
     if (role === "client") return this.#problemOfClient(connection);
-    if (this.tls !== undefined && !this.authenticatesPeers)
+    if (!this.takesPeers)
       return "this server uses TLS for clients, and takes no members until it has peerTls or clusterKey";
     return this.#problemOfPeer(connection, nodeId);
   }
@@ -124,7 +143,10 @@ export class ServerSecurity {
    * certificate must be valid for both the old and the new name.
    */
   problemOfClaim(connection: Link, nodeId: string, profile: Profile): string | undefined {
-    const certificate = this.#peerTls && connection.socket.certificate;
+    const certificate =
+      this.#peerTls && this.#peerTls.context.rules.verify === undefined
+        ? connection.socket.certificate
+        : undefined;
     return this.#problemOfPeer(connection, nodeId) ?? (certificate && problemOfName(certificate, profile));
   }
 
@@ -132,6 +154,7 @@ export class ServerSecurity {
   reload({ tls, peerTls, clusterKey }: SecurityConfig): void {
     if (this.tls !== undefined && tls !== undefined) this.tls.sources = tls;
     if (this.#peerTls !== undefined && peerTls !== undefined) this.#peerTls.sources = peerTls;
+    if (this.#dialTls !== undefined) this.#dialTls.sources = dialSourcesOf(peerTls) ?? this.#dialTls.sources;
     if (this.#keys !== undefined && clusterKey !== undefined) this.#keys.paths = clusterKey;
     this.#reload(true);
   }
@@ -153,7 +176,7 @@ export class ServerSecurity {
     return [
       ...of("tls", [clients?.own, ...(clients?.ownIssuers ?? [])]),
       ...of("clientCa", clients?.authorities),
-      ...of("peerTls", [peers?.own, ...(peers?.ownIssuers ?? [])]),
+      ...of("peerTls", [peers?.own, this.#dialTls?.context.own, ...(peers?.ownIssuers ?? [])]),
       ...of("peerCa", peers?.authorities),
     ];
   }
@@ -162,15 +185,18 @@ export class ServerSecurity {
     if (this.#keys?.all.every((key) => key !== link.key)) return "its cluster key is not listed any more";
     if (this.#peerTls === undefined) return undefined;
     const { certificate } = link.socket;
+    const distrust = problemOfTrust((this.#dialled.has(link) && this.#dialTls) || this.#peerTls, certificate);
+    if (this.#peerTls.context.rules.verify !== undefined) return distrust;
     if (certificate?.isForMembers !== true) return "the certificate is not that of a server";
     const member = this.#server?.members().find((each) => each.nodeId === nodeId);
-    return (
-      problemOfTrust(this.#peerTls, link.socket.certificate) ?? (member && problemOfName(certificate, member))
-    );
+    return distrust ?? (member && problemOfName(certificate, member));
   }
 
   #problemOfClient({ socket }: Link): string | undefined {
-    return socket.isInProcess ? undefined : problemOfTrust(this.tls, socket.certificate);
+    // A port that needs TLS has refused a plain connection already.
+    return socket.isInProcess || !socket.isEncrypted
+      ? undefined
+      : problemOfTrust(this.tls, socket.certificate);
   }
 
   #reloadLater(): void {
@@ -187,6 +213,7 @@ export class ServerSecurity {
       this.#server?.each("client", (link) => this.#drop(link, this.#problemOfClient(link)));
     }
     if (this.#hasChanged("peerTls", this.#peerTls, isAsked)) this.recheckPeers();
+    if (this.#hasChanged("peerTls.clientCert", this.#dialTls, isAsked)) this.recheckPeers();
     if (this.#hasChanged("clusterKey", this.#keys, isAsked)) this.recheckPeers();
   }
 
@@ -235,4 +262,12 @@ export class ServerSecurity {
           `A certificate of ${use} is valid only until ${formatValidityTime(notAfterMs)}; issue a new one`,
         );
   }
+}
+
+function dialSourcesOf(peerTls: TlsConfig | undefined): TlsSources | undefined {
+  // No CA knows the certificates that the other members have made for themselves.
+  const insecureSkipVerify = peerTls?.selfSignedMs !== undefined && peerTls.ca === undefined;
+  return insecureSkipVerify || peerTls?.dialling
+    ? { ...peerTls, ...peerTls.dialling, insecureSkipVerify }
+    : undefined;
 }

@@ -76,7 +76,7 @@ export class PasswordChecks {
     const { name, user, password, host, done } = attempt;
     const pair = `${host} ${name}`;
     const delays = user === undefined ? this.#delays.invented : this.#delays.real;
-    const hash = user?.hash || decoyHash;
+    const hash = user?.hash || (this.#passwords.decoy ?? decoyHash);
     const salt = new HmacKey(toUtf8(hash));
     // Repeating a wrong password is no new guess. If it counted, one program with an old password would lock out all at its
     // address. The digest depends on the stored hash, so a password that has become right is checked again.

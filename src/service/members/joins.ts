@@ -1,6 +1,6 @@
 import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { isServerName } from "../../lib/server-name.ts";
+import { isMemberName, isServerName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Members, wasRemoved } from "../../replica/members/members.ts";
 import { withLearner, withProfile } from "../../replica/members/membership.ts";
@@ -20,6 +20,9 @@ import type { MemberContext } from "./member-context.ts";
 import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import type { Successions } from "./successions.ts";
+
+/** A release below this level cannot read a list of members with a name such as 10.0.0.7. */
+const anyNameLevel = 6;
 
 export interface JoinAnswer {
   /** The id of the member. After a claim, it is not the one of the request. */
@@ -122,6 +125,11 @@ export class Joins {
       const text = `the cluster has level ${level}, and this server supports levels up to ${supported}; upgrade this server`;
       return { status: "ErrLevel", text };
     }
+    if (level < anyNameLevel && profile.name !== undefined && !isServerName(profile.name))
+      return {
+        status: "ErrLevel",
+        text: `this name needs level ${anyNameLevel}; upgrade all members, or choose one such as alpha`,
+      };
     const progress = progressOfMembers(this.#context);
     const member = progress.find((each) => each.nodeId === nodeId);
     if (member !== undefined) return this.#whyNotMoved(member, profile);
@@ -175,7 +183,7 @@ export function problemOfProfile({
     if (parseFindableAddress(each) === undefined)
       return `Other nodes cannot find a server at ${each}, because this means all addresses of a machine; set its ip`;
   }
-  if (name !== undefined && !isServerName(name)) throw new DecodeError("its name is none");
+  if (name !== undefined && !isMemberName(name)) throw new DecodeError("its name is none");
   if (etcdUrl !== undefined && !isServerUrl(etcdUrl)) throw new DecodeError("its etcd URL is none");
   return undefined;
 }

@@ -6,7 +6,7 @@ import {
   makeAuthority,
   revoke,
   type Validity,
-} from "../../../src/cli/cert/authority.ts";
+} from "../../../src/env/crypto/authority.ts";
 
 /** The paths of a certificate, its key and its CA. It fits the option `tls` of a client and `peerTls` of a server. */
 export interface CertificateFiles {

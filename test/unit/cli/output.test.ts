@@ -15,7 +15,8 @@ const objectsIn = (text: string) =>
 
 describe("with -o json", () => {
   test("every command reports a wrong flag as JSON", async () => {
-    for (const { name } of commands) {
+    // `etcd` takes only the flags of etcd, which has no -o.
+    for (const { name } of commands.filter((command) => command.name !== "etcd")) {
       const { status, out, err } = await new World().run(...name.split(" "), "--nonsense", "-o", "json");
       const error = { code: "USAGE", message: expect.stringMatching(/^Unknown flag --nonsense.*$/) };
       expect([status, out, objectsIn(err)]).toEqual([2, "", [{ error }]]);

@@ -409,8 +409,8 @@ describe("the history", () => {
   test("leaves no file without its first line on a full disk, and works later", () => {
     const path = join(folder, "on a full disk");
     const program = `
-      const { History } = await import(${JSON.stringify(join(import.meta.dir, "../../../src/cli/prompt/history-file.ts"))});
-      new History(${JSON.stringify(path)}, () => process.exit(7)).add("get a");`;
+      const { PromptHistory } = await import(${JSON.stringify(join(import.meta.dir, "../../../src/cli/prompt/history-file.ts"))});
+      new PromptHistory(${JSON.stringify(path)}, () => process.exit(7)).add("get a");`;
     const limited = ["sh", "-c", 'ulimit -f 0; exec "$0" -e "$1"', process.execPath, program];
     expect(Bun.spawnSync(limited).exitCode).toBe(7);
     expect(existsSync(path)).toBe(false);

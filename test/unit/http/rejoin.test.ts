@@ -25,7 +25,7 @@ afterEach(async () => {
 const isReady = ({ server }) => server?.monitor.checks("ready").every(({ isOk }) => isOk) === true;
 
 function start(machine) {
-  const etcd = { ...defaultEtcd, listen: { host: "127.0.0.1", port: 9001 + machine.place } };
+  const etcd = { ...defaultEtcd, listen: [{ host: "127.0.0.1", port: 9001 + machine.place }] };
   machine.files.set("key", toUtf8("k".repeat(32)));
   world.serve(machine, {}, { ...settings, etcd });
   const log = (level, line) => void world.httpLog.push(`${level} ${line}`);

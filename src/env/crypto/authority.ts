@@ -3,7 +3,7 @@ import "reflect-metadata";
 import { createPrivateKey, KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
-import { certifiedIp, pemBlocks } from "../../env/crypto/parsed-certificate.ts";
+import { certifiedIp, pemBlocks } from "./parsed-certificate.ts";
 
 /** A certificate and its private key, both as PEM text. */
 export interface KeyPair {
@@ -19,9 +19,17 @@ export interface Validity {
 /** The algorithm for new keys. P-256 is widely supported, and costs a server much less per handshake than RSA. */
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
-/** Creates a self-signed CA. Its name gets a random suffix, to tell the old and the new CA apart during a rotation. */
-export async function makeAuthority(name: string, validity: Validity): Promise<KeyPair> {
+/**
+ * Creates a self-signed CA. Its name gets a random suffix, to tell the old and the new CA apart during a rotation.
+ * With `hosts`, it is also the certificate of a server.
+ */
+export async function makeAuthority(
+  name: string,
+  validity: Validity,
+  hosts?: readonly string[],
+): Promise<KeyPair> {
   const keys = await newKeys();
+  const { keyCertSign, cRLSign, digitalSignature } = x509.KeyUsageFlags;
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     name: subjectOf(`${name} ${randomBytes(4).toString("hex")}`),
     keys,
@@ -29,7 +37,8 @@ export async function makeAuthority(name: string, validity: Validity): Promise<K
     ...validity,
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+      new x509.KeyUsagesExtension(keyCertSign | cRLSign | (hosts ? digitalSignature : 0), true),
+      ...(hosts ? [alternativeNames(hosts)] : []),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
@@ -49,11 +58,6 @@ export async function issue(
   const { issuer, signer, keyId } = await open(ca);
   const keys = await newKeys();
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
-  const names = hosts.map((host) =>
-    isIP(host) === 0
-      ? ({ type: "dns", value: host } as const)
-      : ({ type: "ip", value: certifiedIp(host) } as const),
-  );
   const certificate = await x509.X509CertificateGenerator.create({
     subject: subjectOf(name),
     publicKey: keys.publicKey,
@@ -64,7 +68,7 @@ export async function issue(
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension(hosts.length === 0 ? [clientAuth] : [serverAuth, clientAuth]),
-      ...(hosts.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
+      ...(hosts.length === 0 ? [] : [alternativeNames(hosts)]),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       ...keyId,
     ],
@@ -132,6 +136,14 @@ async function open(ca: KeyPair) {
   const id = issuer.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
   const keyId = id === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(id)];
   return { issuer, keyId, signer: { issuer: issuer.subjectName, signingKey, signingAlgorithm } };
+}
+
+function alternativeNames(hosts: readonly string[]): x509.Extension {
+  return new x509.SubjectAlternativeNameExtension(
+    hosts.map((host) =>
+      isIP(host) === 0 ? { type: "dns", value: host } : { type: "ip", value: certifiedIp(host) },
+    ),
+  );
 }
 
 function subjectOf(name: string): x509.Name {

@@ -1,0 +1,117 @@
+/** Translates the flags that say who the members are, and where they listen. */
+import { type Address, formatAddress, isAnyHost, placeOf } from "../../lib/address.ts";
+import { formatListenUrl, type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
+import type { GivenFlags } from "./given-flags.ts";
+
+type PeerUrl = ListenUrl & Address;
+type NamedPeer = PeerUrl & { readonly name: string };
+
+export interface EtcdListeners {
+  readonly clients: readonly ListenUrl[];
+  readonly peers: readonly PeerUrl[];
+  readonly metrics: readonly ListenUrl[];
+}
+
+export function memberNameOf(flags: GivenFlags): string {
+  return flags.text("name") ?? "default";
+}
+
+export function listenersOf(flags: GivenFlags): EtcdListeners {
+  return {
+    clients: [
+      ...(flags.urls("listen-client-urls") ?? [{ host: "localhost", port: 2379, isTls: false }]),
+      ...(flags.urls("listen-client-http-urls") ?? []),
+    ],
+    peers: peerUrlsOf(flags, "listen-peer-urls") ?? [{ host: "localhost", port: 2380, isTls: false }],
+    metrics: flags.urls("listen-metrics-urls") ?? [],
+  };
+}
+
+/** Returns each URL once. Go listens on 127.0.0.1 for `localhost`, where Bun may choose ::1. */
+export function listenTexts(urls: readonly ListenUrl[]): string[] {
+  const bound = urls.map((url) =>
+    "host" in url && url.host === "localhost" ? { ...url, host: "127.0.0.1" } : url,
+  );
+  return [...new Set(bound.map(formatListenUrl))];
+}
+
+/** A directory that `hasData` knows its members, so the flags that begin with `initial` may be absent or out of date. */
+export function clusterSettings(flags: GivenFlags, listeners: EtcdListeners, hasData: boolean): object {
+  const name = memberNameOf(flags);
+  const listed = initialCluster(flags);
+  const listedOwn = listed?.filter((peer) => peer.name === name) ?? [];
+  const advertised = (
+    peerUrlsOf(flags, "initial-advertise-peer-urls") ??
+    (listedOwn.length > 0 ? listedOwn : listeners.peers.slice(0, 1))
+  ).map(findable);
+  // etcd compares resolved addresses, so one flag may have a name where the other has its address.
+  const isListed =
+    listed === undefined || listedOwn.some(({ port }) => advertised.some((url) => url.port === port));
+  if (!isListed && !hasData)
+    throw flags.wrong(
+      "initial-cluster",
+      `a list that has this member, ${name}=${formatListenUrl(advertised[0]!)}`,
+    );
+  const ownUrls = isListed && listed !== undefined ? listedOwn : advertised;
+  const own = { ...ownUrls[0]!, name };
+  const { isTls } = listeners.peers[0]!;
+  if (!hasData && [own, ...(listed ?? [])].some((peer) => peer.isTls !== isTls))
+    throw flags.wrong(
+      "listen-peer-urls",
+      "the scheme of the peer URLs of all members: all http, or all https",
+    );
+  const others = [...Map.groupBy(listed ?? [], (peer) => peer.name).values()]
+    .map((urls) => urls[0]!)
+    .filter((peer) => peer.name !== name && (isListed || placeOf(peer) !== placeOf(own)));
+  // The servers must agree on the order, and etcd's members need not.
+  const servers = [own, ...others].sort((a, b) => (formatAddress(a) < formatAddress(b) ? -1 : 1));
+  const state = flags.word("initial-cluster-state", { new: "new", existing: "existing" }) ?? "new";
+  if (state === "existing" && others.length === 0 && !hasData)
+    throw flags.wrong(
+      "initial-cluster",
+      'the list that "etcdctl member add" has printed, because the state is existing',
+    );
+  return {
+    me: servers.indexOf(own),
+    servers: servers.map(({ name, host, port }) => ({ name, ip: host, port })),
+    peerListen: listenTexts(listeners.peers.map(({ host, port }) => ({ host, port }))),
+    membership: {
+      peerUrls: ownUrls.map(formatListenUrl),
+      clientUrls: (flags.urls("advertise-client-urls") ?? listeners.clients.map(findable)).map(
+        formatListenUrl,
+      ),
+      state: isListed ? state : "existing",
+      reservedOnly: true,
+      healthyFor: flags.boolean("strict-reconfig-check") === false ? "0s" : "5s",
+      learnersMax: flags.whole("max-learners") ?? 1,
+    },
+  };
+}
+
+/** Who dials 0.0.0.0 reaches the own machine. Containers with a single member often advertise it. */
+function findable<Url extends ListenUrl>(url: Url): Url {
+  return "host" in url && isAnyHost(url.host) ? { ...url, host: "localhost" } : url;
+}
+
+function peerUrlsOf(flags: GivenFlags, name: string): PeerUrl[] | undefined {
+  return flags.urls(name)?.map((url, _, [first]) => {
+    if ("host" in url && url.isTls === first!.isTls) return url;
+    throw flags.wrong(name, "only http:// URLs, or only https:// URLs");
+  });
+}
+
+function initialCluster(flags: GivenFlags): NamedPeer[] | undefined {
+  // This is etcd's default, which stands for "this member alone" under any name.
+  if (flags.text("initial-cluster") === "default=http://localhost:2380") return undefined;
+  return flags.list("initial-cluster")?.map((pair) => {
+    const [, name, text = ""] = /^([^=]*)=(.*)$/.exec(pair) ?? [];
+    const url = parseListenUrl(text.trim());
+    if (url === undefined || !("host" in url))
+      throw flags.wrong(
+        "initial-cluster",
+        "pairs such as db1=https://10.0.0.7:2380, with commas between them",
+      );
+    // "etcdctl member add" prints no name for another member that has not started yet.
+    return { ...findable(url), name: name!.trim() || formatAddress(url) };
+  });
+}

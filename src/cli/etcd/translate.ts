@@ -1,0 +1,154 @@
+import { stringify } from "yaml";
+import { historyMax } from "../../config/config.ts";
+import { etcdRanges } from "../../config/etcd-settings.ts";
+import type { NumberRange } from "../../config/scalars.ts";
+import { formatDuration, formatSize } from "../../config/units.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { clusterSettings, listenersOf, listenTexts, memberNameOf } from "./cluster-flags.ts";
+import { etcdFlags } from "./flag-table.ts";
+import type { GivenFlags } from "./given-flags.ts";
+import { tlsSettings, tokenRules } from "./security-flags.ts";
+
+type Warn = (line: string) => void;
+
+const logLevels = {
+  debug: "debug",
+  info: "info",
+  warn: "warn",
+  warning: "warn",
+  error: "error",
+  panic: "error",
+  fatal: "error",
+};
+
+export function dataDirOfFlags(flags: GivenFlags): string {
+  return flags.text("data-dir") ?? `${memberNameOf(flags)}.etcd`;
+}
+
+/** Returns the configuration of a server as YAML. Throws a KvraftError (CONFIG) for a flag that is wrong or refused. */
+export function translateFlags(flags: GivenFlags, hasData: boolean, warn: Warn): string {
+  checkFates(flags, hasData, warn);
+  const dataDir = dataDirOfFlags(flags);
+  const listeners = listenersOf(flags);
+  const quotaBytes = Math.max(0, flags.whole("quota-backend-bytes", Number.NEGATIVE_INFINITY) ?? 0);
+  const settings = {
+    dataDir,
+    ...clusterSettings(flags, listeners, hasData),
+    etcd: { listen: listenTexts(listeners.clients), ...portSettings(flags, warn) },
+    metrics: listeners.metrics.length === 0 ? undefined : { listen: listenTexts(listeners.metrics) },
+    ...tlsSettings(flags, listeners, dataDir, warn),
+    bcryptCost: bcryptCostOf(flags),
+    timings: timingsOf(flags),
+    limits: {
+      quotaBytes: quotaBytes && formatSize(quotaBytes),
+      logTailEntries: flags.whole("snapshot-catchup-entries"),
+    },
+    history: historyOf(flags),
+    logLevel: flags.word("log-level", logLevels),
+    logFormat: flags.word("log-format", { json: "json", console: "text" }),
+    logTo: flags
+      .list("log-outputs")
+      ?.map((to) => (to === "default" || to === "systemd/journal" ? "stderr" : to)),
+    slowRequest: durationText(flags.durationMs("warning-unary-request-duration")),
+    notifyWhen: "ready",
+  };
+  return stringify(settings, { lineWidth: 0 });
+}
+
+function checkFates(flags: GivenFlags, hasData: boolean, warn: Warn): void {
+  const idle: string[] = [];
+  for (const [name, { text, from, isOfFile }] of flags.values) {
+    const flag = etcdFlags.get(name);
+    if (flag === undefined || flag.fate === "translated") continue;
+    if (flag.fate === "without effect" || (hasData && name.startsWith("discovery")))
+      idle.push(isOfFile ? name : from);
+    else if (flag.isBoolean ? flags.boolean(name) : text !== "off")
+      throw new KvraftError("CONFIG", `${from}: kvraft cannot do this; ${flag.note.replaceAll("`", '"')}`);
+  }
+  if (idle.length > 0) warn(`These flags of etcd have no effect in kvraft: ${idle.join(", ")}`);
+}
+
+function portSettings(flags: GivenFlags, warn: Warn): object {
+  /** 0 stands for the default. Playbooks give generous limits, which must not keep the server from starting. */
+  const within = (
+    name: string,
+    value: number | undefined,
+    { min, max }: NumberRange,
+    format: (value: number) => string | number,
+  ) => {
+    if (!value) return undefined;
+    const used = Math.min(max, Math.max(min, value));
+    if (used !== value)
+      warn(`${flags.nameOf(name)}: ${format(value)} is beyond kvraft's limit, so ${format(used)} is used`);
+    return format(used);
+  };
+  const { ttlMs, isFixed } = tokenRules(flags, warn);
+  const progress = "watch-progress-notify-interval";
+  return {
+    nativeClients: true,
+    snapshotFormat: "etcd",
+    importDataDir: true,
+    walDir: flags.text("wal-dir"),
+    gateway: flags.boolean("enable-grpc-gateway"),
+    requestBytes: within(
+      "max-request-bytes",
+      flags.whole("max-request-bytes"),
+      etcdRanges.requestBytes,
+      formatSize,
+    ),
+    transactionOperations: within(
+      "max-txn-ops",
+      flags.whole("max-txn-ops"),
+      etcdRanges.transactionOperations,
+      Number,
+    ),
+    progressInterval: within(
+      progress,
+      flags.durationMs(progress),
+      etcdRanges.progressInterval,
+      formatDuration,
+    ),
+    tokenTtl: within(isFixed ? "auth-token" : "auth-token-ttl", ttlMs, etcdRanges.tokenTtl, formatDuration),
+    tokenRenewal: isFixed ? false : undefined,
+  };
+}
+
+function bcryptCostOf(flags: GivenFlags): number {
+  const cost = flags.whole("bcrypt-cost") || 10;
+  if (cost < 4 || cost > 14) throw flags.wrong("bcrypt-cost", "4 to 14");
+  return cost;
+}
+
+/** etcd draws each timeout between the given one and its double. */
+function timingsOf(flags: GivenFlags): object {
+  const heartbeatMs = flags.whole("heartbeat-interval", 1) ?? 100;
+  const electionMs = flags.whole("election-timeout", 1) ?? 1000;
+  if (electionMs < 5 * heartbeatMs || electionMs > 50_000)
+    throw flags.wrong("election-timeout", `${5 * heartbeatMs} (five heartbeats) to 50000 milliseconds`);
+  return {
+    tick: heartbeatMs < 10 ? formatDuration(heartbeatMs) : undefined,
+    heartbeat: formatDuration(heartbeatMs),
+    electionMin: formatDuration(electionMs),
+    electionMax: formatDuration(2 * electionMs),
+  };
+}
+
+function historyOf(flags: GivenFlags): object {
+  const name = "auto-compaction-retention";
+  const isByRevision = flags.word("auto-compaction-mode", { periodic: false, revision: true }) === true;
+  const text = flags.text(name) ?? "0";
+  // A number counts hours or revisions. Where etcd wants revisions, it takes a duration for its nanoseconds.
+  const kept = /^\d+$/.test(text)
+    ? Number(text) * (isByRevision ? 1 : 3_600_000)
+    : flags.durationMs(name)! * (isByRevision ? 1e6 : 1);
+  if (kept === 0) return { automatic: false };
+  return {
+    revisions: isByRevision ? Math.min(kept, historyMax.revisions) : historyMax.revisions,
+    age: formatDuration(isByRevision ? historyMax.ageMs : Math.min(kept, historyMax.ageMs)),
+    bytes: formatSize(historyMax.bytes),
+  };
+}
+
+function durationText(ms: number | undefined): string | undefined {
+  return ms ? formatDuration(ms) : undefined;
+}

@@ -1,0 +1,42 @@
+import type { MetricsSettings } from "../config/listen-settings.ts";
+import { HttpError } from "../port/http-error.ts";
+import { HttpListener } from "../port/http-listener.ts";
+import type { HttpRequestHead } from "../port/request-head.ts";
+import { type HttpResponse, jsonResponse } from "../port/response.ts";
+import { TurnBudget } from "../port/turn-budget.ts";
+import type { PortHost } from "../service/port-host.ts";
+import { type Probed, probePages } from "./transport/probe-pages.ts";
+
+const heldBytesMax = 16 * 1024 * 1024;
+
+/** Opens the listener for probes and metrics. It needs no login, so it has no route to a key, a user or the console. */
+export function openMetricsPort(
+  host: PortHost<MetricsSettings>,
+  readiness: Probed["readiness"],
+): HttpListener {
+  const { env, settings, tls, services, monitor, log } = host;
+  const turns = new TurnBudget(env.clock);
+  const answer = async ({ method, path, query, headers }: HttpRequestHead): Promise<HttpResponse> => {
+    const page = probePages.get(path);
+    if (page === undefined && path !== "/metrics")
+      throw new HttpError(404, "NoPath", `This port has only /metrics, ${[...probePages.keys()].join(", ")}`);
+    if (method !== "GET" && method !== "HEAD")
+      return jsonResponse({ message: "Method Not Allowed" }, 405, { Allow: "GET, HEAD" });
+    if (page !== undefined) return page({ host, readiness }, new URLSearchParams(query));
+    const { contentType, body } = await turns.run(() =>
+      monitor.scrape(headers.get("accept")?.slice(0, 1024)),
+    );
+    return { status: 200, headers: { "Content-Type": contentType }, body };
+  };
+  const limits = { connectionsMax: services.connectionsMaxOf("metrics"), bytesMax: heldBytesMax };
+  return new HttpListener({
+    env,
+    urls: settings.listen,
+    tls,
+    turns,
+    ...limits,
+    answer,
+    answered: () => {},
+    log,
+  });
+}
