@@ -26,6 +26,8 @@ const importedName = "member.imported";
 const guardText =
   "This is a data directory of kvraft. etcd needs a folder of this name, so this file keeps it from starting here with\n" +
   'stale data or none. To go back to etcd, run "kvraft snapshot save FILE --format etcd" and "etcdutl snapshot restore".\n';
+/** Signals, and the messages to systemd, need turns of the event loop. */
+const turnMs = 50;
 const progressEveryMs = 5_000;
 const restoreAgain =
   'Move the directory away, and run "etcdutl snapshot restore FILE --data-dir DIR" with the flags of this member';
@@ -35,7 +37,12 @@ const saveFirst =
   "  etcdutl snapshot restore etcd.db --data-dir DIR --name NAME --initial-cluster LIST --initial-advertise-peer-urls URL";
 
 /** Imports what `etcdutl snapshot restore` has left in the data folder, and bars etcd from it. Throws a KvraftError. */
-export async function takeOverEtcdFolder(env: Env, config: ServerConfig, log: Log): Promise<void> {
+export async function takeOverEtcdFolder(
+  env: Env,
+  config: ServerConfig,
+  log: Log,
+  signal?: AbortSignal,
+): Promise<void> {
   const [{ disk }, { dataDir }] = [env, config];
   const member = `${dataDir}/${guardName}`;
   const hasEtcdData = disk.exists(`${member}/.`);
@@ -47,7 +54,7 @@ export async function takeOverEtcdFolder(env: Env, config: ServerConfig, log: Lo
   const lock = lockForRestore(env, dataDir);
   try {
     if (hasEtcdData) {
-      const imported = await importDatabase(env, config, checkImportable(disk, config), log);
+      const imported = await importDatabase(env, config, checkImportable(disk, config), log, signal);
       // etcd may have been started meanwhile.
       checkImportable(disk, config);
       disk.rename(member, `${dataDir}/${importedName}`);
@@ -110,42 +117,66 @@ function checkImportable(disk: Disk, config: ServerConfig): RestoredWal {
 }
 
 /** Returns what was imported, in words. */
-async function importDatabase(env: Env, config: ServerConfig, wal: RestoredWal, log: Log): Promise<string> {
+async function importDatabase(
+  env: Env,
+  config: ServerConfig,
+  wal: RestoredWal,
+  log: Log,
+  signal: AbortSignal | undefined,
+): Promise<string> {
   const founders = foundersOf(wal, config);
   const path = `${config.dataDir}/member/snap/db`;
   let dueMs = 0;
   const tell = (stage: string, { done, total }: ExaminationProgress): void => {
+    signal?.throwIfAborted();
     if (env.clock.monotonicMs() < dueMs) return;
     dueMs = env.clock.monotonicMs() + progressEveryMs;
     log("info", `importing "${path}": ${stage}, ${Math.floor((100 * done) / Math.max(1, total))} %`);
   };
+  const inTurns = async <Result>(
+    stage: string,
+    steps: Generator<ExaminationProgress, Result>,
+  ): Promise<Result> => {
+    using own = steps;
+    for (let turnEndsMs = 0; ; ) {
+      const step = own.next();
+      if (step.done) return step.value;
+      if (env.clock.monotonicMs() < turnEndsMs) continue;
+      await new Promise<void>((resume) => env.clock.soon(resume));
+      tell(stage, step.value);
+      turnEndsMs = env.clock.monotonicMs() + turnMs;
+    }
+  };
   using opened = new DisposableStack();
   const file = opened.adopt(env.disk.open(path, "read"), (each) => each.close());
   const snapshot = opened.adopt(new EtcdSnapshot(path, file, config.dataDir), (each) => each.close());
-  const steps = snapshot.check();
-  let step = steps.next();
-  for (; !step.done; step = steps.next()) tell("reading", step.value);
+  const checked = await inTurns("reading", snapshot.check());
   if (snapshot.appliedIndex !== wal.members.length)
     throw refusal(config, "its database and its WAL are not those of one finished restore", restoreAgain);
   snapshot.checkSizes(config.limits.keyBytes);
   // The files differ on each machine, so the servers compare their content. The cluster id follows from the members.
-  const { revision, keys, bytes, level } = step.value;
-  const hash = new ContentChecksum();
-  let done = 0;
-  for (const row of snapshot.rows()) {
-    hash.add(row);
-    done += row.value.length;
-    tell("hashing", { done, total: Math.max(done, bytes) });
-  }
+  const { revision, keys, level } = checked;
+  const hash = await inTurns("hashing", hashRows(snapshot, keys));
   const checksum = hash.finish(new Map(Object.entries({ clusterId: wal.clusterId, revision })));
   const origin = { checksum, servers: formatAddresses(founders.servers), level, founders };
   await prepareFolder(
-    step.value,
+    checked,
     snapshot.rows(),
     { revision, place: wal.place, origin },
     { env, config, progress: (progress) => tell("writing", progress) },
   );
   return `${keys} keys at revision ${revision}`;
+}
+
+function* hashRows(snapshot: EtcdSnapshot, total: number): Generator<ExaminationProgress, ContentChecksum> {
+  const hash = new ContentChecksum();
+  let done = 0;
+  for (const row of snapshot.rows()) {
+    hash.add(row);
+    if ("key" in row) done++;
+    yield { done, total };
+  }
+  return hash;
 }
 
 function foundersOf({ clusterId, members, place }: RestoredWal, config: ServerConfig): Founders {

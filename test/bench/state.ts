@@ -108,7 +108,7 @@ async function measureJoins(cluster: Cluster, count: number): Promise<void> {
   await loadLeader(cluster, warmUpSeconds, options);
   const joins: number[][] = [];
   while (joins.length < count) {
-    await settle(cluster);
+    await awaitIdle(pidsOf(cluster), 1_000, 20_000);
     const alone = checked("puts", await loadLeader(cluster, seconds, options));
     const index = cluster.add();
     const logged = (line: RegExp) =>
@@ -124,6 +124,7 @@ async function measureJoins(cluster: Cluster, count: number): Promise<void> {
       }),
     ]);
     joins.push([megabytesPerSecond, alone.perSecond, checked("puts", beside).perSecond / alone.perSecond]);
+    console.error(joins.at(-1)!.map(rounded).join(" | "));
     await cluster.cli(["member", "remove", cluster.address(index)]);
     await cluster.kill9(index);
     rmSync(cluster.dataDir(index), { recursive: true });

@@ -162,7 +162,7 @@ async function runServer(
   stopRequest.listen(endsWithStdin);
   try {
     const { assembleServer } = await import("../../server/assembly/assemble.ts");
-    const starting = assembleServer(config, { log, ...(join && { join }) });
+    const starting = assembleServer(config, { log, ...(join && { join }) }, stopRequest.signal);
     void notifySystemd(starting, config, (line) => log("warn", line));
     const server = await starting.catch(async (error: unknown) => {
       if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
@@ -180,6 +180,9 @@ async function runServer(
     // - IDENTITY: the data folder does not match the cluster.
     // - LEVEL: the cluster needs a newer version of kvraft.
     return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
+  } catch (error) {
+    if (error !== stopRequest.signal.reason) throw error;
+    return exitStatus.done;
   } finally {
     stopRequest.unlisten();
     setTimeout(() => process.exit(), lingerMs).unref();
@@ -188,13 +191,14 @@ async function runServer(
 
 /**
  * Stops the server on a signal, or when stdin closes if --exit-with-stdin is given. If that happens while the server is
- * still starting, the server is stopped after it has started.
+ * still starting, the server is stopped after it has started. An import ends at once.
  */
 class StopRequest {
   readonly #log: (level: LogLevel, line: string) => void;
   readonly #reload: ServerReload | undefined;
   readonly #failed = Promise.withResolvers<KvraftError>();
-  #isAsked = false;
+  readonly #asked = new AbortController();
+  readonly signal: AbortSignal = this.#asked.signal;
   #server: KVServer | undefined;
   readonly #onTerminate = () => this.#signal("SIGTERM", exitStatus.terminated);
   readonly #onInterrupt = () => this.#signal("SIGINT", exitStatus.interrupted);
@@ -238,22 +242,22 @@ class StopRequest {
 
   serve(server: KVServer): void {
     this.#server = server;
-    if (this.#isAsked) this.#run();
+    if (this.signal.aborted) this.#run();
   }
 
   #signal(name: string, status: number): void {
-    if (this.#isAsked) process.exit(status);
+    if (this.signal.aborted) process.exit(status);
     this.#ask(name);
   }
 
   #hangUp(): void {
     if (this.#reload === undefined) this.#ask("SIGHUP: the terminal is gone");
-    else if (!this.#isAsked) void this.#reload.run();
+    else if (!this.signal.aborted) void this.#reload.run();
   }
 
   #ask(cause: string): void {
-    if (this.#isAsked) return;
-    this.#isAsked = true;
+    if (this.signal.aborted) return;
+    this.#asked.abort();
     this.#log("info", `stopping: ${cause}`);
     this.#run();
   }

@@ -11,11 +11,16 @@ import { ServerSecurity } from "../security/server-security.ts";
 import { portHostOf } from "./port-host-of.ts";
 
 /** Resolves when all ports listen. If a part cannot start, stops the others, and rejects with a KvraftError. */
-export async function assembleServer(config: ServerConfig, options: KVServerOptions): Promise<KVServer> {
+export async function assembleServer(
+  config: ServerConfig,
+  options: KVServerOptions,
+  stopsImport?: AbortSignal,
+): Promise<KVServer> {
   const { env = realEnv(), log = () => {} } = options;
   const { http, etcd, metrics, backup, bcryptCost } = config;
   await checkBackups(config);
-  if (etcd?.importDataDir) await (await import("../etcd-import.ts")).takeOverEtcdFolder(env, config, log);
+  if (etcd?.importDataDir)
+    await (await import("../etcd-import.ts")).takeOverEtcdFolder(env, config, log, stopsImport);
   await signOwnCertificates(env, config);
   // All code is loaded first, so that the server cannot stop between the starts of its parts.
   const httpPort = http && (await import("./http-port.ts"));

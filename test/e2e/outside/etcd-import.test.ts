@@ -183,6 +183,12 @@ test("a folder in which etcd has run, a damaged WAL, and a restore beside kvraft
 test("an import that is interrupted at any change of a name begins again, and ends the same", async () => {
   await using cluster = new Cluster({ nodes: 1, etcd });
   const { config } = parseServerConfig(readFileSync(cluster.servers[0].configPath, "utf8"), "c.yml");
+  await restore(cluster, 0);
+  const stop = new AbortController();
+  await expect(takeOverEtcdFolder(realEnv(), config, () => stop.abort(), stop.signal)).rejects.toThrow(
+    "aborted",
+  );
+  expect(readdirSync(config.dataDir).sort()).toEqual(["LOCK", "member"]);
   const checksums = [];
   for (let isWhole = false; !isWhole; ) {
     await restore(cluster, 0);
