@@ -1,6 +1,7 @@
 /** Translates the flags that say who the members are, and where they listen. */
 import { type Address, formatAddress, isAnyHost, placeOf } from "../../lib/address.ts";
 import { formatListenUrl, type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
+import { isMemberName } from "../../lib/server-name.ts";
 import type { GivenFlags } from "./given-flags.ts";
 
 type PeerUrl = ListenUrl & Address;
@@ -13,7 +14,9 @@ export interface EtcdListeners {
 }
 
 export function memberNameOf(flags: GivenFlags): string {
-  return flags.text("name") ?? "default";
+  const name = flags.text("name") ?? "default";
+  if (!isMemberName(name)) throw flags.wrong("name", "at most 253 bytes, without control characters");
+  return name;
 }
 
 export function listenersOf(flags: GivenFlags): EtcdListeners {

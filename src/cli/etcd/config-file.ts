@@ -70,6 +70,8 @@ export function flagsOfFile(
   // Packages bring a file that has only comments.
   if (/^(?!---)[ \t]*[^\s#]/m.test(text))
     read(parseMapping(text, problems, "YAML with etcd's flags as keys, such as name: db1"), topKeys);
+  if (values.size === 0)
+    problems.warn(1, "the file sets nothing, so all defaults apply, also that of data-dir");
   problems.throwIfAny();
   for (const line of problems.warnings) warn(line);
   return values;

@@ -51,12 +51,14 @@ export class GivenFlags {
     throw this.wrong(name, "true or false");
   }
 
-  /** Reads a number as Go does, where a leading 0 means octal. Templates also write 8e+09. */
+  /**
+   * Reads a number as Go does, where a leading 0 means octal. Templates also write 8e+09 and 5.0, but 5.000 is ambiguous.
+   */
   whole(name: string, min = 0): number | undefined {
     const text = this.text(name);
     if (text === undefined) return undefined;
     const number = Number(text.replaceAll("_", "").replace(/^0(?=\d)/, "0o"));
-    if (Number.isInteger(number) && number >= min && !/^\s*$|\.\d*$/.test(text)) return number;
+    if (Number.isInteger(number) && number >= min && !/^\s*$|\.000$/.test(text)) return number;
     throw this.wrong(name, min > 0 ? `a whole number of at least ${min}` : "a whole number");
   }
 

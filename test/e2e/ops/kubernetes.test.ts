@@ -28,7 +28,7 @@ test("each pod finds itself in the one configuration, under its name in DNS, wit
     spec: { clusterIP: "None", publishNotReadyAddresses: true },
   });
   expect(await Bun.file("ops/container/Containerfile").text()).toContain(
-    `USER ${securityContext.runAsUser}:`,
+    `ARG RUN_AS=${securityContext.runAsUser}:`,
   );
   for (const place of [0, 1, 2]) {
     const pod = `${metadata.name}-${place}`;

@@ -105,6 +105,7 @@ test.each([
   ["--datadir=a", "did you mean --data-dir?"],
   ["--client-cert-auth true", '"true" is no flag'],
   ["--client-cert-auth=", "needs a value"],
+  ["--name=a\x1b", "without control characters"],
   ["--name", "needs a value"],
   ["grpc-proxy start", "etcd's own binary"],
   ["--force-new-cluster", "kvraft snapshot save"],
@@ -166,7 +167,11 @@ peer-transport-security:
 `;
   const more = "--trusted-ca-file=a --client-cert-auth --peer-trusted-ca-file=a --peer-cert-allowed-cn=x,y";
   expect(ofFile(file)).toEqual(of(`--name=007 --log-outputs=stderr,stdout ${clientTls} ${peerTls} ${more}`));
-  expect(ofFile("---\n# name: a\n")).toEqual(of(""));
+  expect(ofFile("---\n# name: a\n")).toEqual({
+    ...of(""),
+    warnings: [expect.stringContaining("sets nothing")],
+  });
+  expect(ofFile("max-txn-ops: 500.0")).toEqual(of("--max-txn-ops=500"));
 });
 
 test("a duration in a file has a unit, or counts nanoseconds", () => {
