@@ -1,0 +1,40 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
+import { cleanUp } from "../processes.ts";
+import { installDebianPackages } from "./install.ts";
+import { canIsolate, isolated } from "./isolated/isolation.ts";
+import { condaPrograms, etcdTool, goProgram, run } from "./programs.ts";
+
+// Goal: what deploys etcd deploys kvraft, unchanged. The tests are in `isolated`, and run in namespaces of their own. There
+// is no network, so their programs are installed here.
+
+afterAll(cleanUp);
+
+if (!canIsolate) process.stdout.write("Skipped: kubeadm and Debian's unit; they need root and iproute2\n");
+
+async function passes(name: string, count: number, env): Promise<void> {
+  const file = join(import.meta.dir, "isolated", name);
+  const { stderr, status } = await run(
+    isolated([process.execPath, "test", "--bail", "--timeout=240000", file]),
+    { env },
+  );
+  expect(status, stderr.replaceAll(/^/gm, "| ")).toBe(0);
+  expect(stderr).toContain(` ${count} pass\n`);
+}
+
+describe.skipIf(!canIsolate)("the binary under the name etcd", () => {
+  test("runs in kubeadm's static pods, which grow, are restored, and shrink", async () => {
+    const KUBEADM = join(await condaPrograms("kubernetes-server=1.34", "kubernetes-client=1.34"), "kubeadm");
+    await passes("kubeadm.ts", 5, {
+      KUBEADM,
+      ETCDCTL: await goProgram("etcdctl"),
+      ETCDUTL: await etcdTool("etcdutl"),
+    });
+  });
+
+  test("runs in Debian's unit, with Debian's etcdctl", async () => {
+    await passes("debian-unit.ts", 3, {
+      UNPACKED: (await installDebianPackages("etcd-server", "etcd-client")).root,
+    });
+  });
+});
