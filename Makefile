@@ -6,7 +6,8 @@ BIOME := node_modules/.bin/biome
 STAMP := node_modules/.installed
 VERSION := $(shell sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
-SOURCES := $(shell find src -name '*.ts' 2>/dev/null) dist/console
+CODE := $(shell find src -name '*.ts' 2>/dev/null)
+SOURCES := $(CODE) dist/console dist/notices
 # A test process ends too soon to gain from the last tier of the JIT, and has no spare core for the collector. Test files share
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
@@ -65,6 +66,9 @@ dist/.commit: FORCE
 
 dist/console: $(STAMP) $(wildcard web/*.* web/*/*)
 	ops/package/build.sh console
+
+dist/notices: $(CODE) dist/console ops/package/notices.ts
+	ops/package/build.sh notices
 
 dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json
 	ops/package/build.sh library
@@ -130,7 +134,7 @@ unit-then-e2e:
 searches-when-idle:
 	@output=$$($(WHEN_IDLE) env $(SEARCH) 2>&1); status=$$?; printf '%s\n' "$$output"; exit $$status
 
-unit: dist/console ## Tests of the parts, in process
+unit: dist/notices ## Tests of the parts, in process
 	$(UNIT)
 
 searches: $(STAMP) ## The simulator with its canaries, and crashes at every step of the log and the store
@@ -175,6 +179,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 # `make bench NAME=x` runs test/bench/x.ts. The lines below are the list that it prints.
 #bench peers: kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
 #bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get, THROUGH=port,library, OTHERS=binary, ROUNDS=5, SECONDS=3, WARM_UP=3, CLIENTS=64
+#bench neighbours: A quiet client beside a loud one, on each port and on etcd (needs Go): ONLY=lists,large,watches, THROUGH=etcd,port,library,http, ROUNDS=3, SECONDS=2
 #bench kubernetes: Node leases, pods and lists through kube-apiserver, in turns with etcd (needs Go, micromamba): NODES=5000, ROUNDS=5, SECONDS=20, WARM_UP=30
 #bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
 #bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
@@ -232,4 +237,4 @@ bench-peers:
 profile: bench-profile
 
 clean: ## Remove what was built and installed
-	rm -rf dist node_modules
+	rm -rf dist node_modules THIRD-PARTY-NOTICES

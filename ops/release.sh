@@ -55,7 +55,7 @@ pack() {
   local name=kvraft-$version-$1
   mkdir "$work/$name"
   git ls-files -z LICENSE '*README*.md' CHANGELOG.md CONTRIBUTING.md ORIGINAL-DESIGN.md config docs ops ':!src' ':!test' | xargs -0 cp --parents -t "$work/$name"
-  cp "dist/targets/$1/kvraft" "$work/$name"
+  cp "dist/targets/$1/kvraft" THIRD-PARTY-NOTICES "$work/$name"
   ln -s kvraft "$work/$name/etcd"
   tar -C "$work" --format=ustar --sort=name --mtime="@$seconds" --owner=0 --group=0 --numeric-owner \
     --mode='a-s,u=rwX,go=rX' -c "$name" | gzip -n > "$out/$name.tar.gz"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Builds what the npm package has beside the sources: dist/console, dist/library and dist/program. It needs npm or Bun, and no make.
-# Usage: build.sh [console | library | program | prepare]. Without a word it builds all. `prepare` is for package.json.
+# Builds what the npm package has beside the sources: dist/console, dist/notices, dist/library and dist/program. It needs npm or Bun, and no make.
+# Usage: build.sh [console | notices | library | program | prepare]. Without a word it builds all. `prepare` is for package.json.
 set -eu
 # `npm pack` prints the name of the tarball there.
 exec >&2
@@ -36,6 +36,11 @@ console() {
   "$bun" web/bundle.ts "$1"
 }
 
+notices() {
+  "$bun" ops/package/notices.ts "$1"
+  cp "$1/notices.txt" "$root/THIRD-PARTY-NOTICES"
+}
+
 library() {
   "$bun" node_modules/typescript/bin/tsc -p tsconfig.library.json --outDir "$1"
 }
@@ -49,9 +54,9 @@ program() {
     --define KVRAFT_COMMIT="\"$commit\"" --outdir "$1" src/main.ts > /dev/null
 }
 
-parts='console library program'
+parts='console notices library program'
 case ${1:-} in
-  console | library | program) parts=$1 ;;
+  console | notices | library | program) parts=$1 ;;
   prepare)
     # npm passes -g on to the install that prepares its clone, and would end with a link to that deleted folder.
     [ -z "${_PACOTE_NO_PREPARE_:-}" ] || ! is_global ||
@@ -59,7 +64,7 @@ case ${1:-} in
     if [ "${npm_config_ignore_scripts:-}" = true ] || installs_dependencies; then exit; fi
     ;;
   '') ;;
-  *) fail "$1 is not console, library, program or prepare" ;;
+  *) fail "$1 is not console, notices, library, program or prepare" ;;
 esac
 
 { mkdir -p "$root/dist" && built=$(mktemp -d "$root/dist/.new.XXXXXX"); } ||
@@ -71,7 +76,7 @@ cd "$root"
 # Without the tools, build in a copy, so that they do not stay in an installed package.
 if [ ! -d node_modules/typescript ]; then
   copy=$(mktemp -d)
-  cp -R package.json package-lock.json tsconfig.json tsconfig.library.json src web "$copy"
+  cp -R package.json package-lock.json tsconfig.json tsconfig.library.json ops src web "$copy"
   ln -s "$root/dist" "$copy/dist"
   cd "$copy"
   install_tools

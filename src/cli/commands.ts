@@ -19,6 +19,7 @@ import { initCommand } from "./init/init.ts";
 import { electCommand } from "./lock/elect.ts";
 import { lockCommand } from "./lock/lock.ts";
 import { completionCommand } from "./manual/completion.ts";
+import { licensesCommand } from "./manual/licenses.ts";
 import { manCommand } from "./manual/man.ts";
 import { stderrFor, tellError, tellProblem } from "./output/messages.ts";
 import { replCommand } from "./prompt/repl.ts";
@@ -63,7 +64,14 @@ export const groups: readonly CommandGroup[] = [
   },
   {
     title: "Other",
-    commands: [configShowCommand, completionCommand, manCommand, versionCommand, helpCommand],
+    commands: [
+      configShowCommand,
+      completionCommand,
+      manCommand,
+      licensesCommand,
+      versionCommand,
+      helpCommand,
+    ],
   },
 ];
 

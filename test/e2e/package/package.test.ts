@@ -45,7 +45,7 @@ test("the package holds no tests and no binary, its pages have no dead links, an
   const others = files.filter(
     (file) => !/^(dist\/(console|library|program)|src|docs|config|ops)\/|\.md$/.test(file),
   );
-  expect(others.sort()).toEqual(["LICENSE", "package.json"]);
+  expect(others.sort()).toEqual(["LICENSE", "THIRD-PARTY-NOTICES", "package.json"]);
   const dead = files
     .filter((file) => /^(README|docs\/).*\.md$/.test(file))
     .flatMap((page) =>

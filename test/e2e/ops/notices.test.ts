@@ -1,0 +1,33 @@
+import { afterAll, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { noticesOf } from "../../../ops/package/notices.ts";
+import { kvraft } from "../binary.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+
+afterAll(cleanUp);
+
+test("kvraft licenses names Bun and each package that the server or the console imports", async () => {
+  const { stdout } = await kvraft(["licenses"]);
+  expect(stdout).toBe(readFileSync("THIRD-PARTY-NOTICES", "utf8"));
+  const names = new Set(["Bun"]);
+  for (const file of new Bun.Glob("{src,web}/**/*.{ts,tsx}").scanSync())
+    for (const { path } of new Bun.Transpiler({ loader: file.split(".").at(-1) }).scanImports(
+      readFileSync(file),
+    ))
+      if (!/^(\.|node:|bun\b|kvraft|react|abstract-level)/.test(path))
+        names.add(/^(@[^/]+\/)?[^/]+/.exec(path)[0]);
+  expect(names.size).toBeGreaterThan(10);
+  expect([...names].filter((name) => !stdout.includes(`\n${name} `))).toEqual([]);
+  expect(stdout).toContain("Copyright 2008 Google");
+});
+
+test("a bundled package without a licence fails the build", async () => {
+  const folder = temporaryFolder();
+  await Bun.write(join(folder, "main.js"), 'import "bare";');
+  await Bun.write(join(folder, "node_modules/bare/package.json"), '{"name": "bare", "version": "1.0.0"}');
+  await Bun.write(join(folder, "node_modules/bare/index.js"), "console.log(1);");
+  await expect(noticesOf([join(folder, "main.js")])).rejects.toThrow("Cannot bundle bare: it has no licence");
+  await Bun.write(join(folder, "node_modules/bare/LICENSE"), "Use it.");
+  expect(await noticesOf([join(folder, "main.js")])).toContain("Use it.");
+});
