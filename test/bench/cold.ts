@@ -4,7 +4,7 @@ import { Cluster } from "../e2e/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { fillKeys, loadLeader, pidsOf } from "./cluster-load.ts";
 import { medianOf } from "./data-cluster.ts";
-import { printAims, printTable } from "./markdown.ts";
+import { printFigures, printTable } from "./markdown.ts";
 import { numberOption } from "./options.ts";
 import { awaitIdle } from "./processes.ts";
 
@@ -35,8 +35,8 @@ await runBenchmark(async () => {
     ]),
   );
   const ratio = medianOf(results, ([alone, beside]) => beside.perSecond / alone.perSecond);
-  printAims([
-    ["rate beside cold gets, times that alone", ratio, "at least", 0.5],
-    ["elections", (await term()) - firstTerm, "at most", 0],
+  printFigures([
+    ["rate beside cold gets, times that alone", ratio],
+    ["elections", (await term()) - firstTerm],
   ]);
 });

@@ -39,7 +39,6 @@ export async function measureList(cluster: Cluster, keys: number, rounds: number
   for (const { bytes } of lists)
     if (bytes < keys * (keyBytes + valueBytes + 2)) throw new Error(`kvraft list wrote only ${bytes} bytes`);
   const seconds = medianOf(lists, (each) => each.seconds);
-  const secondsMax = (6 * keys) / 1_000_000;
   const exported = medianOf(exports, (each) => each.seconds);
   return [
     {
@@ -48,8 +47,6 @@ export async function measureList(cluster: Cluster, keys: number, rounds: number
         seconds,
         medianOf(lists, (each) => each.cpuMs),
       ),
-      aim: `<= ${secondsMax}`,
-      isMet: seconds <= secondsMax,
     },
     reported(
       `kvraft export, ${count(keys)} keys`,

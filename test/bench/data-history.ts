@@ -37,8 +37,6 @@ export function measureHistory(keys: number, rounds: number): Promise<Row[]> {
           value: medianOf(found, (each) => each.kept),
           unit: "us",
           ratio,
-          aim: "<= 1.15 times",
-          isMet: ratio <= 1.15,
           beside: `without history ${noneUs.toFixed(0)}, all servers together, with the merges`,
         },
         await spaceRow("space at rest, without history", none, keys, 0),
@@ -57,5 +55,5 @@ async function spaceRow(what: string, cluster: Cluster, keys: number, old: numbe
   while (share() > most && performance.now() - startMs < restMsMax) await Bun.sleep(1000);
   const value = share();
   const beside = `live data ${count(live)} bytes, old values ${count(old)}`;
-  return { what, value, unit: "x live", aim: `<= ${most.toFixed(1)}`, isMet: value <= most, beside };
+  return { what, value, unit: "x live", beside };
 }

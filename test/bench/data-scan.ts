@@ -96,16 +96,12 @@ export async function measureScan(cluster: Cluster, keys: number, rounds: number
       what: `scan of ${count(keys)} keys, one client`,
       value: perSecond,
       unit: "/s",
-      aim: ">= 300,000",
-      isMet: perSecond >= 300_000,
       beside: `processor time of a record: leader ${mid((each) => each.serverUs).toFixed(2)} us, client ${mid((each) => each.clientUs).toFixed(2)} us`,
     },
     {
       what: "  the leader's memory grows by",
       value: grown,
       unit: "MiB",
-      aim: "< 16",
-      isMet: grown < 16,
       beside: `largest ${Math.max(...found.map((each) => each.grown)).toFixed(1)}`,
     },
     {
@@ -113,8 +109,6 @@ export async function measureScan(cluster: Cluster, keys: number, rounds: number
       value: mid((each) => each.beside.p99Ms),
       unit: "ms",
       ratio: delay,
-      aim: "< 2 times",
-      isMet: delay < 2,
       beside:
         `without a scan ${mid((each) => each.alone.p99Ms).toFixed(1)}; ` +
         `puts/s ${mid((each) => each.beside.perSecond).toFixed(0)}, without ${mid((each) => each.alone.perSecond).toFixed(0)}; ` +

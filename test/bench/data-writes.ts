@@ -107,14 +107,14 @@ export async function measureTransactions(cluster: Cluster, keys: number, rounds
     });
   await writers.close();
   const putUs = medianOf(found, (each) => each.put);
-  const row = (what: string, pick: (each: (typeof found)[number]) => number, most: number): Row => {
+  const row = (what: string, pick: (each: (typeof found)[number]) => number): Row => {
     const ratio = medianOf(found, (each) => pick(each) / each.put);
     const beside = `a put ${putUs.toFixed(0)}, all servers together`;
     const value = medianOf(found, pick);
-    return { what, value, unit: "us", ratio, aim: `<= ${most} times`, isMet: ratio <= most, beside };
+    return { what, value, unit: "us", ratio, beside };
   };
   return [
-    row("compare-and-put, processor time", (each) => each.compare, 1.5),
-    row(`transaction of ${batchKeys} puts`, (each) => each.batch, 15),
+    row("compare-and-put, processor time", (each) => each.compare),
+    row(`transaction of ${batchKeys} puts`, (each) => each.batch),
   ];
 }

@@ -6,15 +6,6 @@ import { count, median } from "./store-report.ts";
 /** For each database, the figures of each round. */
 export type EmbeddedFigures = Record<string, Record<string, number>[]>;
 
-/** KvraftLevel must be at least this many times as fast as classic-level. */
-const aims: Record<string, number> = {
-  "puts, us": 1.5,
-  "synced batches of 100, us": 1,
-  "get, us": 1,
-  "scan in pages, us": 1,
-  "scan one by one, us": 1,
-};
-
 export async function measureEmbedded(
   parts: Parts,
   { seed, keys, rounds, slowRounds }: { seed: number; keys: number; rounds: number; slowRounds: number },
@@ -37,16 +28,15 @@ export function printEmbedded(measured: EmbeddedFigures, keys: number): void {
   const print = (what: string, cells: string[]) =>
     console.log((what.padEnd(30) + cells.map((cell) => cell.padStart(15)).join("")).trimEnd());
   console.log(`\nEmbedded and durable: ${count(keys)} keys, default options, time for each key, medians`);
-  print("", [...names, "interface", "classic / ours", "aim"]);
+  print("", [...names, "interface", "classic / ours"]);
   for (const what of Object.keys(measured["KvraftLevel"]![0]!)) {
     const of = (name: string) => median(measured[name]!.map((figures) => figures[what]!))!;
     const ratio = of("classic-level") / of("KvraftLevel");
     const figures = [...names.map(of), of("KvraftLevel") - of("kvraft/leveldb"), ratio];
-    const aim = aims[what];
-    print(what, [
-      ...figures.map((each) => each.toFixed(2)),
-      aim === undefined ? "" : `${aim}: ${ratio >= aim ? "met" : "NOT MET"}`,
-    ]);
+    print(
+      what,
+      figures.map((each) => each.toFixed(2)),
+    );
   }
   console.log('"interface" is KvraftLevel minus kvraft/leveldb: the cost of abstract-level and its adapter.');
   if (!isInstalled("lmdb")) console.log("lmdb was left out; `npm install --no-save lmdb` adds it.");

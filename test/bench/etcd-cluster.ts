@@ -4,10 +4,10 @@ import { freePorts } from "../e2e/ports.ts";
 import { temporaryFolder } from "../e2e/processes.ts";
 import { until } from "../e2e/wait.ts";
 
-export async function startEtcdCluster() {
+export async function startEtcdCluster(nodes = 3) {
   const program = await goProgram("etcd");
-  const all = freePorts(6).map((port) => `http://127.0.0.1:${port}`);
-  const [urls, peerUrls] = [all.slice(0, 3), all.slice(3)];
+  const all = freePorts(2 * nodes).map((port) => `http://127.0.0.1:${port}`);
+  const [urls, peerUrls] = [all.slice(0, nodes), all.slice(nodes)];
   const members = urls.map((url, at) =>
     background([
       program,

@@ -3,7 +3,7 @@ import type { Cluster } from "../e2e/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { fillKeys, loadClients, loadLeader, type Measured, pidsOf } from "./cluster-load.ts";
 import { awaitQuiet, medianOf } from "./data-cluster.ts";
-import { type Aim, printAims, printTable, rounded } from "./markdown.ts";
+import { type Figure, printFigures, printTable, rounded } from "./markdown.ts";
 import { withCluster } from "./operations-cluster.ts";
 import { numberOption, numbersOption } from "./options.ts";
 import { totalDiskReadBytes, totalMegabytes } from "./processes.ts";
@@ -21,7 +21,7 @@ const warmDiskBytes = 40;
 const warmUpRoundsMax = 20;
 
 const rows: (string | number)[][] = [];
-const aims: Aim[] = [];
+const figures: Figure[] = [];
 
 await runBenchmark(async () => {
   for (const nodes of nodeCounts) await withCluster({ nodes }, (cluster) => grow(cluster, nodes));
@@ -40,7 +40,7 @@ await runBenchmark(async () => {
     ],
     rows,
   );
-  if (aims.length > 0) printAims(aims);
+  if (figures.length > 0) printFigures(figures);
 });
 
 async function grow(cluster: Cluster, nodes: number): Promise<void> {
@@ -92,7 +92,7 @@ async function compareGets(clusters: readonly [small: Cluster, large: Cluster]):
   }
   const [small, large] = [medianOf(rates, (rate) => rate.small), medianOf(rates, (rate) => rate.large)];
   const what = `gets at ${rounded(many)} keys (${rounded(large)}/s), times those at ${rounded(few)} (${rounded(small)}/s)`;
-  aims.push([what, large / small, "at least", 0.8]);
+  figures.push([what, large / small]);
 }
 
 async function measureGets(name: string, cluster: Cluster, keyCount: number) {

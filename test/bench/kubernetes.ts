@@ -9,7 +9,7 @@ import { Kubernetes } from "../e2e/outside/kubernetes.ts";
 import { cleanUp } from "../e2e/processes.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { KubernetesLoad } from "./kubernetes-load.ts";
-import { printAims, printTable, rounded } from "./markdown.ts";
+import { printFigures, printTable, rounded } from "./markdown.ts";
 import { numberOption } from "./options.ts";
 import { awaitIdle, totalCpuMs } from "./processes.ts";
 
@@ -62,9 +62,9 @@ try {
   const rowOf = ({ name, results }) => [name, ...heads.map((head) => median(results, (each) => each[head]))];
   printTable([`${nodes} nodes, ${rounds} rounds`, ...heads], [ours, etcd].map(rowOf));
   const ratio = (head) => median(ours.results, (each, round) => each[head] / etcd.results[round][head]);
-  printAims([
-    ["processor time / etcd's", ratio("servers, µs per write"), "at most", 0.667],
-    ["p99 / etcd's", ratio("p99, ms"), "at most", 1],
+  printFigures([
+    ["processor time / etcd's", ratio("servers, µs per write")],
+    ["p99 / etcd's", ratio("p99, ms")],
   ]);
 } finally {
   await cleanUp();

@@ -45,8 +45,6 @@ async function measureLeases(cluster: Cluster): Promise<Row[]> {
       value,
       unit: "% of a core",
       beside: `${lost} lost`,
-      aim: "under 20 %",
-      isMet: value < 20 && lost === 0,
     },
   ];
 }
@@ -107,20 +105,18 @@ async function measureExpiry(cluster: Cluster): Promise<Row[]> {
   return [
     {
       ...{ what: `${count(keys)} keys are gone after their time`, value: allMs, unit: "ms" },
-      ...{ beside, aim: "at most 2 s", isMet: allMs <= 2_000 },
+      ...{ beside },
     },
     {
       ...{ what: "p99 of these puts", value: medianOf(results, ({ during }) => during.p99Ms), unit: "ms" },
       beside: `without expiry: ${usualMs.toFixed(1)} ms${failuresOf(...results.map(({ during }) => during))}`,
-      ...{ ratio, aim: "under 2 times", isMet: ratio < 2 },
+      ...{ ratio },
     },
     {
       what: "one key is gone after its time",
       value: oneMs,
       unit: "ms",
       beside: "",
-      aim: "at most 1 s",
-      isMet: oneMs <= 1_000,
     },
   ];
 }

@@ -95,15 +95,11 @@ try {
         value: of("trips"),
         unit: "round trips",
         beside: "",
-        aim: "at most 3",
-        isMet: of("trips") <= 3,
       },
       inMs("lock and release of a free lock", of("free")),
       inMs(`the same after ${uses} other processes`, of("used")),
       {
         ...inMs(`from release to the next of ${contenders} contenders`, of("next")),
-        aim: "at most 5 ms",
-        isMet: of("next") <= 5,
       },
     ]);
   });

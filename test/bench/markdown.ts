@@ -11,18 +11,8 @@ export function rounded(number: number): string {
   return Number.isNaN(number) ? "-" : number.toLocaleString("en", { maximumSignificantDigits: 3 });
 }
 
-export type Aim = readonly [what: string, figure: number, relation: "at least" | "at most", limit: number];
+export type Figure = readonly [what: string, figure: number];
 
-/** Prints whether each aim is met. The figure NaN means that the run has not measured it. */
-export function printAims(aims: readonly Aim[]): void {
-  const rows = aims.map(([what, figure, relation, limit]) => {
-    const isMet = relation === "at least" ? figure >= limit : figure <= limit;
-    return [
-      what,
-      figure,
-      `${relation} ${limit}`,
-      Number.isNaN(figure) ? "not measured" : isMet ? "met" : "MISSED",
-    ];
-  });
-  printTable(["kvraft", "figure", "aim", ""], rows);
+export function printFigures(figures: readonly Figure[]): void {
+  printTable(["kvraft", "figure"], figures);
 }

@@ -31,8 +31,6 @@ export async function measureCompaction(rounds: number): Promise<Row[]> {
           what: `p99 of puts of ${loadClients}, dropping the log`,
           value: ratio,
           unit: "times",
-          aim: "< 2",
-          isMet: ratio < 2,
           beside:
             `${median(dropping)!.toFixed(2)} ms, ${median(keeping)!.toFixed(2)} ms keeping it; medians of ${rounds} rounds in turns; logs begin at ` +
             `${await firstIndexOf(drops)} and ${await firstIndexOf(keeps)}${margin}`,

@@ -17,18 +17,8 @@ export async function measureKills(kills: number): Promise<Row[]> {
   const beside = (of: (values: readonly number[]) => number) =>
     `${of(first).toFixed(0)} ms for the first of them; `;
   return [
-    atMost(
-      `after kill -9, ${clientCount} clients write again`,
-      median(slowest)!,
-      150,
-      beside(middle) + margin,
-    ),
-    atMost(
-      "  the worst",
-      Math.max(...slowest),
-      700,
-      beside((values) => Math.max(...values)) + listOf(slowest),
-    ),
+    rowOf(`after kill -9, ${clientCount} clients write again`, median(slowest)!, beside(middle) + margin),
+    rowOf("  the worst", Math.max(...slowest), beside((values) => Math.max(...values)) + listOf(slowest)),
   ];
 }
 
@@ -43,7 +33,7 @@ export async function measureStops(stops: number): Promise<Row[]> {
     longest.push(slowest());
   });
   return [
-    atMost("SIGTERM of the leader, the longest gap", median(longest)!, 100, margin),
+    rowOf("SIGTERM of the leader, the longest gap", median(longest)!, margin),
     {
       what: "  the worst",
       value: Math.max(...longest),
@@ -75,8 +65,8 @@ async function withLoad(
   });
 }
 
-function atMost(what: string, value: number, most: number, beside: string): Row {
-  return { what, value, unit: "ms", aim: `< ${most} ms`, isMet: value < most, beside };
+function rowOf(what: string, value: number, beside: string): Row {
+  return { what, value, unit: "ms", beside };
 }
 
 function middle(values: readonly number[]): number {

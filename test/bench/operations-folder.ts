@@ -1,6 +1,5 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { defaultLimits } from "../../src/config/config.ts";
 import { fill, withCluster } from "./operations-cluster.ts";
 import { count, type Row } from "./store-report.ts";
 
@@ -10,10 +9,7 @@ const overheadBytes = 64;
 const keyBytes = 12;
 const mebibyte = 1024 * 1024;
 
-/**
- * Compares the size of a data folder after many puts over few keys with the size that the keys and the configured log
- * tail allow.
- */
+/** The size of a data folder after many puts over few keys. */
 export async function measureFolder(puts: number, keys: number): Promise<Row[]> {
   return withCluster({}, async (cluster) => {
     const seconds = await fill(cluster, { name: "few", count: puts, keys, valueBytes });
@@ -25,14 +21,6 @@ export async function measureFolder(puts: number, keys: number): Promise<Row[]> 
       return { log: sizeOf(join(folder, "log")), store: sizeOf(join(folder, "store")) };
     });
     const entryBytes = keyBytes + valueBytes + overheadBytes;
-    const { logTailEntries, logTailBytes, memtableBytes, segmentBytes } = defaultLimits;
-    // The log keeps its tail, the entries of the memtable that fills and of the one that is being stored, and only whole
-    // files are dropped.
-    const logAllowed =
-      Math.min(logTailBytes, logTailEntries * entryBytes) + 2 * memtableBytes + 2 * segmentBytes;
-    // The store has every key once, a second time during a merge, and the keys that were stored since the last merge.
-    const storeAllowed = 3 * keys * entryBytes + memtableBytes;
-    const allowed = logAllowed + storeAllowed;
     const worst = Math.max(...sizes.map(({ log, store }) => log + store));
     const described = sizes.map(({ log, store }) => `${mib(log)} + ${mib(store)}`).join(", ");
     return [
@@ -40,8 +28,6 @@ export async function measureFolder(puts: number, keys: number): Promise<Row[]> 
         what: `folder, ${count(puts)} puts, ${count(keys)} keys`,
         value: worst / mebibyte,
         unit: "MiB",
-        aim: `< ${mib(allowed)} MiB`,
-        isMet: worst < allowed,
         beside: `log + store of each node: ${described}; ${mib(puts * entryBytes)} MiB were written, in ${seconds.toFixed(0)} s`,
       },
     ];

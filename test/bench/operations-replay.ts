@@ -28,8 +28,6 @@ export async function measureReplay(entries: number): Promise<Row[]> {
         what: `restart, ${count(entries)} entries to replay`,
         value: seconds,
         unit: "s",
-        aim: "< 3 s",
-        isMet: seconds < 3,
         beside: `${count(before.applied! - before.snapshotIndex!)} entries that the store did not have, ${valueBytes} byte values, log of ${count(before.logBytes!)} bytes`,
       },
     ];

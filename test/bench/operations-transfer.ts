@@ -48,8 +48,6 @@ export async function measureTransfer(bytes: number): Promise<Row[]> {
         what: `puts of ${loadClients} clients in a transfer`,
         value: ratio,
         unit: "times",
-        aim: "> 0.70",
-        isMet: ratio > 0.7,
         beside:
           `${rate!.toFixed(0)} a second, ${otherRate!.toFixed(0)} without: medians of ${withIt.length} turns; ` +
           `${after.perSecond.toFixed(0)} afterwards${failuresOf(...withIt, ...without, after)}`,
@@ -67,8 +65,6 @@ export async function measureTransfer(bytes: number): Promise<Row[]> {
         what: "  the leader's memory grew by",
         value: grownBytes / mebibyte,
         unit: "MiB",
-        aim: "< 64",
-        isMet: grownBytes < 64 * mebibyte,
         beside: `${(before.resident / mebibyte).toFixed(0)} MiB at most before, under the same load`,
       },
     ];

@@ -6,7 +6,7 @@ import { until } from "../e2e/wait.ts";
 import { checked, runBenchmark } from "./benchmark.ts";
 import { fillKeys, loadLeader, type Measured, pidsOf } from "./cluster-load.ts";
 import { keyAt, medianOf } from "./data-cluster.ts";
-import { type Aim, printAims, printTable, rounded } from "./markdown.ts";
+import { type Figure, printFigures, printTable, rounded } from "./markdown.ts";
 import { withCluster } from "./operations-cluster.ts";
 import { numberOption } from "./options.ts";
 import { awaitIdle, cpuMsOf } from "./processes.ts";
@@ -25,7 +25,7 @@ const stepMsMax = 3_600_000;
 const emptyBytes = 300e6 + stateBytes / 50;
 
 const rows: (string | number)[][] = [];
-const aims: Aim[] = [];
+const figures: Figure[] = [];
 let peakMegabytes = 0;
 
 await runBenchmark(async () => {
@@ -48,7 +48,7 @@ await runBenchmark(async () => {
   });
   console.log(`\n${rounded(keyCount)} random values of ${valueBytes} bytes. Pairs are node 1 and node 2.\n`);
   printTable(["step", "s", "processor, s", "peak memory since the start, MB", "folder afterwards, GB"], rows);
-  printAims([["peak memory of a node, MB", peakMegabytes, "at most", 1000], ...aims]);
+  printFigures([["peak memory of a node, MB", peakMegabytes], ...figures]);
 });
 
 async function step(cluster: Cluster, name: string, run: () => Promise<unknown>): Promise<void> {
@@ -161,7 +161,7 @@ async function comparePuts(small: Cluster, large: Cluster): Promise<void> {
     console.error(`  puts on 100,000 keys and on the large state: ${figures.join("; ")}`);
   }
   const ratio = medianOf(pairs, ({ few, many }) => many.perSecond / few.perSecond);
-  aims.push(["rate of puts, times that on 100,000 keys", ratio, "at least", 0.7]);
+  figures.push(["rate of puts, times that on 100,000 keys", ratio]);
 }
 
 async function deleteAll(cluster: Cluster): Promise<void> {

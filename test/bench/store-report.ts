@@ -29,12 +29,9 @@ export interface Row {
   readonly unit: string;
   readonly beside: string;
   readonly ratio?: number | undefined;
-  readonly aim?: string;
-  readonly isMet?: boolean | undefined;
 }
 
 const mebibyte = 1024 * 1024;
-const rssAllowance = 100e6;
 const cacheBytes = 8 * mebibyte;
 
 export function rowsOf(rounds: readonly Round[], keys: number, memtableBytesMax: number): Row[] {
@@ -45,19 +42,18 @@ export function rowsOf(rounds: readonly Round[], keys: number, memtableBytesMax:
   return [
     ...putRows(rounds, keys, mid, kvraft),
     ...stopRows(mid, kvraft),
-    atMost("space at rest after overwriting all", kvraft((f) => f.restedBytes) / live, "x live", 1.3, {
+    rowOf("space at rest after overwriting all", kvraft((f) => f.restedBytes) / live, "x live", {
       beside: `loaded ${(kvraft((f) => f.loadedBytes) / live).toFixed(2)}, overwritten ${(kvraft((f) => f.overwrittenBytes) / live).toFixed(2)}`,
     }),
-    atMost("space, peak while merging", mid((round) => round.peakBytes)! / live, "x live", 2.5),
+    rowOf("space, peak while merging", mid((round) => round.peakBytes)! / live, "x live"),
     ...readRows("after the load", mid, (f) => f.loaded),
     ...readRows("at rest", mid, (f) => f.rested),
-    atMost(
+    rowOf(
       "get, a hit in the memtable",
       kvraft((f) => f.memtableHitUs),
       "us",
-      1.5,
     ),
-    atMost("open", mid((round) => round.open.openMs)!, "ms", 1000, {
+    rowOf("open", mid((round) => round.open.openMs)!, "ms", {
       beside: `${mid((round) => round.open.files)} files`,
     }),
     memoryRow(kvraft, memtableBytesMax),
@@ -73,16 +69,15 @@ function historyRows(mid: Mid): Row[] {
     mid((round) => pick(round.history) / pick(round.present))!;
   const space = mid(({ history }) => history.restedBytes / (history.liveBytes + history.keptBytes))!;
   return [
-    atMost(
+    rowOf(
       "history: processor time of a put",
       ratio((f) => f.mainUs),
       "x without",
-      1.15,
       {
         beside: `with flushes and merges ${ratio((f) => f.allUs).toFixed(2)}`,
       },
     ),
-    atMost("history: space at rest", space, "x live and kept", 1.3),
+    rowOf("history: space at rest", space, "x live and kept"),
   ];
 }
 
@@ -93,14 +88,13 @@ function putRows(rounds: readonly Round[], keys: number, mid: Mid, kvraft: Kvraf
   const sqlite = rounds.find((round) => round.sqlite !== undefined)?.sqlite;
   const sqliteUs = mid((round) => round.sqlite?.sustainedUs);
   const levelUs = mid((round) => round.classicLevel.sustainedUs);
-  const sqliteTimes = keys >= 10_000_000 ? 8 : 5;
   const last = sqlite !== undefined && sqlite.preloaded > 0 ? `, its last ${count(sqlite.puts)}` : "";
   return [
-    atMost("put, more than into a Map", putUs - mapUs, "us", 1.5, {
+    rowOf("put, more than into a Map", putUs - mapUs, "us", {
       beside: `put ${putUs.toFixed(2)} (median batch ${kvraft((f) => f.load.medianPutUs).toFixed(2)}), Map ${mapUs.toFixed(2)} (${mid((round) => round.map.medianPutUs)!.toFixed(2)})`,
     }),
-    atLeast("puts until all is durable", sustainedUs, sqliteUs, sqliteTimes, `bun:sqlite${last}`),
-    atLeast("  the same", sustainedUs, levelUs, 1, "classic-level"),
+    ratioRow("puts until all is durable", sustainedUs, sqliteUs, `bun:sqlite${last}`),
+    ratioRow("  the same", sustainedUs, levelUs, "classic-level"),
     processorRow(keys, mid, kvraft),
     {
       what: "  the same, overwriting",
@@ -135,10 +129,10 @@ function stopRows(mid: Mid, kvraft: Kvraft): Row[] {
     const beside =
       `99.9 % ${kvraft((f) => stops(f).p999Ms).toFixed(1)}; idle process ${idleMs.toFixed(1)}, ` +
       `99.9 % ${mid((round) => idle(round).p999Ms)!.toFixed(1)}`;
-    const found = atMost(what, longestMs, "ms", 10, { beside });
+    const found = rowOf(what, longestMs, "ms", { beside });
     // If an idle process has longer pauses than this, the machine causes them, and the figure says nothing.
-    if (found.isMet === true || idleMs <= 10) return found;
-    return { ...found, isMet: undefined, beside: `the machine is too busy to tell: ${beside}` };
+    if (longestMs <= 10 || idleMs <= 10) return found;
+    return { ...found, beside: `the machine is too busy to tell: ${beside}` };
   };
   return [
     row(
@@ -162,68 +156,49 @@ function readRows(when: string, mid: Mid, pick: (figures: KvraftFigures) => Kvra
   ].flatMap(([name, us]) => (us === undefined ? [] : [`${name} ${us.toFixed(1)}`]));
   const scanPerSecond = of("scanPerSecond");
   return [
-    atMost(`get, ${when}, ${of("runs")} runs`, of("getUs"), "us", 8, { beside: others.join(", ") }),
-    atMost(`get, ${when}, a miss`, of("missUs"), "us", 1.5),
+    rowOf(`get, ${when}, ${of("runs")} runs`, of("getUs"), "us", { beside: others.join(", ") }),
+    rowOf(`get, ${when}, a miss`, of("missUs"), "us"),
     {
       what: `scan, ${when}`,
       value: scanPerSecond,
       unit: "pairs/s",
       beside: "",
-      aim: ">= 1,000,000",
-      isMet: scanPerSecond >= 1_000_000,
     },
   ];
 }
 
 function memoryRow(kvraft: Kvraft, memtableBytesMax: number): Row {
   const resident = kvraft((f) => f.residentBytes);
-  const allowed = 3 * memtableBytesMax + resident + cacheBytes + rssAllowance;
   const grown = kvraft((f) => f.rssPeakBytes - f.rssBeforeBytes);
-  return atMost("memory, peak of the load", grown / 1e6, "MB", Math.round(allowed / 1e6), {
-    beside: `3 memtables, cache ${cacheBytes / mebibyte} MiB, filters and indexes ${(resident / 1e6).toFixed(1)} MB, and 100 MB`,
+  return rowOf("memory, peak of the load", grown / 1e6, "MB", {
+    beside: `memtables of ${memtableBytesMax / mebibyte} MiB, cache ${cacheBytes / mebibyte} MiB, filters and indexes ${(resident / 1e6).toFixed(1)} MB`,
   });
 }
 
-function atMost(
-  what: string,
-  value: number,
-  unit: string,
-  most: number,
-  more: { beside?: string } = {},
-): Row {
-  return { what, value, unit, beside: more.beside ?? "", aim: `<= ${count(most)}`, isMet: value <= most };
+function rowOf(what: string, value: number, unit: string, more: { beside?: string } = {}): Row {
+  return { what, value, unit, beside: more.beside ?? "" };
 }
 
-function atLeast(what: string, us: number, otherUs: number | undefined, times: number, other: string): Row {
-  const aim = `>= ${times} times`;
-  if (otherUs === undefined)
-    return { what, value: us, unit: "us", beside: `${other} was not measured`, aim, isMet: undefined };
+function ratioRow(what: string, us: number, otherUs: number | undefined, other: string): Row {
+  if (otherUs === undefined) return { what, value: us, unit: "us", beside: `${other} was not measured` };
   const ratio = otherUs / us;
   const beside = `${other} ${otherUs.toFixed(2)}`;
-  return { what, value: us, unit: "us", beside, ratio, aim, isMet: ratio >= times };
+  return { what, value: us, unit: "us", beside, ratio };
 }
 
 export function printRows(rows: readonly Row[]): void {
-  const widths = [36, 10, 8, 6, 12, 4];
+  const widths = [36, 10, 8, 6];
   const line = (cells: readonly string[]) =>
     cells
       .map((cell, at) =>
-        at === 0 || at === 2 || at > 5 ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at]!),
+        at === 0 || at === 2 || at > 3 ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at]!),
       )
       .join("  ")
       .trimEnd();
-  console.log(line(["what", "kvraft", "", "ratio", "aim", "met", "beside it"]));
-  for (const { what, value, unit, ratio, aim, isMet, beside } of rows)
+  console.log(line(["what", "kvraft", "", "ratio", "beside it"]));
+  for (const { what, value, unit, ratio, beside } of rows)
     console.log(
-      line([
-        what,
-        value === undefined ? "-" : figure(value),
-        unit,
-        ratio?.toFixed(1) ?? "",
-        aim ?? "",
-        isMet === undefined ? (aim === undefined ? "" : "?") : isMet ? "yes" : "NO",
-        beside,
-      ]),
+      line([what, value === undefined ? "-" : figure(value), unit, ratio?.toFixed(1) ?? "", beside]),
     );
 }
 

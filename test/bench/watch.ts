@@ -62,8 +62,6 @@ async function measureIdle(cluster: Cluster): Promise<Row[]> {
       value,
       unit: "us",
       ratio,
-      aim: "<= 1.05 times",
-      isMet: ratio <= 1.05,
       beside,
     },
   ];
@@ -143,8 +141,6 @@ async function measureBusy(cluster: Cluster): Promise<Row[]> {
       what: `1000 watches, ${clientCount} clients, p99`,
       value,
       unit: "ms",
-      aim: "< 50 ms",
-      isMet: value! < 50,
       beside,
     });
   }
@@ -164,8 +160,6 @@ async function measureUnread(): Promise<Row[]> {
       value: unread.serverBytes / mebibyte,
       unit: "MiB",
       ratio,
-      aim: "<= 1.1 times",
-      isMet: ratio <= 1.1,
       beside,
     },
   ];

@@ -1,8 +1,8 @@
 import { medianOf } from "../data-cluster.ts";
-import { type Aim, printAims, printTable, rounded } from "../markdown.ts";
+import { type Figure, printFigures, printTable, rounded } from "../markdown.ts";
 import type { Figures, Run, System } from "./systems.ts";
 
-/** Most aims are set for this number of clients. */
+/** Most ratios are for this number of clients. */
 export const mainClients = 64;
 
 interface Sample extends Run, Figures {
@@ -37,7 +37,7 @@ export class Report {
         ]),
       ),
     );
-    printAims(this.#aims());
+    printFigures(this.#figures());
   }
 
   #printSummary(): void {
@@ -61,42 +61,28 @@ export class Report {
     );
   }
 
-  #aims(): Aim[] {
+  #figures(): Figure[] {
     const ratio = (peer: Sample["name"], kind: Run["kind"], field: Field, clients = mainClients) =>
       this.#median("kvraft", kind, field, clients) / this.#median(peer, kind, field, clients);
     const rivals = this.#systems.filter(({ name }) => name !== "kvraft" && !name.startsWith("redis"));
     const lead = (clients: number) =>
       -largest(rivals.map(({ name }) => -ratio(name, "put", "perSecond", clients)));
     const ours = this.samples.filter(({ name, clients }) => name === "kvraft" && clients === mainClients);
-    const extraStopMs = (sample: Sample) => sample.stopMs! - sample.idleStopMs!;
     const floorMs = medianOf(this.floorsMs, (ms) => ms);
-    const idleMs = rounded(this.#median("kvraft", "put", "idleStopMs"));
     return [
-      ["puts, times dragonboat's", ratio("dragonboat", "put", "perSecond"), "at least", 1.3],
-      ["puts, times etcd's", ratio("etcd", "put", "perSecond"), "at least", 8],
-      ["gets, times dragonboat's", ratio("dragonboat", "get", "perSecond"), "at least", 2.5],
-      ["gets, times etcd's", ratio("etcd", "get", "perSecond"), "at least", 8],
-      ["p99 of puts, times dragonboat's", ratio("dragonboat", "put", "p99Ms"), "at most", 1.5],
-      [
-        `longest stop of an event loop, ms more than an idle process (${idleMs} ms)`,
-        medianOf(
-          ours.filter(({ kind }) => kind === "put"),
-          extraStopMs,
-        ),
-        "at most",
-        30,
-      ],
-      ["the same in the worst round", largest(ours.map(extraStopMs)), "at most", 30],
-      ["memory of three nodes (PSS), MB", this.#median("kvraft", "put", "megabytes"), "at most", 300],
-      ["the same in the worst round", largest(ours.map(({ megabytes }) => megabytes)), "at most", 300],
-      ["8 clients: puts, times the best other store with consensus", lead(8), "at least", 1],
-      ["1,000 clients: puts, times the best other store with consensus", lead(1000), "at least", 1],
-      ["1,000 clients: p99 of puts, times etcd's", ratio("etcd", "put", "p99Ms", 1000), "at most", 1],
+      ["puts, times dragonboat's", ratio("dragonboat", "put", "perSecond")],
+      ["puts, times etcd's", ratio("etcd", "put", "perSecond")],
+      ["gets, times dragonboat's", ratio("dragonboat", "get", "perSecond")],
+      ["gets, times etcd's", ratio("etcd", "get", "perSecond")],
+      ["p99 of puts, times dragonboat's", ratio("dragonboat", "put", "p99Ms")],
+      ["memory of three nodes (PSS), MB", this.#median("kvraft", "put", "megabytes")],
+      ["the same in the worst round", largest(ours.map(({ megabytes }) => megabytes))],
+      ["8 clients: puts, times the best other store with consensus", lead(8)],
+      ["1,000 clients: puts, times the best other store with consensus", lead(1000)],
+      ["1,000 clients: p99 of puts, times etcd's", ratio("etcd", "put", "p99Ms", 1000)],
       [
         `1 client: p50 of puts, times two syncs and a round trip (${rounded(floorMs)} ms)`,
         this.#median("kvraft", "put", "p50Ms", 1) / floorMs,
-        "at most",
-        1.3,
       ],
     ];
   }

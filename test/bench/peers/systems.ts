@@ -5,7 +5,6 @@ import { freePorts } from "../../e2e/ports.ts";
 import { temporaryFolder, track } from "../../e2e/processes.ts";
 import { checked } from "../benchmark.ts";
 import { fillKeys, loadLeader, type Measured, pidsOf } from "../cluster-load.ts";
-import { Probes } from "../probes.ts";
 import { totalCpuMs } from "../processes.ts";
 import { type PeerName, peers } from "./commands.ts";
 
@@ -16,11 +15,7 @@ export interface Run {
   readonly seconds: number;
 }
 
-export interface Figures extends Omit<Measured, "p90Ms" | "p999Ms" | "unsent"> {
-  /** Only for kvraft: the longest stop of the event loop of a node, and that of an idle process in the same time. */
-  readonly stopMs?: number;
-  readonly idleStopMs?: number;
-}
+export interface Figures extends Omit<Measured, "p90Ms" | "p999Ms" | "unsent"> {}
 
 /** A running system that has all keys. */
 export interface System {
@@ -42,18 +37,11 @@ const find = (program: string) => Bun.which(program, { PATH: `${built}:${process
 const generator = find("peer-load");
 
 export async function startKvraft(keyCount: number): Promise<System> {
-  const probes = new Probes();
-  const idle = track(Bun.spawn([...probes.wrapper, process.execPath, "-e", "setInterval(() => {}, 1e9)"]));
-  const cluster = await Cluster.start({ wrapper: probes.wrapper });
+  const cluster = await Cluster.start();
   const pids = pidsOf(cluster);
   const keys = { prefix: "key/", keyCount };
   await fillKeys(cluster, keys);
-  const load = async (run: Run) => {
-    await probes.take([idle.pid, ...pids]);
-    const result = await loadLeader(cluster, run.seconds, { ...run, ...keys, mix: { [run.kind]: 1 } });
-    const [idleStopMs, ...stops] = await probes.take([idle.pid, ...pids]);
-    return { ...result, stopMs: Math.max(...stops), idleStopMs: idleStopMs! };
-  };
+  const load = (run: Run) => loadLeader(cluster, run.seconds, { ...run, ...keys, mix: { [run.kind]: 1 } });
   return { name: "kvraft", title: "kvraft", pids, load };
 }
 

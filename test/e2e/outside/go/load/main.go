@@ -1,4 +1,4 @@
-// Load runs one workload through etcd's own client, and prints the requests per second and their number.
+// Load runs one workload through etcd's own client, and prints the requests per second, their number, and their p99 in ms.
 // With -prepare, it writes the data of the workload instead. test/bench/workloads.ts has the same ones for kvraft's client.
 package main
 
@@ -9,6 +9,7 @@ import (
 	"log"
 	"math"
 	"math/rand"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,23 @@ var workloads = map[string]workload{
 	"compare":   {fill(50_000, large), compareAndPut},
 	"paced":     {fill(5_000, large), compareAndPut},
 	"overwrite": {fill(50_000, large), compareAndPut},
+	"quiet-get": {func() {}, each(func() { must(client.Get(ctx, "quiet")) })},
+	"quiet-put": {func() {}, each(func() { must(client.Put(ctx, "quiet", small)) })},
+	"lists":     {fill(500, large), each(func() { must(client.Get(ctx, "key/", clientv3.WithPrefix())) })},
+	"large": {func() {}, func(int) func() {
+		value := strings.Repeat("v", 1_000_000)
+		return func() { must(client.Put(ctx, "large", value)) }
+	}},
+	"watches": {func() {}, func(caller int) func() {
+		for range 10_000 / *callers {
+			events := client.Watch(ctx, "watched")
+			go func() {
+				for range events {
+				}
+			}()
+		}
+		return func() { must(client.Put(ctx, "watched", small)) }
+	}},
 	"mixed": {fill(100_000, small), func(caller int) func() {
 		zipf := rand.NewZipf(rand.New(rand.NewSource(int64(caller))), 1.01, 1, 99_999)
 		return func() {
@@ -118,12 +136,15 @@ func main() {
 	var count, tickets atomic.Int64
 	var group sync.WaitGroup
 	began := time.Now()
-	for _, request := range requests {
+	times := make([][]time.Duration, *callers)
+	for caller, request := range requests {
 		group.Go(func() {
 			for ; count.Load() < *total || (*total == 0 && time.Since(began) < *duration); count.Add(1) {
 				due := time.Duration(float64(tickets.Add(1)) / *rate * float64(time.Second))
 				time.Sleep(due - time.Since(began))
+				sent := time.Now()
 				request()
+				times[caller] = append(times[caller], time.Since(sent))
 			}
 		})
 	}
@@ -132,7 +153,9 @@ func main() {
 	if *total > 0 {
 		must(client.Compact(ctx, first, clientv3.WithCompactPhysical()))
 	}
-	fmt.Println(float64(count.Load())/time.Since(began).Seconds(), count.Load())
+	all := slices.Concat(times...)
+	slices.Sort(all)
+	fmt.Println(float64(count.Load())/time.Since(began).Seconds(), count.Load(), 1000*all[len(all)*99/100].Seconds())
 }
 
 func keyOf(at int) string { return fmt.Sprintf("key/%06d", at) }
