@@ -35,7 +35,8 @@ $(STAMP): package.json package-lock.json
 # Bun calls compiling ahead of time experimental. So only the target on which all tests have passed that way gets it.
 AOT_TARGET := linux-x64
 AOT ?= $(shell [ "$$(uname -sm)" = 'Linux x86_64' ] && getconf GNU_LIBC_VERSION >/dev/null 2>&1 && echo 1)
-MACHINE_CODE := --aot --aot-harden=proof-checks,bounds-checks
+# --aot-harden costs more than half as much CPU time again. --aot-order and --trim gain nothing that can be measured.
+MACHINE_CODE := --aot
 BYTECODE := --bytecode --sourcemap
 OWN_CODE := $(if $(filter 1,$(AOT)),$(MACHINE_CODE),$(BYTECODE))
 

@@ -369,6 +369,11 @@ export class Driver {
     this.#ticker.stop();
   }
 
+  /** Whether the store's flushes or merges are behind, so that entries are applied more slowly. */
+  get isUnderPressure(): boolean {
+    return this.#options.store.pressure > 0;
+  }
+
   get isResting(): boolean {
     return this.#ticker.isResting;
   }

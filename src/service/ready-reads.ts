@@ -257,7 +257,7 @@ export class ReadyReads {
   }
 
   #advanceQuery(read: QueryRead, present: number): void {
-    const limits = this.#limitsOf(read.isPinned ? pageMs : listMs, listBytesMax);
+    const limits = this.#limitsOf(pageMs, listBytesMax);
     this.#withoutBlocking(() => read.advance(present, limits), read);
   }
 

@@ -1,6 +1,6 @@
 import type { Limits } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
-import { type LogCommand, levelOf, transactionCommand } from "../kv/command.ts";
+import { decodeCommand, type LogCommand, levelOf, transactionCommand } from "../kv/command.ts";
 import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
 import type { RenewCommand } from "../kv/commands/renew.ts";
 import type { TransactionCommand } from "../kv/commands/transaction.ts";
@@ -27,6 +27,7 @@ import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
 import type { Caller, Proposer, Read, Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarding } from "./forwarding.ts";
+import { LargeWrites } from "./large-writes.ts";
 import { needsSpace } from "./needs-space.ts";
 import { PostponedReads } from "./postponed-reads.ts";
 import { ReadyReads } from "./ready-reads.ts";
@@ -39,7 +40,10 @@ import { Watches } from "./watch/watches.ts";
 export interface RequestProcessorOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
-  readonly driver: Pick<Driver, "isReady" | "applied" | "readIndex" | "propose" | "schedule" | "isRetired">;
+  readonly driver: Pick<
+    Driver,
+    "isReady" | "applied" | "readIndex" | "propose" | "schedule" | "isRetired" | "isUnderPressure"
+  >;
   readonly time: Pick<
     ClusterTime,
     "prepare" | "isAhead" | "nextStampMs" | "leaseMs" | "wallMs" | "correctedIndex"
@@ -95,6 +99,7 @@ export class RequestProcessor {
   /** Reads that wait until this node has applied more of the log, sorted by the index that they wait for. */
   #behind: Behind[] = [];
   readonly #ready: ReadyReads;
+  readonly #large: LargeWrites;
   readonly #postponed: PostponedReads;
   /** The applied index at which the postponed reads were tried last. */
   #triedIndex = 0;
@@ -115,6 +120,7 @@ export class RequestProcessor {
     this.#options = options;
     const authorizer = new Authorizer(options.machine.users, options.audit, options.isJoining);
     this.authorizer = authorizer;
+    this.#large = new LargeWrites(options.clock, options.driver);
     this.#postponed = new PostponedReads(options.clock);
     const postpone: PostponedReads["add"] = (read, keys) => {
       this.#postponed.add(read, keys);
@@ -132,11 +138,24 @@ export class RequestProcessor {
    * copied, so that the log entry does not keep the whole buffer in memory.
    */
   propose(caller: Caller, command: LogCommand, bytes: Bytes, chunk: Bytes): void {
-    const { driver, clock, forwarder } = this.#options;
     if (!isForClients(command))
       return caller.refused("NoKeyValue", `Clients cannot propose a ${command.type} command`);
     if (command.type === "transaction" && this.#isRead(command, bytes))
       return this.read(new TransactionRequest(caller, command, bytes, chunk));
+    if (this.#large.mustPace(caller.source, bytes.length, command.session !== undefined))
+      this.#pace(caller, command, bytes, chunk);
+    else this.#write(caller, command, bytes, chunk);
+  }
+
+  #pace(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
+    // A command has views of its bytes.
+    const owned = ownedBytes(bytes, chunk);
+    const kept = owned === bytes ? command : (decodeCommand(owned) as KeyCommand);
+    this.#large.add(caller, owned.length, (paced) => this.#write(paced, kept, owned, owned));
+  }
+
+  #write(caller: Caller, command: KeyCommand, bytes: Bytes, chunk: Bytes): void {
+    const { driver, clock, forwarder } = this.#options;
     if (!driver.isReady) {
       const early = this.authorizer.earlyRefusalOf(caller, command);
       if (early !== undefined) return caller.refused(early.status, early.text);
@@ -257,6 +276,7 @@ export class RequestProcessor {
       this.authorizer.earlyRefusalOf(read, read) ??
       (read.type === "key" ? keyProblemOf(read.key, limits) : undefined);
     if (problem !== undefined) return read.refused(problem.status, problem.text);
+    this.#large.noteSmall(read.source);
     const isReady = this.#hasStateFor(read);
     if (!isReady && !driver.isReady && !this.#mayForward(read))
       return read.refused("ErrWrongLeader", "This node does not lead");
@@ -306,6 +326,7 @@ export class RequestProcessor {
     this.#barrier = undefined;
     if (barrier !== undefined) this.read(barrier);
     this.#startRenewals();
+    this.#large.turnBegins();
     this.#endOverdue();
     this.#ready.turnBegins();
     if (this.#ready.count > 0) this.#answerReads();
@@ -407,6 +428,7 @@ export class RequestProcessor {
    * - reads that have their read index, and wait until this node has applied it (`#behind`)
    */
   lostLeadership(): void {
+    for (const caller of this.#large.takeAll()) caller.refused("ErrWrongLeader", "This node does not lead");
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
     this.#renewals = undefined;
     for (const chain of this.#waiters.takeAll())
@@ -432,6 +454,7 @@ export class RequestProcessor {
   tick(): void {
     this.watches.tick();
     const nowMs = this.#options.clock.monotonicMs();
+    this.#large.tick(nowMs);
     for (const caller of this.#waiters.takeExpired(nowMs))
       caller.unknown("The command was proposed, and its outcome was not known in time");
     for (const behind of this.#behind) if (nowMs - behind.sinceMs > behindMsMax) this.#passOn(behind, nowMs);

@@ -15,7 +15,7 @@ import { PlainStream } from "./plain-stream.ts";
 
 const writeBytesMax = 256 * 1024;
 /** A connection gets so many writes in one turn of the event loop. */
-const writesMax = 16;
+const writesMax = 2;
 /** Nothing is read from a client that has not taken this many bytes of acknowledgements. */
 const controlBytesMax = 64 * 1024;
 /** All connections build their writes here. */

@@ -164,3 +164,16 @@ test("a read and a command end although their fetched bytes are always gone agai
   expect(await world.wait(client.delete("cold/7"))).toBe(true);
   await world.stop();
 });
+
+test("a watcher that is behind asks the disk for the values of many events at once", async () => {
+  const { world, client, fetches } = await started();
+  let [values, waits] = [undefined, 0];
+  void firstEvents(client.watch({ prefix: "cold/", from: 1 }), 20).then((all) => (values = all));
+  for (; values === undefined && waits < 100; waits++) {
+    for (const fetch of fetches.splice(0)) fetch();
+    await world.run(20);
+  }
+  expect(values).toEqual(Array(20).fill(3000));
+  expect(waits).toBeLessThan(10);
+  await world.stop();
+});

@@ -1,8 +1,9 @@
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { queryOf } from "../../../src/kv/query.ts";
 import { copyOfRow } from "../../../src/kv/query-cursor.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
+import { Forwarder } from "../../../src/native/forwarder.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { World } from "../server/world.ts";
 
@@ -228,4 +229,43 @@ test(`a query gives the rows of a transaction, twice, whatever is written and co
     expect(await readAll(reader), `round ${round}`).toEqual({ rows, count, hasMore });
     reader.close();
   }
+});
+
+describe("beside large writes", () => {
+  const other = () => ({ ...me, source: { ...ownSource } });
+  const large = new Uint8Array(600_000);
+
+  test.each(["leader", "follower"])(
+    "a small write of another client on the %s waits for about one of them",
+    async (role) => {
+      const [db, loud, quiet] = [dbOf(role === "leader" ? world.leader : follower()), other(), other()];
+      const before = await world.wait(db.get(quiet, toUtf8("a")));
+      const writes = Array.from({ length: 12 }, () => db.put(loud, toUtf8("large"), large));
+      const { revision } = await world.wait(db.put(quiet, toUtf8("a"), toUtf8("1")));
+      expect(revision - before.revision).toBe(2);
+      expect((await world.wait(Promise.all(writes))).at(-1).revision - before.revision).toBe(13);
+    },
+  );
+
+  test("the small writes of the same session keep their order, also through a change of the leader", async () => {
+    const [loud, quiet] = [world.client(60_000), world.client(60_000)];
+    await world.wait(Promise.all([loud.put("a", "1"), quiet.put("a", "2")]));
+    const writes = Array.from({ length: 16 }, (_, at) => loud.put("b", at % 2 === 0 ? large : "small"));
+    const first = await world.wait(writes[0]);
+    await world.leader.stop();
+    expect(await world.wait(Promise.all(writes))).toEqual(writes.map((_, at) => first + at));
+  });
+});
+
+test("reads that reach a follower while it asks for a read index share the next request", async () => {
+  const db = dbOf(follower());
+  await put(db, "a", "1");
+  const { readIndex } = Forwarder.prototype;
+  using asked = spyOn(Forwarder.prototype, "readIndex").mockImplementation(function (done) {
+    world.clock.after(7, () => readIndex.call(this, done));
+  });
+  const reads = [];
+  for (; reads.length < 5; await world.run(1)) reads.push(db.get(me, toUtf8("a")));
+  expect((await world.wait(Promise.all(reads))).map(textOf)).toEqual(Array(5).fill("1"));
+  expect(asked).toHaveBeenCalledTimes(2);
 });
