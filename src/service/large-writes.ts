@@ -1,0 +1,152 @@
+import type { Clock } from "../env/clock.ts";
+import type { Result } from "../kv/result.ts";
+import type { Status } from "../kv/result-status.ts";
+import type { Login } from "../kv/users/login.ts";
+import { Queue } from "../lib/queue.ts";
+import { type Caller, ownSource, type RefusalFacts, type Source } from "./caller.ts";
+
+const largeBytes = 32 * 1024;
+/** Beside other clients, a connection begins no further write while it has this much under way. */
+const runningBytesMax = 512 * 1024;
+/** Writes wait only within these bounds, so that on a slow disk or a long way they still share their round trips. */
+const waitingBytesMax = 96 * 1024 * 1024;
+const waitMsMax = 3000;
+/** A connection counts as another client for once to twice this long after a small request. */
+const activeMs = 1000;
+
+interface Lane {
+  readonly waiting: Queue<PacedWrite>;
+  runningBytes: number;
+}
+
+/**
+ * Paces the large writes of a connection while other clients are active. The log has one order, so whatever is in it before
+ * a small write or a read holds that up.
+ */
+export class LargeWrites {
+  readonly #clock: Clock;
+  readonly #driver: { readonly isUnderPressure: boolean; schedule(): void };
+  readonly #lanes = new Map<Source, Lane>();
+  #waitingBytes = 0;
+  /** The last two connections that have sent a small request. */
+  #active: Source | undefined;
+  #activeBefore: Source | undefined;
+  #agedAtMs = 0;
+
+  constructor(clock: Clock, driver: { readonly isUnderPressure: boolean; schedule(): void }) {
+    this.#clock = clock;
+    this.#driver = driver;
+  }
+
+  noteSmall(source: Source): void {
+    if (source === this.#active || source === ownSource) return;
+    this.#activeBefore = this.#active ?? this.#activeBefore;
+    this.#active = source;
+  }
+
+  /** Whether a write must go through `add`. The writes of a session keep their order. */
+  mustPace(source: Source, bytes: number, hasSession: boolean): boolean {
+    if (bytes < largeBytes) this.noteSmall(source);
+    else if (this.#hasOthers(source)) return true;
+    return hasSession && this.#lanes.size > 0 && (this.#lanes.get(source)?.waiting.length ?? 0) > 0;
+  }
+
+  add(caller: Caller, bytes: number, propose: (caller: Caller) => void): void {
+    const lane = this.#lanes.get(caller.source) ?? { waiting: new Queue<PacedWrite>(), runningBytes: 0 };
+    this.#lanes.set(caller.source, lane);
+    const ended = (): void => {
+      lane.runningBytes -= bytes;
+      this.#driver.schedule();
+    };
+    lane.waiting.push(new PacedWrite(caller, bytes, this.#clock.monotonicMs(), propose, ended));
+    this.#waitingBytes += bytes;
+    this.#advance(caller.source, lane);
+  }
+
+  turnBegins(): void {
+    if (this.#lanes.size > 0) for (const [source, lane] of this.#lanes) this.#advance(source, lane);
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs - this.#agedAtMs < activeMs) return;
+    this.#agedAtMs = nowMs;
+    this.#activeBefore = this.#active;
+    this.#active = undefined;
+  }
+
+  /** Returns the writes that were not proposed. */
+  takeAll(): Caller[] {
+    const all = [...this.#lanes.values()].flatMap(({ waiting }) => [...waiting]);
+    for (const { waiting } of this.#lanes.values()) waiting.clear();
+    this.#lanes.clear();
+    this.#waitingBytes = 0;
+    return all;
+  }
+
+  #hasOthers(source: Source): boolean {
+    return (this.#active ?? source) !== source || (this.#activeBefore ?? source) !== source;
+  }
+
+  #advance(source: Source, lane: Lane): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (let write = lane.waiting.first; write !== undefined; write = lane.waiting.first) {
+      const waitedMs = Math.floor(nowMs - write.arrivedMs);
+      const mayWait =
+        this.#waitingBytes <= waitingBytesMax && waitedMs < Math.min(waitMsMax, write.remainingMs / 3);
+      const isFull = lane.runningBytes >= runningBytesMax || this.#driver.isUnderPressure;
+      if (isFull && mayWait && this.#hasOthers(source)) return;
+      lane.waiting.shift();
+      this.#waitingBytes -= write.bytes;
+      lane.runningBytes += write.bytes;
+      write.remainingMs = Math.max(1, write.remainingMs - waitedMs);
+      write.propose(write);
+    }
+    if (lane.runningBytes === 0) this.#lanes.delete(source);
+  }
+}
+
+/** Tells its lane when the caller is answered. */
+class PacedWrite implements Caller {
+  readonly source: Source;
+  readonly login: Login | undefined;
+  readonly mayForward: boolean;
+  remainingMs: number;
+  readonly bytes: number;
+  readonly arrivedMs: number;
+  readonly propose: (caller: Caller) => void;
+  readonly #caller: Caller;
+  readonly #ended: () => void;
+
+  constructor(
+    caller: Caller,
+    bytes: number,
+    arrivedMs: number,
+    propose: (caller: Caller) => void,
+    ended: () => void,
+  ) {
+    this.source = caller.source;
+    this.login = caller.login;
+    this.mayForward = caller.mayForward;
+    this.remainingMs = caller.remainingMs;
+    this.bytes = bytes;
+    this.arrivedMs = arrivedMs;
+    this.propose = propose;
+    this.#caller = caller;
+    this.#ended = ended;
+  }
+
+  done(result: Result): void {
+    this.#ended();
+    this.#caller.done(result);
+  }
+
+  refused(status: Status, text: string, facts?: RefusalFacts): void {
+    this.#ended();
+    this.#caller.refused(status, text, facts);
+  }
+
+  unknown(text: string): void {
+    this.#ended();
+    this.#caller.unknown(text);
+  }
+}
