@@ -16,7 +16,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { bytesTarget, ensure, ensureEqual } from "./fuzzer.ts";
 import { mutate, randomBytes } from "./mutate.ts";
 
-const folder = new URL("../../../config/", import.meta.url);
+const folder = Bun.pathToFileURL("config/");
 const everyOption = readFileSync(new URL("every-option.yml", folder), "utf8");
 const wholeFiles: readonly Bytes[] = [
   readFileSync(new URL("server1.yml", folder), "utf8"),

@@ -5,7 +5,7 @@ import { EtcdSnapshot } from "../../../src/etcd/snapshot/etcd-snapshot.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
 
-const valid = Bun.gunzipSync(readFileSync(`${import.meta.dir}/../../e2e/etcd/snapshots/etcd-3.7.db.gz`));
+const valid = Bun.gunzipSync(readFileSync("test/e2e/etcd/snapshots/etcd-3.7.db.gz"));
 
 export const etcdSnapshotTarget: FuzzTarget = {
   name: "etcd-snapshot",

@@ -36,13 +36,18 @@ export class Violation extends Error {
   override readonly name = "Violation";
 }
 
+/** Which checks a case reaches shows whether its input was accepted. digest-main.ts listens to that. */
+export const checks = { reached: (_promise: string): void => {} };
+
 /** Throws a Violation unless the condition holds. */
 export function ensure(condition: boolean, promise: string): asserts condition {
+  checks.reached(promise);
   if (!condition) throw new Violation(promise);
 }
 
 /** Throws a Violation that shows both unless they are deeply equal. */
 export function ensureEqual(found: unknown, wanted: unknown, promise: string): void {
+  checks.reached(promise);
   if (!Bun.deepEquals(found, wanted, true))
     throw new Violation(`${promise}: found ${Bun.inspect(found)}, wanted ${Bun.inspect(wanted)}`);
 }
@@ -54,11 +59,11 @@ const allocationBytesFree = 16 * 1024;
 /** Runs code that reads `inputBytes` bytes. Throws a Violation when the code allocates too much memory for this input. */
 export function withinMemory(inputBytes: number, run: () => void): void {
   const allowed = allocationFactor * inputBytes + allocationBytesFree;
+  // Code that is compiled ahead of time cannot replace a global.
+  if (Bun.isStandaloneExecutable) return run();
   const allocated = allocatedBytesOf(run);
-  ensure(
-    allocated <= allowed,
-    `${inputBytes} bytes of input allocate at most ${allowed} bytes, found ${allocated}`,
-  );
+  if (allocated > allowed)
+    throw new Violation(`${inputBytes} bytes of input allocate at most ${allowed} bytes, found ${allocated}`);
 }
 
 /** The end of a run: after a number of cases or after a time, whichever comes first. */
