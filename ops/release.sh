@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the archives of a release in dist/release. Run it as `make release`; docs/deployment.md explains the variables.
+# Makes the archives of a release in dist/release. Run it as `make release`; CONTRIBUTING.md explains the variables.
 # An archive is made only for a target whose binary has run as a server on this machine, directly or under QEMU.
 set -euo pipefail
 export LC_ALL=C

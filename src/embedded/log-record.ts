@@ -81,7 +81,7 @@ export function writeRecord(
  * Yields all valid records in the content of a file, also those that follow damaged bytes. Throws FORMAT for a record of
  * an unknown format, and DecodeError for a header with a valid checksum but a number out of range.
  */
-export function* recordsOf(bytes: Bytes, { path, salt }: LogFile): IterableIterator<LogRecord> {
+export function* logRecordsOf(bytes: Bytes, { path, salt }: LogFile): IterableIterator<LogRecord> {
   let at = 0;
   while (at !== -1 && at + headerBytes <= bytes.length) {
     const reader = new ByteReader(bytes, at);

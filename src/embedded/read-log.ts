@@ -1,6 +1,6 @@
 import type { Disk } from "../env/disk/disk.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
-import { type LogFile, recordsOf } from "./log-record.ts";
+import { type LogFile, logRecordsOf } from "./log-record.ts";
 
 export interface LogContent {
   /**
@@ -26,7 +26,7 @@ export function readLog(disk: Pick<Disk, "read">, files: readonly LogFile[], aft
   for (const file of files) {
     const content = disk.read(file.path) ?? emptyBytes;
     log.bytes += content.length;
-    for (const { sequence, synced, payload } of recordsOf(content, file)) {
+    for (const { sequence, synced, payload } of logRecordsOf(content, file)) {
       log.synced = Math.max(log.synced, synced);
       if (sequence > after && !log.payloads.get(sequence)?.length) log.payloads.set(sequence, payload);
     }

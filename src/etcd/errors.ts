@@ -1,4 +1,3 @@
-import { KVError } from "../client/kv-error.ts";
 import type { Status } from "../kv/result-status.ts";
 import {
   attachedBytesMax,
@@ -133,15 +132,13 @@ const codesByStatus: Partial<Record<string, number>> = {
   ErrLevel: code.unavailable,
 } satisfies Partial<Record<Status, number>>;
 
-/** Translates a failure of the service or of the client library. Returns undefined for any other error, which is a bug. */
+/** Translates a failure of the service. Returns undefined for any other error, which is a bug. */
 export function etcdErrorOf(error: unknown, hasLogin: boolean): EtcdError | undefined {
   if (error instanceof EtcdError) return error;
   if (error instanceof TooManyToSort) return ownError(code.resourceExhausted, error.message);
-  if (!(error instanceof ServiceError || error instanceof KVError)) return undefined;
-  const status = error instanceof ServiceError ? error.status : error.code;
+  if (!(error instanceof ServiceError)) return undefined;
+  const { status } = error;
   if (status === "ErrUnauthenticated") return hasLogin ? errors.invalidToken : errors.userEmpty;
-  if (error instanceof KVError && (error.outcome === "unknown" || error.outcome === "not-done"))
-    return errors.timedOut;
   return byStatus[status] ?? ownError(codesByStatus[status] ?? code.failedPrecondition, error.message);
 }
 

@@ -69,6 +69,7 @@ const typesOnly: Record<string, readonly string[]> = {
   raftlog: ["raft"],
   port: ["client"],
   etcd: ["replica"],
+  native: ["replica", "raft"],
 };
 
 /** The rooms that a simulator runs unchanged: the same calls give the same answers. */
@@ -282,4 +283,19 @@ test("every room says why it is as it is", async () => {
   for (const room of Object.keys(layers))
     if (!(await Bun.file(`src/${room}/DESIGN.md`).exists())) missing.push(`src/${room}/DESIGN.md`);
   expect(missing).toEqual([]);
+});
+
+test("no port names the replica, its driver or Raft", () => {
+  const ports = files.filter((file) => ["native", "http", "etcd"].includes(roomOf(file)));
+  expect(ports.filter((file) => /\/(replica|driver|raft)\.ts"/.test(sources.get(file)))).toEqual([]);
+});
+
+test("an exported name has one meaning", () => {
+  const exported = /^export (?:async |abstract )?(?:class|interface|type|function\*?|const) (\w+)/gm;
+  const names = files.flatMap((file) => [
+    ...new Set(Array.from(sources.get(file).matchAll(exported), ([, name]) => name)),
+  ]);
+  // Releases have both of each.
+  const released = ["ReadOptions", "WriteOptions", "startKVServer"];
+  expect(names.filter((name, at) => names.indexOf(name) !== at).sort()).toEqual(released);
 });

@@ -4,7 +4,7 @@ import { NewTransaction } from "../../client/writes/transaction-builder.ts";
 import { isUtf8 } from "../../env/is-utf8.ts";
 import { parseTransaction } from "../../json/transaction.ts";
 import { resultJson } from "../../json/transaction-result.ts";
-import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
+import { emptyBytes, successorOf } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { badRequest, HttpError } from "../../port/http-error.ts";
 import { type HeaderFields, type HttpResponse, jsonResponse } from "../../port/response.ts";
@@ -69,10 +69,6 @@ export const keyRoutes: readonly Route[] = [
 ];
 
 /** Returns the smallest key that sorts after `key`, which is `key` followed by a zero byte. */
-export function keyAfter(key: Bytes): Bytes {
-  return concatBytes([key, Uint8Array.of(0)]);
-}
-
 export function atRevision(revision: number | undefined): { readonly revision?: number } {
   return revision === undefined ? {} : { revision };
 }
@@ -83,7 +79,7 @@ async function get({ client, given, headers }: ApiCall): Promise<HttpResponse> {
   const scan = client.scan({
     ...atRevision(given.revision),
     start: given.key!,
-    end: keyAfter(given.key!),
+    end: successorOf(given.key!),
     limit: 1,
   });
   const [record] = await Array.fromAsync(scan);

@@ -2,10 +2,10 @@ import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { KeyVersion, ScannedRecord } from "../../client/kv-client.ts";
 import { jsonField, recordJson, versionJson } from "../../json/records.ts";
 import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
-import { type Bytes, compareBytes, emptyBytes, toHex } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes, successorOf, toHex } from "../../lib/bytes.ts";
 import { badRequest } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
-import { atRevision, keyAfter } from "./key-routes.ts";
+import { atRevision } from "./key-routes.ts";
 import { ListPage } from "./list-page.ts";
 import type { GivenParameters } from "./parameters.ts";
 import { pathPrefixOf } from "./path-prefix.ts";
@@ -88,7 +88,7 @@ async function count({ client, given }: ApiCall): Promise<HttpResponse> {
 }
 
 function wantedRange({ prefix = emptyBytes, start = emptyBytes, end, after }: GivenParameters): KeyRange {
-  const first = after !== undefined && compareBytes(after, start) >= 0 ? keyAfter(after) : start;
+  const first = after !== undefined && compareBytes(after, start) >= 0 ? successorOf(after) : start;
   return rangeOf({ prefix, ...boundsOf({ start: first, end }) });
 }
 
@@ -118,7 +118,7 @@ async function readRange(
       const folder = folderOf(key, given);
       if (!page.add(folder ?? record, key.length + value.length))
         return { revision: scan.revision!, rest: { start: options.reverse ? start : key, end } };
-      const next = folder === undefined ? keyAfter(key) : rangeOfPrefix(folder).end;
+      const next = folder === undefined ? successorOf(key) : rangeOfPrefix(folder).end;
       if (options.reverse) end = folder ?? key;
       else if (next === undefined) return { revision: scan.revision! };
       else start = next;

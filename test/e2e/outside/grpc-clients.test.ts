@@ -19,7 +19,12 @@ async function java() {
   const jars = await installOnce("jetcd-0.8.5", (folder) => {
     copyFileSync(source("pom.xml"), join(folder, "pom.xml"));
     const flags = ["-q", "-B", "-f", folder, `-Dmaven.repo.local=${folder}/repository`];
-    return runInstaller(...tools, "mvn", ...flags, "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies");
+    return runInstaller(
+      ...tools,
+      "mvn",
+      ...flags,
+      "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
+    );
   });
   return [
     ...tools,

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { LevelDB, WriteBatch } from "../../../src/embedded/embedded-level-db.ts";
-import { logFileOf, recordsOf, writeRecord } from "../../../src/embedded/log-record.ts";
+import { logFileOf, logRecordsOf, writeRecord } from "../../../src/embedded/log-record.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
@@ -18,11 +18,11 @@ test("a record has the documented bytes, counts only with its salt, and is refus
   writeRecord(writer, record, file.salt);
   const source = await Bun.file("src/embedded/log-record.ts").text();
   expect(/D7 77 {3}.*/.exec(source)![0].replaceAll(" ", "").toLowerCase()).toBe(toHex(writer.view()));
-  expect([...recordsOf(writer.view(), file)]).toEqual([record]);
-  expect([...recordsOf(writer.view(), { ...file, salt: 43 })]).toEqual([]);
+  expect([...logRecordsOf(writer.view(), file)]).toEqual([record]);
+  expect([...logRecordsOf(writer.view(), { ...file, salt: 43 })]).toEqual([]);
   writer.memory[2] = 2;
   writer.setU32(28, crc32(writer.view().subarray(0, 28), file.salt));
-  expect(failureOf(() => [...recordsOf(writer.view(), file)]).code).toBe("FORMAT");
+  expect(failureOf(() => [...logRecordsOf(writer.view(), file)]).code).toBe("FORMAT");
 });
 
 test("a flipped bit in any write of a closed database is CORRUPTION, and the open changes nothing", () => {
