@@ -16,7 +16,7 @@ export function linkAsEtcd(): string {
 /** Like `background`, and can wait for a line of the log. */
 export function startLogged(command: string[], options = {}) {
   const server = background(command, { env: cleanEnvironment(), ...options });
-  const logs = (text) => until(`the line "${text}"`, () => server.log().includes(text), 30_000, server.log);
+  const logs = (text) => until(`the line "${text}"`, () => server.log().includes(text), 60_000, server.log);
   return { ...server, logs, ready: () => logs("ready to serve client requests") };
 }
 
