@@ -72,3 +72,7 @@ export const replaceNodeAdvice =
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** How a server without the flag --join becomes a new member. */
+export const addAgainAdvice =
+  'run "etcdctl member remove" and "etcdctl member add", and start it with --initial-cluster-state=existing';

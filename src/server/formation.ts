@@ -5,7 +5,7 @@ import type { Net } from "../env/net/net.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { formatAddress } from "../lib/address.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
-import { KvraftError } from "../lib/error.ts";
+import { addAgainAdvice, KvraftError } from "../lib/error.ts";
 import { shellWord } from "../lib/text.ts";
 import { type Identity, writeIdentity } from "../replica/folder/identity.ts";
 import { type Member, membersOf } from "../replica/members/members.ts";
@@ -27,6 +27,8 @@ export interface FormationOptions {
   readonly identity: Identity;
   /** The highest feature level (kv/DESIGN.md) that this server allows for the new cluster. */
   readonly level: FeatureLevel;
+  /** Whether a new member needs a reservation. */
+  readonly reservedOnly?: boolean | undefined;
   /** Returns a random id for a new cluster. */
   readonly newId: () => string;
   /** Logs which servers are still missing, and why. A new cluster needs all its servers. */
@@ -295,12 +297,15 @@ export class Formation {
     if (reply.state !== "formed" || this.#identity.clusterId === reply.clusterId) return;
     const { folder } = this.#options;
     const member = formatAddress(server);
+    const way = this.#options.reservedOnly
+      ? addAgainAdvice
+      : `start it with --join ${shellWord(member)}, and run kvraft member replace`;
     throw new KvraftError(
       "IDENTITY",
       `Cannot join: the data folder "${folder}" ${this.#whatFolderIs()}, but ${member} belongs to the formed cluster ` +
         `${reply.clusterId}; a server that lost its folder must not vote again, also not with a folder that was restored. ` +
-        `Bring this server back as a new member: empty the folder, start it with --join ${shellWord(member)}, and run ` +
-        "kvraft member replace. If another cluster is to take the place of that one, stop all its servers, and empty or " +
+        `Bring this server back as a new member: empty the folder, ${way}. ` +
+        "If another cluster is to take the place of that one, stop all its servers, and empty or " +
         "restore the folders of all of them",
     );
   }

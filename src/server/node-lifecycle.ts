@@ -319,6 +319,7 @@ export class NodeLifecycle {
       identity: folder.identity,
       // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
       level: Math.min(level, config.levelMax ?? level),
+      reservedOnly: config.membership?.reservedOnly,
       newId: () => newId(env),
       log: (line) => log("info", line),
       bootstrap: (identity, done) => folder.bootstrap(identity, done),

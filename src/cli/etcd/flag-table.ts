@@ -107,7 +107,7 @@ const refused: Rows = [
   ],
   [
     "force-new-cluster?",
-    "run `kvraft snapshot save FILE --data-dir DIR --format etcd`, and restore FILE with `etcdutl` as one member",
+    "run `kvraft snapshot save FILE --data-dir DIR --format etcd --uncommitted`, and restore FILE with `etcdutl`",
   ],
   ["proxy", "give the clients the addresses of the members, or run etcd's own `grpc-proxy` in front of them"],
   ["enable-log-rotation?", "use logrotate; the server opens the file anew for each line"],

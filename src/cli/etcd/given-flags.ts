@@ -1,5 +1,5 @@
 import { suggest } from "../../config/suggest.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { addAgainAdvice, KvraftError } from "../../lib/error.ts";
 import { type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
 import { abridged } from "../../lib/text.ts";
 import { etcdFlags } from "./flag-table.ts";
@@ -116,6 +116,12 @@ export function flagsOfArguments(args: readonly string[]): Map<string, FlagValue
     if (name === undefined) throw noFlag(word);
     const flag = actions.includes(name) ? { name, isBoolean: true } : etcdFlags.get(name);
     if (flag === undefined) {
+      // Messages about a damaged folder advise this flag of `kvraft server`.
+      if (name === "join")
+        throw new KvraftError(
+          "USAGE",
+          `Cannot start: etcd has no --join; empty the folder, ${addAgainAdvice}`,
+        );
       const near = suggest(name, [...etcdFlags.keys(), ...actions]);
       const advice = near === undefined ? "remove it" : `did you mean --${near}?`;
       throw new KvraftError(

@@ -292,6 +292,18 @@ test("members with any names share a certificate, and a restart needs no flag of
     expect(log()).not.toContain("The configuration lists");
 });
 
+test("an empty directory beside a formed cluster forms nothing, and is told etcd's way back in", async () => {
+  const members = planMembers(["a", "b"]);
+  await using all = startAll(members, {});
+  await all.ready();
+  await all.servers[1].kill();
+  const empty = members[1].start({ "data-dir": "empty" });
+  expect([await empty.child.exited, empty.log()]).toEqual([
+    2,
+    expect.stringContaining('"etcdctl member add"'),
+  ]);
+});
+
 test("a member that still waits for its cluster takes a corrected list", async () => {
   const member = planMembers(["a", "b"]).sort((a, b) => (a.peerAddress < b.peerAddress ? -1 : 1))[1];
   const waiting = member.start();

@@ -106,6 +106,7 @@ test.each([
   ["--client-cert-auth true", '"true" is no flag'],
   ["--client-cert-auth=", "needs a value"],
   ["--name=a\x1b", "without control characters"],
+  ["--join=a:1", "etcdctl member add"],
   ["--name", "needs a value"],
   ["grpc-proxy start", "etcd's own binary"],
   ["--force-new-cluster", "kvraft snapshot save"],
