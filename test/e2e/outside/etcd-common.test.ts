@@ -57,6 +57,7 @@ test("etcd's tests/common pass", async () => {
     process.env["TESTS"]?.split(",") ??
     (isThorough ? all.filter((name) => !differing.includes(name)) : quick);
   const failed = [];
+  let passedCount = 0;
   // The tests have fixed ports, and one that fails may leave its servers running.
   for (const name of names) {
     const command = [common, `-bin-dir=${bin}`, `-test.run=^${name}$`, "-test.v", "-test.timeout=15m"];
@@ -65,7 +66,9 @@ test("etcd's tests/common pass", async () => {
       env: { E2E_TEST_MINIMAL: "1" },
     });
     console.log(stdout.match(/^--- .*/m)?.[0] ?? `--- no result: ${name}`);
-    if (status === 0 && stdout.includes(`--- PASS: ${name} `)) continue;
+    if (stdout.includes(`--- PASS: ${name} `)) passedCount++;
+    // etcd skips some of its tests for every server.
+    if (status === 0 && /^--- (PASS|SKIP)/m.test(stdout)) continue;
     failed.push(name);
     console.log(
       stdout.match(/^.*(--- FAIL|Error Trace).*(\n.*){0,5}/gm)?.join("\n"),
@@ -73,8 +76,7 @@ test("etcd's tests/common pass", async () => {
       stderr.slice(0, 1000),
     );
   }
-  console.log(
-    `etcd's tests/common: ${names.length - failed.length} of ${names.length} passed; there are ${all.length}`,
-  );
+  console.log(`etcd's tests/common: of ${names.length}, ${passedCount} passed and ${failed.length} failed`);
   expect(failed).toEqual([]);
+  expect(passedCount).toBeGreaterThanOrEqual(Math.min(names.length, 78));
 }, 3_600_000);
