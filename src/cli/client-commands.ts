@@ -26,9 +26,11 @@ import { memberPromoteCommand } from "./member/promote.ts";
 import { memberRemoveCommand } from "./member/remove.ts";
 import { memberReplaceCommand } from "./member/replace.ts";
 import { roleCommands } from "./role/role-commands.ts";
+import { duCommand } from "./status/du.ts";
 import { healthCommand } from "./status/health.ts";
 import { scrubCommand } from "./status/scrub.ts";
 import { statusCommand } from "./status/status.ts";
+import { topCommand } from "./status/top.ts";
 import { txnCommand } from "./transaction/txn.ts";
 import { userCommands } from "./user/user-commands.ts";
 import { watchCommand } from "./watch/watch.ts";
@@ -66,6 +68,8 @@ export const lifetimeCommands: readonly Command[] = [
 export const clusterCommands: readonly Command[] = [
   statusCommand,
   healthCommand,
+  topCommand,
+  duCommand,
   scrubCommand,
   formCommand,
   memberListCommand,

@@ -111,6 +111,8 @@ export type Client = Pick<
   | "status"
   | "allowFormation"
   | "scrub"
+  | "activity"
+  | "usage"
   | "members"
   | "changeMembers"
   | "transferLeadership"
@@ -151,6 +153,8 @@ export interface Output {
   readonly isTerminal: boolean;
   /** Whether the terminal prints control sequences as text instead of obeying them (TERM=dumb). */
   readonly isDumb?: boolean;
+  /** The present height of the terminal. 0 or undefined if it is unknown. */
+  readonly size?: () => { readonly rows: number | undefined };
   write(data: string | Bytes): void;
   /**
    * The wrapped output, which writes text unchanged. With `-o json`, stderr is a wrapper that turns each write into a line

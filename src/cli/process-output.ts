@@ -75,7 +75,11 @@ function directOutput(
   return { ...kindOf(descriptor), write: (data) => void send(data), send, written: () => all };
 }
 
-function kindOf(descriptor: number): Pick<Output, "isTerminal" | "isDumb"> {
+function kindOf(descriptor: number): Pick<Output, "isTerminal" | "isDumb" | "size"> {
   const { TERM } = process.env;
-  return { isTerminal: isTerminal(descriptor), isDumb: TERM === "dumb" };
+  return {
+    isTerminal: isTerminal(descriptor),
+    isDumb: TERM === "dumb",
+    size: () => (descriptor === 1 ? process.stdout : process.stderr),
+  };
 }

@@ -27,10 +27,12 @@ import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, tryConnect } from "./client-ends.ts";
 import { attemptTimeoutMs, passwordAttemptMs, statusTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions, LoginOptions, Secret, TlsOptions } from "./client-options.ts";
+import { type Activity, askActivity, type LoadRates } from "./cluster/activity.ts";
 import { statusOfAll } from "./cluster/cluster-status.ts";
 import { MemberCalls, type MemberChange, type MemberReference } from "./cluster/member-calls.ts";
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
 import type { NodeStatus } from "./cluster/node-status.ts";
+import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
 import { getClientEnds } from "./configured-ends.ts";
 import { KeyClient } from "./key-client.ts";
 import { KVError } from "./kv-error.ts";
@@ -76,6 +78,7 @@ import type {
   ThenResult,
 } from "./writes/transaction-builder.ts";
 
+export type { CountedMember, RequestSender, SlowFacts } from "../kv/reports/activity-report.ts";
 export type { Access } from "../kv/users/user-change.ts";
 export type { Address } from "../lib/address.ts";
 export type { BackupStatus } from "../lib/backup-status.ts";
@@ -85,6 +88,7 @@ export type { GivenServers } from "./arguments/given-options.ts";
 export type { KVErrorCode, Outcome } from "./kv-error.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
 export type {
+  Activity,
   Auth,
   BatchChange,
   CallOptions,
@@ -112,6 +116,7 @@ export type {
   LeaseOptions,
   Leases,
   ListedLease,
+  LoadRates,
   Lock,
   LockOptions,
   LoginOptions,
@@ -136,11 +141,14 @@ export type {
   ScanOptions,
   Secret,
   SnapshotStream,
+  Space,
   Stale,
   StaleOptions,
   ThenResult,
   TlsOptions,
   Token,
+  Usage,
+  UsageOptions,
   Users,
   VersionsOptions,
   Watch,
@@ -367,6 +375,25 @@ export class KVClient extends KeyClient {
    */
   scrub(): Promise<NodeStatus[]> {
     return this.#askAll(method.scrub);
+  }
+
+  /**
+   * Returns the busiest prefixes, keys and clients of all members and protocols, and the latest slow requests. It needs the
+   * role `admin`, and no leader. A member that does not answer within a second has an `error`, and is not counted.
+   */
+  async activity(): Promise<Activity> {
+    return askActivity(this.#core, await this.status());
+  }
+
+  /**
+   * Measures the space that keys and their history take, by prefix. Only keys that the user may read count. It reads no
+   * large values, and sees each key as it is when its turn comes. The time limit applies to each of its many requests.
+   *
+   * @example
+   * const { prefixes } = await client.usage({ prefix: "app/", depth: 2 });
+   */
+  usage(options: UsageOptions = {}): Promise<Usage> {
+    return measureUsage(this.#core, options);
   }
 
   async #askAll(number: Method): Promise<NodeStatus[]> {

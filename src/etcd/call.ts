@@ -1,6 +1,7 @@
 import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { MeteredRequest } from "../service/activity/metered-request.ts";
 import type { Requester } from "../service/attempts.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { EtcdHost } from "../service/port-host.ts";
@@ -10,7 +11,8 @@ import type { OutputBudget } from "./output-budget.ts";
 import type { Draft, Message, MessageName } from "./wire/messages.ts";
 
 /** One call of a client, by gRPC or through the JSON gateway. `Output` names the message of its responses. */
-export interface GrpcCall<Output extends MessageName = MessageName> extends Requester {
+export interface GrpcCall<Output extends MessageName = MessageName> extends Requester, MeteredRequest {
+  readonly login: MeteredRequest["login"];
   readonly host: EtcdHost;
   readonly db: KeyValues;
   readonly client: ClientIdentity;

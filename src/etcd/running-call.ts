@@ -2,7 +2,7 @@ import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { Clock } from "../env/clock.ts";
 import { isDecided } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
-import type { Bytes } from "../lib/bytes.ts";
+import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
@@ -62,10 +62,16 @@ export class RunningCall implements GrpcCall {
   readonly transport: Transport;
   login: Login | undefined;
   requestBytes = 0;
+  readonly protocol = "etcd";
+  key: Bytes | undefined;
+  rangeEnd = emptyBytes;
+  isWrite = false;
+  movedBytes = 0;
+  otherBytes = 0;
   isGone = false;
   readonly #calls: CallOwner;
   readonly method: GrpcMethod;
-  readonly #arrivedMs: number;
+  readonly arrivedMs: number;
   #requests: Queue<Request> | undefined;
   #receiver: StreamReceiver<MessageName> | undefined;
   #isBusy = false;
@@ -82,7 +88,7 @@ export class RunningCall implements GrpcCall {
     this.transport = transport;
     const { timeoutMs } = transport.metadata;
     this.timeoutMs = Math.min(timeoutMs ?? timeoutMsMax, timeoutMsMax);
-    this.#arrivedMs = this.clock.monotonicMs();
+    this.arrivedMs = this.clock.monotonicMs();
     this.source = "answer" in method ? transport.source : new StreamSource(this);
     this.hold(callBytes);
     if (timeoutMs === undefined || !isLongLived(method)) return;
@@ -115,7 +121,7 @@ export class RunningCall implements GrpcCall {
       if (this.#isBusy)
         return this.fail(ownError(code.internal, "the call has more than one request; send one"));
       this.#isBusy = true;
-      this.requestBytes = bytes;
+      this.requestBytes = this.movedBytes = bytes;
       return void this.#run(message);
     }
     this.#requests ??= new Queue();
@@ -141,7 +147,9 @@ export class RunningCall implements GrpcCall {
 
   /** The client has cancelled the call, or its connection is closed. */
   cancelled(): void {
-    if (!this.isGone) this.#close(errors.canceled);
+    if (this.isGone) return;
+    this.#countLoad();
+    this.#close(errors.canceled);
   }
 
   // ---- What the method calls ----
@@ -165,6 +173,7 @@ export class RunningCall implements GrpcCall {
   }
 
   begin(bytes: number): void {
+    this.movedBytes += bytes;
     if (!this.isGone) this.transport.begin(bytes);
   }
 
@@ -261,8 +270,13 @@ export class RunningCall implements GrpcCall {
   #measure(error: ServiceError | undefined): void {
     const { kind } = this.method;
     const refusal = error === undefined || isDecided(error.status) ? undefined : error.status;
-    if (kind !== undefined)
-      this.host.services.requestEnded("etcd", kind, this.#arrivedMs, this.client.remote, refusal);
+    if (kind !== undefined) this.host.services.requestEnded(kind, this, refusal);
+    else this.#countLoad();
+  }
+
+  /** For a call that is not timed in the metrics. A list that its client gives up is load, too. */
+  #countLoad(): void {
+    if (this.key !== undefined) this.host.services.counter?.ended(this, this.clock.monotonicMs());
   }
 
   /** Counts memory of this call for its connection, until the call ends. */

@@ -14,6 +14,7 @@ import { httpErrorOf, refusedStatusOf } from "./api-errors.ts";
 import { jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
+import { meteredOf, withCountedBody } from "./http-meter.ts";
 import { LocalClients } from "./local-clients.ts";
 import { hasCredentials, RequestGuard } from "./request-guard.ts";
 
@@ -86,13 +87,14 @@ export class HttpServer {
     const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
     const release = guard.reserve(route.counts ?? "requests", body.length);
-    const arrivedMs = host.env.clock.monotonicMs();
+    const metered = meteredOf({ host, given, body, exchange }, route, login);
     const ageMs = given.stale ? host.services.ageMs : undefined;
     const age = ageMs === undefined ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
     let client: KVClient | undefined;
     let refusal: Status | undefined;
     try {
-      const response = await route.answer({
+      const answer = await route.answer({
+        metered,
         host,
         given,
         headers: head.headers,
@@ -105,6 +107,7 @@ export class HttpServer {
           return client;
         },
       });
+      const response = route.kind === undefined ? answer : withCountedBody(answer, metered, host.services);
       return age === undefined ? response : { ...response, headers: { ...response.headers, ...age } };
     } catch (error) {
       // That a key is missing may be out of date, too.
@@ -115,8 +118,7 @@ export class HttpServer {
         throw usersUnknown();
       throw error;
     } finally {
-      if (route.kind !== undefined)
-        host.services.requestEnded("http", route.kind, arrivedMs, exchange.socket.remote, refusal);
+      if (route.kind !== undefined) host.services.requestEnded(route.kind, metered, refusal);
       // An ordinary request frees its concurrency slot before the response is sent, so that slow readers cannot hold all
       // slots. Other work, such as a watch, keeps its slot until its response ends.
       if (route.counts === undefined) release();

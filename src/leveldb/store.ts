@@ -42,6 +42,7 @@ import { headIn, type Layers, recordIn, valueIn, wholeHeadIn } from "./read/key-
 import { KeyVersions } from "./read/key-versions.ts";
 import { MergingIterator } from "./read/merging-iterator.ts";
 import type { Span } from "./read/span-list.ts";
+import { type VersionVisitor, walkVersionsIn } from "./read/version-walk.ts";
 import { View } from "./read/view.ts";
 import type { KeyHead, Lifetime, StoreRecord, WholeHead } from "./record.ts";
 import { checkReadable, isVersioned, type Retention } from "./retention.ts";
@@ -254,6 +255,17 @@ export class Store {
   countSome(span: Span, options?: Pick<StoreReadOptions, "sequence">): Counted {
     this.#checkOpen();
     return this.#keyCounter.countSome(span, Math.min(this.#sequenceOf(options), this.#sequence));
+  }
+
+  /** Shows the stored versions of a range to `visitor`. Returns false if the visitor has stopped before the end. */
+  walkVersions(visitor: VersionVisitor): boolean {
+    this.#checkOpen();
+    const view = this.#takeView();
+    try {
+      return walkVersionsIn(view, visitor);
+    } finally {
+      view.release();
+    }
   }
 
   /** The spans that are known to have no live key. They make iterators faster, and change no result. */

@@ -7,8 +7,8 @@ import type { Result } from "../kv/result.ts";
 import { isDecided, type Status } from "../kv/result-status.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import { decodeTransactionResult } from "../kv/transaction/transaction-result.ts";
-import type { Login } from "../kv/users/login.ts";
-import { type Bytes, ownedBytes } from "../lib/bytes.ts";
+import { clusterLogin, type Login } from "../kv/users/login.ts";
+import { type Bytes, emptyBytes, ownedBytes } from "../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
@@ -21,6 +21,7 @@ import {
   type RequestHead,
   withLife,
 } from "../rpc/request.ts";
+import type { MeteredRequest } from "../service/activity/metered-request.ts";
 import type { Caller, IndexRead, KeyRead, PageRead, ReadHead, RefusalFacts } from "../service/caller.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
@@ -90,10 +91,11 @@ export class ClientRequests {
         return this.#options.service.read(
           new KeyRequest(this.#replies, connection, number, requestId, head, reader),
         );
-      case method.range:
-        return this.#options.service.read(
-          new PageRequest(this.#replies, connection, number, requestId, head, reader),
-        );
+      case method.range: {
+        const request = new PageRequest(this.#replies, connection, number, requestId, head, reader);
+        this.#notePage(request);
+        return this.#options.service.read(request);
+      }
       case method.readIndex:
         reader.end();
         return this.#options.service.read(
@@ -110,6 +112,8 @@ export class ClientRequests {
         const command = commandOf(number, bytes);
         if (command.type === "transaction" && request.isFromOlderClient)
           request.olderTransaction = command.transaction;
+        request.movedBytes = bytes.length;
+        this.#noteCommand(request, command, reader.source);
         this.#options.service.propose(request, command, bytes, reader.source);
         return;
       }
@@ -118,11 +122,48 @@ export class ClientRequests {
     }
   }
 
+  #noteCommand(request: ClientRequest, command: LogCommand, chunk: Bytes): void {
+    request.isWrite = true;
+    if (command.type === "put") request.key = command.key;
+    // A view would keep the whole chunk in memory while the request waits.
+    else if (command.type === "delete") request.key = ownedBytes(command.key, chunk);
+    else if (command.type === "transaction" && this.#countsHere(request)) {
+      this.#replies.meter.activity.touchAll(request, command.transaction);
+      request.key &&= ownedBytes(request.key, chunk);
+      if (request.rangeEnd.length > 0) request.rangeEnd = ownedBytes(request.rangeEnd, chunk);
+    }
+  }
+
+  #notePage(request: PageRequest): void {
+    const { keys, reads, revision } = request.range;
+    const { activity } = this.#replies.meter;
+    if (reads === "leases" || reads === "lease-keys") return;
+    if (!isList(keys)) return activity.touch(request, keys, false);
+    // A later page has a revision, and repeats the rest of the list.
+    if (revision === 0 && this.#countsHere(request))
+      for (const key of keys) activity.touch(request, key, false);
+    else request.key = keys[0];
+  }
+
+  /** A request counts on the member that answers its client: not where it is forwarded to, or redirected from. */
+  #countsHere({ connection, mayForward }: ClientRequest): boolean {
+    return connection.context?.series !== undefined && (mayForward || this.#options.isReady());
+  }
+
   #dispatchOther(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): void {
     const { isReady, leaderAddress, statusJson, others } = this.#options;
     if (forTheLeader.has(replyTo.method) && !isReady() && this.#relay(replyTo, head, reader)) return;
     // Skip the permission check for watch requests: `Watches` checks each watch separately.
     if (replyTo.method !== method.watch && !this.#permit(replyTo, head, reader)) return;
+    // A member asks for the load with a further byte (service/activity/cluster-activity.ts).
+    if (
+      replyTo.method === method.status &&
+      reader.remaining > 0 &&
+      senderOf(replyTo.connection, head) === clusterLogin
+    ) {
+      const load = this.#replies.meter.activity.report();
+      return this.#replies.answer(replyTo, "OK", (body) => body.text(JSON.stringify({ load })));
+    }
     switch (replyTo.method) {
       case method.isLeader:
         this.#replies.answer(replyTo, "OK", (body) => {
@@ -153,16 +194,16 @@ export class ClientRequests {
     } = this.#options;
     const type = typesOfMethods.get(replyTo.method);
     if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
-    if (type === "snapshot" && authorizer.isJoining) {
+    if ((type === "snapshot" || type === "activity") && authorizer.isJoining) {
       this.#replies.refuse(replyTo, "ErrWrongLeader", "This node has just joined, and is still catching up");
       return false;
     }
     const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
     // This node's copy of the permissions may be stale. So for two kinds of request, check only the login here:
     // - A request that goes to the leader. The leader checks the permission.
-    // - `hash-password`. `Logins` checks the permission once this node is up to date.
+    // - `hash-password` and `usage`. Their services check the permission once this node is up to date.
     const isForLeader = !isReady() && type !== "members" && forTheLeader.has(replyTo.method);
-    const isCheckedLater = isForLeader || type === "hash-password";
+    const isCheckedLater = isForLeader || type === "hash-password" || type === "usage";
     const problem = isCheckedLater
       ? authorizer.earlyRefusalOf(asker, { type })
       : authorizer.refusalOf(asker, { type });
@@ -225,13 +266,18 @@ function commandOf(number: number, bytes: Bytes): LogCommand {
 }
 
 /** A client's request, with the methods that send its reply. The reply is dropped if the connection has closed. */
-class ClientRequest implements Caller, ReplyTo {
+class ClientRequest implements Caller, ReplyTo, MeteredRequest {
   readonly connection: Connection<ConnectionInfo>;
   readonly method: number;
   readonly requestId: number;
   readonly remainingMs: number;
   readonly login: Login | undefined;
   readonly arrivedMs: number;
+  key: Bytes | undefined;
+  rangeEnd = emptyBytes;
+  isWrite = false;
+  movedBytes = 0;
+  otherBytes = 0;
   /**
    * The request's transaction, kept only if the client is too old to know leases. The server needs it to parse the result,
    * and to remove the lease and expiry fields that such a client cannot decode.
@@ -255,6 +301,18 @@ class ClientRequest implements Caller, ReplyTo {
     this.arrivedMs = replies.meter.arrival();
     this.options = head.options;
     this.login = senderOf(connection, head);
+  }
+
+  get metered(): MeteredRequest {
+    return this;
+  }
+
+  get protocol(): string {
+    return "native";
+  }
+
+  get client(): MeteredRequest["client"] {
+    return this.connection.socket;
   }
 
   get source(): Connection<ConnectionInfo> {
@@ -302,7 +360,7 @@ abstract class ReadRequest extends ClientRequest {
 
 class KeyRequest extends ReadRequest implements KeyRead {
   readonly type = "key";
-  readonly key: Bytes;
+  declare key: Bytes;
   readonly wantsRecord: boolean;
 
   /** Decodes a Get request's flags and key from `reader`. Throws DecodeError when they are not valid. */
@@ -317,6 +375,7 @@ class KeyRequest extends ReadRequest implements KeyRead {
     super(replies, connection, number, requestId, head);
     this.wantsRecord = (reader.u8() & withLife) !== 0;
     this.key = reader.copiedBytes();
+    this.movedBytes = this.key.length;
     reader.end();
   }
 
@@ -361,6 +420,7 @@ class PageRequest extends ReadRequest implements PageRead {
     this.range = decodeRangeRead(body);
     body.end();
     const { keys } = this.range;
+    this.movedBytes = bytes.length;
     this.waitingBytes = requestBytes + bytes.length + (isList(keys) ? keys.length * viewBytes : 0);
   }
 

@@ -38,6 +38,8 @@ export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.openSnapshot, "snapshot"],
   [method.readSnapshot, "snapshot"],
   [method.scrub, "scrub"],
+  [method.activity, "activity"],
+  [method.usage, "usage"],
   [method.join, "join"],
   [method.permit, "join"],
   [method.login, "login"],

@@ -12,6 +12,7 @@ import { answerRevisionBefore } from "./history-requests.ts";
 import { LoginRequests } from "./login-requests.ts";
 import { dispatchMemberRequest } from "./member-requests.ts";
 import { Replies } from "./replies.ts";
+import { answerReport } from "./report-requests.ts";
 import { answerSnapshot } from "./snapshot-requests.ts";
 import { type EachClient, UnauthenticatedClients } from "./unauthenticated-clients.ts";
 import { WatchRequests } from "./watch-requests.ts";
@@ -66,6 +67,7 @@ export class NativeRequests {
       others: (replyTo, reader, head) =>
         logins.dispatch(replyTo, reader, head) ||
         this.#watches.dispatch(replyTo, reader) ||
+        answerReport(services, replies, replyTo, reader, head) ||
         answerRevisionBefore(status, replies, replyTo, reader) ||
         dispatchMemberRequest(services.members, replies, replyTo, reader, head) ||
         answerSnapshot(services.snapshots, replies, replyTo, reader, head.remainingMs),

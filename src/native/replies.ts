@@ -5,6 +5,7 @@ import type { ByteWriter } from "../lib/codec.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { frameKind } from "../rpc/frame.ts";
 import { encodeAnswerHead, encodeRefusal } from "../rpc/reply.ts";
+import type { MeteredRequest } from "../service/activity/metered-request.ts";
 import type { ReadHead, RefusalFacts } from "../service/caller.ts";
 import type { ReplicaStatus } from "../service/replica-status.ts";
 import type { RequestMeter } from "../service/request-meter.ts";
@@ -16,8 +17,8 @@ export interface ReplyTo {
   readonly connection: Connection<ConnectionInfo>;
   readonly method: number;
   readonly requestId: number;
-  /** When the request arrived, in monotonic ms, for the latency metrics. Set only for reads and writes. */
-  readonly arrivedMs?: number;
+  /** Set only for reads and writes. */
+  readonly metered?: MeteredRequest;
 }
 
 /**
@@ -144,9 +145,12 @@ export class Replies {
   }
 
   end(replyTo: ReplyTo): void {
-    const { connection, method, arrivedMs } = replyTo;
+    const { connection, method, metered } = replyTo;
     const series = connection.context?.series?.[method];
-    if (series !== undefined && arrivedMs !== undefined) this.meter.answered(series, arrivedMs, connection);
+    if (series !== undefined && metered !== undefined) {
+      metered.movedBytes += connection.link.writer.length - connection.link.messageStart;
+      this.meter.answered(series, metered);
+    }
     this.#send(replyTo);
   }
 

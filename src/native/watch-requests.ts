@@ -15,6 +15,8 @@ import { frameKind } from "../rpc/frame.ts";
 import { method } from "../rpc/method.ts";
 import { encodeRefusal } from "../rpc/reply.ts";
 import { frameBodyBytesMax } from "../rpc/wire-limits.ts";
+import type { ActivityCounter } from "../service/activity/activity-counter.ts";
+import type { MeteredSender } from "../service/activity/metered-request.ts";
 import type { RefusalFacts } from "../service/caller.ts";
 import { eventPageBytes } from "../service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../service/watch/watcher.ts";
@@ -90,7 +92,11 @@ export class WatchRequests {
       notices.watchers.delete(id);
     }
     if (type !== "open") return;
-    const opened = watches.open(new NativeSink(notices, id), order.selection, order.from);
+    const opened = watches.open(
+      new NativeSink(notices, id, this.#options.replies.meter.activity),
+      order.selection,
+      order.from,
+    );
     if (opened !== undefined) notices.watchers.set(id, opened);
   }
 }
@@ -194,8 +200,13 @@ class NativeSink implements WatchSink {
   readonly source: Connection<ConnectionInfo>;
   readonly #notices: Notices;
   readonly #id: number;
+  readonly #activity: ActivityCounter;
+  readonly protocol = "native";
+  readonly client: MeteredSender["client"];
 
-  constructor(notices: Notices, id: number) {
+  constructor(notices: Notices, id: number, activity: ActivityCounter) {
+    this.#activity = activity;
+    this.client = notices.connection.socket;
     this.source = notices.connection;
     this.#notices = notices;
     this.#id = id;
@@ -207,6 +218,7 @@ class NativeSink implements WatchSink {
   }
 
   page(page: EventPage): void {
+    if (this.source.context?.series !== undefined) this.#activity.sentEvents(this, page.events);
     this.#notices.page(this.#id, page);
   }
 

@@ -118,7 +118,8 @@ export class Quota {
     this.staysExceeded = isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
     this.#ownProblem = isExceeded
       ? `The data folder holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
-        `${formatSize(bytesMax)}; delete keys, or raise limits.quotaBytes on the servers`
+        `${formatSize(bytesMax)}; delete keys, or raise limits.quotaBytes on the servers; ` +
+        "kvraft du shows what takes the space"
       : "";
     if (this.isTight) this.#freeSpace();
   }

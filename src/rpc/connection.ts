@@ -50,7 +50,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   owner: ConnectionOwner<Context>;
   readonly link: ByteLink;
   /** The socket's security properties: whether it is encrypted or in-process, and the peer's verified certificate. */
-  readonly socket: Pick<Socket, "isEncrypted" | "isInProcess" | "certificate">;
+  readonly socket: Pick<Socket, "remote" | "isEncrypted" | "isInProcess" | "certificate">;
   /** The cluster key (a shared secret) with which the peer authenticated in the handshake. Undefined if it used none. */
   key: ClusterKey | undefined = undefined;
 

@@ -44,6 +44,8 @@ export const method = {
   formCluster: 54,
   scrub: 55,
   revisionBefore: 56,
+  activity: 57,
+  usage: 58,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */
@@ -90,6 +92,8 @@ const names: { readonly [number: number]: string | undefined } = {
   [method.formCluster]: "KVServer.FormCluster",
   [method.scrub]: "KVServer.Scrub",
   [method.revisionBefore]: "KVServer.RevisionBefore",
+  [method.activity]: "KVServer.Activity",
+  [method.usage]: "KVServer.Usage",
 };
 
 /**

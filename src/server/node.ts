@@ -11,6 +11,9 @@ import { ownProfile, ownServer } from "../replica/members/profile.ts";
 import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
 import { Traffic } from "../rpc/traffic.ts";
+import { ActivityCounter } from "../service/activity/activity-counter.ts";
+import { ClusterActivity } from "../service/activity/cluster-activity.ts";
+import { UsagePages } from "../service/activity/usage-pages.ts";
 import { KeyValues } from "../service/key-values.ts";
 import type { MemberContext } from "../service/members/member-context.ts";
 import { MemberService } from "../service/members/member-service.ts";
@@ -25,7 +28,7 @@ import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { ageProblemOf } from "./monitor/health-checks.ts";
 import { OutageDetector } from "./monitor/outage-detector.ts";
-import { slowRequestLine } from "./monitor/slow-request.ts";
+import { noteSlowRequests } from "./monitor/slow-request.ts";
 import { StallDetector, stallParts } from "./monitor/stall-detector.ts";
 import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
@@ -206,10 +209,11 @@ export class Node implements Answerer {
       log,
     };
     const members = replica.jobs.add(new MemberService(context));
+    const db = new KeyValues(env.clock, service, replica);
     return {
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
-      db: new KeyValues(env.clock, service, replica),
+      db,
       status: new ReplicaStatus(replica),
       snapshots,
       members,
@@ -221,6 +225,8 @@ export class Node implements Answerer {
       logins: this.users.logins,
       audit,
       meter: this.requestMeter,
+      activity: new ClusterActivity(replica, this.requestMeter.activity),
+      usage: new UsagePages(env.clock, replica, db, service.authorizer),
     };
   }
 
@@ -243,16 +249,25 @@ export class Node implements Answerer {
   }
 
   #makeRequestMeter(): RequestMeter {
-    const { env, config, log } = this.#options;
-    const { driver } = this.replica;
+    const { env, config, log, level } = this.#options;
+    const { driver, jobs, machine } = this.replica;
+    const activity = jobs.add(new ActivityCounter(env.clock, machine.users));
+    const { name, address } = ownProfile(config, level);
     return new RequestMeter({
+      activity,
       clock: env.clock,
       protocols: ["native", ...Object.keys(sidePortTitles)],
       schedule: () => driver.schedule(),
       measured: (group, nowMs) => {
         const { slowRequestMs = defaultSlowRequestMs } = config;
         if (slowRequestMs > 0 && nowMs - group.arrivedMs >= slowRequestMs)
-          log("warn", slowRequestLine(group, nowMs, driver.meter));
+          log(
+            "warn",
+            noteSlowRequests(group, nowMs, driver.meter, activity, {
+              member: name || address,
+              timeMs: env.clock.wallMs(),
+            }),
+          );
       },
     });
   }

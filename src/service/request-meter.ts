@@ -1,6 +1,8 @@
 import type { Clock } from "../env/clock.ts";
 import { isRetryable, type Status, statuses, statusNumber } from "../kv/result-status.ts";
 import { Histogram } from "../lib/histogram.ts";
+import type { ActivityCounter } from "./activity/activity-counter.ts";
+import type { MeteredRequest } from "./activity/metered-request.ts";
 
 /** The kinds of requests whose latency is measured. "transaction" covers all writes except plain puts and deletes. */
 const kinds = ["get", "range", "put", "delete", "transaction"] as const;
@@ -31,12 +33,13 @@ export interface RequestGroup {
   /** When the requests arrived, in monotonic ms. */
   arrivedMs: number;
   count: number;
-  /** The client address of the group's first request. The other requests may come from other clients. */
-  remote: string;
+  /** The largest request, which most likely has held up the others. Undefined after the turn, to free its memory. */
+  largest: MeteredRequest | undefined;
 }
 
 export interface RequestMeterOptions {
   readonly clock: Clock;
+  readonly activity: ActivityCounter;
   /** The protocols in which clients send requests. */
   readonly protocols: readonly string[];
   /** Asks the node to call `RequestMeter.turnEnded` at the end of this turn of the event loop. */
@@ -54,6 +57,7 @@ export interface RequestMeterOptions {
  */
 export class RequestMeter {
   readonly series: RequestSeries[] = [];
+  readonly activity: ActivityCounter;
   readonly byProtocol: ReadonlyMap<string, SeriesByKind>;
   /** The number of refused requests for each status, indexed by `statusNumber`. */
   readonly refusals = new Float64Array(statuses.length);
@@ -70,9 +74,13 @@ export class RequestMeter {
    */
   readonly #groups: RequestGroup[] = [];
   #groupCount = 0;
+  /** The requests of these groups, in an array that is reused in the same way. */
+  readonly #answered: (MeteredRequest | undefined)[] = [];
+  #answeredCount = 0;
 
   constructor(options: RequestMeterOptions) {
     this.#options = options;
+    this.activity = options.activity;
     this.byProtocol = new Map(options.protocols.map((protocol) => [protocol, this.#addSeries(protocol)]));
   }
 
@@ -85,10 +93,12 @@ export class RequestMeter {
     return this.#arrivedMs;
   }
 
-  answered(series: RequestSeries, arrivedMs: number, client: { readonly remote: string }): void {
-    if (series.group?.arrivedMs !== arrivedMs)
-      series.group = this.#newGroup(series, arrivedMs, client.remote);
-    series.group.count++;
+  answered(series: RequestSeries, request: MeteredRequest): void {
+    if (series.group?.arrivedMs !== request.arrivedMs) series.group = this.#newGroup(series, request);
+    const { group } = series;
+    group.count++;
+    if (request.movedBytes > group.largest!.movedBytes) group.largest = request;
+    this.#answered[this.#answeredCount++] = request;
   }
 
   /**
@@ -103,23 +113,20 @@ export class RequestMeter {
   }
 
   /** Counts a request of a side port that has just ended. It counts once, even if it needed several attempts. */
-  ended(
-    protocol: string,
-    kind: RequestKind,
-    arrivedMs: number,
-    remote: string,
-    refusal: Status | undefined,
-  ): void {
+  ended(kind: RequestKind, request: MeteredRequest, refusal: Status | undefined): void {
+    const { protocol, arrivedMs } = request;
     const series = this.byProtocol.get(protocol)![kind];
     if (refusal !== undefined) this.refused(series, refusal);
     const nowMs = this.#options.clock.monotonicMs();
     series.durations.add(nowMs - arrivedMs);
-    this.#options.measured({ series, arrivedMs, count: 1, remote }, nowMs);
+    this.activity.ended(request, nowMs);
+    this.#options.measured({ series, arrivedMs, count: 1, largest: request }, nowMs);
   }
 
   /** Records the latencies of the requests answered in this event loop turn. Call after their replies were sent. */
   turnEnded(): void {
     this.#arrivedMs = undefined;
+    this.activity.turnEnded();
     if (this.#groupCount === 0) return;
     const nowMs = this.#options.clock.monotonicMs();
     for (let at = 0; at < this.#groupCount; at++) {
@@ -127,17 +134,23 @@ export class RequestMeter {
       group.series.group = undefined;
       group.series.durations.add(nowMs - group.arrivedMs, group.count);
       this.#options.measured(group, nowMs);
+      group.largest = undefined;
     }
-    this.#groupCount = 0;
+    for (let at = 0; at < this.#answeredCount; at++) {
+      this.activity.ended(this.#answered[at]!, nowMs);
+      this.#answered[at] = undefined;
+    }
+    this.#groupCount = this.#answeredCount = 0;
   }
 
-  #newGroup(series: RequestSeries, arrivedMs: number, remote: string): RequestGroup {
-    if (this.#groupCount === this.#groups.length) this.#groups.push({ series, arrivedMs, count: 0, remote });
+  #newGroup(series: RequestSeries, largest: MeteredRequest): RequestGroup {
+    const { arrivedMs } = largest;
+    if (this.#groupCount === this.#groups.length) this.#groups.push({ series, arrivedMs, count: 0, largest });
     const group = this.#groups[this.#groupCount++]!;
     group.series = series;
     group.arrivedMs = arrivedMs;
     group.count = 0;
-    group.remote = remote;
+    group.largest = largest;
     return group;
   }
 

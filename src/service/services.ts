@@ -6,6 +6,9 @@ import type { Scrub } from "../replica/scrub.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import type { Authorizer } from "./access/authorizer.ts";
 import type { Logins } from "./access/logins.ts";
+import type { ActivityCounter } from "./activity/activity-counter.ts";
+import type { ClusterActivity } from "./activity/cluster-activity.ts";
+import type { UsagePages } from "./activity/usage-pages.ts";
 import { ownSource } from "./caller.ts";
 import type { KeyValues } from "./key-values.ts";
 import type { MemberService } from "./members/member-service.ts";
@@ -32,6 +35,8 @@ export interface MemberServices {
   readonly logins: Logins;
   readonly audit: AuditLog | undefined;
   readonly meter: RequestMeter;
+  readonly activity: ClusterActivity;
+  readonly usage: UsagePages;
 }
 
 /** The part of the server that takes connections. */
@@ -150,6 +155,10 @@ export class Services {
 
   /** Counts a request of a side port in the metrics, and logs it if it was slow. */
   readonly requestEnded: RequestMeter["ended"] = (...request) => this.member?.meter.ended(...request);
+
+  get counter(): ActivityCounter | undefined {
+    return this.member?.meter.activity;
+  }
 
   async askPeersForStatus(isFresh = false): Promise<PeerAnswer[]> {
     return this.member?.status.askPeers(isFresh) ?? [];

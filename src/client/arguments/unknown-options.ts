@@ -93,6 +93,7 @@ const noLimit = trap(limitNames, ["limit"], "it deletes the whole range, so give
 export const optionsOf = {
   client: knows([...login, "timeoutMs", "clusterId", "pinned", "failFast", "tls", "env"]),
   call: knows(call),
+  usage: knows([...call, "prefix", "depth", "onProgress"]),
   get: knows(read, revision, oneKey),
   getStale: knows(
     [...call, "maxAgeMs"],

@@ -1,4 +1,5 @@
 import type { Transaction } from "../../kv/transaction/transaction.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import type { KeyValues } from "../../service/key-values.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { awaitApplied } from "../admin/access.ts";
@@ -16,7 +17,10 @@ export const kvMethods: readonly GrpcMethod[] = [
     input: "RangeRequest",
     output: "RangeResponse",
     kind: "range",
-    answer: (call, request) => answerRange(call, queryOfRange(request), request.serializable),
+    answer(call, request) {
+      noteRead(call, request);
+      return answerRange(call, queryOfRange(request), request.serializable);
+    },
   }),
   grpcMethod({
     name: "etcdserverpb.KV/RangeStream",
@@ -24,6 +28,7 @@ export const kvMethods: readonly GrpcMethod[] = [
     input: "RangeRequest",
     output: "RangeStreamResponse",
     async stream(call, request) {
+      noteRead(call, request);
       const query = queryOfRange(request);
       if (request.sortOrder !== 0 && (query.isDescending || query.sortBy !== "key"))
         throw new EtcdError(code.unimplemented, "RangeStream does not support custom sort orders");
@@ -46,6 +51,8 @@ export const kvMethods: readonly GrpcMethod[] = [
     kind: "put",
     async answer(call, request) {
       const { key, value, lease, prevKv, ignoreLease, ignoreValue } = request;
+      call.key = key;
+      call.isWrite = true;
       const operations = operationsOfPut(request);
       checkSize(call);
       if (lease === 0n && !prevKv && !ignoreLease && !ignoreValue)
@@ -100,11 +107,20 @@ export const kvMethods: readonly GrpcMethod[] = [
   }),
 ];
 
+function noteRead(
+  call: GrpcCall,
+  { key, rangeEnd }: { readonly key: Bytes; readonly rangeEnd: Bytes },
+): void {
+  call.key = key;
+  call.rangeEnd = rangeEnd;
+}
+
 function checkSize(call: GrpcCall): void {
   if (call.requestBytes > call.settings.requestBytes) throw errors.tooLarge;
 }
 
 function write(call: GrpcCall, transaction: Transaction): ReturnType<KeyValues["transact"]> {
+  call.host.services.counter?.touchAll(call, transaction);
   checkSize(call);
   return call.db.transact(call, transaction);
 }

@@ -73,6 +73,8 @@ export class EtcdWatch implements WatchSink {
       this.hasBegun = true;
       return this.#owner.began(this);
     }
+    const { call } = this.#owner;
+    call.host.services.counter?.sentEvents(call, page.events);
     if (page.events.length > 0 || this.#isInRevision) this.#send(this.#withoutCompacted(page));
     this.#owner.moved();
   }

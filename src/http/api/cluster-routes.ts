@@ -1,9 +1,11 @@
 import { saveInThread } from "../../backup/download.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { memberListJson } from "../../json/records.ts";
+import { activityJson, usageJson } from "../../json/reports.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
+import { largeJsonResponse } from "./large-json.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 export const clusterRoutes: readonly Route[] = [
@@ -33,6 +35,27 @@ export const clusterRoutes: readonly Route[] = [
     summary: "List the members, each with its role and its lag",
     responses: { 200: "Members" },
     answer: async ({ client }) => jsonResponse(memberListJson(await client.members())),
+  },
+  {
+    method: "GET",
+    path: "/v1/activity",
+    name: "activity",
+    summary: "Show the busiest prefixes, keys and clients of all members, and the latest slow requests",
+    responses: { 200: "Activity" },
+    answer: async ({ client }) => jsonResponse(activityJson(await client.activity())),
+  },
+  {
+    method: "GET",
+    path: "/v1/usage",
+    name: "usage",
+    summary: "Measure the space that prefixes and the largest keys take, with their history",
+    query: ["prefix", "depth", "encoding"],
+    responses: { 200: "Usage" },
+    answer: async (call) => {
+      const { prefix, depth } = call.given;
+      const usage = await call.client.usage({ prefix, depth, signal: call.exchange.signal });
+      return largeJsonResponse(call, () => usageJson(usage));
+    },
   },
   {
     method: "GET",

@@ -171,6 +171,7 @@ async function transaction(call: ApiCall): Promise<HttpResponse> {
     .catch((error: unknown) => {
       throw error instanceof KvraftError ? new HttpError(400, "BadRequest", error.message) : error;
     });
+  call.host.services.counter?.touchAll(call.metered, asked);
   const done = await NewTransaction.run(client.transaction(), asked);
   return largeJsonResponse(call, () => resultJson(asked, done), { "Kvraft-Revision": `${done.revision}` });
 }

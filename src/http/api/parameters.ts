@@ -1,8 +1,10 @@
 /** The API's path and query parameters. One table drives both their validation and their OpenAPI description. */
+
 import { isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { parseRollbackTarget } from "../../client/writes/rollback.ts";
 import { suggest } from "../../config/suggest.ts";
 import { parseDuration } from "../../config/units.ts";
+import { usageDepthMax } from "../../kv/reports/usage-page.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { type Bytes, fromHex, fromUtf8Strict } from "../../lib/bytes.ts";
 import { badRequest, quoted } from "../../port/http-error.ts";
@@ -91,6 +93,7 @@ export const parameters = {
   previewed: whole("The revision of a dry run. Keys that have changed since then stay as they are."),
   dryRun: flag("Only shows what would change."),
   limit: whole(`The maximum number of rows. Default: ${listRowsDefault}.`, listRowsMax),
+  depth: whole("How many levels of prefixes are listed. Default: 1.", usageDepthMax),
   keys: flag("Lists only the keys."),
   count: flag("Counts the keys of the range instead of listing them."),
   reverse: flag("Lists the highest key first."),

@@ -3,6 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { Exchange } from "../../port/exchange.ts";
 import type { HttpResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
+import type { MeteredRequest } from "../../service/activity/metered-request.ts";
 import type { HttpHost } from "../../service/port-host.ts";
 import type { ConnectionShare, RequestGuard } from "../request-guard.ts";
 import type { GivenParameters, ParameterName } from "./parameters.ts";
@@ -17,6 +18,7 @@ export interface ApiCall {
   readonly exchange: Exchange;
   readonly guard: RequestGuard;
   readonly turns: TurnBudget;
+  readonly metered: MeteredRequest;
   /** A KVClient connected to this server, logged in as the request's user. It is opened on first access. */
   readonly client: KVClient;
 }

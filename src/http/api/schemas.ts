@@ -24,6 +24,17 @@ const record = {
 };
 const records = listOf(named("Record"));
 const keys = listOf(open({}, bytes("key")));
+const space = { keys: whole, liveBytes: whole, historyBytes: whole };
+const real = Type.Number();
+const rates = {
+  readsPerSecond: real,
+  writesPerSecond: real,
+  eventsPerSecond: real,
+  bytesPerSecond: real,
+  latencyMs: Type.Optional(real),
+  history: listOf(real),
+};
+const sender = { protocol: text, address: text, user: Type.Optional(text), certificate: Type.Optional(text) };
 
 export const schemas = {
   Error: open({
@@ -101,6 +112,35 @@ export const schemas = {
     },
     { dataBytes: whole, keys: whole },
   ),
+  Activity: open({
+    members: listOf(open({ address: text }, { name: text, error: text })),
+    total: open(rates),
+    prefixes: listOf(open(rates, bytes("prefix"))),
+    keys: listOf(open({ ...rates, isCut: truth }, bytes("key"))),
+    clients: listOf(open({ ...rates, ...sender })),
+    slowRequests: listOf(
+      open(
+        {
+          ...sender,
+          member: text,
+          timeMs: real,
+          kind: text,
+          requests: whole,
+          bytes: whole,
+          durationMs: whole,
+          stages: listOf(open({ name: text, ms: whole })),
+        },
+        bytes("prefix"),
+      ),
+    ),
+  }),
+  Usage: open({
+    ...space,
+    prefixes: listOf(open(space, bytes("prefix"))),
+    omittedPrefixes: whole,
+    largestKeys: listOf(open(space, bytes("key"))),
+    diskBytes: whole,
+  }),
   Auth: open({ usersOn: truth, writesAllowed: truth }, { user: text }),
   Login: closed({ user: text, password: text }),
   Token: open({ token: text, lifeMs: whole }),

@@ -112,6 +112,7 @@ class EventStream {
       for await (const update of this.#watch) {
         const { revision, events } = update;
         if (events.length === 0) await write(progress(Math.max(before, revision)));
+        this.#call.host.services.counter?.sentEvents(this.#call.metered, events);
         const bytes = sizeOf(update);
         for (let at = revision === before + 1 ? this.#received : 0; at < events.length; at++) {
           this.#call.exchange.hold(bytes);

@@ -41,6 +41,11 @@ export class GrantedRights implements Rights {
     return keys instanceof Uint8Array ? set.has(keys) : set.covers(keys);
   }
 
+  /** Returns the first readable range that ends after `key`. */
+  readableFrom(key: Bytes): KeyRange | undefined {
+    return this.#readable.rangeFrom(key);
+  }
+
   mayUseLease(use: Use, lease: string): boolean {
     return this.#leases.hasOnlyKeysIn(lease, use === "read" ? this.#readable : this.#writable);
   }

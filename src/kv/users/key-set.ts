@@ -27,6 +27,13 @@ export class KeySet {
     return range !== undefined && reaches(range, wanted.end);
   }
 
+  /** Returns the range that has `key`, or else the next one. */
+  rangeFrom(key: Bytes): KeyRange | undefined {
+    return this.#ranges.find(
+      ({ start, end }) => end === undefined || (compare(key, end) < 0 && compare(start, end) < 0),
+    );
+  }
+
   /** Returns the last range that starts at or before `key`. */
   #lastFrom(key: Bytes): KeyRange | undefined {
     let low = 0;

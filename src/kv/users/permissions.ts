@@ -22,6 +22,8 @@ export type PlainRequestType =
   | "change-members"
   | "transfer-leader"
   | "scrub"
+  | "activity"
+  | "usage"
   | "snapshot";
 
 /** A decoded request, as input to `isPermitted`. Every `Command` and every `Read` is assignable to this type. */
@@ -77,6 +79,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "large-request":
     case "status":
     case "revision-before":
+    case "usage":
     case "members":
       return rights.is("user");
     // A joining server needs no login. It authenticates with the cluster key or with its certificate instead.
@@ -94,6 +97,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "change-members":
     case "transfer-leader":
     case "scrub":
+    case "activity":
     case "snapshot":
       return rights.is("admin");
     case "clock":

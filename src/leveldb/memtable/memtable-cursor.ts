@@ -92,6 +92,12 @@ export class MemtableCursor implements Cursor {
     else this.seekAfter(key);
   }
 
+  nextRow(): void {
+    const { index } = this.#memtable;
+    index.forward(this.#place);
+    this.#standOn(index.at(this.#place));
+  }
+
   prev(): void {
     this.seekBefore(this.key);
   }

@@ -33,6 +33,8 @@ export interface Cursor {
   readLife(life: MutableLife): void;
   /** Moves to the next older version of the same key. If there is none, returns false, and the next call must be a seek. */
   nextVersion(): boolean;
+  /** Moves to the next stored version of any key, even one above the snapshot. Requires no write since the last seek. */
+  nextRow(): void;
   next(): void;
   prev(): void;
   seekToFirst(): void;

@@ -132,6 +132,11 @@ export class RunCursor implements Cursor {
     this.#settleForward();
   }
 
+  nextRow(): void {
+    this.#checkValid();
+    this.#stepForward();
+  }
+
   prev(): void {
     this.#checkValid();
     this.#leaveBackward();

@@ -1,26 +1,59 @@
+import type { SlowFacts } from "../../kv/reports/activity-report.ts";
+import { printableKey } from "../../leveldb/printable-key.ts";
+import { toHex } from "../../lib/bytes.ts";
 import type { DriverMeter } from "../../replica/driver-meter.ts";
+import type { ActivityCounter } from "../../service/activity/activity-counter.ts";
+import { folderOfRequest } from "../../service/activity/metered-request.ts";
 import type { RequestGroup } from "../../service/request-meter.ts";
 
 /** One stage of handling a request, such as "log sync", and the time at which it ended, in monotonic ms. */
 type Stage = readonly [name: string, endMs: number];
 
 /**
- * Returns the log line for slow requests that were answered at `nowMs`. It omits their keys, which may be secret.
- *
- *     slow put from 10.0.0.7:4711 (native): 812 ms = queue 2 + log sync 803 + quorum 6 + apply and reply 1; requests: 3
+ * Keeps slow requests that were answered at `nowMs` for `kvraft top`, and returns their log line. Both have only the prefix
+ * of a key, because its last part may be secret.
  */
-export function slowRequestLine(group: Readonly<RequestGroup>, nowMs: number, driver: DriverMeter): string {
-  const { series, arrivedMs, count, remote } = group;
+export function noteSlowRequests(
+  group: Readonly<RequestGroup>,
+  nowMs: number,
+  driver: DriverMeter,
+  activity: ActivityCounter,
+  origin: Pick<SlowFacts, "member" | "timeMs">,
+): string {
+  const {
+    series: { kind },
+    arrivedMs,
+    count,
+  } = group;
   let passedMs = 0;
   const stages = stagesOf(group, nowMs, driver).map(([name, endMs]) => {
     // Stages can overlap: for example, a quorum may sync before the leader does. But the printed times must add up to the
     // total. So count each stage only from `passedMs`, the time that the earlier stages have already covered.
     const ms = Math.max(0, Math.round(Math.min(endMs, nowMs) - arrivedMs) - passedMs);
     passedMs += ms;
-    return `${name} ${ms}`;
+    return { name, ms };
   });
-  const request = `${series.kind} from ${remote} (${series.protocol})`;
-  return `slow ${request}: ${passedMs} ms = ${stages.join(" + ")}; requests: ${count}`;
+  const request = group.largest!;
+  const [sender, prefix, bytes] = [activity.describe(request), folderOfRequest(request), request.movedBytes];
+  activity.wasSlow({
+    ...origin,
+    ...sender,
+    kind,
+    prefix: toHex(prefix),
+    requests: count,
+    bytes,
+    durationMs: passedMs,
+    stages,
+  });
+  const sum = stages.map(({ name, ms }) => `${name} ${ms}`).join(" + ");
+  return [
+    `slow ${kind} from ${sender.address} (${sender.protocol}): ${passedMs} ms = ${sum}`,
+    `requests: ${count}`,
+    `bytes: ${bytes}`,
+    ...(sender.user === undefined ? [] : [`user: ${JSON.stringify(sender.user)}`]),
+    ...(sender.certificate === undefined ? [] : [`certificate: ${JSON.stringify(sender.certificate)}`]),
+    ...(prefix.length === 0 ? [] : [`prefix: ${printableKey(prefix)}`]),
+  ].join("; ");
 }
 
 function stagesOf(

@@ -16,6 +16,7 @@ import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { Listener } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
+import { ActivityCounter } from "../../../src/service/activity/activity-counter.ts";
 import { RequestMeter } from "../../../src/service/request-meter.ts";
 import { RequestProcessor } from "../../../src/service/request-processor.ts";
 import { MapStore } from "../../unit/kv/map-store.ts";
@@ -50,7 +51,13 @@ class Scene {
   readonly net = new MemoryNet(this.clock, new Prng(1), 1 << 16);
   readonly driver = new PlayedDriver();
   readonly replies = new Replies(
-    new RequestMeter({ protocols: ["native"], clock: this.clock, schedule() {}, measured() {} }),
+    new RequestMeter({
+      activity: new ActivityCounter(this.clock, { withPrincipal: () => undefined }),
+      protocols: ["native"],
+      clock: this.clock,
+      schedule() {},
+      measured() {},
+    }),
     { term: 7, revision: 0, leaseMs: nowMs, leaderAddress: "" },
     { mark: (connection) => connection.flush() },
   );

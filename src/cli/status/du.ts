@@ -1,0 +1,78 @@
+import type { Space, Usage } from "../../client/kv-client.ts";
+import { usageJson } from "../../json/reports.ts";
+import { spaceOf, usageDepthMax } from "../../kv/reports/usage-page.ts";
+import { usageError } from "../args.ts";
+import type { Command, Encoding } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { untilInterrupted } from "../interruption.ts";
+import { numberFlag } from "../kv/range-flags.ts";
+import { decodeArgument, jsonLine, keysText, roundedSize } from "../output/output.ts";
+import { ProgressLine } from "../output/progress-line.ts";
+import { withClient } from "../with-client.ts";
+import { figureLines, nameCell } from "./figure-table.ts";
+
+const terminalPrefixesMax = 20;
+const keysShown = 10;
+
+export const duCommand: Command = {
+  name: "du",
+  summary: "Show which prefixes and keys take the space",
+  usage: "[prefix]",
+  argumentsMin: 0,
+  argumentsMax: 1,
+  takesBytes: true,
+  keyArguments: 1,
+  flags: [
+    { name: "depth", value: "N", summary: "list N levels of prefixes; a level ends with / (default: 1)" },
+  ],
+  details: [
+    "LIVE is the size of the present keys and values. HISTORY is that of older versions and deleted keys, which kvraft",
+    "compact discards. A prefix includes the longer ones. A terminal gets the 20 largest prefixes, and a pipe 1000.",
+    "Only keys that the user may read count. The server reads no large values, and goes on answering.",
+  ].join("\n"),
+  examples: ["kvraft du", "kvraft du /registry/ --depth 2", "kvraft du -o json"],
+  run: async (context, call) => {
+    const { encoding, format } = call.settings;
+    const prefix = decodeArgument(call.positionals[0] ?? "", encoding, "prefix");
+    const depth = numberFlag(call, "depth", duCommand, 0) ?? 1;
+    if (depth > usageDepthMax)
+      throw usageError(`--depth is ${depth}, must be at most ${usageDepthMax}`, duCommand);
+    return withClient(context, call.settings, async (client) => {
+      const line = new ProgressLine(context.stderr);
+      const onProgress = (sum: Space): void =>
+        line.show(() => `measuring: ${keysText(sum.keys)}, ${roundedSize(spaceOf(sum))}`);
+      const usage = await untilInterrupted(context, (signal) =>
+        client.usage({ prefix, depth, onProgress, signal }),
+      ).finally(() => line.clear());
+      const rowsMax = context.stdout.isTerminal ? terminalPrefixesMax : undefined;
+      context.stdout.write(
+        format === "json" ? jsonLine(usageJson(usage, encoding)) : textOf(usage, encoding, rowsMax),
+      );
+      return exitStatus.done;
+    });
+  },
+};
+
+function textOf(usage: Usage, encoding: Encoding, rowsMax: number | undefined): string {
+  const titles = ["TOTAL", "LIVE", "HISTORY"];
+  const sizes = (space: Space): string[] =>
+    [spaceOf(space), space.liveBytes, space.historyBytes].map(roundedSize);
+  const shown = usage.prefixes.slice(0, rowsMax);
+  const omitted = usage.omittedPrefixes + usage.prefixes.length - shown.length;
+  const keys = usage.largestKeys
+    .slice(0, keysShown)
+    .map((row) => [
+      ...sizes(row),
+      nameCell(row.key, encoding, "(empty key)") + (row.keys === 0 ? " (deleted)" : ""),
+    ]);
+  return [
+    ...figureLines([
+      [...titles, "KEYS", "PREFIX"],
+      ...shown.map((row) => [...sizes(row), `${row.keys}`, nameCell(row.prefix, encoding, "")]),
+      [...sizes(usage), `${usage.keys}`, omitted === 0 ? "(total)" : `(total, with ${omitted} more)`],
+    ]),
+    ...(keys.length === 0 ? [] : ["", ...figureLines([[...titles, "LARGEST KEYS"], ...keys])]),
+    "",
+    `The server's files take ${roundedSize(usage.diskBytes)}, with the log and space that is not freed yet.\n`,
+  ].join("\n");
+}

@@ -1,0 +1,84 @@
+import type { Activity, LoadRates, NodeStatus, RequestSender } from "../../client/kv-client.ts";
+import { printableQuote } from "../../rpc/printable.ts";
+import type { Encoding } from "../context.ts";
+import { roundedSize } from "../output/output.ts";
+import { figureLines, nameCell } from "./figure-table.ts";
+
+export const topTables = ["prefix", "key", "client"] as const;
+
+export interface TopView {
+  readonly activity: Activity;
+  readonly nodes: readonly NodeStatus[];
+  /** Shows only this table. */
+  readonly by: (typeof topTables)[number] | undefined;
+  readonly encoding: Encoding;
+}
+
+const noPrefix = "(no prefix)";
+
+/** Returns the text of `kvraft top`, with at most `rowsMax` rows in each table. */
+export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: number): string[] {
+  const { members, total, prefixes, keys, clients, slowRequests } = activity;
+  const missing = members.filter(({ error }) => error !== undefined);
+  const [reads, writes, events, bytes] = cellsOf(total);
+  const named = {
+    prefix: prefixes.map((row) => ({ ...row, name: nameCell(row.prefix, encoding, noPrefix) })),
+    key: keys.map((row) => ({ ...row, name: nameCell(row.key, encoding, "(empty key)") })),
+    client: clients.map((row) => ({ ...row, name: senderText(row) })),
+  };
+  // A few huge lists can be the cause as well as many small requests.
+  const shareOf = (row: LoadRates): number =>
+    Math.max(
+      operationsOf(row) / (operationsOf(total) || 1),
+      row.bytesPerSecond / (total.bytesPerSecond || 1),
+    );
+  const tables = (by === undefined ? topTables : [by]).flatMap((table) => {
+    const rows = named[table]
+      .filter((row) => shareOf(row) > 0)
+      .sort((a, b) => shareOf(b) - shareOf(a))
+      .slice(0, rowsMax);
+    const titles = ["READS/S", "WRITES/S", "EVENTS/S", " BYTES/S", "LATENCY", table.toUpperCase()];
+    return ["", ...figureLines([titles, ...rows.map((row) => [...cellsOf(row), row.name])])];
+  });
+  const slow = slowRequests.slice(0, by === undefined ? Math.ceil(rowsMax / 2) : 0).flatMap((request) => {
+    const { timeMs, kind, prefix, member, durationMs, stages } = request;
+    const what = `${kind} ${nameCell(prefix, encoding, noPrefix)} ${roundedSize(request.bytes)}`;
+    return [
+      `${new Date(timeMs).toISOString().slice(0, 19)}Z ${what} from ${senderText(request)}`,
+      `  ${member}: ${durationMs} ms = ${stages.map(({ name, ms }) => `${name} ${ms}`).join(" + ")}`,
+    ];
+  });
+  return [
+    `${members.length - missing.length} of ${members.length} members: ` +
+      `${reads} reads/s, ${writes} writes/s, ${events} events/s, ${bytes}/s`,
+    ...missing.map(({ name, address, error }) => `${name || address} is not counted: ${error}`),
+    ...nodes.flatMap(({ name, address, problems = [] }) =>
+      problems.map((text) => `${name || address}: ${text}`),
+    ),
+    ...tables,
+    ...(slow.length === 0 ? [] : ["", "SLOW REQUESTS", ...slow]),
+  ].map(printableQuote);
+}
+
+function operationsOf(row: LoadRates): number {
+  return row.readsPerSecond + row.writesPerSecond + row.eventsPerSecond;
+}
+
+function cellsOf({
+  readsPerSecond,
+  writesPerSecond,
+  eventsPerSecond,
+  bytesPerSecond,
+  latencyMs,
+}: LoadRates): string[] {
+  const short = (value: number): string => value.toFixed(value > 0 && value < 10 ? 1 : 0);
+  return [
+    ...[readsPerSecond, writesPerSecond, eventsPerSecond].map(short),
+    roundedSize(Math.round(bytesPerSecond)),
+    latencyMs === undefined ? "-" : `${short(latencyMs)}ms`,
+  ];
+}
+
+function senderText({ user, certificate, address, protocol }: RequestSender): string {
+  return `${user ? `${user} at ` : ""}${address} (${protocol}${certificate ? `, certificate ${certificate}` : ""})`;
+}

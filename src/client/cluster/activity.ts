@@ -1,0 +1,124 @@
+import {
+  type ClusterLoad,
+  type CountedMember,
+  countedNameBytesMax,
+  type LoadRow,
+  loadSteps,
+  type RequestSender,
+  type SlowFacts,
+} from "../../kv/reports/activity-report.ts";
+import { formatAddress } from "../../lib/address.ts";
+import { emptyBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
+import { type ByteReader, DecodeError } from "../../lib/codec.ts";
+import { messageOf } from "../../lib/error.ts";
+import { method } from "../../rpc/method.ts";
+import { encodeRequestHead } from "../../rpc/request.ts";
+import type { ClientCore } from "../client-core.ts";
+import { KVError } from "../kv-error.ts";
+import { isDenial, replyOf } from "../leader/call-reply.ts";
+import type { NodeStatus } from "./node-status.ts";
+
+/** The averages of the last 10 to 15 seconds. Each key of a transaction and each page of a scan counts once. */
+export interface LoadRates {
+  readonly readsPerSecond: number;
+  readonly writesPerSecond: number;
+  /** Events that were sent to watches. */
+  readonly eventsPerSecond: number;
+  /** Received and sent. */
+  readonly bytesPerSecond: number;
+  /** The mean time of a request in the server. Undefined without requests. */
+  readonly latencyMs: number | undefined;
+  /** Reads, writes and events per second over the last 3 minutes, in steps of 5 seconds, oldest first. */
+  readonly history: readonly number[];
+}
+
+/** The load of a cluster. The lists begin with the busiest item. */
+export interface Activity {
+  readonly members: readonly CountedMember[];
+  readonly total: LoadRates;
+  /** A prefix ends with `/`, and includes the longer ones. The empty one stands for keys and ranges without a prefix. */
+  readonly prefixes: readonly (LoadRates & { readonly prefix: Uint8Array; readonly prefixText: string })[];
+  /** With `isCut`, the item stands for all keys that begin with these 256 bytes. */
+  readonly keys: readonly (LoadRates & {
+    readonly key: Uint8Array;
+    readonly keyText: string;
+    readonly isCut: boolean;
+  })[];
+  readonly clients: readonly (LoadRates & RequestSender)[];
+  /** The latest requests that took longer than the setting `slowRequest`, newest first. */
+  readonly slowRequests: readonly (SlowFacts & {
+    readonly prefix: Uint8Array;
+    readonly prefixText: string;
+  })[];
+}
+
+/** The server itself waits a second for the other members. */
+const attemptMs = 3_000;
+
+/** Asks the first server that can tell. The leader comes first, because it reaches a majority. */
+export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]): Promise<Activity> {
+  const action = "ask for the activity";
+  const timeoutMs = Math.min(attemptMs, core.timeoutMs);
+  let error = new KVError(
+    "not-done",
+    "Unreachable",
+    `Cannot ${action}: no server answers (${nodes[0]?.error})`,
+  );
+  for (const node of nodes.toSorted((a, b) => Number(b.role === "leader") - Number(a.role === "leader"))) {
+    const end = core.search.ends.find(({ address }) => formatAddress(address) === node.address);
+    if (end === undefined || !node.reachable) continue;
+    const reply = replyOf(
+      await end.call(method.activity, (body) => encodeRequestHead(body, timeoutMs), timeoutMs),
+      { read },
+    );
+    core.checkOpen(action);
+    if (reply.kind === "answer" && reply.status === "OK") return reply.payload;
+    if (reply.kind === "answer") continue;
+    if (isDenial(reply)) throw new KVError("refused", reply.code, `Cannot ${action}: ${reply.text}`);
+    error =
+      reply.code === "NoKeyValue"
+        ? new KVError(
+            "refused",
+            "ErrLevel",
+            `Cannot ${action}: ${node.address} is older than version 0.7.0; upgrade it`,
+          )
+        : new KVError("not-done", reply.code, `Cannot ${action}: ${reply.text}`);
+  }
+  throw error;
+}
+
+function read(payload: ByteReader): Activity {
+  try {
+    return activityOf(JSON.parse(fromUtf8(payload.bytes())));
+  } catch (error) {
+    throw new DecodeError(`the activity has a wrong form: ${messageOf(error)}`);
+  }
+}
+
+function activityOf({ members, total, prefixes, keys, clients, slow }: ClusterLoad): Activity {
+  const bytesOf = (digits: string): Uint8Array => fromHex(digits) ?? emptyBytes;
+  const prefixOf = (digits: string) => ({ prefix: bytesOf(digits), prefixText: fromUtf8(bytesOf(digits)) });
+  return {
+    members,
+    total: ratesOf(total[0] ?? {}),
+    prefixes: prefixes.map((row) => ({ ...prefixOf(row.name), ...ratesOf(row) })),
+    keys: keys.map((row) => {
+      const key = bytesOf(row.name);
+      return { key, keyText: fromUtf8(key), isCut: key.length >= countedNameBytesMax, ...ratesOf(row) };
+    }),
+    clients: clients.map((row) => ({ ...JSON.parse(fromUtf8(bytesOf(row.name))), ...ratesOf(row) })),
+    slowRequests: slow.map((request) => ({ ...request, ...prefixOf(request.prefix) })),
+  };
+}
+
+function ratesOf({ reads, writes, events, bytes, timed, sumMs = 0, history }: Partial<LoadRow>): LoadRates {
+  const rounded = (value = 0): number => Math.round(100 * value) / 100;
+  return {
+    readsPerSecond: rounded(reads),
+    writesPerSecond: rounded(writes),
+    eventsPerSecond: rounded(events),
+    bytesPerSecond: rounded(bytes),
+    latencyMs: timed ? rounded(sumMs / timed) : undefined,
+    history: Array.from({ length: loadSteps }, (_, at) => rounded(history?.[at])),
+  };
+}

@@ -1,0 +1,136 @@
+import {
+  addSize,
+  decodeUsagePage,
+  encodeUsageRequest,
+  largestKeysMax,
+  type NamedSize,
+  slashByte,
+  spaceOf,
+  type UsagePage,
+  type UsagePlace,
+  usageDepthMax,
+} from "../../kv/reports/usage-page.ts";
+import { type Bytes, compareBytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { method } from "../../rpc/method.ts";
+import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
+import { checkWhole } from "../arguments/given-numbers.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import { type CallOptions, timeoutOf } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
+import { attemptTimeoutMs } from "../client-limits.ts";
+import { hasCode, KVError } from "../kv-error.ts";
+import type { LeaderRequest } from "../leader/leader-call.ts";
+
+export interface UsageOptions extends CallOptions {
+  /** Measures only the keys that begin with these bytes. Default: all keys. */
+  readonly prefix?: GivenBytes | undefined;
+  /** How many levels of prefixes below `prefix` are listed, from 0 to 32. A level ends with `/`. Default: 1. */
+  readonly depth?: number | undefined;
+  /** Called several times a second with what has been measured so far. */
+  readonly onProgress?: (sum: Space) => void;
+}
+
+export interface Space {
+  /** The number of keys that exist. */
+  readonly keys: number;
+  /** The bytes of these keys and their values. */
+  readonly liveBytes: number;
+  /** The bytes of older versions and of deleted keys, which a compaction would discard. */
+  readonly historyBytes: number;
+}
+
+export interface Usage extends Space {
+  /** The 1,000 largest prefixes, largest first. Each includes the longer ones. */
+  readonly prefixes: readonly (Space & { readonly prefix: Uint8Array; readonly prefixText: string })[];
+  /** How many smaller prefixes are left out. */
+  readonly omittedPrefixes: number;
+  /** The 20 keys that take the most space with their history. `keys` is 0 for a deleted one. */
+  readonly largestKeys: readonly (Space & { readonly key: Uint8Array; readonly keyText: string })[];
+  /** The size of the whole store and log of the server that has answered. The quota limits this. */
+  readonly diskBytes: number;
+}
+
+const prefixesMax = 1000;
+const action = "measure the space";
+
+export async function measureUsage(core: ClientCore, options: UsageOptions): Promise<Usage> {
+  checkOptions(action, options, optionsOf.usage);
+  const { prefix: given = "", depth = 1, onProgress } = options;
+  checkWhole("depth", depth, 0);
+  if (depth > usageDepthMax) throw new TypeError(`depth is ${depth}, must be at most ${usageDepthMax}`);
+  const prefix = bytesOf(keepBytes("key", given));
+  const tree = new FolderSums(prefix);
+  let largest: NamedSize[] = [];
+  for (let place: UsagePlace | undefined; ; ) {
+    const request: LeaderRequest<UsagePage> = {
+      name: action,
+      method: method.usage,
+      attemptMs: attemptTimeoutMs,
+      write: (body) => encodeUsageRequest(body, { prefix, depth, place }),
+      read: decodeUsagePage,
+    };
+    const { payload: page } = await core.calls
+      .call(request, timeoutOf(options, core.timeoutMs), options.signal)
+      .catch((error: unknown) => {
+        if (!hasCode(error, "NoKeyValue")) throw error;
+        throw new KVError(
+          "refused",
+          "ErrLevel",
+          `Cannot ${action}: a server is older than version 0.7.0; upgrade it`,
+        );
+      });
+    for (const folder of page.folders) tree.add(folder);
+    largest = largestOf([...largest, ...page.largest], largestKeysMax);
+    const { name: _, ...sum } = tree.root;
+    onProgress?.(sum);
+    place = page.next;
+    if (place !== undefined) continue;
+    const prefixes = tree
+      .largest()
+      .map(({ name, ...size }) => ({ prefix: name, prefixText: fromUtf8(name), ...size }));
+    const largestKeys = largest.map(({ name, ...size }) => ({ key: name, keyText: fromUtf8(name), ...size }));
+    return {
+      ...sum,
+      prefixes,
+      omittedPrefixes: tree.count - prefixes.length,
+      largestKeys,
+      diskBytes: page.diskBytes,
+    };
+  }
+}
+
+function largestOf(sizes: NamedSize[], count: number): NamedSize[] {
+  return sizes.sort((a, b) => spaceOf(b) - spaceOf(a) || compareBytes(a.name, b.name)).slice(0, count);
+}
+
+/** Adds each folder to those above it. Folders come in the order of their keys, so only one path is unfinished. */
+class FolderSums {
+  readonly root: NamedSize;
+  count = 0;
+  readonly #path: NamedSize[] = [];
+  #finished: NamedSize[] = [];
+
+  constructor(prefix: Bytes) {
+    this.root = { name: prefix, keys: 0, liveBytes: 0, historyBytes: 0 };
+  }
+
+  add(folder: NamedSize): void {
+    const path = this.#path;
+    const { name } = folder;
+    const contains = (above: NamedSize): boolean =>
+      equalBytes(name.subarray(0, above.name.length), above.name);
+    while (path.length > 0 && !contains(path.at(-1)!)) this.#finished.push(path.pop()!);
+    if (this.#finished.length > 2 * prefixesMax) this.#finished = largestOf(this.#finished, prefixesMax);
+    for (let at = Math.max(1, (path.at(-1) ?? this.root).name.length); at < name.length; at++) {
+      if (name[at] !== slashByte) continue;
+      path.push({ name: name.slice(0, at + 1), keys: 0, liveBytes: 0, historyBytes: 0 });
+      this.count++;
+    }
+    addSize(this.root, folder);
+    for (const above of path) addSize(above, folder);
+  }
+
+  largest(): NamedSize[] {
+    return largestOf([...this.#finished, ...this.#path], prefixesMax);
+  }
+}

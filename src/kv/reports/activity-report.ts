@@ -1,0 +1,65 @@
+/** What members tell each other and their clients about their load. It travels as JSON, with names as hexadecimal digits. */
+
+/** Activity keeps this many bytes of a key or a prefix. Longer ones with the same beginning count as one. */
+export const countedNameBytesMax = 256;
+export const loadStepMs = 5_000;
+export const loadSteps = 36;
+export const slowRequestsMax = 20;
+
+/** Reads, writes, watch events and bytes, and the sum of the durations of `timed` requests. */
+export const loadMeasures = ["reads", "writes", "events", "bytes", "timed", "sumMs"] as const;
+export type LoadCounts = Record<(typeof loadMeasures)[number], number>;
+
+/** In a report, the counts are those of one second. */
+export interface LoadRow extends LoadCounts {
+  readonly name: string;
+  /** The operations per second in each of the last steps, oldest first. */
+  readonly history: number[];
+}
+
+/** The table `total` has at most one row. The name of a client is the JSON of a `RequestSender`. */
+export const loadTables = ["total", "prefixes", "keys", "clients"] as const;
+export type LoadTables<Table> = Record<(typeof loadTables)[number], Table>;
+
+/** Who has sent requests. */
+export interface RequestSender {
+  /** `native`, `http` or `etcd`. */
+  readonly protocol: string;
+  /** The client's host. For a slow request, also its port. */
+  readonly address: string;
+  readonly user?: string | undefined;
+  /** The name in the client's certificate. */
+  readonly certificate?: string | undefined;
+}
+
+/** The largest of the requests of one kind that arrived together, and were answered together and late. */
+export interface SlowFacts extends RequestSender {
+  /** The name or the address of the member that has answered. */
+  readonly member: string;
+  /** When it has answered, in ms since 1970. */
+  readonly timeMs: number;
+  /** `get`, `range`, `put`, `delete` or `transaction`. */
+  readonly kind: string;
+  readonly requests: number;
+  /** The size of the request and its answer. */
+  readonly bytes: number;
+  readonly durationMs: number;
+  /** Where the time went. */
+  readonly stages: readonly { readonly name: string; readonly ms: number }[];
+}
+
+export interface MemberLoad extends LoadTables<LoadRow[]> {
+  readonly slow: (SlowFacts & { readonly prefix: string })[];
+}
+
+/** A member, and whether its load is in the figures. */
+export interface CountedMember {
+  readonly name?: string | undefined;
+  readonly address: string;
+  /** Why its load is missing. */
+  readonly error?: string;
+}
+
+export interface ClusterLoad extends MemberLoad {
+  readonly members: CountedMember[];
+}

@@ -1,0 +1,44 @@
+import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import type { Cursor } from "./cursor.ts";
+import { ShownRow } from "./shown-row.ts";
+import type { View } from "./view.ts";
+
+/** Receives every stored version of a range, by key and newest first, with garbage. Large values are not read. */
+export interface VersionVisitor {
+  /** The walk begins with the versions of this key whose sequence numbers are less than `below`. */
+  readonly key: Bytes;
+  readonly below: number;
+  readonly end: Bytes;
+  nextKey(key: Bytes): void;
+  /** Returns false to stop. It must not change the store. */
+  version(row: ShownRow, sequence: number): boolean;
+}
+
+/**
+ * Returns whether the walk has reached its end. It can stop and go on inside of a key, which may have millions of versions.
+ */
+export function walkVersionsIn(view: View, visitor: VersionVisitor): boolean {
+  const row = new ShownRow();
+  const visit = (cursors: readonly Cursor[], key: Bytes): boolean => {
+    for (const cursor of cursors)
+      for (; cursor.isValid && !cursor.isBlind && cursor.compareKey(key) === 0; cursor.nextRow()) {
+        cursor.readRow(row);
+        if (!visitor.version(row, cursor.sequence)) return false;
+      }
+    return true;
+  };
+  const { key: first, below, end } = visitor;
+  const older = view.cursors(below - 1, { readsHeads: true });
+  for (const cursor of older) cursor.seek(first);
+  if (!visit(older, first)) return false;
+  const cursors = view.cursors(view.sequence, { readsHeads: true });
+  for (const cursor of cursors) cursor.seekAfter(first);
+  for (;;) {
+    let key: Bytes | undefined;
+    for (const cursor of cursors)
+      if (cursor.isValid && (key === undefined || cursor.compareKey(key) < 0)) key = cursor.key;
+    if (key === undefined || compareBytes(key, end) >= 0) return true;
+    visitor.nextKey(key);
+    if (!visit(cursors, key)) return false;
+  }
+}

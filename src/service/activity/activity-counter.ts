@@ -1,0 +1,231 @@
+import type { Clock } from "../../env/clock.ts";
+import type { KeyRange } from "../../kv/key-range.ts";
+import {
+  countedNameBytesMax,
+  loadStepMs,
+  type MemberLoad,
+  type RequestSender,
+  slowRequestsMax,
+} from "../../kv/reports/activity-report.ts";
+import { slashByte } from "../../kv/reports/usage-page.ts";
+import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
+import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
+import { type Bytes, emptyBytes, toHex, toUtf8 } from "../../lib/bytes.ts";
+import { abridged } from "../../lib/text.ts";
+import { HeavyHitters, hashStart, mixHigh, mixLow, operationsIn, Tally } from "./heavy-hitters.ts";
+import { LoadHistory, type LoadStep, notableRows } from "./load-history.ts";
+import { type MeteredRequest, type MeteredSender, rangeEndOf, sharedLengthOf } from "./metered-request.ts";
+
+/**
+ * A key counts for its first three prefixes and its longest one. The longest alone would hide a flood of `jobs/ID/state`.
+ */
+const upperLevels = 3;
+
+interface ClientName {
+  readonly principal: number | undefined;
+  readonly name: Bytes;
+  readonly high: number;
+  readonly low: number;
+}
+
+interface SentEvent {
+  readonly key: Bytes;
+  readonly record?: { readonly value: Bytes } | undefined;
+  readonly previous?: { readonly value: Bytes } | undefined;
+}
+
+/** Counts the load that this member's own clients cause, by prefix, key and client. */
+export class ActivityCounter {
+  readonly #clock: Clock;
+  readonly #users: Pick<ReadonlyUserTable, "withPrincipal">;
+  readonly #total = new Tally();
+  readonly #prefixes = Array.from({ length: upperLevels + 1 }, () => new HeavyHitters());
+  readonly #keys = new HeavyHitters();
+  readonly #clients = new HeavyHitters();
+  readonly #names = new WeakMap<object, ClientName>();
+  /** What is being added. */
+  readonly #counts = new Tally();
+  /** Watchers share pages. So the keys of a page are counted once in a turn, for all its receivers. */
+  readonly #pages = new Map<readonly SentEvent[], { receivers: number; readonly bytes: number }>();
+  readonly #history = new LoadHistory();
+  readonly #slow: MemberLoad["slow"] = [];
+  #stepBeganMs: number;
+
+  constructor(clock: Clock, users: Pick<ReadonlyUserTable, "withPrincipal">) {
+    this.#clock = clock;
+    this.#users = users;
+    this.#stepBeganMs = clock.monotonicMs();
+  }
+
+  ended(request: MeteredRequest, nowMs: number): void {
+    const counts = this.#one(request.isWrite, Math.max(0, request.movedBytes - request.otherBytes));
+    counts.timed = 1;
+    counts.sumMs = nowMs - request.arrivedMs;
+    this.#add(request, request.key, request.rangeEnd);
+  }
+
+  /** Counts a part of an answer that is sent after `ended`. */
+  sentBytes(request: MeteredRequest, bytes: number): void {
+    this.#counts.clear().bytes = bytes;
+    this.#add(request, request.key, request.rangeEnd);
+  }
+
+  /** The first keys become those of the request, and get its duration and its answer. Further ones are counted at once. */
+  touch(request: MeteredRequest, keys: Bytes | KeyRange, isWrite: boolean, valueBytes = 0): void {
+    const key = keys instanceof Uint8Array ? keys : keys.start;
+    const rangeEnd = keys instanceof Uint8Array ? emptyBytes : rangeEndOf(keys);
+    if (request.key === undefined) {
+      request.key = key;
+      request.rangeEnd = rangeEnd;
+      request.isWrite = isWrite;
+    } else {
+      request.otherBytes += this.#one(isWrite, key.length + valueBytes).bytes;
+      this.#add(request, key, rangeEnd);
+    }
+  }
+
+  /** Counts what a transaction sets out to do, whichever branch will run. */
+  touchAll(request: MeteredRequest, { comparisons, ifTrue, ifFalse }: Transaction): void {
+    this.#touchEach(request, ifTrue);
+    if (request.key === undefined) this.#touchEach(request, ifFalse);
+    if (request.key === undefined) for (const { keys } of comparisons) this.touch(request, keys, false);
+  }
+
+  sentEvents(receiver: MeteredSender, events: readonly SentEvent[]): void {
+    if (events.length === 0) return;
+    let page = this.#pages.get(events);
+    if (page === undefined) {
+      page = { receivers: 0, bytes: events.reduce((sum, event) => sum + bytesOf(event), 0) };
+      this.#pages.set(events, page);
+    }
+    page.receivers++;
+    this.#counts.clear().events = events.length;
+    this.#counts.bytes = page.bytes;
+    this.#add(receiver, undefined, emptyBytes);
+  }
+
+  wasSlow(request: MemberLoad["slow"][number]): void {
+    if (this.#slow.unshift(request) > slowRequestsMax) this.#slow.pop();
+  }
+
+  describe({ protocol, client, login }: MeteredSender): RequestSender {
+    const user = login && this.#users.withPrincipal(login.principal)?.name;
+    const certificate = client.certificate?.loginName;
+    return { protocol, address: client.remote, user, certificate: certificate && abridged(certificate, 128) };
+  }
+
+  turnEnded(): void {
+    if (this.#pages.size === 0) return;
+    for (const [events, { receivers }] of this.#pages) {
+      this.#counts.clear().events = receivers;
+      for (const event of events) {
+        this.#counts.bytes = receivers * bytesOf(event);
+        this.#addKey(event.key, -1);
+      }
+    }
+    this.#pages.clear();
+  }
+
+  tick(): void {
+    this.turnEnded();
+    if (this.#clock.monotonicMs() - this.#stepBeganMs < loadStepMs) return;
+    const step = this.#step();
+    this.#history.add(step);
+    this.#stepBeganMs += step.ms;
+    for (const table of [this.#total, this.#keys, this.#clients, ...this.#prefixes]) table.clear();
+  }
+
+  report(): MemberLoad {
+    this.tick();
+    return { ...this.#history.ratesWith(this.#step()), slow: [...this.#slow] };
+  }
+
+  #step(): LoadStep {
+    const total = { ...this.#total };
+    const copy = (...tables: HeavyHitters[]): LoadStep["keys"] => {
+      const kept = notableRows(
+        tables.flatMap(({ rows }) => rows),
+        ({ counts }) => counts,
+        total,
+      );
+      return new Map(kept.map(({ name, counts }) => [toHex(name), { ...counts }]));
+    };
+    return {
+      ms: this.#clock.monotonicMs() - this.#stepBeganMs,
+      total: new Map(operationsIn(total) + total.bytes > 0 ? [["", total]] : []),
+      prefixes: copy(...this.#prefixes),
+      keys: copy(this.#keys),
+      clients: copy(this.#clients),
+    };
+  }
+
+  #touchEach(request: MeteredRequest, operations: readonly TxnOperation[]): void {
+    for (const each of operations) {
+      if (each.type === "transaction") this.#touchEach(request, each.transaction.ifTrue);
+      else if (each.type === "put") this.touch(request, each.key, true, each.value?.length);
+      else if (each.type === "query") this.touch(request, each.query.range, false);
+      else if ("key" in each) this.touch(request, each.key, each.type !== "get");
+      else if ("range" in each) this.touch(request, each.range, each.type !== "range");
+    }
+  }
+
+  #one(isWrite: boolean, bytes: number): Tally {
+    const counts = this.#counts.clear();
+    if (isWrite) counts.writes = 1;
+    else counts.reads = 1;
+    counts.bytes = bytes;
+    return counts;
+  }
+
+  #add(sender: MeteredSender, key: Bytes | undefined, rangeEnd: Bytes): void {
+    let known = this.#names.get(sender.client);
+    if (known === undefined || known.principal !== sender.login?.principal) known = this.#name(sender);
+    this.#total.add(this.#counts);
+    this.#clients.add(known.name, known.name.length, known.high, known.low, this.#counts);
+    if (key !== undefined) this.#addKey(key, sharedLengthOf(key, rangeEnd));
+  }
+
+  /** A client is named without its port, or one that connects for each request would never stand out. */
+  #name(sender: MeteredSender): ClientName {
+    const described = this.describe(sender);
+    const name = toUtf8(JSON.stringify({ ...described, address: described.address.replace(/:\d+$/, "") }));
+    const known = {
+      principal: sender.login?.principal,
+      name,
+      high: name.reduce(mixHigh, hashStart),
+      low: name.reduce(mixLow, hashStart),
+    };
+    this.#names.set(sender.client, known);
+    return known;
+  }
+
+  /** One pass over the key gives the hashes of all its prefixes. `shared` is the result of `sharedLengthOf`. */
+  #addKey(key: Bytes, shared: number): void {
+    const counts = this.#counts;
+    const length = Math.min(countedNameBytesMax, shared < 0 ? key.length : shared);
+    let high = hashStart;
+    let low = hashStart;
+    let folderHigh = high;
+    let folderLow = low;
+    let folderLength = 0;
+    let level = 0;
+    for (let at = 0; at < length; at++) {
+      const byte = key[at]!;
+      high = mixHigh(high, byte);
+      low = mixLow(low, byte);
+      if (byte !== slashByte || at === 0) continue;
+      if (level < upperLevels) this.#prefixes[level]!.add(key, at + 1, high, low, counts);
+      level++;
+      folderHigh = high;
+      folderLow = low;
+      folderLength = at + 1;
+    }
+    if (level === 0 || level > upperLevels)
+      this.#prefixes[upperLevels]!.add(key, folderLength, folderHigh, folderLow, counts);
+    if (shared < 0) this.#keys.add(key, length, high, low, counts);
+  }
+}
+
+function bytesOf({ key, record, previous }: SentEvent): number {
+  return key.length + (record?.value.length ?? 0) + (previous?.value.length ?? 0);
+}

@@ -1,0 +1,106 @@
+import {
+  type ClusterLoad,
+  type CountedMember,
+  type LoadRow,
+  type MemberLoad,
+  slowRequestsMax,
+} from "../../kv/reports/activity-report.ts";
+import { statusOf } from "../../kv/result-status.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { ByteReader, type ByteWriter } from "../../lib/codec.ts";
+import { messageOf } from "../../lib/error.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { method } from "../../rpc/method.ts";
+import { decodeAnswerHead, decodeRefusal } from "../../rpc/reply.ts";
+import { encodeRequestHead } from "../../rpc/request.ts";
+import type { ActivityCounter } from "./activity-counter.ts";
+import { operationsIn } from "./heavy-hitters.ts";
+import { addLoad, eachLoadTable, pastLoadOf, trimmedLoad } from "./load-history.ts";
+
+const answerMsMax = 1_000;
+/** A prefix is left out if a longer one has this share of its load. */
+const explainedShare = 0.95;
+
+/** Adds up the load of all members. It needs no leader. */
+export class ClusterActivity {
+  readonly #replica: Replica;
+  readonly #own: ActivityCounter;
+  #round: Promise<string> | undefined;
+
+  constructor(replica: Replica, own: ActivityCounter) {
+    this.#replica = replica;
+    this.#own = own;
+  }
+
+  /** Resolves with a `ClusterLoad` as JSON. Concurrent calls share one round of requests. */
+  json(): Promise<string> {
+    this.#round ??= this.#gather().then((load) => {
+      this.#round = undefined;
+      return JSON.stringify(load);
+    });
+    return this.#round;
+  }
+
+  async #gather(): Promise<ClusterLoad> {
+    const loads: MemberLoad[] = [];
+    const members = await Promise.all(
+      this.#replica.members.inForce.list.map(async ({ nodeId, name, address }): Promise<CountedMember> => {
+        const load = await this.#ask(nodeId).catch(
+          (error: unknown) => `its answer cannot be read: ${messageOf(error)}`,
+        );
+        if (typeof load === "string") return { name, address, error: load };
+        loads.push(load);
+        return { name, address };
+      }),
+    );
+    const sum = sumOf(loads);
+    const tables = trimmedLoad(sum);
+    const prefixes = tables.prefixes.filter((row) => !tables.prefixes.some((other) => explains(other, row)));
+    return { ...sum, ...tables, prefixes, members };
+  }
+
+  /** Resolves with the load of a member, or with why it is missing. */
+  async #ask(nodeId: NodeId): Promise<MemberLoad | string> {
+    const { identity, peers } = this.#replica;
+    if (nodeId === identity.nodeId) return this.#own.report();
+    // An older member would close the connection at a new method. It ignores a further byte in a request for its status.
+    const write = (body: ByteWriter): void => {
+      encodeRequestHead(body, answerMsMax);
+      body.u8(1);
+    };
+    const result = await peers.call(nodeId, method.status, write, answerMsMax);
+    if (!result.ok) return `it does not answer: ${result.text}`;
+    const reader = new ByteReader(result.body);
+    if (statusOf(reader.u8()) !== "OK") return decodeRefusal(reader).text;
+    decodeAnswerHead(reader);
+    const { load, role } = JSON.parse(fromUtf8(reader.bytes())) as { load?: MemberLoad; role?: string };
+    // The sum throws at a wrong form, here and not among the sound answers.
+    if (load !== undefined) return sumOf([load]);
+    return role === "waiting" ? "it waits to join the cluster" : "it is older than version 0.7.0; upgrade it";
+  }
+}
+
+function sumOf(loads: readonly MemberLoad[]): MemberLoad {
+  const tables = eachLoadTable((table) => {
+    const rows = new Map<string, LoadRow>();
+    for (const row of loads.flatMap((load) => load[table])) {
+      const { history } = addLoad(rows, String(row.name), row);
+      for (const at of history.keys()) history[at]! += Number(row.history[at]);
+    }
+    return [...rows.values()];
+  });
+  const slow = loads.flatMap((load) => load.slow.map((each) => ({ ...each, timeMs: Number(each.timeMs) })));
+  return { ...tables, slow: slow.sort((a, b) => b.timeMs - a.timeMs).slice(0, slowRequestsMax) };
+}
+
+function explains(longer: LoadRow, row: LoadRow): boolean {
+  return (
+    row.name !== "" &&
+    longer.name.length > row.name.length &&
+    longer.bytes >= explainedShare * row.bytes &&
+    longer.name.startsWith(row.name) &&
+    operationsIn(longer) >= explainedShare * operationsIn(row) &&
+    pastLoadOf(longer) >= explainedShare * pastLoadOf(row)
+  );
+}

@@ -1,0 +1,51 @@
+import type { Socket } from "../../env/net/net.ts";
+import type { KeyRange } from "../../kv/key-range.ts";
+import { countedNameBytesMax } from "../../kv/reports/activity-report.ts";
+import { slashByte } from "../../kv/reports/usage-page.ts";
+import type { Login } from "../../kv/users/login.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+
+export interface MeteredSender {
+  readonly protocol: string;
+  /** The same object for all requests of a connection. */
+  readonly client: Pick<Socket, "remote" | "certificate">;
+  readonly login: Login | undefined;
+}
+
+/** What is counted of a request. The ports' own request objects have these fields, so that counting allocates nothing. */
+export interface MeteredRequest extends MeteredSender {
+  /** In monotonic ms. */
+  readonly arrivedMs: number;
+  /** The key, or the start of the range. Undefined if the request names no key. */
+  key: Bytes | undefined;
+  /** As in etcd's API: empty for one key, and a zero byte for a range without an end. */
+  rangeEnd: Bytes;
+  isWrite: boolean;
+  /** The size of the request and its answer. */
+  movedBytes: number;
+  /** The part of `movedBytes` that was counted for other keys of the request. */
+  otherBytes: number;
+}
+
+const noEnd = Uint8Array.of(0);
+
+export function rangeEndOf({ end }: KeyRange): Bytes {
+  return end ?? noEnd;
+}
+
+/** Returns how many bytes of `start` all keys of a range share, or -1 if the range is one key. */
+export function sharedLengthOf(start: Bytes, end: Bytes): number {
+  if (end.length === 0) return -1;
+  let length = 0;
+  while (length < start.length && start[length] === end[length]) length++;
+  if (end.length !== length + 1) return length;
+  if (length === start.length) return length > 0 && end[length] === 0 ? -1 : length;
+  return end[length] === start[length]! + 1 ? length + 1 : length;
+}
+
+/** Returns the request's key up to its last slash. */
+export function folderOfRequest({ key = emptyBytes, rangeEnd }: MeteredRequest): Bytes {
+  const shared = sharedLengthOf(key, rangeEnd);
+  const start = key.subarray(0, Math.min(countedNameBytesMax, shared < 0 ? key.length : shared));
+  return start.subarray(0, start.lastIndexOf(slashByte) + 1);
+}

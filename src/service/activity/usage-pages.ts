@@ -1,0 +1,73 @@
+import type { Clock } from "../../env/clock.ts";
+import { DiskWaits } from "../../kv/disk-waits.ts";
+import type { UsagePage, UsageRequest } from "../../kv/reports/usage-page.ts";
+import { UsageWalk } from "../../kv/reports/usage-walk.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { Replica } from "../../replica/replica.ts";
+import type { Authorizer } from "../access/authorizer.ts";
+import type { Requester } from "../attempts.ts";
+import type { KeyValues } from "../key-values.ts";
+import { ServiceError } from "../service-error.ts";
+
+const waitingMax = 16;
+const pageSlicesMax = 32;
+/** A page ends this long after its request was admitted, so that a slow disk or a queue does not make it late. */
+const pageMsMax = 100;
+
+/** Measures the space of keys for all clients together, in one slice for each turn of the event loop. */
+export class UsagePages {
+  readonly #clock: Clock;
+  readonly #replica: Replica;
+  readonly #db: KeyValues;
+  readonly #authorizer: Authorizer;
+  #last: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  constructor(clock: Clock, replica: Replica, db: KeyValues, authorizer: Authorizer) {
+    this.#clock = clock;
+    this.#replica = replica;
+    this.#db = db;
+    this.#authorizer = authorizer;
+  }
+
+  /** Rejects with a ServiceError. */
+  async page(requester: Requester, request: UsageRequest): Promise<UsagePage> {
+    await this.#db.catchUp(requester);
+    if (this.#waiting >= waitingMax)
+      throw new ServiceError("ErrBusy", "Too many clients measure the space; try again in a moment");
+    this.#waiting++;
+    const untilMs = this.#clock.monotonicMs() + pageMsMax;
+    const page = this.#last.then(() => this.#measure(requester, new UsageWalk(request), untilMs));
+    this.#last = page.catch(() => {}).then(() => this.#waiting--);
+    return page;
+  }
+
+  async #measure(requester: Requester, walk: UsageWalk, untilMs: number): Promise<UsagePage> {
+    const { store, quota, driver } = this.#replica;
+    const waits = new DiskWaits(store, false);
+    const slice = (): void => walk.slice(store, this.#authorizer.rightsOf(requester.login));
+    const { key, below } = walk;
+    for (let slices = 1; ; slices++) {
+      await new Promise<void>((resume) => this.#clock.soon(resume));
+      const problem = this.#authorizer.refusalOf(requester, { type: "usage" });
+      if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
+      const fetched = Promise.withResolvers<void>();
+      waits.resume = fetched.resolve;
+      try {
+        if (!waits.attempt(slice, undefined)) await fetched.promise;
+        const hasMoved = walk.key !== key || walk.below !== below;
+        if (
+          walk.isPageFull ||
+          (hasMoved && (slices >= pageSlicesMax || this.#clock.monotonicMs() >= untilMs))
+        )
+          return { ...walk.page, diskBytes: quota.usedBytes };
+      } catch (error) {
+        if (!(error instanceof KvraftError)) throw error;
+        throw new ServiceError(
+          driver.isRetired || error.code === "CLOSED" ? "ErrWrongLeader" : "ErrLevelDB",
+          error.message,
+        );
+      }
+    }
+  }
+}
