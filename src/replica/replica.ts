@@ -46,6 +46,7 @@ import { ownProfile, ownServer, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { Quota } from "./quota.ts";
+import { RecentDelays } from "./recent-delays.ts";
 import { firstMemtableBytes } from "./replica-limits.ts";
 import { logFullLevel, RetiredLogs } from "./retired-logs.ts";
 import { Scrub } from "./scrub.ts";
@@ -144,6 +145,7 @@ export class Replica {
   readonly peers: Peers;
   readonly addresses: MemberAddresses;
   readonly #options: ReplicaOptions;
+  readonly delays: RecentDelays;
   readonly keyCount: KeyCount;
   readonly scrub: Scrub;
   readonly #snapshotFetch: SnapshotFetch;
@@ -213,6 +215,7 @@ export class Replica {
       this.#corruptionCheck = this.#makeCorruptionCheck();
       this.addresses = jobs.add(this.#makeAddresses());
       this.peers = this.#makePeers();
+      this.delays = jobs.add(new RecentDelays(env.clock, this, (line) => options.log("warn", line)));
       this.raft.reportArrived(identity.nodeId);
       if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
     } catch (error) {

@@ -29,6 +29,7 @@ export function statusReportOf(
     wallTimeMs: time.wallMs,
     memberCount: members.inForce.list.length,
     leader: replica.leaderAddress,
+    ...replica.delays.values,
     ...(replica.quota.isExceeded && { isOverQuota: true }),
   };
 }

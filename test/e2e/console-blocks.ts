@@ -29,6 +29,9 @@ export function consoleBlocks(markdown: string): Step[][] {
   return blocks;
 }
 
+/** What `kvraft health` rightly adds when other tests overload the machine. */
+const slowMachine = /^ {2}\S+: the (disk needs|network needs|event loop is late by) \d+ ms.*\n/gm;
+
 /** Whether the output matches. `...` inside a line matches any text, and a line with only `...` matches any lines. */
 export function isExpected(expected: readonly string[], output: string): boolean {
   const pattern = expected
@@ -42,5 +45,5 @@ export function isExpected(expected: readonly string[], output: string): boolean
     })
     .join("");
   const text = output === "" || output.endsWith("\n") ? output : `${output}\n`;
-  return new RegExp(`^${pattern}$`).test(text);
+  return new RegExp(`^${pattern}$`).test(text.replace(slowMachine, ""));
 }

@@ -51,6 +51,7 @@ async function downloadBackup(): Promise<void> {
   download(`backup-${response.headers.get("Kvraft-Revision")}.kvraft`, content);
 }
 
+const delay = (ms: number | undefined) => (ms === undefined ? "–" : `${ms}\u00a0ms`);
 const nameOf = ({ name, address }: Node) => name ?? address;
 
 function Summary({ status, held }: { status: Status; held: Size }) {
@@ -89,6 +90,15 @@ function Members({ status }: { status: Status }) {
     return (
       <>
         <Badge tone={tone}>{text}</Badge>
+        {node.findings && (
+          <>
+            {" "}
+            <Badge tone="warn">Slow</Badge>
+          </>
+        )}
+        {node.findings?.map((finding) => (
+          <small key={finding}>{finding}</small>
+        ))}
         <small>{node.error ?? node.problems?.join("; ")}</small>
         {node.backup?.problem && <small>The backup failed: {node.backup.problem}</small>}
       </>
@@ -122,6 +132,9 @@ function Members({ status }: { status: Status }) {
           Applied: (node) => count(node.applied),
           Log: (node) => size(node.logBytes),
           Watches: (node) => count(node.watches),
+          Sync: (node) => delay(node.syncMs),
+          "Round trip": (node) => delay(node.roundTripMs),
+          "Loop delay": (node) => delay(node.loopDelayMs),
         }}
       />
     </Card>

@@ -23,6 +23,10 @@ export interface Node {
   readonly wallTimeMs?: number;
   readonly watches?: number;
   readonly problems?: readonly string[];
+  readonly findings?: readonly string[];
+  readonly syncMs?: number;
+  readonly roundTripMs?: number;
+  readonly loopDelayMs?: number;
   readonly behind?: string;
   readonly backup?: { everyMs: number; ageMs: number; last?: string; problem?: string };
   readonly reserved?: readonly { nodeId: string; address: string; role: string }[];

@@ -14,6 +14,8 @@ export interface Column<Row> {
    * separate line.
    */
   readonly isLong?: true;
+  /** Whether the column may reach beyond the width. It comes and goes with its values, which must not move the others. */
+  readonly mayOverhang?: true;
   cell(row: Row): string | number | undefined;
 }
 
@@ -34,7 +36,8 @@ export function narrowTable<Row>(
     ...rows.map((row) => some.map(({ cell }) => cellOf(cell(row)))),
   ];
   let table = alignColumns(cellsOf(columns));
-  if (table.split("\n").some((line) => line.length > columnsMax)) {
+  const fixed = alignColumns(cellsOf(columns.filter(({ mayOverhang }) => !mayOverhang)));
+  if (fixed.split("\n").some((line) => line.length > columnsMax)) {
     const short = alignColumns(cellsOf(columns.filter(({ isLong }) => !isLong))).split("\n");
     const long = cellsOf(columns.filter(({ isLong }) => isLong));
     table = long.map((cells, at) => `${wrap(cells.join(" "))}  ${short[at]}\n`).join("");

@@ -5,7 +5,7 @@ import { exitStatus } from "../exit-status.ts";
 import { durationWithUnit } from "../kv/lifetime-flags.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
-import { leaderOf, problemsOf } from "./status.ts";
+import { leaderOf, problemsOf, slowPartsOf } from "./status.ts";
 
 /** With --wait, the pause between two checks. */
 const pollMs = 50;
@@ -22,6 +22,8 @@ interface Verdict {
   readonly leader: string | null;
   readonly summary: string;
   readonly problems: readonly string[];
+  /** Slow parts, which do not change `health`. Absent if there are none. */
+  readonly findings?: readonly string[];
 }
 
 export const healthCommand: Command = {
@@ -34,6 +36,7 @@ export const healthCommand: Command = {
   flags: [{ name: "wait", value: "DURATION", summary: "wait at most this long for a healthy cluster" }],
   details: [
     "Prints a line that begins with one of four words, and then a line for each problem.",
+    "A slow disk, network or event loop gets a line too, but does not change the word or the exit status.",
     "",
     "Exit status:",
     "  0  healthy: every member answers, has caught up with the leader, and reports no problem",
@@ -51,7 +54,11 @@ export const healthCommand: Command = {
         await Bun.sleep(pollMs);
         verdict = verdictOn(await client.status());
       }
-      const lines = [`${verdict.health}: ${verdict.summary}`, ...verdict.problems];
+      const lines = [
+        `${verdict.health}: ${verdict.summary}`,
+        ...verdict.problems,
+        ...(verdict.findings ?? []),
+      ];
       context.stdout.write(call.settings.format === "json" ? jsonLine(verdict) : `${lines.join("\n  ")}\n`);
       return statusByHealth[verdict.health];
     });
@@ -72,6 +79,8 @@ function waitOf({ flags }: Call): number {
  */
 export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   const leader = leaderOf(nodes);
+  const findings = nodes.flatMap(slowPartsOf);
+  const slow = findings.length > 0 && { findings };
   if (leader === undefined) {
     const answered = nodes.filter(({ reachable }) => reachable).length;
     return {
@@ -79,6 +88,7 @@ export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
       leader: null,
       summary: `${answered} of ${nodes.length} servers answer${answered === 0 ? "" : ", and none of them leads"}`,
       problems: nodes.flatMap(problemsOf),
+      ...slow,
     };
   }
   const members = [leader, ...(leader.followers ?? [])].map(({ nodeId, address = "", role }) => {
@@ -101,5 +111,6 @@ export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
     leader: leader.address,
     summary: `${answered} of ${members.length} members answer, ${leader.address} leads${reserved}`,
     problems,
+    ...slow,
   };
 }

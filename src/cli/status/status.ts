@@ -12,6 +12,22 @@ import { counterTable } from "./counter-table.ts";
 const watchEveryMs = 1000;
 const clearScreen = "\x1b[H\x1b[J";
 
+const delayColumns: readonly Column<NodeStatus>[] = [
+  { title: "SYNC", meaning: "ms for a synced write", mayOverhang: true, cell: ({ syncMs }) => syncMs },
+  {
+    title: "RTT",
+    meaning: "ms to the nearest member and back",
+    mayOverhang: true,
+    cell: (node) => node.roundTripMs,
+  },
+  {
+    title: "LOOP",
+    meaning: "ms by which its event loop is late",
+    mayOverhang: true,
+    cell: (node) => node.loopDelayMs,
+  },
+];
+
 export const statusCommand: Command = {
   name: "status",
   summary: "Show the state of each server",
@@ -32,6 +48,7 @@ export const statusCommand: Command = {
     "  waiting      is in no cluster yet",
     "  unreachable  does not answer; the reason is below the table",
     "",
+    "SYNC, RTT and LOOP are the recent delays of disk, network and event loop. A line names one that stands out.",
     "With the setting backup, a line tells the age of the last good backup.",
     "",
     "Scripts should use -o json. It also has revisions, the bounds of each log, and the leader's view of each follower.",
@@ -121,15 +138,21 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
         isUpgrade && level ? `${level}/${supportedLevel}` : undefined,
     },
     { title: "NAME", isOptional: true, isLong: true, cell: (node) => node.name ?? atLeader(node)?.name },
+    ...(nodes.some((node) => delayColumns.some(({ cell }) => cell(node) !== undefined)) ? delayColumns : []),
   ];
   return narrowTable(columns, nodes, [
     ...nodes.flatMap(problemsOf),
+    ...nodes.flatMap(slowPartsOf),
     ...nodes.flatMap(rejoinOf),
     ...(leaderOf(nodes)?.reserved ?? []).map(
       ({ address, role, nodeId }) => `${address}: is reserved for a ${role} (${nodeId}), and has not started`,
     ),
     ...backupLines(nodes),
   ]);
+}
+
+export function slowPartsOf({ address, name = address, findings = [] }: NodeStatus): string[] {
+  return findings.map((finding) => `${name}: ${finding}`);
 }
 
 function rejoinOf({ address, rejoinedAtMs }: NodeStatus): string[] {

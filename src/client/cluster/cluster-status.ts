@@ -2,6 +2,7 @@ import { formatAddress } from "../../lib/address.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
+import { withFindings } from "../../lib/findings.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { type Method, method } from "../../rpc/method.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
@@ -31,7 +32,7 @@ export async function statusOfAll(
   // A server that is behind may not know a new user yet, and may wrongly deny access. So throw only if more servers denied
   // access than returned a status.
   if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
-  return [...all, ...displacedOf(all)];
+  return [...withFindings(all), ...displacedOf(all)];
 }
 
 async function statusOf(

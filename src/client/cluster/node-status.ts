@@ -107,6 +107,15 @@ export interface NodeStatus {
   readonly counters?: NodeCounters;
   /** Human-readable warnings: some work on this node has stalled, or the storage quota is exceeded. Absent if none apply. */
   readonly problems?: readonly string[];
+  /**
+   * Typical delays of the last seconds: a synced write of the log, a ping to the nearest member, and how late the event loop
+   * runs. Each is absent unless it was measured in three seconds of the last minute.
+   */
+  readonly syncMs?: number;
+  readonly roundTripMs?: number;
+  readonly loopDelayMs?: number;
+  /** A sentence for each delay that stands out: "the disk needs 400 ms for a sync, the others 2 ms". Absent if none does. */
+  readonly findings?: readonly string[];
   /** Why the node has not caught up with the leader. Absent if it has. The check `caught-up` of /readyz says the same. */
   readonly behind?: string;
   /** Absent if the server does not have the setting `backup`. */
@@ -135,6 +144,9 @@ const numberKeys = [
   "scrubs",
   "scrubbedBytes",
   "scrubBytes",
+  "syncMs",
+  "roundTripMs",
+  "loopDelayMs",
 ] as const;
 const counterKeys = [
   "turns",

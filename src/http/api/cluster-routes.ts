@@ -3,6 +3,7 @@ import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { memberListJson } from "../../json/records.ts";
 import { activityJson, usageJson } from "../../json/reports.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { withFindings } from "../../lib/findings.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import { largeJsonResponse } from "./large-json.ts";
@@ -24,7 +25,7 @@ export const clusterRoutes: readonly Route[] = [
           ...statusOfReply(address, result),
         }),
       );
-      const nodes = [own, ...peers].sort((a, b) => a.address.localeCompare(b.address));
+      const nodes = withFindings([own, ...peers]).sort((a, b) => a.address.localeCompare(b.address));
       return jsonResponse({ leader: own.leader || null, self: own.nodeId, nodes });
     },
   },

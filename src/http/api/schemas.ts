@@ -83,7 +83,16 @@ export const schemas = {
       nodes: listOf(
         open(
           { address: text, reachable: truth },
-          { error: text, nodeId: text, name: text, role: text, term: whole, applied: whole, revision: whole },
+          {
+            error: text,
+            nodeId: text,
+            name: text,
+            role: text,
+            term: whole,
+            applied: whole,
+            revision: whole,
+            findings: listOf(text),
+          },
         ),
       ),
     },

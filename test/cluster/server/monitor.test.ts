@@ -221,3 +221,34 @@ test.each(["log sync", "quorum"])(
     expect([bucket("0.5"), bucket("1.0")]).toEqual([0, 1]);
   },
 );
+
+test("the delays in the status are recent ones, and one slow sync is no finding", async () => {
+  const { world, client, followers } = await cluster();
+  const sick = followers[0]!;
+  const writeFor = async (seconds: number, syncMs: number) => {
+    sick.syncMs = syncMs;
+    for (let second = 0; second < seconds; second++) {
+      await world.wait(client.put("k", "v"));
+      await world.run(1100);
+    }
+    return (await world.wait(client.status())).flatMap(({ findings }) => findings ?? []);
+  };
+  expect(await writeFor(10, 0)).toEqual([]);
+  expect(await writeFor(1, 400)).toEqual([]);
+  expect(await writeFor(4, 400)).toEqual([
+    expect.stringMatching(/^the disk needs \d{3} ms for a sync, the others/),
+  ]);
+  expect(await writeFor(4, 0)).toEqual([]);
+  expect(await writeFor(4, 400)).toHaveLength(1);
+  expect(world.machines.flatMap(({ warnings }) => warnings)).toEqual([
+    expect.stringContaining("the disk needs"),
+  ]);
+  await world.run(60_000);
+  for (const { syncMs, roundTripMs, loopDelayMs, findings } of await world.wait(client.status()))
+    expect([syncMs, findings, roundTripMs! < 10, loopDelayMs! < 10]).toEqual([
+      undefined,
+      undefined,
+      true,
+      true,
+    ]);
+});

@@ -1,0 +1,91 @@
+import type { Clock } from "../env/clock.ts";
+import { type DelayName, type Delays, delaySentence, longDelaysOf } from "../lib/findings.ts";
+import type { Histogram } from "../lib/histogram.ts";
+import type { DriverMeter } from "./driver-meter.ts";
+import type { Peers } from "./peers/peers.ts";
+
+interface MeasuredReplica {
+  readonly driver: { readonly meter: DriverMeter };
+  readonly peers: Pick<Peers, "all">;
+}
+
+const sampleEveryMs = 1_000;
+/** A delay is the median of the last samples, so one hiccup does not move it. */
+const samplesMin = 3;
+const samplesMax = 5;
+const sampleAgeMsMax = 60_000;
+/** The log names each part at most once in this time. */
+const warnEveryMs = 300_000;
+
+const advice: Record<DelayName, string> = {
+  syncMs: "check what else uses the disk of the data folder",
+  roundTripMs: "check the links to the other members",
+  loopDelayMs: "check whether the machine is overloaded or swaps",
+};
+
+/** What a histogram has counted lately: the mean of each second in which it has counted something. */
+class Samples {
+  #means: { readonly atMs: number; readonly ms: number }[] = [];
+  #count = 0;
+  #sumMs = 0;
+
+  take({ count, sumMs }: Histogram, nowMs: number): void {
+    if (count > this.#count)
+      this.#means.push({ atMs: nowMs, ms: (sumMs - this.#sumMs) / (count - this.#count) });
+    this.#means = this.#means.slice(-samplesMax).filter(({ atMs }) => nowMs - atMs < sampleAgeMsMax);
+    this.#count = count;
+    this.#sumMs = sumMs;
+  }
+
+  get medianMs(): number | undefined {
+    if (this.#means.length < samplesMin) return undefined;
+    const median = this.#means.map(({ ms }) => ms).sort((a, b) => a - b)[(this.#means.length - 1) >> 1]!;
+    return Number(median.toFixed(median < 10 ? 1 : 0));
+  }
+}
+
+/** Tells how fast this member's disk, network and event loop are at present. It only reads what the metrics count anyway. */
+export class RecentDelays {
+  values: Delays = {};
+  readonly #clock: Clock;
+  readonly #replica: MeasuredReplica;
+  readonly #warn: (line: string) => void;
+  readonly #samples = new WeakMap<Histogram, Samples>();
+  readonly #quietUntilMs: Record<DelayName, number> = { syncMs: 0, roundTripMs: 0, loopDelayMs: 0 };
+  #sampledMs: number;
+
+  constructor(clock: Clock, replica: MeasuredReplica, warn: (line: string) => void) {
+    this.#clock = clock;
+    this.#replica = replica;
+    this.#warn = warn;
+    this.#sampledMs = clock.monotonicMs();
+  }
+
+  tick(): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#sampledMs < sampleEveryMs) return;
+    this.#sampledMs = nowMs;
+    const { driver, peers } = this.#replica;
+    const syncMs = this.#sample(driver.meter.logSync);
+    const loopDelayMs = this.#sample(driver.meter.loopDelay);
+    const trips = [...peers.all.values()].flatMap(({ roundTrips }) => this.#sample(roundTrips) ?? []);
+    this.values = {
+      ...(syncMs !== undefined && { syncMs }),
+      // Everybody has a long way to a member with a bad link, but only that member has no short one.
+      ...(trips.length > 0 && { roundTripMs: Math.min(...trips) }),
+      ...(loopDelayMs !== undefined && { loopDelayMs }),
+    };
+    for (const name of longDelaysOf(this.values)) {
+      if (nowMs < this.#quietUntilMs[name]) continue;
+      this.#quietUntilMs[name] = nowMs + warnEveryMs;
+      this.#warn(`On this member ${delaySentence(name, this.values[name]!)}: ${advice[name]}`);
+    }
+  }
+
+  #sample(histogram: Histogram): number | undefined {
+    const samples = this.#samples.get(histogram) ?? new Samples();
+    this.#samples.set(histogram, samples);
+    samples.take(histogram, this.#sampledMs);
+    return samples.medianMs;
+  }
+}
