@@ -2,6 +2,7 @@
  * A damaged MANIFEST and damaged runs of a store, on a memory disk and in real SQLite files, at rest and during merges.
  * Every answer must be correct or refused. The store can do this because each block names its place.
  */
+import { holdsRun } from "../../../src/leveldb/run/own-runs.ts";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
@@ -171,7 +172,8 @@ function judge(key: Bytes, found: Bytes | undefined, history: History): void {
 /** After a repair the store has no damage, no old bytes are gone, and only the reported keys have changed. */
 function checkRepair(place: Place, { history }: Written, story: string): void {
   const before = place.files();
-  if (!before.has("MANIFEST") && ![...before.keys()].some((name) => name.endsWith(".run")))
+  // A file without any block may belong to another program.
+  if (!before.has("MANIFEST") && !holdsRun(place.env, place.folder))
     return place.remove();
   const report = repairStore(place.env, place.folder);
   const after = [...place.files().values()];
