@@ -14,6 +14,7 @@ import {
   type Profile,
   peerAddressIn,
   profileOf,
+  sharesPeerUrl,
   updatedProfile,
 } from "../replica/members/profile.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -79,6 +80,7 @@ export class OwnAddress {
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     if (this.#own.peerUrls === undefined) this.#compareLists(members);
+    else if (known?.peerUrls !== undefined && !sharesPeerUrl(known, this.#own)) this.#warnOfUrls(known);
   }
 
   /**
@@ -112,6 +114,17 @@ export class OwnAddress {
   #hasMoved(known: Profile): boolean {
     if (this.#options.address.clientAddress === undefined) return placeOf(known) !== placeOf(this.#own);
     return peerAddressIn(known) !== peerAddressIn(updatedProfile(known, this.#own));
+  }
+
+  #warnOfUrls(known: Member): void {
+    const [listed, own] = [`${known.peerUrls}`, `${this.#own.peerUrls}`];
+    if (listed === this.#loggedMembers) return;
+    this.#loggedMembers = listed;
+    const way = `if it has moved, run "etcdctl member update ${known.nodeId} --peer-urls ${own}"`;
+    this.#options.log(
+      "warn",
+      `The cluster lists this member at ${listed}, so its peer URL ${own} is ignored; ${way}`,
+    );
   }
 
   #compareLists(members: readonly Member[]): void {

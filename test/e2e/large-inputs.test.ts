@@ -114,7 +114,7 @@ test.each([
     2,
     "more than 10000 words",
   ],
-  ["a short configuration of mistakes", check, ["a: [", ",", "]"], 0.005, 2, "more problems)"],
+  ["a short configuration of mistakes", check, ["a: [", ",\n ", "]"], 0.005, 2, "more problems)"],
 ])("a huge input is refused under a memory cap: %s", async (_, words, input, mebibytes, code, text) => {
   expect(await run(words, input, mebibytes)).toEqual({ code, stderr: expect.stringContaining(text) });
 });

@@ -2,7 +2,7 @@
  * A damaged MANIFEST and damaged runs of a store, on a memory disk and in real SQLite files, at rest and during merges.
  * Every answer must be correct or refused. The store can do this because each block names its place.
  */
-import { holdsRun } from "../../../src/leveldb/run/own-runs.ts";
+
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
@@ -13,6 +13,7 @@ import type { Tables } from "../../../src/env/tables/tables.ts";
 import type { Applied } from "../../../src/leveldb/manifest.ts";
 import type { StoreOptions } from "../../../src/leveldb/options.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
+import { holdsRun } from "../../../src/leveldb/run/own-runs.ts";
 import type { StoreEnv } from "../../../src/leveldb/run/run-folder.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, equalBytes, toHex } from "../../../src/lib/bytes.ts";
@@ -173,8 +174,7 @@ function judge(key: Bytes, found: Bytes | undefined, history: History): void {
 function checkRepair(place: Place, { history }: Written, story: string): void {
   const before = place.files();
   // A file without any block may belong to another program.
-  if (!before.has("MANIFEST") && !holdsRun(place.env, place.folder))
-    return place.remove();
+  if (!before.has("MANIFEST") && !holdsRun(place.env, place.folder)) return place.remove();
   const report = repairStore(place.env, place.folder);
   const after = [...place.files().values()];
   for (const [name, bytes] of before)

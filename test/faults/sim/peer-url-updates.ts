@@ -1,0 +1,27 @@
+import { clusterLogin } from "../../../src/kv/users/login.ts";
+import { ownSource } from "../../../src/service/caller.ts";
+import { ServiceError } from "../../../src/service/service-error.ts";
+
+const requester = { source: ownSource, login: clusterLogin, timeoutMs: 2000, isGone: false };
+
+/**
+ * Does what an operator must do for a member with a peer URL that has moved: `etcdctl member update`. Two members that have
+ * swapped their addresses need a third URL in between.
+ */
+export async function updatePeerUrl(server, clock, url) {
+  for (;;) {
+    await new Promise((resume) => clock.after(300, resume));
+    const { membership, nodeId } = server.gateway.member ?? {};
+    const urlOf = (member) => member?.peerUrls?.[0];
+    const listed = urlOf(membership?.list.find((member) => member.nodeId === nodeId));
+    if (listed === undefined || listed === url) continue;
+    const wanted = membership.list.some((member) => urlOf(member) === url)
+      ? `http://moving-${nodeId}:1`
+      : url;
+    try {
+      if (wanted !== listed) await membership.update(requester, nodeId, [wanted]);
+    } catch (error) {
+      if (!(error instanceof ServiceError)) throw error;
+    }
+  }
+}
