@@ -1,5 +1,6 @@
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { ActivityPage } from "./activity/activity-page.tsx";
 import { hasToken, read, sendJson, setToken, unreadable } from "./api.ts";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { healthOf } from "./cluster/health.ts";
@@ -23,7 +24,7 @@ interface Access {
 }
 
 const accessEveryMs = 5_000;
-const titles = ["Cluster", "Keys", "Watch", "Locks", "Users"] as const;
+const titles = ["Cluster", "Keys", "Watch", "Locks", "Users", "Activity"] as const;
 
 const root = document.getElementById("console")!;
 
@@ -149,6 +150,9 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
         {shown === "Watch" && <WatchPage prefix={query.get("prefix") ?? ""} />}
         {shown === "Locks" && <LocksPage />}
         {shown === "Users" && <UsersPage usersOn={usersOn} />}
+        {shown === "Activity" && (
+          <ActivityPage prefix={query.get("prefix") ?? ""} status={cluster.data?.status} />
+        )}
       </main>
     </MayWrite.Provider>
   );

@@ -26,7 +26,7 @@ export function runShortcut(event: KeyboardEvent): void {
 }
 
 const meanings = [
-  ["1 … 5", "Go to a page"],
+  ["1 … 6", "Go to a page"],
   ["/", "Search for keys"],
   ["↑ ↓ ← →", "Move in the tree of keys"],
   ["n", "New key or user"],

@@ -1,4 +1,5 @@
 import type { Activity, LoadRates, NodeStatus, RequestSender } from "../../client/kv-client.ts";
+import { startOfBytes } from "../../lib/text.ts";
 import { printableQuote } from "../../rpc/printable.ts";
 import type { Encoding } from "../context.ts";
 import { roundedSize } from "../output/output.ts";
@@ -23,7 +24,7 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
   const [reads, writes, events, bytes] = cellsOf(total);
   const named = {
     prefix: prefixes.map((row) => ({ ...row, name: nameCell(row.prefix, encoding, noPrefix) })),
-    key: keys.map((row) => ({ ...row, name: nameCell(row.key, encoding, "(empty key)") })),
+    key: keys.map((row) => ({ ...row, name: keyCell(row, encoding) })),
     client: clients.map((row) => ({ ...row, name: senderText(row) })),
   };
   // A few huge lists can be the cause as well as many small requests.
@@ -52,12 +53,18 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
     `${members.length - missing.length} of ${members.length} members: ` +
       `${reads} reads/s, ${writes} writes/s, ${events} events/s, ${bytes}/s`,
     ...missing.map(({ name, address, error }) => `${name || address} is not counted: ${error}`),
-    ...nodes.flatMap(({ name, address, problems = [] }) =>
-      problems.map((text) => `${name || address}: ${text}`),
+    ...nodes.flatMap(({ name, address, problems = [], findings = [] }) =>
+      [...problems, ...findings].map((text) => `${name || address}: ${text}`),
     ),
     ...tables,
     ...(slow.length === 0 ? [] : ["", "SLOW REQUESTS", ...slow]),
   ].map(printableQuote);
+}
+
+function keyCell({ key, isCut }: Activity["keys"][number], encoding: Encoding): string {
+  // The server may have cut inside of a character.
+  const cell = nameCell(isCut ? startOfBytes(key, key.length - 1) : key, encoding, "(empty key)");
+  return isCut && !cell.endsWith("…") ? `${cell}…` : cell;
 }
 
 function operationsOf(row: LoadRates): number {

@@ -1,0 +1,163 @@
+import { useRef } from "preact/hooks";
+import { hasStatus, read } from "../api.ts";
+import { keyIn } from "../byte-text.ts";
+import type { Status } from "../cluster/health.ts";
+import { Card, KeyLink, PageHead, Problem, Table } from "../parts/layout.tsx";
+import { linkTo } from "../parts/route.ts";
+import { useLoad } from "../parts/use-load.ts";
+import { count, rounded, size } from "../quantities.ts";
+import { type Load, LoadCard } from "./load-card.tsx";
+import { SpaceCard } from "./space-card.tsx";
+
+interface Sender {
+  readonly protocol: string;
+  readonly address: string;
+  readonly user?: string;
+  readonly certificate?: string;
+}
+
+interface SlowRequest extends Sender {
+  readonly member: string;
+  readonly timeMs: number;
+  readonly kind: string;
+  readonly bytes: number;
+  readonly durationMs: number;
+  readonly stages: readonly { name: string; ms: number }[];
+}
+
+interface Activity {
+  readonly members: readonly { name?: string; address: string; error?: string }[];
+  readonly total: Load;
+  readonly prefixes: readonly Load[];
+  readonly keys: readonly (Load & { isCut: boolean })[];
+  readonly clients: readonly (Load & Sender)[];
+  readonly slowRequests: readonly SlowRequest[];
+}
+
+const everyMs = 2_000;
+
+export function ActivityPage({ prefix, status }: { prefix: string; status: Status | undefined }) {
+  // Each refusal is a line in the audit log, so a user without the right asks only once.
+  const isRefused = useRef(false);
+  const load = async () => {
+    try {
+      return isRefused.current ? undefined : await read<Activity>("activity");
+    } catch (error) {
+      if (!hasStatus(error, 403)) throw error;
+      isRefused.current = true;
+      return undefined;
+    }
+  };
+  const loaded = useLoad(load, [], everyMs);
+  const data = loaded.error ? undefined : loaded.data;
+  const warnings = [
+    ...(status?.nodes ?? []).flatMap(({ name, address, problems = [], findings = [] }) =>
+      [...problems, ...findings].map((text) => `${name ?? address}: ${text}`),
+    ),
+    ...(data?.members ?? []).flatMap(({ name, address, error }) =>
+      error ? `${name ?? address} is not counted: ${error}` : [],
+    ),
+  ];
+  return (
+    <div class="stack activity">
+      <PageHead title="Activity">
+        {data && (
+          <small>
+            {rounded(data.total.readsPerSecond)} reads, {rounded(data.total.writesPerSecond)} writes and{" "}
+            {rounded(data.total.eventsPerSecond)} watch events per second
+          </small>
+        )}
+      </PageHead>
+      <Problem error={loaded.error} />
+      {warnings.map((text) => (
+        <p key={text} class="note warn">
+          {text}
+        </p>
+      ))}
+      {isRefused.current && <p class="note plain">Only administrators see the load and the slow requests.</p>}
+      {data && (
+        <LoadCard
+          by="Prefix"
+          rows={data.prefixes}
+          total={data.total}
+          idOf={prefixOf}
+          nameOf={(row) => <PrefixLink prefix={prefixOf(row)} />}
+        />
+      )}
+      <SpaceCard prefix={prefix} />
+      {data && (
+        <>
+          <LoadCard
+            by="Key"
+            rows={data.keys}
+            total={data.total}
+            idOf={keyIn}
+            nameOf={(row) => (row.isCut ? <PrefixLink prefix={keyIn(row)} /> : <KeyLink name={keyIn(row)} />)}
+          />
+          <LoadCard
+            by="Client"
+            rows={data.clients}
+            total={data.total}
+            idOf={senderText}
+            nameOf={senderText}
+          />
+          <SlowRequests rows={data.slowRequests} />
+        </>
+      )}
+    </div>
+  );
+}
+
+const prefixOf = (row: object) => keyIn(row, "prefix");
+
+function senderText({ user, address, protocol, certificate }: Sender): string {
+  return [user, certificate && `certificate ${certificate}`, address, protocol].filter(Boolean).join(" · ");
+}
+
+function PrefixLink({ prefix }: { prefix: string }) {
+  return (
+    <a class="code" href={linkTo("keys", { prefix: prefix || undefined })}>
+      {prefix || "(no prefix)"}
+    </a>
+  );
+}
+
+function SlowRequests({ rows }: { rows: readonly SlowRequest[] }) {
+  return (
+    <Card title="Slow requests">
+      <Table
+        rows={rows}
+        idOf={(row) => rows.indexOf(row)}
+        columns={{
+          Prefix: (row) => (
+            <>
+              <PrefixLink prefix={prefixOf(row)} />
+              <small>
+                {row.kind}, {size(row.bytes)}
+              </small>
+            </>
+          ),
+          Client: senderText,
+          Answered: ({ timeMs, member }) => (
+            <>
+              {new Date(timeMs).toLocaleString()}
+              <small>by {member}</small>
+            </>
+          ),
+          Duration: ({ durationMs, stages }) => (
+            <>
+              {count(durationMs)} ms
+              <small>
+                {stages
+                  .filter(({ ms }) => ms > 0)
+                  .map(({ name, ms }) => `${name} ${count(ms)}`)
+                  .join(" + ")}
+              </small>
+            </>
+          ),
+        }}
+        empty="No request was slow."
+      />
+    </Card>
+  );
+}
