@@ -185,6 +185,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 #bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
 #bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
 #bench state: A large state is loaded, sent to a new node, opened again and deleted: GB=12 (needs four times as much disk), BYTES=4096, ROUNDS=5
+#bench activity: What counting for top costs, and du: KEYS=1000000
 #bench cold: Keys in memory, while other clients read tables with 5 ms added to each read: KEYS=500000, ROUNDS=5, SECONDS=2
 #bench idle: Idle servers and whole short commands beside etcd and etcdctl (needs Go): ROUNDS=5, SECONDS=5, TICK=10
 #bench profile: The top functions and the counters of leader and follower (needs perf): ONLY=put,get,scan, SECONDS=5, TOP=20

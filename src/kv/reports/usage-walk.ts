@@ -16,7 +16,7 @@ import {
   type UsageRequest,
 } from "./usage-page.ts";
 
-/** A slice visits so many rows, which takes about a millisecond. Each KiB that it reads counts as one more. */
+/** A slice visits so many rows, which takes a millisecond or two. Each 256 bytes that it reads count as one more. */
 const sliceRows = 2048;
 const pageBytesMax = 64 * 1024;
 const newest = Number.MAX_SAFE_INTEGER;
@@ -87,7 +87,7 @@ export class UsageWalk implements VersionVisitor {
       } else if (this.below > this.#floor) this.#size.historyBytes += keyBytes + row.valueBytes;
       this.below = sequence;
     }
-    this.#rowsLeft -= 1 + ((keyBytes + (row.isDeleted ? 0 : row.valueEnd - row.valueStart)) >> 10);
+    this.#rowsLeft -= 1 + ((keyBytes + (row.isDeleted ? 0 : row.valueEnd - row.valueStart)) >> 8);
     return this.#rowsLeft > 0 && !this.isPageFull;
   }
 

@@ -1,14 +1,17 @@
-import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
+import type { BlockReading } from "../run/run-cursor.ts";
 import type { Cursor } from "./cursor.ts";
+import { ScanMemory } from "./scan-memory.ts";
 import { ShownRow } from "./shown-row.ts";
 import type { View } from "./view.ts";
 
 /** Receives every stored version of a range, by key and newest first, with garbage. Large values are not read. */
 export interface VersionVisitor {
   /** The walk begins with the versions of this key whose sequence numbers are less than `below`. */
-  readonly key: Bytes;
+  key: Bytes;
   readonly below: number;
   readonly end: Bytes;
+  /** The bytes are valid until the walk returns. Then it replaces the field `key` by a copy. */
   nextKey(key: Bytes): void;
   /** Returns false to stop. It must not change the store. */
   version(row: ShownRow, sequence: number): boolean;
@@ -18,6 +21,16 @@ export interface VersionVisitor {
  * Returns whether the walk has reached its end. It can stop and go on inside of a key, which may have millions of versions.
  */
 export function walkVersionsIn(view: View, visitor: VersionVisitor): boolean {
+  const memory = new ScanMemory();
+  try {
+    return walk(view, visitor, { readsHeads: true, memoryFor: memory.take });
+  } finally {
+    visitor.key = copyBytes(visitor.key);
+    memory.release();
+  }
+}
+
+function walk(view: View, visitor: VersionVisitor, reading: BlockReading): boolean {
   const row = new ShownRow();
   const visit = (cursors: readonly Cursor[], key: Bytes): boolean => {
     for (const cursor of cursors)
@@ -28,10 +41,10 @@ export function walkVersionsIn(view: View, visitor: VersionVisitor): boolean {
     return true;
   };
   const { key: first, below, end } = visitor;
-  const older = view.cursors(below - 1, { readsHeads: true });
+  const older = view.cursors(below - 1, reading);
   for (const cursor of older) cursor.seek(first);
   if (!visit(older, first)) return false;
-  const cursors = view.cursors(view.sequence, { readsHeads: true });
+  const cursors = view.cursors(view.sequence, reading);
   for (const cursor of cursors) cursor.seekAfter(first);
   for (;;) {
     let key: Bytes | undefined;

@@ -2,6 +2,7 @@ import type { Clock } from "../../env/clock.ts";
 import { DiskWaits } from "../../kv/disk-waits.ts";
 import type { UsagePage, UsageRequest } from "../../kv/reports/usage-page.ts";
 import { UsageWalk } from "../../kv/reports/usage-walk.ts";
+import { equalBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
@@ -10,7 +11,7 @@ import type { KeyValues } from "../key-values.ts";
 import { ServiceError } from "../service-error.ts";
 
 const waitingMax = 16;
-const pageSlicesMax = 32;
+const pageSlicesMax = 64;
 /** A page ends this long after its request was admitted, so that a slow disk or a queue does not make it late. */
 const pageMsMax = 100;
 
@@ -55,7 +56,7 @@ export class UsagePages {
       waits.resume = fetched.resolve;
       try {
         if (!waits.attempt(slice, undefined)) await fetched.promise;
-        const hasMoved = walk.key !== key || walk.below !== below;
+        const hasMoved = !equalBytes(walk.key, key) || walk.below !== below;
         if (
           walk.isPageFull ||
           (hasMoved && (slices >= pageSlicesMax || this.#clock.monotonicMs() >= untilMs))
