@@ -10,6 +10,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer Prometheus."
           description: "Start the server again, or replace the member."
+          runbook: "docs/troubleshooting.md#a-member-stays-behind"
 
       - alert: KvraftMemberUnreachable
         expr: kvraft_peer_connected == 0
@@ -18,6 +19,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach the member at {{ $labels.address }}."
           description: "Check that server, and the network between the two."
+          runbook: "docs/troubleshooting.md#a-member-stays-behind"
 
       - alert: KvraftInsufficientMembers
         expr: >-
@@ -28,6 +30,7 @@ groups:
         annotations:
           summary: "No majority of the voters of {{ $labels.job }} is up."
           description: "The cluster takes no writes. Start the missing servers."
+          runbook: "docs/troubleshooting.md#there-is-no-leader"
 
       - alert: KvraftNoLeader
         expr: kvraft_has_leader == 0
@@ -36,6 +39,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader."
           description: "Run kvraft status to see which members answer."
+          runbook: "docs/troubleshooting.md#there-is-no-leader"
 
       - alert: KvraftNotReady
         expr: kvraft_ready == 0
@@ -44,6 +48,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready."
           description: "/readyz?verbose tells the reason."
+          runbook: "docs/troubleshooting.md#a-member-stays-behind"
 
       - alert: KvraftFrequentLeaderChanges
         expr: max by (job) (increase(kvraft_leader_changes_total[15m])) >= 4
@@ -52,6 +57,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has had 4 or more leaders in 15 minutes."
           description: "Look for stalls and slow round trips, or raise the election timeouts."
+          runbook: "docs/troubleshooting.md#there-is-no-leader"
 
       - alert: KvraftFailedRequests
         expr: >-
@@ -62,6 +68,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
           description: "kvraft_requests_refused_total tells the statuses."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       - alert: KvraftManyFailedRequests
         expr: >-
@@ -72,6 +79,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
           description: "kvraft_requests_refused_total tells the statuses."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       - alert: KvraftSlowRequests
         expr: histogram_quantile(0.99, sum by (job, instance, kind, le) (rate(kvraft_request_duration_seconds_bucket[5m]))) > 0.15
@@ -80,6 +88,7 @@ groups:
         annotations:
           summary: "The p99 of {{ $labels.kind }} requests to {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           description: "The log tells the stages of requests above the setting slowRequest."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       - alert: KvraftSlowPeer
         expr: histogram_quantile(0.99, sum by (job, instance, address, le) (rate(kvraft_peer_round_trip_seconds_bucket[5m]))) > 0.15
@@ -88,6 +97,7 @@ groups:
         annotations:
           summary: "The p99 of round trips from {{ $labels.instance }} to {{ $labels.address }} is {{ $value | humanizeDuration }}."
           description: "Check the network, and the load of both machines."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       - alert: KvraftFailedProposals
         expr: rate(kvraft_proposals_failed_total[5m]) > 5
@@ -96,6 +106,7 @@ groups:
         annotations:
           summary: "More than 5 writes a second fail on {{ $labels.instance }}."
           description: "The cluster is overloaded, or keeps losing its leader."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       - alert: KvraftSlowLogSync
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_log_sync_duration_seconds_bucket[5m]))) > 0.5
@@ -104,6 +115,7 @@ groups:
         annotations:
           summary: "The p99 of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           description: "Give the data folder a faster disk, or a disk of its own."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       - alert: KvraftVerySlowLogSync
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_log_sync_duration_seconds_bucket[5m]))) > 1
@@ -112,6 +124,7 @@ groups:
         annotations:
           summary: "The p99 of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           description: "Check whether the disk is failing."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       - alert: KvraftSlowCommits
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_commit_duration_seconds_bucket[5m]))) > 0.25
@@ -120,6 +133,7 @@ groups:
         annotations:
           summary: "The p99 of commits on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           description: "Check the disks of the followers, and the round trips to them."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       - alert: KvraftStall
         expr: increase(kvraft_stalled_seconds_total[5m]) > 0
@@ -127,6 +141,7 @@ groups:
         annotations:
           summary: "The {{ $labels.part }} of {{ $labels.instance }} has stalled for {{ $value | humanizeDuration }}."
           description: "Check the disk for log and store, and processor and swap for the loop."
+          runbook: "docs/troubleshooting.md#requests-are-slow"
 
       # A merge or a snapshot from the leader can need as much room as the data has.
       - alert: KvraftDiskNearlyFull
@@ -136,6 +151,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free."
           description: "Enlarge the disk, or delete keys. A server stops when its disk is full."
+          runbook: "docs/troubleshooting.md#the-database-is-full"
 
       - alert: KvraftQuotaNearlyFull
         expr: kvraft_data_bytes / (kvraft_quota_bytes > 0) > 0.95
@@ -144,6 +160,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
           description: "Delete keys, or raise limits.quotaBytes."
+          runbook: "docs/troubleshooting.md#the-database-is-full"
 
       - alert: KvraftQuotaExceeded
         expr: kvraft_quota_exceeded == 1
@@ -152,6 +169,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is over its quota, and refuses writes if it leads."
           description: "Delete keys, or raise limits.quotaBytes."
+          runbook: "docs/troubleshooting.md#the-database-is-full"
 
       - alert: KvraftFastGrowth
         expr: predict_linear(kvraft_data_bytes[4h], 4 * 3600) > (kvraft_quota_bytes > 0)
@@ -160,6 +178,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will reach its quota within 4 hours."
           description: "Find the client that writes so much, or raise limits.quotaBytes."
+          runbook: "docs/troubleshooting.md#the-database-is-full"
 
       - alert: KvraftMuchGarbage
         expr: kvraft_store_live_bytes / (kvraft_store_bytes > 100 * 1024 * 1024) < 0.5
@@ -168,6 +187,7 @@ groups:
         annotations:
           summary: "Only {{ $value | humanizePercentage }} of the store of {{ $labels.instance }} is live data."
           description: "The merges do not keep up with the writes. Check the disk."
+          runbook: "docs/troubleshooting.md#the-database-is-full"
 
       - alert: KvraftFewDescriptors
         expr: kvraft_process_open_fds / kvraft_process_max_fds > 0.8
@@ -192,6 +212,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has made no good backup for {{ $value | humanizeDuration }}."
           description: "kvraft status says why the attempts fail."
+          runbook: "docs/backup.md#automatic-backups"
 
       - alert: KvraftCertificateExpires
         expr: kvraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -200,6 +221,7 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.use }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           description: "Replace the file, and send SIGHUP to the server."
+          runbook: "docs/troubleshooting.md#logins-are-refused"
 
       - alert: KvraftRejoinWaits
         expr: kvraft_rejoining == 1
@@ -208,6 +230,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no usable data folder, and has not replaced its member."
           description: "Run kvraft status to see what it waits for."
+          runbook: "docs/rejoin.md#what-happens"
 
       - alert: KvraftRejoined
         expr: kvraft_rejoins_last_day > 0
@@ -216,6 +239,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has replaced a lost or damaged data folder."
           description: "Its log says why. Check the disk, and delete the folder set-aside."
+          runbook: "docs/rejoin.md#what-happens"
 
       - alert: KvraftDamaged
         expr: kvraft_damaged == 1
@@ -224,6 +248,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a damaged file."
           description: "Replace the member, or turn on the setting rejoin."
+          runbook: "docs/troubleshooting.md#a-member-stays-behind"
 
       - alert: KvraftNotScrubbed
         expr: kvraft_scrub_age_seconds > 8 * 86400
@@ -232,3 +257,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not checked its files for {{ $value | humanizeDuration }}."
           description: "Run kvraft scrub, and check the setting scrub.every."
+          runbook: "docs/rejoin.md#find-damage-early"

@@ -2,7 +2,7 @@
  * Measures how long each page of the console takes from the start of the navigation until it shows its data. Each page
  * loads in turns with an empty and with a filled cache. The first load of all competes with the opening of the window.
  * So each page also loads in several new windows that have finished opening. These have no cache, no font and no connection.
- * With SCREENSHOTS=folder, also saves a picture of each page after a minute of load.
+ * With SCREENSHOTS=folder, also saves a picture of each page under load.
  */
 import { chromiumPath, launchBrowser } from "../e2e/console/browser.ts";
 import { consolePages, startExampleCluster } from "../e2e/console/example-cluster.ts";
@@ -64,12 +64,16 @@ async function takePictures(): Promise<void> {
     await client.users.add(user, null);
     await client.users.grant(user, role);
   }
+  const sizes = { catalog: 900, images: 620, sessions: 340, carts: 210, reviews: 120, jobs: 60 };
+  for (const [name, kib] of Object.entries(sizes))
+    for (let at = 0; at < 20; at++)
+      await client.put(`${name}/${at % (name === "sessions" ? 5 : 18)}`, "v".repeat(kib * 200));
   const page = await browser.newPage();
   for (const [name, [hash, selector]] of Object.entries(consolePages)) {
     await page.goto(urls[0] + hash);
     await page.waitForSelector(selector);
     for (
-      const end = Date.now() + (name === "cluster" ? 60_000 : 300);
+      const end = Date.now() + ({ cluster: 60_000, activity: 120_000 }[name] ?? 300);
       Date.now() < end;
       await Bun.sleep(200)
     ) {
@@ -77,6 +81,8 @@ async function takePictures(): Promise<void> {
         { length: 12 + 6 * Math.sin(Date.now() / 4000) },
         (_, at) => `orders/${1000 + at}`,
       );
+      const floodCount = name === "activity" && end - Date.now() < 45_000 ? 45 : 3;
+      keys.push("config/search", ...Array.from({ length: floodCount }, (_, at) => `carts/${100 + at}`));
       await Promise.all(
         keys.map((key, at) => (at % 3 ? client.get(key) : client.put(key, '{"state":"paid"}'))),
       );
@@ -101,7 +107,7 @@ try {
     fetch: () => new Response("<p>text</p>", { headers: { "Content-Type": "text/html" } }),
   });
   await measure("(text)", bare.url.href, "p");
-  for (const [name, [hash, selector]] of Object.entries(consolePages))
+  for (const [name, [hash, selector]] of Object.entries(ROUNDS === "0" ? {} : consolePages))
     await measure(name, urls[0] + hash, selector);
   if (SCREENSHOTS) await takePictures();
 } finally {
