@@ -257,4 +257,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not checked its files for {{ $value | humanizeDuration }}."
           description: "Run kvraft scrub, and check the setting scrub.every."
-          runbook: "docs/rejoin.md#find-damage-early"
+          runbook: "docs/operations.md#find-damage-early"

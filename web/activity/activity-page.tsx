@@ -35,6 +35,7 @@ interface Activity {
 }
 
 const everyMs = 2_000;
+const slowRowsMax = 10;
 
 export function ActivityPage({ prefix, status }: { prefix: string; status: Status | undefined }) {
   // Each refusal is a line in the audit log, so a user without the right asks only once.
@@ -126,7 +127,7 @@ function SlowRequests({ rows }: { rows: readonly SlowRequest[] }) {
   return (
     <Card title="Slow requests">
       <Table
-        rows={rows}
+        rows={rows.slice(0, slowRowsMax)}
         idOf={(row) => rows.indexOf(row)}
         columns={{
           Prefix: (row) => (

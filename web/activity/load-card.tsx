@@ -27,7 +27,7 @@ const firstRows = 5;
 const weights: readonly ((load: Load) => number)[] = [
   (load) => load.readsPerSecond + load.writesPerSecond + load.eventsPerSecond,
   (load) => load.bytesPerSecond,
-  (load) => load.history.reduce((sum, rate) => sum + rate, 0),
+  (load) => Math.max(...load.history),
 ];
 
 export function LoadCard<Row extends Load>({ by, rows, total, idOf, nameOf }: LoadCardProps<Row>) {

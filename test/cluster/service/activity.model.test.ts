@@ -18,16 +18,19 @@ const { SEED } = process.env;
 const seeds = SEED ? [Number(SEED)] : Array.from({ length: repetitions(16, 400) }, (_, at) => at + 1);
 const length = 20_000;
 
-/** Exactly a twentieth is for "hot": spread, first or last. The rest is unique, random, skewed or in bursts. */
+/** Exactly a twentieth is for "hot": spread, first or last. The rest is unique, random, skewed, first steady, or in bursts. */
 function streamOf(seed: number): [name: string, bytes: number][] {
   const prng = new Prng(seed);
-  const isHot = prng.pick([(at) => at % 20 === 0, (at) => at < length / 20, (at) => at >= length * 0.95]);
-  const other = prng.pick([
+  const isHot = [(at) => at >= 4000 && at % 16 === 0, (at) => at < length / 20, (at) => at >= length * 0.95][
+    seed % 3
+  ];
+  const other = [
     (at) => at,
     () => prng.int(0, 300),
     () => prng.int(0, 2 ** prng.int(0, 14)),
+    (at) => (at < 4000 ? at % 70 : at),
     (at) => Math.floor(200 * Math.log(at + 1)),
-  ]);
+  ][seed % 5];
   return Array.from({ length }, (_, at) => {
     if (isHot(at)) return ["hot", 1];
     return at % 5000 === 1001 ? ["huge", 100_000] : [`n${other(at)}`, prng.int(0, 200)];
