@@ -1,13 +1,17 @@
 import type { Timer } from "../env/clock.ts";
 import { wideLevel } from "../kv/feature-level.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
+import { TurnBudget } from "../port/turn-budget.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
+import { Traffic } from "../rpc/traffic.ts";
+import { CallCounts } from "../service/call-counts.ts";
 import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { EtcdHost } from "../service/port-host.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
 import { code, type EtcdError, errors, ownError } from "./errors.ts";
 import { CallLogins } from "./logins.ts";
+import { methodsByPath } from "./methods.ts";
 import { OutputBudget } from "./output-budget.ts";
 import { Readiness } from "./readiness.ts";
 import { type CallOwner, RunningCall, type Transport } from "./running-call.ts";
@@ -23,21 +27,30 @@ export class Calls implements CallOwner {
   readonly host: EtcdHost;
   readonly budget: OutputBudget;
   readonly readiness: Readiness;
+  readonly turns: TurnBudget;
   ids = { clusterId: 0n, memberId: 0n };
-  /** The node of `ids`. A rejoin gives the server another one. */
+  traffic = new Traffic();
+  /** The node of `ids` and `traffic`. A rejoin gives the server another one. */
   #nodeId = "";
   readonly #logins: CallLogins;
   readonly #bugs: RateLimitedLog;
   readonly #open = new Set<RunningCall>();
+  readonly #counts = new Map<GrpcMethod, CallCounts>();
   #isStopping = false;
   #timer: Timer | undefined;
 
   constructor(host: EtcdHost) {
     this.host = host;
+    this.turns = new TurnBudget(host.env.clock);
     this.#logins = new CallLogins(host);
     this.budget = new OutputBudget(host.env.clock, host.limits);
     this.readiness = new Readiness(host);
     this.#bugs = new RateLimitedLog(host.env.clock, (line) => host.log("error", line));
+    for (const method of methodsByPath.values()) {
+      const type = "answer" in method ? "unary" : "stream" in method ? "server_stream" : "bidi_stream";
+      this.#counts.set(method, new CallCounts(method.name, type));
+    }
+    host.monitor.etcdCalls = [...this.#counts.values()];
     host.services.atChange(() => {
       for (const call of this.#open) call.fail(errors.stopped);
     });
@@ -51,11 +64,13 @@ export class Calls implements CallOwner {
   begin(method: GrpcMethod, transport: Transport): RunningCall | undefined {
     const { member } = this.host.services;
     const { needsLeader } = transport.metadata;
+    this.#counts.get(method)!.started++;
     if (member === undefined || (this.#isStopping && isLongLived(method)))
-      return this.#refuse(transport, errors.stopped);
-    if (needsLeader && this.isLeaderless(1)) return this.#refuse(transport, errors.noLeader);
+      return this.#refuse(method, transport, errors.stopped);
+    if (needsLeader && this.isLeaderless(1)) return this.#refuse(method, transport, errors.noLeader);
     if (this.#nodeId !== member.nodeId) {
       this.#nodeId = member.nodeId;
+      this.traffic = member.etcdTraffic;
       this.ids = { clusterId: BigInt(`0x${member.clusterId}`), memberId: BigInt(`0x${member.nodeId}`) };
     }
     const call = new RunningCall(this, member.db, method, transport);
@@ -86,7 +101,7 @@ export class Calls implements CallOwner {
 
   ended(call: RunningCall, status: number): void {
     this.#open.delete(call);
-    this.host.monitor.portAnswered("etcd", status);
+    this.#count(call.method, status, this.host.env.clock.monotonicMs() - call.arrivedMs);
   }
 
   /** Ends the long-lived calls so that their clients resume them elsewhere. The others go on. */
@@ -106,8 +121,16 @@ export class Calls implements CallOwner {
     throw ownError(code.unavailable, `${text}; upgrade all members, and check the setting levelMax`);
   }
 
-  #refuse(transport: Transport, error: EtcdError): undefined {
-    this.host.monitor.portAnswered("etcd", error.code);
+  #count(method: GrpcMethod, status: number, ms: number): void {
+    this.host.monitor.portAnswered("etcd", status);
+    const { handled, durations } = this.#counts.get(method)!;
+    handled[status]!++;
+    // The wait for a lock would fire etcd's alert on slow calls.
+    if (method.mayWait !== true) durations.add(ms);
+  }
+
+  #refuse(method: GrpcMethod, transport: Transport, error: EtcdError): undefined {
+    this.#count(method, error.code, 0);
     transport.end(error);
   }
 

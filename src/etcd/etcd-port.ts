@@ -2,7 +2,6 @@ import type { Exchange } from "../port/exchange.ts";
 import { HttpListener } from "../port/http-listener.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";
 import type { SocketStream } from "../port/socket-stream.ts";
-import { TurnBudget } from "../port/turn-budget.ts";
 import type { EtcdHost } from "../service/port-host.ts";
 import { Calls } from "./calls.ts";
 import { Http2Connection } from "./transport/http2-connection.ts";
@@ -19,7 +18,6 @@ const drainCheckMs = 5;
 export class EtcdPort {
   readonly #calls: Calls;
   readonly #listener: HttpListener;
-  readonly #turns: TurnBudget;
   readonly #connections = new Set<Http2Connection>();
 
   constructor(host: EtcdHost) {
@@ -28,12 +26,11 @@ export class EtcdPort {
     services.atChange(() => this.#goAway());
     const calls = new Calls(host);
     this.#calls = calls;
-    this.#turns = new TurnBudget(env.clock);
     this.#listener = new HttpListener({
       env,
       urls: settings.listen,
       tls,
-      turns: this.#turns,
+      turns: calls.turns,
       connectionsMax: services.connectionsMaxOf("etcd"),
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
@@ -85,7 +82,7 @@ export class EtcdPort {
     if (!(await this.#calls.readiness.wait(stream.signal))) return;
     const connection = new Http2Connection(this.#calls, stream);
     this.#connections.add(connection);
-    await connection.run(this.#turns).finally(() => this.#connections.delete(connection));
+    await connection.run(this.#calls.turns).finally(() => this.#connections.delete(connection));
   }
 }
 

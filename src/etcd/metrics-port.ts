@@ -14,19 +14,15 @@ export function openMetricsPort(
   host: PortHost<MetricsSettings>,
   readiness: Probed["readiness"],
 ): HttpListener {
-  const { env, settings, tls, services, monitor, log } = host;
+  const { env, settings, tls, services, log } = host;
   const turns = new TurnBudget(env.clock);
   const answer = async ({ method, path, query, headers }: HttpRequestHead): Promise<HttpResponse> => {
     const page = probePages.get(path);
-    if (page === undefined && path !== "/metrics")
-      throw new HttpError(404, "NoPath", `This port has only /metrics, ${[...probePages.keys()].join(", ")}`);
+    if (page === undefined)
+      throw new HttpError(404, "NoPath", `This port has only ${[...probePages.keys()].join(", ")}`);
     if (method !== "GET" && method !== "HEAD")
       return jsonResponse({ message: "Method Not Allowed" }, 405, { Allow: "GET, HEAD" });
-    if (page !== undefined) return page({ host, readiness }, new URLSearchParams(query));
-    const { contentType, body } = await turns.run(() =>
-      monitor.scrape(headers.get("accept")?.slice(0, 1024)),
-    );
-    return { status: 200, headers: { "Content-Type": contentType }, body };
+    return page({ host, readiness, turns }, new URLSearchParams(query), headers.get("accept"));
   };
   const limits = { connectionsMax: services.connectionsMaxOf("metrics"), bytesMax: heldBytesMax };
   return new HttpListener({

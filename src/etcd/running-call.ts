@@ -4,6 +4,7 @@ import { isDecided } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
+import type { Traffic } from "../rpc/traffic.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { EtcdHost } from "../service/port-host.ts";
@@ -35,6 +36,7 @@ export interface Transport {
 export interface CallOwner {
   readonly host: EtcdHost;
   readonly budget: OutputBudget;
+  readonly traffic: Traffic;
   readonly ids: { readonly clusterId: bigint; readonly memberId: bigint };
   loginOf(method: GrpcMethod, call: RunningCall): Login | undefined | Promise<Login | undefined>;
   isLeaderless(timeouts: number): boolean;
@@ -116,6 +118,7 @@ export class RunningCall implements GrpcCall {
 
   received(message: Message<MessageName>, bytes: number): void {
     if (this.isGone) return;
+    this.#calls.traffic.received(bytes);
     this.hold(bytes);
     if (!("open" in this.method)) {
       if (this.#isBusy)
@@ -174,7 +177,9 @@ export class RunningCall implements GrpcCall {
 
   begin(bytes: number): void {
     this.movedBytes += bytes;
-    if (!this.isGone) this.transport.begin(bytes);
+    if (this.isGone) return;
+    this.#calls.traffic.sent(bytes);
+    this.transport.begin(bytes);
   }
 
   write(part: Bytes): void {

@@ -44,7 +44,7 @@ export class DriverMeter {
   storeHeldUpMs = 0;
   /** When the command that is being applied has paused first (monotonic clock, in ms). Infinity between two commands. */
   commandBeganMs = Number.POSITIVE_INFINITY;
-  readonly logSync = new Histogram();
+  readonly logSync = Histogram.withDoublingTwin(1, 14);
   /** Commit latency on the leader: the time from the start of a log write until its entries are committed. */
   readonly commit = new Histogram();
   /** The time spent applying entries, per turn of the event loop. */

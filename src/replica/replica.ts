@@ -498,6 +498,8 @@ export class Replica {
     const bootId = this.peers.isConnected(message) ? undefined : this.boots.admittedBoot(message.to);
     if (bootId !== undefined && this.#options.accepted.sendBack(message, bootId)) return true;
     this.driver.meter.failedSends++;
+    const peer = this.peers.all.get(message.to);
+    if (peer !== undefined) peer.failedSends++;
     return false;
   }
 

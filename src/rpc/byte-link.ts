@@ -362,7 +362,7 @@ export class ByteLink implements SocketHandler {
 
   /** The socket calls this with received bytes. Processes them now, or queues them if this connection has to wait. */
   data(bytes: Bytes): void {
-    if (this.traffic !== undefined) this.traffic.receivedBytes += bytes.length;
+    this.traffic?.received(bytes.length);
     if (this.#options.side === "accepted") this.#hasHeard = true;
     // While closing, keep reading input, but discard it. If input stayed unread in the socket, the close would cause a TCP
     // reset, and the queued output would be lost.

@@ -4,9 +4,21 @@ export class Traffic {
   writes = 0;
   sentBytes = 0;
   receivedBytes = 0;
+  readonly #total: Traffic | undefined;
+
+  /** `total` is a larger group, which counts the same bytes. */
+  constructor(total?: Traffic) {
+    this.#total = total;
+  }
+
+  received(bytes: number): void {
+    this.receivedBytes += bytes;
+    this.#total?.received(bytes);
+  }
 
   sent(bytes: number): void {
     this.writes++;
     this.sentBytes += bytes;
+    this.#total?.sent(bytes);
   }
 }

@@ -161,7 +161,8 @@ export class ConnectionRouter implements Router {
     const problem = hello.role === "peer" && this.#admit(connection, hello, bootId, isMember);
     if (problem) return { ...welcome, refusal: { code: "busy", text: problem } };
     const { purpose, address, clientAddress = address, level = 1 } = hello;
-    connection.link.traffic = isPeer ? this.node?.replica.peers.traffic : this.node?.clientTraffic;
+    connection.link.traffic =
+      peer !== undefined ? this.node?.replica.peers.trafficOf(peer) : this.node?.clientTraffic;
     const certificateName = hello.role === "client" ? connection.socket.certificate?.loginName : undefined;
     connection.context = {
       purpose,

@@ -66,6 +66,7 @@ export class Node implements Answerer {
   readonly cluster: OutageDetector;
   /** Counts the bytes sent to and received from all clients. */
   readonly clientTraffic = new Traffic();
+  readonly #etcdTraffic = new Traffic();
   readonly #options: NodeOptions;
   readonly #garbage: GarbagePacer;
   readonly #ownAddress: OwnAddress;
@@ -84,7 +85,7 @@ export class Node implements Answerer {
     const { env, config, identity, level } = options;
     const { clock } = env;
     this.requestMeter = this.#makeRequestMeter();
-    this.#garbage = new GarbagePacer(env, [this.clientTraffic, replica.peers.traffic]);
+    this.#garbage = new GarbagePacer(env, [this.clientTraffic, this.#etcdTraffic, replica.peers.traffic]);
     this.stalls = jobs.add(
       new StallDetector({
         clock,
@@ -225,6 +226,7 @@ export class Node implements Answerer {
       logins: this.users.logins,
       audit,
       meter: this.requestMeter,
+      etcdTraffic: this.#etcdTraffic,
       activity: new ClusterActivity(replica, this.requestMeter.activity),
       usage: new UsagePages(env.clock, replica, db, service.authorizer),
     };

@@ -4,6 +4,7 @@ import type { HttpSettings } from "../config/http-settings.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
 import type { OwnServer } from "../replica/members/profile.ts";
+import type { CallCounts } from "./call-counts.ts";
 import type { RequestSummary } from "./request-summary.ts";
 import type { Services } from "./services.ts";
 
@@ -27,10 +28,11 @@ export type HttpHost = PortHost<HttpSettings>;
 
 /** The server's metrics and health checks. */
 export interface PortMonitor {
-  scrape(accept?: string): { readonly contentType: string; readonly body: string };
+  scrape(accept?: string, withEtcdNames?: boolean): { readonly contentType: string; readonly body: string };
   checks(
     kind: "live" | "ready",
   ): readonly { readonly name: string; readonly isOk: boolean; readonly reason: string }[];
+  etcdCalls: readonly CallCounts[];
   summary(): RequestSummary;
   portOpened(name: string, port: { readonly connectionCount: number }): void;
   portAnswered(name: string, code: number): void;

@@ -3,6 +3,7 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Quota } from "../replica/quota.ts";
 import type { Scrub } from "../replica/scrub.ts";
+import type { Traffic } from "../rpc/traffic.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import type { Authorizer } from "./access/authorizer.ts";
 import type { Logins } from "./access/logins.ts";
@@ -35,6 +36,8 @@ export interface MemberServices {
   readonly logins: Logins;
   readonly audit: AuditLog | undefined;
   readonly meter: RequestMeter;
+  /** The messages of the etcd port, without their framing. */
+  readonly etcdTraffic: Traffic;
   readonly activity: ClusterActivity;
   readonly usage: UsagePages;
 }

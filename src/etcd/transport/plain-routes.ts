@@ -7,7 +7,7 @@ import { apiVersion, clusterVersion } from "../version.ts";
 import { errorResponse, type PlainRequest } from "./plain-request.ts";
 import { probePages } from "./probe-pages.ts";
 
-/** Answers what is not gRPC: the JSON gateway, the version and the health checks. */
+/** Answers what is not gRPC: the JSON gateway, the version, the metrics and the health checks. */
 export async function answerPlain(calls: Calls, request: PlainRequest): Promise<HttpResponse> {
   const { path, method: verb } = request;
   const method = methodsByRoute.get(/^\/v3(?:beta)?\/(.*)$/s.exec(path)?.[1] ?? "");
@@ -21,7 +21,7 @@ export async function answerPlain(calls: Calls, request: PlainRequest): Promise<
     return jsonResponse({ code: code.unimplemented, message: "Method Not Allowed" }, 405, {
       Allow: allowed.join(", "),
     });
-  if (page !== undefined) return page(calls, new URLSearchParams(request.query));
+  if (page !== undefined) return page(calls, new URLSearchParams(request.query), request.header("accept"));
   // Any web page can make a browser post to a port on loopback.
   if (request.header("origin") !== undefined)
     return errorResponse(
@@ -38,7 +38,11 @@ export async function answerPlain(calls: Calls, request: PlainRequest): Promise<
   }
 }
 
-type Page = (calls: Calls, query: URLSearchParams) => HttpResponse | Promise<HttpResponse>;
+type Page = (
+  calls: Calls,
+  query: URLSearchParams,
+  accept: string | undefined,
+) => HttpResponse | Promise<HttpResponse>;
 
 const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
   [

@@ -1,16 +1,23 @@
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
+import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { PortHost, PortMonitor } from "../../service/port-host.ts";
 import { membersOverQuota } from "../admin/maintenance-methods.ts";
 
 export interface Probed {
   readonly host: PortHost<unknown>;
   readonly readiness: Pick<PortMonitor, "checks">;
+  readonly turns: TurnBudget;
 }
 
-type ProbePage = (probed: Probed, query: URLSearchParams) => HttpResponse | Promise<HttpResponse>;
+type ProbePage = (
+  probed: Probed,
+  query: URLSearchParams,
+  accept: string | undefined,
+) => HttpResponse | Promise<HttpResponse>;
 
-/** etcd's health checks, by their paths. */
+/** etcd's metrics and health checks, by their paths. */
 export const probePages: ReadonlyMap<string, ProbePage> = new Map<string, ProbePage>([
+  ["/metrics", metrics],
   ["/health", health],
   ["/livez", (probed, query) => checksPage(probed, "live", query)],
   ["/readyz", (probed, query) => checksPage(probed, "ready", query)],
@@ -18,6 +25,15 @@ export const probePages: ReadonlyMap<string, ProbePage> = new Map<string, ProbeP
 
 /** A probe waits at most this many ms for the other members. */
 const peersMsMax = 250;
+
+async function metrics(
+  { host, turns }: Probed,
+  _: unknown,
+  accept: string | undefined,
+): Promise<HttpResponse> {
+  const { contentType, body } = await turns.run(() => host.monitor.scrape(accept?.slice(0, 1024), true));
+  return { status: 200, headers: { "Content-Type": contentType }, body };
+}
 
 async function health({ host, readiness }: Probed, query: URLSearchParams): Promise<HttpResponse> {
   const failed = readiness

@@ -91,7 +91,9 @@ export class Peer {
   /** `host:port` of the peer. */
   readonly address: string;
   /** The round-trip times to this peer, measured by pings on the control connection. */
-  readonly roundTrips = new Histogram();
+  readonly roundTrips = Histogram.withDoublingTwin(0.1, 16);
+  /** The number of Raft messages for this peer that no connection could take. */
+  failedSends = 0;
   readonly #traffic: Traffic;
   readonly #nodeId: NodeId;
   readonly #name: string;

@@ -17,6 +17,8 @@ export interface PeerAddress {
   readonly name?: string | undefined;
 }
 
+const countedStrangersMax = 64;
+
 /**
  * This node's outgoing connections to its peers: two per peer, so that large messages do not delay heartbeats. This node
  * sends its Raft messages on them. Each peer dials its own pair of connections for the opposite direction.
@@ -24,6 +26,7 @@ export interface PeerAddress {
 export class Peers {
   /** Counts the bytes sent to and received from all peers, for metrics. */
   readonly traffic = new Traffic();
+  readonly #traffics = new Map<NodeId, Traffic>();
   readonly #options: PeersOptions;
   readonly #peers = new Map<NodeId, Peer>();
   /** One promise for each former peer whose connections are still being closed. */
@@ -35,8 +38,17 @@ export class Peers {
     this.update(options.peers);
   }
 
-  get all(): ReadonlyMap<NodeId, Pick<Peer, "address" | "isReachable" | "roundTrips">> {
+  get all(): ReadonlyMap<NodeId, Pick<Peer, "address" | "isReachable" | "roundTrips" | "failedSends">> {
     return this.#peers;
+  }
+
+  /** One node's part of `traffic`. A node may connect before this one knows it as a member. */
+  trafficOf(nodeId: NodeId): Traffic {
+    const traffic = this.#traffics.get(nodeId) ?? new Traffic(this.traffic);
+    this.#traffics.set(nodeId, traffic);
+    if (this.#traffics.size > this.#peers.size + countedStrangersMax)
+      this.#traffics.delete(this.#traffics.keys().find((id) => !this.#peers.has(id))!);
+    return traffic;
   }
 
   /**
@@ -51,7 +63,7 @@ export class Peers {
       if (byId.get(nodeId)?.address !== peer.address) this.#drop(nodeId, peer);
     for (const [nodeId, { address, name }] of byId)
       if (!this.#peers.has(nodeId))
-        this.#peers.set(nodeId, new Peer(this.#options, this.traffic, nodeId, address, name));
+        this.#peers.set(nodeId, new Peer(this.#options, this.trafficOf(nodeId), nodeId, address, name));
   }
 
   /**

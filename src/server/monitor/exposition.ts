@@ -8,21 +8,18 @@
  * A counter's name ends in `_total`. OpenMetrics omits that suffix in the HELP and TYPE lines. Example of a sample:
  * `kvraft_stalls_total{part="log"} 2`.
  */
-import { bucketBoundsMs, type Histogram } from "../../lib/histogram.ts";
+import type { Histogram } from "../../lib/histogram.ts";
 
 export type Labels = Readonly<Record<string, string>>;
 /** A metric's data: one unlabeled value, or a list of [labels, value] pairs. Undefined values are left out of the output. */
 type Samples<Value> = Value | undefined | (readonly [Labels, Value | undefined])[];
 
-const prefix = "kvraft_";
-const bucketLabels = [
-  ...bucketBoundsMs.map((ms) => (ms % 1000 === 0 ? (ms / 1000).toFixed(1) : String(ms / 1000))),
-  "+Inf",
-].map((bound) => `le="${bound}"`);
+const ownPrefix = "kvraft_";
 
 export class Exposition {
   readonly #isOpenMetrics: boolean;
   #text = "";
+  #prefix = ownPrefix;
 
   /** `accept` is the HTTP `Accept` header. It selects the output format: Prometheus text or OpenMetrics. */
   constructor(accept = "") {
@@ -41,6 +38,11 @@ export class Exposition {
     return this.#isOpenMetrics ? `${this.#text}# EOF\n` : this.#text;
   }
 
+  /** The metrics that follow get no prefix, and the bounds of their buckets are spelled as etcd does it. */
+  beginEtcdNames(): void {
+    this.#prefix = "";
+  }
+
   /** Writes a gauge. Pass `name` without the prefix `kvraft_`. `help` must not contain a quote, backslash or line feed. */
   gauge(name: string, help: string, samples: Samples<number>): void {
     this.#family(name, help, "gauge");
@@ -55,24 +57,29 @@ export class Exposition {
 
   histogram(name: `${string}_seconds`, help: string, samples: Samples<Histogram>): void {
     this.#family(name, help, "histogram");
-    for (const [labels, { counts, count, sumMs }] of listOf(samples)) {
-      const start = `${prefix}${name}_bucket{${labels}${labels === "" ? "" : ","}`;
+    for (const [labels, { counts, count, sumMs, boundsMs }] of listOf(samples)) {
+      const start = `${this.#prefix}${name}_bucket{${labels}${labels === "" ? "" : ","}`;
       let sum = 0;
       for (let bucket = 0; bucket < counts.length; bucket++) {
         sum += counts[bucket]!;
-        this.#text += `${start}${bucketLabels[bucket]}} ${sum}\n`;
+        this.#text += `${start}le="${this.#boundOf(boundsMs[bucket])}"} ${sum}\n`;
       }
       this.#sample(`${name}_sum`, labels, sumMs / 1000);
       this.#sample(`${name}_count`, labels, count);
     }
   }
 
+  #boundOf(ms: number | undefined): string {
+    if (ms === undefined) return "+Inf";
+    return ms % 1000 === 0 && this.#prefix === ownPrefix ? (ms / 1000).toFixed(1) : String(ms / 1000);
+  }
+
   #family(name: string, help: string, type: string): void {
-    this.#text += `# HELP ${prefix}${name} ${help}\n# TYPE ${prefix}${name} ${type}\n`;
+    this.#text += `# HELP ${this.#prefix}${name} ${help}\n# TYPE ${this.#prefix}${name} ${type}\n`;
   }
 
   #sample(name: string, labels: string, value: number): void {
-    this.#text += `${prefix}${name}${labels === "" ? "" : `{${labels}}`} ${value}\n`;
+    this.#text += `${this.#prefix}${name}${labels === "" ? "" : `{${labels}}`} ${value}\n`;
   }
 }
 

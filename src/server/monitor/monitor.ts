@@ -2,10 +2,12 @@ import type { ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import type { ProcessUsage } from "../../env/process-usage.ts";
 import type { BackupStatus } from "../../lib/backup-status.ts";
+import type { CallCounts } from "../../service/call-counts.ts";
 import { type RequestSummary, summaryOf } from "../../service/request-summary.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { type SidePortName, sidePortTitles } from "../side-ports.ts";
+import { writeEtcdMetrics } from "./etcd-metrics.ts";
 import { by, Exposition } from "./exposition.ts";
 import { type HealthCheck, liveChecks, readyChecks } from "./health-checks.ts";
 import { writeNodeMetrics } from "./node-metrics.ts";
@@ -28,6 +30,8 @@ export interface MonitorOptions {
 export class Monitor {
   /** Set if the server has the setting `backup`. */
   backups: { readonly status: BackupStatus } | undefined;
+  /** Set by the etcd port. */
+  etcdCalls: readonly CallCounts[] = [];
   readonly #options: MonitorOptions;
   readonly #responses: Record<SidePortName, Record<number, number>> = { http: { 200: 0 }, etcd: { 0: 0 } };
   readonly #openPorts = new Map<SidePortName, { readonly connectionCount: number }>();
@@ -56,7 +60,7 @@ export class Monitor {
   }
 
   /** Returns all metrics. `accept` is the HTTP `Accept` header, which selects Prometheus text or OpenMetrics. */
-  scrape(accept?: string): { readonly contentType: string; readonly body: string } {
+  scrape(accept?: string, withEtcdNames = false): { readonly contentType: string; readonly body: string } {
     const out = new Exposition(accept);
     const node = this.#checkedNode();
     const usage = this.#options.env.usage?.();
@@ -66,6 +70,7 @@ export class Monitor {
     this.#writeBackups(out);
     this.#writeMemory(out, serving, usage);
     this.#writeProcess(out, usage);
+    if (withEtcdNames) writeEtcdMetrics(out, serving, this.etcdCalls, usage);
     return { contentType: out.contentType, body: out.body };
   }
 

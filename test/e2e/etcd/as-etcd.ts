@@ -2,6 +2,7 @@
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { binary, cleanEnvironment } from "../binary.ts";
+import { withFaults } from "../injection/faults.ts";
 import { background } from "../outside/programs.ts";
 import { freePorts } from "../ports.ts";
 import { temporaryFolder } from "../processes.ts";
@@ -21,8 +22,10 @@ export function startLogged(command: string[], options = {}) {
 }
 
 /** Plans a cluster on loopback. `start` takes further flags, where undefined leaves one out. */
-export function planMembers(names: string[], { clients = "http", peers = "http" } = {}) {
-  const program = linkAsEtcd();
+export function planMembers(
+  names: string[],
+  { clients = "http", peers = "http", program = linkAsEtcd() } = {},
+) {
   const members = names.map((name) => {
     const [address, peerAddress] = freePorts(2).map((port) => `127.0.0.1:${port}`);
     const [url, peerUrl, cwd] = [`${clients}://${address}`, `${peers}://${peerAddress}`, temporaryFolder()];
@@ -41,7 +44,7 @@ export function planMembers(names: string[], { clients = "http", peers = "http" 
       const words = Object.entries(flags).flatMap(([flag, value]) =>
         value === undefined ? [] : `--${flag}=${value}`,
       );
-      return startLogged([program, ...words], { cwd, env: cleanEnvironment(env) });
+      return startLogged(withFaults([program, ...words], env), { cwd, env: cleanEnvironment(env) });
     };
     return { name, address, peerAddress, url, peerUrl, cwd, start };
   });

@@ -1,0 +1,146 @@
+/** The metrics that etcd's alert rules and dashboard use, under etcd's names. docs/monitoring.md has the differences. */
+import type { ProcessUsage } from "../../env/process-usage.ts";
+import type { Replica } from "../../replica/replica.ts";
+import { type CallCounts, grpcCodeNames } from "../../service/call-counts.ts";
+import type { Node } from "../node.ts";
+import type { Exposition } from "./exposition.ts";
+
+const writingMethod = /\/(Put|DeleteRange|Txn|Compact|LeaseGrant|LeaseRevoke)$/;
+/** A write that ends with one of these has got no result from the log. */
+const undecidedCodes = (["Canceled", "DeadlineExceeded", "Unavailable"] as const).map((name) =>
+  grpcCodeNames.indexOf(name),
+);
+
+export function writeEtcdMetrics(
+  out: Exposition,
+  node: Node | undefined,
+  calls: readonly CallCounts[],
+  usage: ProcessUsage | undefined,
+): void {
+  out.beginEtcdNames();
+  const raft = node?.replica.raft;
+  out.gauge("etcd_server_has_leader", "1 if this member knows a leader.", Number(raft?.leader !== undefined));
+  out.gauge("etcd_server_is_leader", "1 if this member is the leader.", Number(raft?.isLeader === true));
+  out.gauge("process_resident_memory_bytes", "Resident memory, of all threads.", usage?.residentBytes);
+  out.counter(
+    "process_cpu_seconds_total",
+    "Processor time of all threads.",
+    usage && usage.processorMs / 1000,
+  );
+  writeCalls(out, calls);
+  if (node === undefined) return;
+  writeProposals(out, node, calls);
+  writeDisk(out, node.replica);
+  writeTraffic(out, node);
+}
+
+function writeCalls(out: Exposition, calls: readonly CallCounts[]): void {
+  const all = calls.map((counts) => {
+    const [service, method] = counts.name.split("/");
+    return { ...counts, labels: { grpc_method: method!, grpc_service: service!, grpc_type: counts.type } };
+  });
+  out.counter(
+    "grpc_server_started_total",
+    "Calls that have begun.",
+    all.map(({ labels, started }) => [labels, started]),
+  );
+  // A method in use shows all codes, because `rate` misses the failures with which a series first appears.
+  out.counter(
+    "grpc_server_handled_total",
+    "Calls that have ended.",
+    all.flatMap(({ labels, started, handled }) =>
+      grpcCodeNames
+        .slice(0, started > 0 ? undefined : 1)
+        .map((name, code) => [{ grpc_code: name, ...labels }, handled[code]] as const),
+    ),
+  );
+  out.histogram(
+    "grpc_server_handling_seconds",
+    "From the beginning of a call to its end.",
+    all.map(({ labels, started, durations }) => [labels, started > 0 ? durations : undefined]),
+  );
+}
+
+function writeProposals(out: Exposition, { cluster, services }: Node, calls: readonly CallCounts[]): void {
+  const { commit, applied } = services.status.indexes;
+  let [pending, failed] = [0, 0];
+  for (const { started, handled } of calls.filter(({ name }) => writingMethod.test(name))) {
+    pending += handled.reduce((rest, count) => rest - count, started);
+    for (const code of undecidedCodes) failed += handled[code]!;
+  }
+  out.counter(
+    "etcd_server_leader_changes_seen_total",
+    "Terms in which this member knew a leader.",
+    cluster.leaderChanges,
+  );
+  // Despite their names, etcd has these two as gauges of a log index.
+  out.gauge("etcd_server_proposals_committed_total", "The last committed log entry.", commit);
+  out.gauge("etcd_server_proposals_applied_total", "The last applied log entry.", applied);
+  out.gauge("etcd_server_proposals_pending", "Writes on the etcd port that wait for their result.", pending);
+  out.counter(
+    "etcd_server_proposals_failed_total",
+    "Writes on the etcd port that ended without a result.",
+    failed,
+  );
+}
+
+function writeDisk(out: Exposition, { driver, quota }: Replica): void {
+  const syncs = driver.meter.logSync.twin;
+  out.histogram("etcd_disk_wal_fsync_duration_seconds", "One write of the Raft log, with its sync.", syncs);
+  // A flush of the store takes long by design, and no request waits for it.
+  out.histogram(
+    "etcd_disk_backend_commit_duration_seconds",
+    "The sync that a commit needs: that of the log.",
+    syncs,
+  );
+  out.gauge(
+    "etcd_mvcc_db_total_size_in_bytes",
+    "The size of log and store, which the quota limits.",
+    quota.usedBytes,
+  );
+  out.gauge(
+    "etcd_mvcc_db_total_size_in_use_in_bytes",
+    "The same size: the store frees space by itself.",
+    quota.usedBytes,
+  );
+  // With 0, the alert on space would divide by zero.
+  out.gauge("etcd_server_quota_backend_bytes", "The quota, if there is one.", quota.bytesMax || undefined);
+}
+
+function writeTraffic(out: Exposition, { replica, services: { etcdTraffic } }: Node): void {
+  out.counter(
+    "etcd_network_client_grpc_sent_bytes_total",
+    "Bytes of responses on the etcd port.",
+    etcdTraffic.sentBytes,
+  );
+  out.counter(
+    "etcd_network_client_grpc_received_bytes_total",
+    "Bytes of requests on the etcd port.",
+    etcdTraffic.receivedBytes,
+  );
+  const peers = [...replica.peers.all].map(([nodeId, peer]) => ({
+    id: nodeId.replace(/^0+/, ""),
+    peer,
+    traffic: replica.peers.trafficOf(nodeId),
+  }));
+  out.counter(
+    "etcd_network_peer_sent_bytes_total",
+    "Bytes sent to the member.",
+    peers.map(({ id, traffic }) => [{ To: id }, traffic.sentBytes]),
+  );
+  out.counter(
+    "etcd_network_peer_received_bytes_total",
+    "Bytes received from the member.",
+    peers.map(({ id, traffic }) => [{ From: id }, traffic.receivedBytes]),
+  );
+  out.counter(
+    "etcd_network_peer_sent_failures_total",
+    "Raft messages that could not be sent to the member.",
+    peers.map(({ id, peer }) => [{ To: id }, peer.failedSends]),
+  );
+  out.histogram(
+    "etcd_network_peer_round_trip_time_seconds",
+    "From a ping to the member's answer.",
+    peers.map(({ id, peer }) => [{ To: id }, peer.roundTrips.twin]),
+  );
+}
