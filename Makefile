@@ -65,7 +65,7 @@ dist/.commit: FORCE
 	@mkdir -p dist
 	@echo '$(COMMIT) $(AOT)' | cmp -s - $@ || echo '$(COMMIT) $(AOT)' > $@
 
-dist/console: $(STAMP) $(wildcard web/*.* web/*/*)
+dist/console: $(STAMP) $(wildcard web/*.* web/*/* src/json/kubernetes/*)
 	ops/package/build.sh console
 
 dist/notices: $(CODE) dist/console ops/package/notices.ts

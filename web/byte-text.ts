@@ -2,6 +2,8 @@
  * Shows bytes as text. The console holds each key as escaped text: `\\` is a backslash, and `\xff` is one byte. Invisible
  * characters are escaped, so that they cannot disguise a key as another one.
  */
+import { kubernetesTitleOf } from "../src/json/kubernetes/stored-object.ts";
+
 export type Bytes = Uint8Array<ArrayBuffer>;
 
 export const utf8 = (text: string): Bytes => new TextEncoder().encode(text) as Bytes;
@@ -60,15 +62,19 @@ export function bytesIn(record: object, field: string): Bytes | undefined {
 export const keyIn = (record: object, field = "key") => escaped(bytesIn(record, field) ?? utf8(""));
 
 const previewBytesMax = 120;
+/** Enough base64 for the kind, name and namespace of an object of Kubernetes. */
+const decodedCharactersMax = 1024;
 
 /** Returns the start of a record's value as one line. */
 export function previewOf(record: object): string {
   const { value = "", valueBase64 } = record as { value?: string; valueBase64?: string };
   // A value may have megabytes, so only its start is decoded.
   const bytes = bytesIn(
-    { value: value.slice(0, 2 * previewBytesMax), valueBase64: valueBase64?.slice(0, 2 * previewBytesMax) },
+    { value: value.slice(0, decodedCharactersMax), valueBase64: valueBase64?.slice(0, decodedCharactersMax) },
     "value",
   )!;
+  const title = kubernetesTitleOf(bytes);
+  if (title !== undefined) return title;
   let end = previewBytesMax;
   // Do not cut a character of UTF-8 in two.
   while (end > previewBytesMax - 3 && (bytes[end] ?? 0) >> 6 === 2) end--;

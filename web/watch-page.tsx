@@ -1,10 +1,13 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { keyIn, previewOf } from "./byte-text.ts";
 import { type KeyEvent, type Position, watchPrefix } from "./event-stream.ts";
-import { Button, PrefixSearch } from "./parts/controls.tsx";
+import { getKey } from "./keys/key-calls.ts";
+import { RevisionView } from "./keys/key-history.tsx";
+import { Button, Dialog, PrefixSearch } from "./parts/controls.tsx";
 import { useWaitingForData } from "./parts/first-paint.ts";
 import { Badge, Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { linkTo } from "./parts/route.ts";
+import { useLoad } from "./parts/use-load.ts";
 import { count } from "./quantities.ts";
 import { useSuspension } from "./use-suspension.ts";
 
@@ -49,6 +52,7 @@ function Changes({ prefix }: { prefix: string }) {
   const [isPaused, setPaused] = useState(false);
   const [isConnected, connected] = useState(false);
   const [error, setError] = useState<Error>();
+  const [shown, show] = useState<{ name: string; revision: number }>();
   const isSuspended = useSuspension(position.current);
   useWaitingForData(!isConnected && !error);
   useLayoutEffect(() => {
@@ -99,8 +103,33 @@ function Changes({ prefix }: { prefix: string }) {
           Change: ({ type }) => <Badge tone={tones[type]}>{type}</Badge>,
           Key: ({ key }) => <KeyLink name={key} />,
           Value: ({ value }) => value && <code>{value}</code>,
+          Actions: ({ type, key, revision }) =>
+            type === "put" && (
+              <Button
+                class="quiet"
+                aria-label={`Show revision ${revision} of ${key}`}
+                onClick={() => show({ name: key, revision })}
+              >
+                Show
+              </Button>
+            ),
         }}
       />
+      {shown && <ChangeDialog {...shown} close={() => show(undefined)} />}
     </Card>
+  );
+}
+
+/** The rows keep only the start of each value, so this reads the whole one from the history. */
+function ChangeDialog({ name, revision, close }: { name: string; revision: number; close: () => void }) {
+  const { data, error } = useLoad(() => getKey(name, revision), []);
+  return (
+    <Dialog title={`${name} at revision ${revision}`} close={close}>
+      <Problem error={error} />
+      {data && <RevisionView name={name} revision={revision} value={data.value} />}
+      <div class="buttons">
+        <Button onClick={close}>Close</Button>
+      </div>
+    </Dialog>
   );
 }

@@ -76,8 +76,7 @@ export function History({ name, current }: { name: string; current: Version | nu
       />
       {shown && (
         <Dialog title={`Revision ${shown.revision}`} close={() => show(undefined)}>
-          <Changes name={name} {...shown} />
-          <ValueView value={shown.value} />
+          <RevisionView name={name} {...shown} />
           <div class="buttons">
             <Button onClick={() => show(undefined)}>Close</Button>
             <Button writes class="primary" onClick={() => restore(shown.value)}>
@@ -94,11 +93,12 @@ async function changesOf(
   name: string,
   revision: number,
   value: Bytes,
+  showsSecrets: boolean,
 ): Promise<{ title: string; lines?: string[] }> {
   try {
     const before = await getKey(name, revision - 1);
     if (before === null) return { title: "This revision has created the key" };
-    const lines = changedLines(before.value, value);
+    const lines = changedLines(before.value, value, showsSecrets);
     if (lines === undefined) return { title: `Too large to compare with revision ${before.modified}` };
     if (lines.length === 0) return { title: `The same value as at revision ${before.modified}` };
     return { title: `Changes since revision ${before.modified}`, lines };
@@ -108,8 +108,25 @@ async function changesOf(
   }
 }
 
-function Changes({ name, revision, value }: { name: string; revision: number; value: Bytes }) {
-  const { data, error } = useLoad(() => changesOf(name, revision, value), []);
+interface RevisionProps {
+  readonly name: string;
+  readonly revision: number;
+  readonly value: Bytes;
+}
+
+/** Shows one version of a key, and how it differs from the one before. */
+export function RevisionView(props: RevisionProps) {
+  const [showsSecrets, revealed] = useState(false);
+  return (
+    <>
+      <Changes key={showsSecrets} {...props} showsSecrets={showsSecrets} />
+      <ValueView value={props.value} revealed={revealed} />
+    </>
+  );
+}
+
+function Changes({ name, revision, value, showsSecrets }: RevisionProps & { showsSecrets: boolean }) {
+  const { data, error } = useLoad(() => changesOf(name, revision, value, showsSecrets), []);
   if (data === undefined) return <Problem error={error} />;
   const lineOf = (line: string) => {
     const Line = line[0] === "+" ? "ins" : line[0] === "-" ? "del" : "span";

@@ -1,4 +1,6 @@
 import { useMemo, useState } from "preact/hooks";
+import { fieldTreeText } from "../../src/json/kubernetes/field-tree.ts";
+import { isKubernetesSecret, kubernetesTreeOf } from "../../src/json/kubernetes/stored-object.ts";
 import { type Bytes, hexDump, indentedJson, plainTextOf } from "../byte-text.ts";
 import { Button, Choice } from "../parts/controls.tsx";
 import { download } from "../parts/download.ts";
@@ -8,7 +10,19 @@ import { size } from "../quantities.ts";
 const shownBytesMax = 64 * 1024;
 
 /** Returns the value in each form that fits it, and the best of these forms. */
-function formsOf(value: Bytes) {
+function formsOf(value: Bytes, showsSecrets: boolean): { forms: Record<string, string>; best: string } {
+  const tree = kubernetesTreeOf(value, showsSecrets);
+  if (tree === undefined) return plainFormsOf(value);
+  const text = fieldTreeText(tree);
+  const shown =
+    text.length > shownBytesMax
+      ? `${text.slice(0, shownBytesMax)}\n… kvraft get --decode shows the rest`
+      : text;
+  const others = isKubernetesSecret(value) && !showsSecrets ? {} : plainFormsOf(value).forms;
+  return { forms: { Kubernetes: shown, ...others }, best: "Kubernetes" };
+}
+
+function plainFormsOf(value: Bytes) {
   const start = value.slice(0, shownBytesMax);
   // With `stream`, the decoder holds back a character that the cut has split.
   const text = new TextDecoder().decode(start, { stream: start.length < value.length });
@@ -18,8 +32,15 @@ function formsOf(value: Bytes) {
   return { forms, best: plainTextOf(value) === undefined ? "Hex" : "Text" };
 }
 
-export function ValueView({ value }: { value: Bytes }) {
-  const { forms, best } = useMemo(() => formsOf(value), [value]);
+export function ValueView({ value, revealed }: { value: Bytes; revealed?: (showsSecrets: boolean) => void }) {
+  // Another value is hidden again.
+  const [asked, ask] = useState<Bytes>();
+  const showsSecrets = asked === value;
+  const toggle = () => {
+    ask(showsSecrets ? undefined : value);
+    revealed?.(!showsSecrets);
+  };
+  const { forms, best } = useMemo(() => formsOf(value, showsSecrets), [value, showsSecrets]);
   const [chosen, choose] = useState("");
   const form = chosen in forms ? chosen : best;
   return (
@@ -27,9 +48,14 @@ export function ValueView({ value }: { value: Bytes }) {
       <div class="head">
         <Choice label="View" options={Object.keys(forms)} chosen={form} choose={choose} />
         <small>
-          {value.length > shownBytesMax && `first ${size(shownBytesMax)} of `}
+          {form !== "Kubernetes" && value.length > shownBytesMax && `first ${size(shownBytesMax)} of `}
           {size(value.length)}
         </small>
+        {isKubernetesSecret(value) && (
+          <Button class="quiet" onClick={toggle}>
+            {showsSecrets ? "Hide secret" : "Show secret"}
+          </Button>
+        )}
         <Button class="quiet" onClick={() => download("value.bin", value)}>
           Download
         </Button>

@@ -9,6 +9,7 @@ import { keyNotFound, tellError } from "../output/messages.ts";
 import { decodeArgument, encodeOutput, jsonLine } from "../output/output.ts";
 import { quoteWord, showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
+import { decodedTextOf, decodedTreeOf } from "./decoded-value.ts";
 import { bytesFlag, numberFlag, prefixFlag, revisionFlag } from "./range-flags.ts";
 import { printRecord, recordFields, writeField } from "./record-lines.ts";
 
@@ -26,6 +27,8 @@ export const getCommand: Command = {
     { ...prefixFlag, summary: "print the values of all keys that begin with P" },
     revisionFlag,
     { name: "stale", optionalValue: "AGE", summary: "read from any server, also without a majority" },
+    { name: "decode", summary: "show a value of Kubernetes as text" },
+    { name: "show-secrets", summary: "with --decode, also show the data of a Secret" },
   ],
   details: [
     "For one key, prints the bytes of the value, and a newline. For several keys, prints a line for each, with the key, a",
@@ -42,6 +45,9 @@ export const getCommand: Command = {
     "writes may be missing. stderr shows the age of the answer, and with -o json the field ageMs has it. With --stale=5s,",
     "the answer is at most 5 s old.",
     "",
+    "With --decode, an object of Kubernetes is a tree of fields, which cannot be written back. With -o json, the field",
+    "decoded has the tree, in place of the value. Other values are printed as text, or else as hex.",
+    "",
     "Exit status:",
     "  0  all keys exist",
     '  1  a key does not exist; stderr says "key not found"',
@@ -55,6 +61,7 @@ export const getCommand: Command = {
     "kvraft get -o json greeting",
     "kvraft get --revision 120 greeting",
     "kvraft get --stale=5s greeting",
+    "kvraft get --decode /registry/pods/default/web",
   ],
   run: async (context, call) => {
     const { flags, positionals, settings } = call;
@@ -83,6 +90,10 @@ function checkFlags({ flags, positionals }: Call): void {
   for (const name of ["raw", "stale"])
     if (flags.has(name) && count !== 1)
       throw usageError(`--${name} works with one key, found ${count === 0 ? "--prefix" : count}`, getCommand);
+  if (flags.has("decode") && flags.has("raw"))
+    throw usageError("--decode and --raw cannot be used together", getCommand);
+  if (flags.has("show-secrets") && !flags.has("decode"))
+    throw usageError("--show-secrets needs --decode; without it, get hides nothing", getCommand);
   if (flags.has("stale") && flags.has("revision"))
     throw usageError("--stale and --revision cannot be used together", getCommand);
 }
@@ -102,7 +113,7 @@ async function printOne(
   if (settings.format === "json") {
     const record = await client.getRecord(key, at);
     if (record === undefined) return keyNotFound(context);
-    context.stdout.write(jsonLine(recordFields(key, record, settings)));
+    context.stdout.write(jsonLine(fieldsOf(call, key, record)));
     return exitStatus.done;
   }
   const value = await client.getBytes(key, at);
@@ -111,7 +122,28 @@ async function printOne(
   return exitStatus.done;
 }
 
-function printValue({ stdout, prompt }: Context, { settings, flags }: Call, value: Bytes): void {
+type PrintedRecord = Parameters<typeof recordFields>[1] & { readonly value: Bytes };
+
+function fieldsOf(call: Call, key: Bytes, record: PrintedRecord): object {
+  const fields = recordFields(key, record, call.settings);
+  const decoded = decodedTreeOf(call, record.value);
+  if (decoded === undefined) return fields;
+  // The bytes would give a Secret away.
+  return {
+    ...Object.fromEntries(Object.entries(fields).filter(([name]) => !name.startsWith("value"))),
+    decoded,
+  };
+}
+
+/** Prints one of several decoded values. */
+function printDocument(lines: LineWriter, call: Call, key: Bytes, record: PrintedRecord): void {
+  if (call.settings.format === "json") lines.text(jsonLine(fieldsOf(call, key, record)).trimEnd());
+  else lines.text(`--- # ${quoteWord(key)}\n${decodedTextOf(call, record.value)}`);
+}
+
+function printValue({ stdout, prompt }: Context, call: Call, value: Bytes): void {
+  const { settings, flags } = call;
+  if (flags.has("decode")) return stdout.write(`${decodedTextOf(call, value)}\n`);
   // Escape the value if a person reads the output. Raw control characters could, for example, clear the screen.
   const isShown =
     (stdout.isTerminal || prompt?.isForPeople) && settings.encoding === "bytes" && !flags.has("raw");
@@ -122,7 +154,7 @@ function printValue({ stdout, prompt }: Context, { settings, flags }: Call, valu
 async function printRecords(
   context: Context,
   client: Client,
-  { settings }: Call,
+  call: Call,
   keys: readonly Bytes[],
   at: AtRevision,
 ): Promise<number> {
@@ -130,7 +162,8 @@ async function printRecords(
   const lines = new LineWriter(context.stdout);
   for (const [index, record] of records.entries()) {
     if (record === undefined) continue;
-    printRecord(lines, keys[index]!, record, settings);
+    if (call.flags.has("decode")) printDocument(lines, call, keys[index]!, record);
+    else printRecord(lines, keys[index]!, record, call.settings);
     await lines.endLine();
   }
   await lines.flush();
@@ -142,14 +175,14 @@ async function printRecords(
 async function printValues(
   context: Context,
   client: Client,
-  { settings }: Call,
+  call: Call,
   range: AtRevision & { readonly prefix: Bytes },
 ): Promise<number> {
-  await writeLines(context.stdout, client.scan(range), (lines, record) =>
-    settings.format === "json"
-      ? printRecord(lines, record.key, record, settings)
-      : writeField(lines, record.value, settings),
-  );
+  await writeLines(context.stdout, client.scan(range), (lines, record) => {
+    if (call.flags.has("decode")) printDocument(lines, call, record.key, record);
+    else if (call.settings.format === "json") printRecord(lines, record.key, record, call.settings);
+    else writeField(lines, record.value, call.settings);
+  });
   return exitStatus.done;
 }
 
@@ -171,7 +204,7 @@ async function printStale(
     context.stderr.write(`this answer is ${age}\n`);
     if (record === undefined) return keyNotFound(context);
     if (settings.format === "json")
-      context.stdout.write(jsonLine({ ...recordFields(key, record, settings), ageMs: ageMs ?? null }));
+      context.stdout.write(jsonLine({ ...fieldsOf(call, key, record), ageMs: ageMs ?? null }));
     else printValue(context, call, record.value);
     return exitStatus.done;
   } catch (error) {

@@ -89,8 +89,8 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await see("3 of 3 healthy", "header");
     await see(/Keys\d/, ".summary");
     await see(/Size on disk[1-9][\d.,]* (B|KiB|MiB)/, ".summary");
-    await see(/leaderHealthy0/, "tr");
-    await see(/followerHealthy0/, "tr");
+    await see(/leaderHealthy( Slow.* ms)?0/, "tr");
+    await see(/followerHealthy( Slow.* ms)?0/, "tr");
     await until("the charts show reads, writes and their latency", async () => {
       await Promise.all([client.put("load", "1"), client.get("load")]);
       return (
