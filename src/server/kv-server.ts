@@ -1,5 +1,5 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
-import type { LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
+import type { Limits, LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
 import type { Timer } from "../env/clock.ts";
 import { appendTo } from "../env/disk/appended-file.ts";
@@ -213,12 +213,17 @@ export class KVServer {
 
   /**
    * Applies new settings to the running server: `history`, and the `limits` named in `liveLimits`. Any other limit changes
-   * only at a restart. Also reads the certificates and keys again.
+   * only at a restart, and one that is left out stays. Also reads the certificates and keys again.
    */
-  reload({ history, limits, ...files }: Pick<ServerConfig, "history" | "limits"> & SecurityConfig): void {
+  reload({
+    history,
+    limits,
+    ...files
+  }: Pick<ServerConfig, "history"> & { readonly limits: Partial<Limits> } & SecurityConfig): void {
     this.security.reload(files);
     Object.assign(this.#config.history, history);
-    for (const key of liveLimits) Object.assign(this.#config.limits, { [key]: limits[key] });
+    for (const key of liveLimits)
+      if (limits[key] !== undefined) Object.assign(this.#config.limits, { [key]: limits[key] });
   }
 
   /** Lets an empty server with the setting `rejoin` form a new cluster, for a moment. This is what `kvraft form` does. */

@@ -321,6 +321,10 @@ test("50 connections that ask for one piece again and again get no more than the
   const world = new World(1, 1, { transferBytesPerSecond });
   world.start();
   await world.until(() => world.leader !== undefined, "a leader");
+  // A program that was written for 0.6.0 does not know this limit.
+  const { config, server } = world.leader!;
+  const { transferBytesPerSecond: _, ...limits } = config.limits;
+  server!.reload({ history: config.history, limits });
   const client = world.client(20_000);
   await world.wait(client.put("large", "x".repeat(200_000)));
   const readers = Array.from({ length: 50 }, () => new RawClient(world, world.leader!));
