@@ -1,4 +1,5 @@
 /** Translates the flags that say who the members are, and where they listen. */
+import { hasDualStack } from "../../env/net/bun-acceptor.ts";
 import { type Address, formatAddress, isAnyHost, placeOf } from "../../lib/address.ts";
 import { formatListenUrl, type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
 import { isMemberName } from "../../lib/server-name.ts";
@@ -30,11 +31,15 @@ export function listenersOf(flags: GivenFlags): EtcdListeners {
   };
 }
 
-/** Returns each URL once. Go listens on 127.0.0.1 for `localhost`, where Bun may choose ::1. */
+/** Go listens on 127.0.0.1 for `localhost`, where Bun may choose ::1, and on both families for 0.0.0.0 and `::`. */
+function boundHost(host: string): string {
+  if (isAnyHost(host)) return hasDualStack() ? "::" : "0.0.0.0";
+  return host === "localhost" ? "127.0.0.1" : host;
+}
+
+/** Returns each URL once. */
 export function listenTexts(urls: readonly ListenUrl[]): string[] {
-  const bound = urls.map((url) =>
-    "host" in url && url.host === "localhost" ? { ...url, host: "127.0.0.1" } : url,
-  );
+  const bound = urls.map((url) => ("host" in url ? { ...url, host: boundHost(url.host) } : url));
   return [...new Set(bound.map(formatListenUrl))];
 }
 

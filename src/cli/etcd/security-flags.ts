@@ -1,5 +1,6 @@
 /** Translates the flags for TLS and for tokens. */
 import { formatDuration } from "../../config/units.ts";
+import { formatListenUrls, type ListenUrl } from "../../lib/listen-url.ts";
 import { cipherSuites } from "../../lib/tls-rules.ts";
 import type { EtcdListeners } from "./cluster-flags.ts";
 import { type GivenFlags, goDurationMs } from "./given-flags.ts";
@@ -18,20 +19,24 @@ export function tlsSettings(
   const sectionOf = (side: "client" | "peer", isUsed: boolean): object | undefined => {
     const prefix = side === "peer" ? "peer-" : "";
     const isAsked = (name: string): boolean => flags.boolean(prefix + name) === true;
-    if (!isUsed) {
-      if (flags.text(`${prefix}cert-file`) || isAsked("auto-tls") || isAsked("client-cert-auth"))
-        warn(
-          `The TLS flags for ${side}s have no effect, because no URL of --listen-${side}-urls begins with https://`,
-        );
-      return undefined;
-    }
     const ca = flags.text(`${prefix}trusted-ca-file`);
     const limits = {
       crl: flags.text(`${side}-crl-file`),
       allowedNames: flags.list(`${side}-cert-allowed-cn`),
       allowedHosts: flags.list(`${side}-cert-allowed-hostname`),
     };
-    if (ca === undefined && (isAsked("client-cert-auth") || Object.values(limits).some(Boolean)))
+    const needsCa = isAsked("client-cert-auth") || Object.values(limits).some(Boolean);
+    const urls: readonly ListenUrl[] = side === "peer" ? peers : clients;
+    const plain = urls.filter(({ isTls }) => !isTls);
+    const hasIdleCertificate = !isUsed && (flags.text(`${prefix}cert-file`) || isAsked("auto-tls"));
+    if (plain.length === urls.length && (ca || needsCa || hasIdleCertificate))
+      warn(
+        `The TLS flags for ${side}s have no effect on --listen-${side}-urls, because none begins with https://`,
+      );
+    else if (ca && plain.length > 0)
+      warn(`Clients need no certificate on ${formatListenUrls(plain)}; use https:// to demand one`);
+    if (!isUsed) return undefined;
+    if (ca === undefined && needsCa)
       throw flags.wrong(
         `${prefix}trusted-ca-file`,
         `the CA by which the certificates of ${side}s are checked`,

@@ -95,6 +95,16 @@ export class BunAcceptor implements Acceptor {
   }
 }
 
+/** Whether this process can have a socket of IPv6 that also takes IPv4. The kernel or a systemd unit may forbid that. */
+export function hasDualStack(): boolean {
+  try {
+    Bun.listen({ hostname: "::ffff:127.0.0.1", port: 0, socket: { data: () => {} } }).stop(true);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 export function acceptOnPath(path: string, accept: (socket: Socket) => SocketHandler): Acceptor {
   const open = (raw: RawSocket<SocketEvents>): void => new BunSocket(raw, `unix:${path}`).opened(accept);
   try {

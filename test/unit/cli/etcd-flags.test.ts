@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { networkInterfaces } from "node:os";
 import { flagsOfFile } from "../../../src/cli/etcd/config-file.ts";
 import { etcdFlags } from "../../../src/cli/etcd/flag-table.ts";
 import { flagsOfArguments, flagsOfVariables, GivenFlags } from "../../../src/cli/etcd/given-flags.ts";
@@ -188,4 +189,36 @@ test("a problem in a file names its line", () => {
   ]);
   expect(() => ofFile("name: a\nmax-txn-ops: many")).toThrow('etcd.yml:2: max-txn-ops: found "many"');
   expect(() => ofFile('ETCD_NAME="a"')).toThrow("wanted YAML with etcd's flags as keys");
+});
+
+test.each([
+  ["--trusted-ca-file=a", "clients"],
+  ["--client-crl-file=a", "clients"],
+  ["--client-cert-allowed-hostname=a", "clients"],
+  ["--peer-trusted-ca-file=a", "peers"],
+  ["--peer-cert-allowed-cn=a", "peers"],
+  [
+    "--listen-metrics-urls=https://a:1 --cert-file=c --key-file=k --trusted-ca-file=a --client-cert-auth",
+    "clients",
+  ],
+])("%s warns that it does not protect plain URLs", (line, who) => {
+  expect(of(line).warnings.join()).toContain(`The TLS flags for ${who} have no effect`);
+});
+
+test("a plain client URL beside one that needs a certificate is named", () => {
+  const line = `${clientTls} --trusted-ca-file=a --listen-client-http-urls=http://10.0.0.7:1`;
+  expect(of(line).warnings.join()).toContain("Clients need no certificate on http://10.0.0.7:1");
+});
+
+const hasIpv6 = Object.values(networkInterfaces())
+  .flat()
+  .some(({ address }) => address === "::1");
+
+test.if(hasIpv6)("0.0.0.0 stands for the addresses of both families, as in Go", () => {
+  const line = "--listen-client-urls=http://0.0.0.0:1,http://[::]:1 --listen-peer-urls=http://0.0.0.0:2";
+  expect(of(`${line} --listen-metrics-urls=http://:3`)).toMatchObject({
+    etcd: { listen: [{ host: "::", port: 1 }] },
+    peerListen: { host: "::", port: 2 },
+    metrics: { listen: [{ host: "::", port: 3 }] },
+  });
 });
