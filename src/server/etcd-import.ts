@@ -9,6 +9,7 @@ import type { Disk } from "../env/disk/disk.ts";
 import { guardName, refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
+import { openImportProbes } from "../etcd/import-probes.ts";
 import { EtcdSnapshot } from "../etcd/snapshot/etcd-snapshot.ts";
 import { type RestoredWal, readRestoredWal } from "../etcd/snapshot/restored-wal.ts";
 import { formatAddress, formatAddresses, parseAddress } from "../lib/address.ts";
@@ -54,7 +55,9 @@ export async function takeOverEtcdFolder(
   const lock = lockForRestore(env, dataDir);
   try {
     if (hasEtcdData) {
-      const imported = await importDatabase(env, config, checkImportable(disk, config), log, signal);
+      const wal = checkImportable(disk, config);
+      const probes = config.metrics && openImportProbes(env, config.metrics, log);
+      const imported = await importDatabase(env, config, wal, log, signal).finally(() => probes?.close());
       // etcd may have been started meanwhile.
       checkImportable(disk, config);
       disk.rename(member, `${dataDir}/${importedName}`);

@@ -1,5 +1,5 @@
 // Goal: etcd's restore runbook works, and nobody serves stale data. Method: folders that the real etcdutl and etcd have made.
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
@@ -7,6 +7,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
 import { takeOverEtcdFolder } from "../../../src/server/etcd-import.ts";
 import { Cluster } from "../cluster.ts";
+import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
 import {
@@ -216,3 +217,22 @@ test("an import that is interrupted at any change of a name begins again, and en
   expect(checksums.length).toBeGreaterThan(8);
   expect(new Set(checksums).size).toBe(1);
 }, 180_000);
+
+test("during an import, probes find the server alive and not ready", async () => {
+  await using cluster = new Cluster({ nodes: 1, etcd });
+  const url = `http://127.0.0.1:${freePorts(1)[0]}`;
+  const settings = JSON.parse(readFileSync(cluster.servers[0].configPath, "utf8"));
+  const yaml = JSON.stringify({ ...settings, metrics: { listen: url } });
+  await restore(cluster, 0);
+  const env = realEnv();
+  const paused = Promise.withResolvers<() => void>();
+  using _ = spyOn(env.clock, "soon").mockImplementationOnce(paused.resolve);
+  const importing = takeOverEtcdFolder(env, parseServerConfig(yaml, "c.yml").config, () => {});
+  const resume = await paused.promise;
+  const paths = ["/livez", "/health?serializable=true", "/readyz", "/health", "/metrics"];
+  const statuses = await Promise.all(paths.map(async (path) => (await fetch(url + path)).status));
+  resume();
+  await importing;
+  expect(statuses).toEqual([200, 200, 503, 503, 503]);
+  await expect(fetch(`${url}/livez`)).rejects.toThrow();
+}, 60_000);

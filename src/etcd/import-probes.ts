@@ -1,0 +1,38 @@
+import type { MetricsSettings } from "../config/listen-settings.ts";
+import type { Env } from "../env/env.ts";
+import { HttpListener, type HttpListenerOptions } from "../port/http-listener.ts";
+import type { HttpRequestHead } from "../port/request-head.ts";
+import { type HttpResponse, jsonResponse } from "../port/response.ts";
+import { TurnBudget } from "../port/turn-budget.ts";
+
+const heldBytesMax = 1024 * 1024;
+
+/**
+ * Stands in for the listener for probes during an import, which would begin again after each failed liveness probe. The
+ * certificates are not loaded yet, so URLs with TLS stay closed.
+ */
+export function openImportProbes(
+  env: Env,
+  { listen, connections }: MetricsSettings,
+  log: HttpListenerOptions["log"],
+): HttpListener {
+  return new HttpListener({
+    env,
+    urls: listen.filter(({ isTls }) => !isTls),
+    tls: undefined,
+    turns: new TurnBudget(env.clock),
+    connectionsMax: connections,
+    bytesMax: heldBytesMax,
+    answer,
+    answered: () => {},
+    log,
+  });
+}
+
+async function answer({ path, query }: HttpRequestHead): Promise<HttpResponse> {
+  if (path === "/livez")
+    return { status: 200, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: "ok\n" };
+  if (path === "/health" && new URLSearchParams(query).get("serializable") === "true")
+    return jsonResponse({ health: "true", reason: "" });
+  return jsonResponse({ health: "false", reason: "This server is importing the data of etcd" }, 503);
+}
