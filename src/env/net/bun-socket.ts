@@ -206,7 +206,7 @@ export class BunSocket implements Socket {
 
   /** Holds the data back until the certificate is known to be for the address of the other side. */
   #checkAddress(context: TlsContext, rejected: (text: string) => void): void {
-    const ip = this.#raw.remoteAddress ?? "";
+    const ip = (this.#raw.remoteAddress ?? "").replace(/^::ffff:(?=[\d.]+$)/, "");
     const early: Bytes[] = [];
     const conclude = (isCertified: boolean): void => {
       if (this.#isTerminated || this.#handler === undefined) return;

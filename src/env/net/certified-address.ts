@@ -9,7 +9,7 @@ const lookupMsMax = 3_000;
  * address, or a name that resolves to it, or a name to which it resolves. Returns a promise only if it must ask the DNS.
  */
 export function isCertifiedAddress(certificate: Certificate, remoteIp: string): boolean | Promise<boolean> {
-  const ip = canonicalHost(remoteIp).replace(/^::ffff:(?=[\d.]+$)/, "");
+  const ip = canonicalHost(remoteIp);
   if (certificate.hosts.length === 0 || certificate.covers(ip)) return true;
   if ((ip === "127.0.0.1" || ip === "::1") && certificate.covers("localhost")) return true;
   const names = certificate.hosts.filter((host) => !isIp(host) && host !== "localhost");
