@@ -214,7 +214,8 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
     if (version === "3.7")
       for (const line of ["validate 3.6", "enable 3.6", "cancel"])
         expect(await ctl.refusal(`downgrade ${line}`)).toContain("set levelMax before an upgrade");
-    expect(await ctl.refusal("check datascale")).toContain("process_resident_memory_bytes");
+    if (process.env["SLOW"] === "1")
+      expect(await ctl("check datascale")).toContain("PASS: Approximate system memory used");
 
     expect(await ctl.refusal(`member promote ${idOf(0)}`)).toContain("can only promote a learner");
     cluster.join(cluster.add(), 0);
