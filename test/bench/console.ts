@@ -2,7 +2,7 @@
  * Measures how long each page of the console takes from the start of the navigation until it shows its data. Each page
  * loads in turns with an empty and with a filled cache. The first load of all competes with the opening of the window.
  * So each page also loads in several new windows that have finished opening. These have no cache, no font and no connection.
- * With SCREENSHOTS=folder, also saves a picture of each page under load.
+ * With SCREENSHOTS=folder, also saves a picture of each page under load; with ROUNDS=0, only that.
  */
 import { chromiumPath, launchBrowser } from "../e2e/console/browser.ts";
 import { consolePages, startExampleCluster } from "../e2e/console/example-cluster.ts";
@@ -33,6 +33,7 @@ async function openWindow(url: string, selector: string) {
 }
 
 async function measure(name: string, url: string, selector: string): Promise<void> {
+  if (ROUNDS === "0") return;
   const { page, load } = await openWindow(url, selector);
   const session = await page.context().newCDPSession(page);
   const [empty, filled, fresh]: [number[], number[], number[]] = [[], [], []];
@@ -107,7 +108,7 @@ try {
     fetch: () => new Response("<p>text</p>", { headers: { "Content-Type": "text/html" } }),
   });
   await measure("(text)", bare.url.href, "p");
-  for (const [name, [hash, selector]] of Object.entries(ROUNDS === "0" ? {} : consolePages))
+  for (const [name, [hash, selector]] of Object.entries(consolePages))
     await measure(name, urls[0] + hash, selector);
   if (SCREENSHOTS) await takePictures();
 } finally {

@@ -76,7 +76,11 @@ function library(): string[] {
   const pattern =
     /^(?:\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)?(?:export )?(?:declare )?(?:abstract )?(?:class|interface|type|const|function) (\w+).*(?:\n[ }\])].*)*/gm;
   const files = [...new Glob("dist/library/client/**/*.d.ts").scanSync(".")].sort();
-  for (const file of [...files, "dist/library/kv/key-record.d.ts"])
+  for (const file of [
+    ...files,
+    "dist/library/kv/key-record.d.ts",
+    "dist/library/kv/reports/activity-report.d.ts",
+  ])
     for (const [text, name] of read(file).matchAll(pattern))
       if (!declarations.has(name!))
         declarations.set(

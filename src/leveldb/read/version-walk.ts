@@ -1,4 +1,4 @@
-import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
+import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import type { BlockReading } from "../run/run-cursor.ts";
 import type { Cursor } from "./cursor.ts";
 import { ScanMemory } from "./scan-memory.ts";
@@ -32,26 +32,41 @@ export function walkVersionsIn(view: View, visitor: VersionVisitor): boolean {
 
 function walk(view: View, visitor: VersionVisitor, reading: BlockReading): boolean {
   const row = new ShownRow();
-  const visit = (cursors: readonly Cursor[], key: Bytes): boolean => {
-    for (const cursor of cursors)
-      for (; cursor.isValid && !cursor.isBlind && cursor.compareKey(key) === 0; cursor.nextRow()) {
-        cursor.readRow(row);
-        if (!visitor.version(row, cursor.sequence)) return false;
-      }
+  const visit = (cursor: Cursor): boolean => {
+    cursor.readRow(row);
+    if (!visitor.version(row, cursor.sequence)) return false;
+    cursor.nextRow();
     return true;
   };
   const { key: first, below, end } = visitor;
   const older = view.cursors(below - 1, reading);
   for (const cursor of older) cursor.seek(first);
-  if (!visit(older, first)) return false;
+  for (const cursor of older)
+    while (cursor.isValid && !cursor.isBlind && cursor.compareKey(first) === 0)
+      if (!visit(cursor)) return false;
   const cursors = view.cursors(view.sequence, reading);
   for (const cursor of cursors) cursor.seekAfter(first);
-  for (;;) {
-    let key: Bytes | undefined;
-    for (const cursor of cursors)
-      if (cursor.isValid && (key === undefined || cursor.compareKey(key) < 0)) key = cursor.key;
-    if (key === undefined || compareBytes(key, end) >= 0) return true;
-    visitor.nextKey(key);
-    if (!visit(cursors, key)) return false;
+  // The cursor with the next row comes last. It mostly stays there, so a row costs the same with any number of runs.
+  const queue: Cursor[] = [];
+  const enqueue = (cursor: Cursor): void => {
+    if (!cursor.isValid) return;
+    let at = queue.length;
+    for (; at > 0; at--) {
+      const other = queue[at - 1]!;
+      if ((cursor.compareKey(other.key) || cursors.indexOf(cursor) - cursors.indexOf(other)) < 0) break;
+      queue[at] = other;
+    }
+    queue[at] = cursor;
+  };
+  for (const cursor of cursors) enqueue(cursor);
+  let key = first;
+  for (let cursor = queue.pop(); cursor !== undefined && cursor.compareKey(end) < 0; cursor = queue.pop()) {
+    if (cursor.compareKey(key) !== 0) {
+      key = cursor.key;
+      visitor.nextKey(key);
+    }
+    if (!visit(cursor)) return false;
+    enqueue(cursor);
   }
+  return true;
 }

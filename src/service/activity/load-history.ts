@@ -73,8 +73,12 @@ export class LoadHistory {
     if (steps.push(step) === loadSteps) steps.shift();
     const past = steps.at(-presentSteps);
     if (past === undefined) return;
+    // A name that is still busy stays, or its chart would have a gap.
     for (const table of loadTables)
-      if (past[table].size > notableRowsMin) past[table] = new Map([...past[table]].slice(0, notableRowsMin));
+      if (past[table].size > notableRowsMin)
+        past[table] = new Map(
+          [...past[table]].filter(([name], at) => at < notableRowsMin || step[table].has(name)),
+        );
   }
 
   ratesWith(unfinished: LoadStep): LoadTables<LoadRow[]> {

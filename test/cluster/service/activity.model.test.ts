@@ -99,3 +99,21 @@ test.each(seeds)(
     expect(after(125).keys).toEqual([]);
   },
 );
+
+test("the history of many steady keys has no gaps", () => {
+  const clock = new ManualClock();
+  const counter = new ActivityCounter(clock, { withPrincipal: () => undefined });
+  const request = {
+    client: { remote: "a:1" },
+    rangeEnd: emptyBytes,
+    movedBytes: 1,
+    otherBytes: 0,
+    arrivedMs: 0,
+  };
+  for (let step = 0; step < 40; step++) {
+    for (let at = 0; at < 50; at++) counter.ended({ ...request, key: toUtf8(`${at}`) }, 0);
+    clock.run(5000);
+    counter.tick();
+  }
+  expect(counter.report().keys.flatMap(({ history }) => history)).toEqual(new Array(50 * 36).fill(0.2));
+});

@@ -42,5 +42,5 @@ export const consolePages = {
   watch: ["#watch", "[aria-label=Changes] .badge.good"],
   locks: ["#locks", "main:has([data-column=Holder]) progress"],
   users: ["#users", "[aria-label=Roles] :is(td, .empty)"],
-  activity: ["#activity", "main:has(.treemap a) [data-column=Prefix]"],
+  activity: ["#activity", "main:has(.treemap a) td[data-column=Prefix]"],
 } as const;
