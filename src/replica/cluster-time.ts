@@ -35,7 +35,7 @@ const applyWrites = 3;
 export interface ClusterTimeOptions {
   readonly clock: Clock;
   readonly nodeId: NodeId;
-  readonly raft: Pick<Raft, "term" | "leader" | "configuration" | "getState">;
+  readonly raft: Pick<Raft, "term" | "leader" | "configuration" | "getState" | "isTransferring">;
   readonly machine: Pick<StateMachine, "clockMs" | "wallOffsetMs"> & {
     readonly leases: { readonly size: number };
   };
@@ -43,9 +43,10 @@ export interface ClusterTimeOptions {
   readonly isReady: () => boolean;
   readonly propose: (command: Bytes) => StartResult;
   /**
-   * The election timeout, in ms. The leader pauses the clock by which leases expire in two cases:
+   * The election timeout, in ms. The leader pauses the clock by which leases expire in three cases:
    * - No quorum has replied for this long.
    * - Entries are waiting, but the leader has applied none for this long, nor in the time of `applyWrites` writes.
+   * - A transfer of the leadership has held back all proposals for this long.
    */
   readonly electionMs: number;
   /** How long a durable write usually takes, in ms. */
@@ -101,6 +102,8 @@ export class ClusterTime {
    */
   #progressAtMs = 0;
   #applied = 0;
+  /** When the transfer of the leadership that is under way began (monotonic clock, in ms). */
+  #transferAtMs = Number.POSITIVE_INFINITY;
   /**
    * The latest known time of the lease clock. The leader sends this time in each heartbeat, so that the next leader can
    * continue from it.
@@ -275,6 +278,9 @@ export class ClusterTime {
     const { applied, last } = this.#options.raft.getState();
     if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
+    this.#transferAtMs = this.#options.raft.isTransferring
+      ? Math.min(this.#transferAtMs, nowMs)
+      : Number.POSITIVE_INFINITY;
     // Propose no `clock` command while the lease clock is paused. The cluster's wall time is the lease clock plus an offset,
     // so it is paused too, and falls behind real time. A `clock` command would correct the offset, but the wall time would
     // fall behind again, and the code below would keep adding such commands to the log.
@@ -327,6 +333,7 @@ export class ClusterTime {
     this.#atMs = nowMs;
     this.#runsUntilMs = nowMs;
     this.#progressAtMs = nowMs;
+    this.#transferAtMs = Number.POSITIVE_INFINITY;
     this.#applied = raft.getState().applied;
     this.#isOffsetDue = true;
     this.#offsetMs = machine.wallOffsetMs;
@@ -341,14 +348,19 @@ export class ClusterTime {
   }
 
   /**
-   * Returns when the lease clock must pause, in monotonic ms. That is one election timeout after the earlier of these:
+   * Returns when the lease clock must pause, in monotonic ms. That is one election timeout after the earliest of these:
    * - the leader's last contact with a quorum
+   * - the start of a transfer of the leadership
    * - the last time that the leader applied an entry, or had none to apply. Slow disks get more time for this.
    */
   #stopsAtMs(nowMs: number): number {
     const { electionMs, writeMs } = this.#options;
     const applyMs = Math.max(electionMs, applyWrites * writeMs());
-    return Math.min(this.quorumAtMs(nowMs) + electionMs, this.#progressAtMs + applyMs);
+    return Math.min(
+      this.quorumAtMs(nowMs) + electionMs,
+      this.#transferAtMs + electionMs,
+      this.#progressAtMs + applyMs,
+    );
   }
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {

@@ -106,7 +106,7 @@ test("a put cannot hide from the quota in an inner branch of a transaction", () 
 });
 
 test("a quota that the log alone could fill is no valid setting", () => {
-  const text = "me: 0\nservers: [{ip: 127.0.0.1, port: 1}]\nlimits: {quotaBytes: 1MiB}";
+  const text = "me: 0\nservers: [{ip: 127.0.0.1, port: 1}]\nlimits: {quotaBytes: 1MiB, segmentBytes: 16MiB}";
   expect(() => parseServerConfig(text, "f.yml")).toThrow(
     /limits.quotaBytes: found 1MiB; wanted at least 32MiB/,
   );

@@ -29,7 +29,7 @@ export async function run(
 }
 
 /** All that the scripts of the package may use, beside npm or Bun. */
-export const shellTools = ["sh", "readlink", "dirname", "sed", "mkdir", "mktemp", "cp", "mv", "rm"];
+export const shellTools = ["sh", "readlink", "dirname", "sed", "mkdir", "mktemp", "cp", "ln", "mv", "rm"];
 
 /** Returns a folder for the PATH that has only these programs. */
 export function pathWith(...programs: string[]): string {

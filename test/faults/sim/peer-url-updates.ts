@@ -6,7 +6,7 @@ const requester = { source: ownSource, login: clusterLogin, timeoutMs: 2000, isG
 
 /**
  * Does what an operator must do for a member with a peer URL that has moved: `etcdctl member update`. Two members that have
- * swapped their addresses need a third URL in between.
+ * swapped their addresses need a third URL in between, and an unused reservation of the URL must make way.
  */
 export async function updatePeerUrl(server, clock, url) {
   for (;;) {
@@ -15,11 +15,11 @@ export async function updatePeerUrl(server, clock, url) {
     const urlOf = (member) => member?.peerUrls?.[0];
     const listed = urlOf(membership?.list.find((member) => member.nodeId === nodeId));
     if (listed === undefined || listed === url) continue;
-    const wanted = membership.list.some((member) => urlOf(member) === url)
-      ? `http://moving-${nodeId}:1`
-      : url;
+    const holder = membership.list.find((member) => urlOf(member) === url);
+    const moved = holder?.isUnclaimed ? holder.nodeId : nodeId;
+    const wanted = holder === undefined ? url : `http://moving-${moved}:1`;
     try {
-      if (wanted !== listed) await membership.update(requester, nodeId, [wanted]);
+      if (wanted !== listed) await membership.update(requester, moved, [wanted]);
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
     }

@@ -305,3 +305,16 @@ test("the median covers the voters of both halves, and the present offset stands
   expect(median(configuration([own, b]), 40, [0, 100])).toBe(0);
   expect(median(configuration([own, b, c], [b, c, d]), 50, [1, 40, 70, 900])).toBe(40);
 });
+
+test("lease time stops during a long transfer of the leadership, in which nobody can renew a lease", () => {
+  const scene = new Scene();
+  scene.run(1_000);
+  const before = scene.time.leaseMs;
+  scene.raft.isTransferring = true;
+  scene.run(4_000);
+  const stopped = scene.time.leaseMs;
+  expect(stopped - before).toBeLessThanOrEqual(electionMs + 50);
+  scene.raft.isTransferring = false;
+  scene.run(1_000);
+  expect(scene.time.leaseMs - stopped).toBeWithin(900, 1_001);
+});

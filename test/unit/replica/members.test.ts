@@ -53,7 +53,7 @@ test("a member whose fields are no record is a DecodeError", () => {
     ["an unknown role", "010800000000000000010203683a31040109"],
     ["behind the field 2", "0108000000000000000102" + "03683a310203683a31"],
     ["no host:port", "010800000000000000010201" + "68040100"],
-    ["a name that no configuration can give", "010800000000000000010203683a31040100060120"],
+    ["a name that no configuration can give", "010800000000000000010203683a3104010006010a"],
     ["has no role", "010800000000000000010203683a31"],
   ];
   for (const [problem, hex] of records) {
