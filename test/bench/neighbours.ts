@@ -1,4 +1,7 @@
-/** The p99 of a quiet client, alone and beside one loud connection. With one server, the loud client has a core to itself. */
+/**
+ * The p99 of a quiet client: alone, and beside one loud connection. Meanwhile, a second server without a loud client shows
+ * what the shared cores and the shared disk cost.
+ */
 
 import { join } from "node:path";
 import { Cluster } from "../e2e/cluster.ts";
@@ -38,7 +41,8 @@ function measureQuiet(command) {
 async function measure(way, loudness) {
   const { urls, pids, command } = await start(way);
   await outputOf([load, `-endpoints=${urls}`, "-workload=lists", "-prepare"]);
-  const [alone, beside] = [[], []];
+  const other = await start(way);
+  const [alone, beside, apart] = [[], [], []];
   while (alone.length < rounds) {
     await awaitIdle(pids, 300, 20_000);
     alone.push(await measureQuiet(command));
@@ -47,13 +51,14 @@ async function measure(way, loudness) {
     const loud = track(Bun.spawn(["nice", "-n", "19", ...command, ...flags], { stdout: "pipe" }));
     await loud.stdout.getReader().read();
     beside.push(await measureQuiet(command));
+    apart.push(await measureQuiet(other.command));
     if (loud.exitCode !== null) throw new Error(`The loud client has failed: ${loudness} through ${way}`);
     loud.kill("SIGKILL");
   }
   await cleanUp();
   return [0, 1].flatMap((kind) => {
-    const [usual, loaded] = [alone, beside].map((all) => median(all.map((each) => each[kind])));
-    return [usual, loaded, loaded / usual];
+    const [usual, loaded, floor] = [alone, beside, apart].map((all) => median(all.map((each) => each[kind])));
+    return [usual, loaded, loaded / usual, floor];
   });
 }
 
@@ -63,5 +68,8 @@ await runBenchmark(async () => {
     for (const way of namesOption("THROUGH", ["etcd", "port", "library", "http"]))
       if (way !== "http" || loudness !== "watches")
         rows.push([`${loudness}: ${way}`, ...(await measure(way, loudness))]);
-  printTable(["p99, ms", ...["get", "put"].flatMap((kind) => [`${kind} alone`, "beside it", "times"])], rows);
+  printTable(
+    ["p99, ms", ...["get", "put"].flatMap((kind) => [`${kind} alone`, "beside it", "times", "other server"])],
+    rows,
+  );
 });

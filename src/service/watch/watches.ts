@@ -75,6 +75,8 @@ export class Watches implements HistoryListener {
   readonly #recent = new RecentEvents();
   readonly #pages: EventPages;
   readonly #ready = new LinkedList<Watcher>();
+  /** The connections that have blocked watchers, and room again. */
+  readonly #drained = new Set<Source>();
   readonly #behind = new LinkedList<Watcher>();
   readonly #catchingUp = new LinkedList<Watcher>();
   readonly #resting = new LinkedList<Watcher>();
@@ -226,8 +228,9 @@ export class Watches implements HistoryListener {
 
   /** Resumes the watchers of a connection that was paused by backpressure. Called when its send buffer drains. */
   hasRoomAgain(source: Source): void {
-    const blocked = this.#sources.get(source)?.blocked;
-    while (blocked?.first !== undefined) this.#enqueue(blocked.first);
+    if (this.#sources.get(source)?.blocked.first === undefined) return;
+    this.#drained.add(source);
+    this.#options.driver.schedule();
   }
 
   /** Closes the watches of a closed connection. */
@@ -248,6 +251,7 @@ export class Watches implements HistoryListener {
     if (!this.#hasWork) return;
     const { clock, driver } = this.#options;
     this.#isServing = true;
+    if (this.#drained.size > 0) this.#serveDrained();
     const readyUntilMs = clock.monotonicMs() + watchTurnMs;
     while (this.#ready.first !== undefined && clock.monotonicMs() < readyUntilMs)
       this.#serve(this.#ready.first);
@@ -259,6 +263,21 @@ export class Watches implements HistoryListener {
     }
     this.#isServing = false;
     if (this.#hasWork) driver.schedule();
+  }
+
+  /** Room for a few pages must not move thousands of watchers to the queue and back, so they are served where they wait. */
+  #serveDrained(): void {
+    const { clock } = this.#options;
+    const untilMs = clock.monotonicMs() + watchTurnMs;
+    for (const source of this.#drained) {
+      if (clock.monotonicMs() >= untilMs) return;
+      this.#drained.delete(source);
+      const blocked = this.#sources.get(source)?.blocked;
+      while (blocked?.first !== undefined && !source.isBacklogged()) {
+        if (clock.monotonicMs() >= untilMs) return void this.#drained.add(source);
+        this.#serve(blocked.first);
+      }
+    }
   }
 
   /**
@@ -325,6 +344,7 @@ export class Watches implements HistoryListener {
   // ---- The queues of watchers that wait to be sent events ----
 
   get #hasWork(): boolean {
+    if (this.#drained.size > 0) return true;
     return (this.#ready.first ?? this.#catchingUp.first ?? this.#behind.first) !== undefined;
   }
 
