@@ -5,6 +5,7 @@ import { copyOfRow } from "../../../src/kv/query-cursor.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { Forwarder } from "../../../src/native/forwarder.ts";
 import { ownSource } from "../../../src/service/caller.ts";
+import { LargeWrites } from "../../../src/service/large-writes.ts";
 import { World } from "../server/world.ts";
 
 // Goal: `KeyValues` is all that the adapter of a protocol needs, on any member. So this file knows no frame.
@@ -246,6 +247,17 @@ describe("beside large writes", () => {
       expect((await world.wait(Promise.all(writes))).at(-1).revision - before.revision).toBe(13);
     },
   );
+
+  test("a small write queues behind the waiting ones of its connection only if it has a session", () => {
+    const writes = new LargeWrites(world.clock, { isUnderPressure: false, schedule: () => {} });
+    const [loud, quiet] = [other().source, other().source];
+    writes.noteSmall(quiet);
+    for (let count = 0; count < 2; count++)
+      writes.add({ source: loud, remainingMs: 5000 }, large.length, () => {});
+    expect(writes.mustPace(loud, 10, true)).toBe(true);
+    expect(writes.mustPace(loud, 10, false)).toBe(false);
+    expect(writes.mustPace(quiet, 10, true)).toBe(false);
+  });
 
   test("the small writes of the same session keep their order, also through a change of the leader", async () => {
     const [loud, quiet] = [world.client(60_000), world.client(60_000)];

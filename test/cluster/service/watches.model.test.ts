@@ -9,7 +9,7 @@ import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
-import { crowdMin, recentBytesMax, restMs } from "../../../src/service/watch/watch-limits.ts";
+import { crowdMin, recentBytesMax, restMs, watchTurnMs } from "../../../src/service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../../src/service/watch/watcher.ts";
 import { Watches } from "../../../src/service/watch/watches.ts";
 import { repetitions } from "../../faults/repetitions.ts";
@@ -332,4 +332,21 @@ test("watchers that are behind at different revisions soon share their pages, al
   scene.settle(readers);
   expect(readers.map(({ got }) => got.length)).toEqual(readers.map((_, at) => 1000 - at));
   expect(reads.mock.calls.length).toBeLessThan(40 * 128 + 1000);
+});
+
+test("one notice of room serves all blocked watchers of a connection, also if that takes many turns", () => {
+  const scene = new Scene();
+  const reader = new Reader(scene, { from: 2 });
+  const pages = spyOn(reader, "page").mockImplementation(() => {});
+  for (let count = 1; count < 50; count++) scene.watches.open(reader, selectionOf({}), 2);
+  pages.mockClear();
+  reader.isBacklogged = true;
+  scene.write([["k", "v"]]);
+  scene.settle([]);
+  scene.clock.lookMs = watchTurnMs / 10;
+  reader.read();
+  scene.watches.turnEnds();
+  expect(pages.mock.calls.length).toBeWithin(1, 50);
+  scene.settle([]);
+  expect(pages).toHaveBeenCalledTimes(50);
 });
