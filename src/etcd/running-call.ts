@@ -74,6 +74,7 @@ export class RunningCall implements GrpcCall {
   readonly #calls: CallOwner;
   readonly method: GrpcMethod;
   readonly arrivedMs: number;
+  readBeganMs: number | undefined;
   #requests: Queue<Request> | undefined;
   #receiver: StreamReceiver<MessageName> | undefined;
   #isBusy = false;

@@ -25,6 +25,8 @@ export interface Requester extends Asker {
   readonly timeoutMs: number;
   /** Whether nobody waits for the answer any more. */
   readonly isGone: boolean;
+  /** A query notes here when it has read its first rows, in monotonic ms. */
+  readBeganMs?: number | undefined;
 }
 
 /** About how many bytes of memory a waiting read takes, besides its keys. */

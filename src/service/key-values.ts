@@ -134,7 +134,10 @@ export class KeyValues {
     return new QueryReader(this.#store, query, requester.source, (reader) => {
       const begin = (remainingMs: number, asStale = true): QueryAttempt =>
         this.#read(new QueryAttempt(requester, remainingMs, asStale, reader));
-      return reader.isPinned ? this.#repeat(requester, begin) : this.#readAs(requester, isStale, begin);
+      if (reader.isPinned) return this.#repeat(requester, begin);
+      return this.#readAs(requester, isStale, begin).then(() => {
+        requester.readBeganMs ??= this.#clock.monotonicMs();
+      });
     });
   }
 

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import { Cluster } from "./cluster.ts";
-import { etcd3Of } from "./etcd/clients.ts";
+import { etcd3Of, GrpcClient, prefix } from "./etcd/clients.ts";
 import { startWithHttp } from "./http-cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { unpack } from "./release-programs.ts";
@@ -93,4 +93,17 @@ test("a member of 0.6.0 is named as too old, and the others are counted", async 
   });
   expect(stdout).toContain("new/k");
   expect((await fresh.usage()).keys).toBe(1);
+}, 60_000);
+
+test("a large list that its client takes slowly is not blamed on the quorum", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {} });
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  for (let at = 0; at < 20; at++) await etcd.call("Put", { key: `a/${at}`, value: "v".repeat(600_000) });
+  const { stream } = etcd.open("RangeStream", prefix("a"));
+  stream.once("data", () => Bun.sleepSync(1000)).end();
+  const [, readMs] = await until(
+    "the line",
+    () => cluster.logOf(0).match(/slow range .* read and reply (\d+)/) ?? undefined,
+  );
+  expect(Number(readMs)).toBeGreaterThanOrEqual(900);
 }, 60_000);

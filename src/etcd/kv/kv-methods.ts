@@ -27,6 +27,7 @@ export const kvMethods: readonly GrpcMethod[] = [
     routes: [],
     input: "RangeRequest",
     output: "RangeStreamResponse",
+    kind: "range",
     async stream(call, request) {
       noteRead(call, request);
       const query = queryOfRange(request);

@@ -57,13 +57,13 @@ export function noteSlowRequests(
 }
 
 function stagesOf(
-  { series, arrivedMs }: Readonly<RequestGroup>,
+  { series, arrivedMs, largest }: Readonly<RequestGroup>,
   nowMs: number,
   driver: DriverMeter,
 ): Stage[] {
   if (!series.isWrite)
     return [
-      ["quorum and queue", driver.applyBeganMs],
+      ["quorum and queue", Math.min(largest!.readBeganMs ?? nowMs, driver.applyBeganMs)],
       ["read and reply", nowMs],
     ];
   const write = driver.writeAfter(arrivedMs);
