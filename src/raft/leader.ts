@@ -252,6 +252,21 @@ export class Leader {
     return this.#reads.take();
   }
 
+  get owesCommit(): boolean {
+    for (const progress of this.#progress.values()) if (this.#owesCommitTo(progress)) return true;
+    return false;
+  }
+
+  announceCommit(): void {
+    for (const [to, progress] of this.#progress)
+      if (this.#owesCommitTo(progress)) this.#sendHeartbeat(to, progress);
+  }
+
+  #owesCommitTo({ match, sentCommit }: Progress): boolean {
+    const { commit, lastIndex } = this.#options.log;
+    return commit === lastIndex && match === commit && sentCommit < commit;
+  }
+
   #sendHeartbeat(to: NodeId, progress: Progress): void {
     const { id: from, term, log } = this.#options;
     const { match } = progress;

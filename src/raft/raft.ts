@@ -235,6 +235,16 @@ export class Raft {
     this.#leadership?.reportUnreachable(id);
   }
 
+  /** Whether the whole log is committed, and a follower that holds it was not told so. */
+  get owesCommit(): boolean {
+    return this.#leadership?.owesCommit === true;
+  }
+
+  /** Sends those followers a heartbeat ahead of its time. */
+  announceCommit(): void {
+    this.#leadership?.announceCommit();
+  }
+
   // ---- Output: messages to send, writes to store, entries to apply, and status ----
 
   /** Returns the messages to send now. Call it even while a log write runs, so that a slow disk cannot stop heartbeats. */

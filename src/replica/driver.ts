@@ -1,4 +1,4 @@
-import type { Clock } from "../env/clock.ts";
+import type { Clock, Timer } from "../env/clock.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Store } from "../leveldb/store.ts";
@@ -100,6 +100,8 @@ export interface DriverOptions {
 const applySliceBytesMax = 128 * 1024;
 /** The time limit for applying entries in one turn of the event loop, in ms. It leaves time for heartbeats and requests. */
 const applyTurnMs = 4;
+/** The watches of a follower wait for the commit index. If no entries carry it there within this time, a heartbeat does. */
+const announceMs = 2;
 /**
  * Before a memtable flush, the driver saves the changed client sessions to the store. It saves about this many per step, so
  * that it does not block the event loop for long.
@@ -139,6 +141,7 @@ export class Driver {
   readonly #ticker: Ticker;
   #results!: Results;
   #answerer!: Answerer;
+  #announcement: Timer | undefined;
   #isScheduled = false;
   #isStopped = false;
   #isRetired = false;
@@ -367,6 +370,7 @@ export class Driver {
   stop(): void {
     this.#isStopped = true;
     this.#ticker.stop();
+    this.#announcement?.cancel();
   }
 
   /** Whether the store's flushes or merges are behind, so that entries are applied more slowly. */
@@ -527,9 +531,18 @@ export class Driver {
       if (!this.#owner.send(message) && message.kind === "append-entries")
         this.#raft.reportUnreachable(message.to);
     this.#owner.messagesSent();
+    if (this.#announcement === undefined && this.#raft.owesCommit)
+      this.#announcement = this.#options.clock.after(announceMs, this.#announce);
     const offeredBy = this.#raft.takeSnapshotOffer();
     if (offeredBy !== undefined) this.#owner.snapshotOffered(offeredBy);
   }
+
+  readonly #announce = (): void => {
+    this.#announcement = undefined;
+    if (!this.#raft.owesCommit) return;
+    this.#raft.announceCommit();
+    this.schedule();
+  };
 
   #startWrite(): void {
     const write = this.#raft.takeWrite();

@@ -335,3 +335,13 @@ test("a watch with previous values keeps up with 64 puts of 2 KB in each of its 
   }
   expect(db.appliedRevision - seen).toBeLessThanOrEqual(2 * 64);
 });
+
+test("a follower has the last write for its watches without waiting for the next heartbeat", async () => {
+  await start(3);
+  const { db } = follower().server!.gateway.member!;
+  for (let count = 0; count < 10; count++) {
+    const revision = await put("a");
+    await world.run(15);
+    expect(db.appliedRevision).toBe(revision);
+  }
+});
