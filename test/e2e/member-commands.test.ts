@@ -175,11 +175,11 @@ test("a member command that is mistyped or in the wrong order changes nothing, a
     ["member", "replace", `${one.address}=${address}`, `${two.address}=${address}`],
     "two places",
   );
-  // Half an id that begins with a letter could be a name.
+  // Half an id with a letter in it could be a name.
   const half = one.nodeId.slice(0, 8);
   await expectRefused(
     ["member", "replace", `${half}=${address}`],
-    /^\d/.test(half) ? "16 hexadecimal digits" : "has no member with this id",
+    /^\d+$/.test(half) ? "16 hexadecimal digits" : "has no member with this id",
   );
   await expectRefused(["member", "promote", "127.0.0.1:9"], "it is not a member");
   await expectRefused(

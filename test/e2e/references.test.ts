@@ -55,12 +55,12 @@ function settings(): string[] {
     .map((line) => JSON.parse(line));
   return [
     "## Defaults of a server",
-    "These are the defaults of a first server at 127.0.0.1:5001.",
+    "These are the defaults of a first server at 127.0.0.1:5001. The next section says what holds when a setting is not set.",
     table(
       ["setting", "default"],
       rows.map(({ setting, value, source }) => [
         `\`${setting}\``,
-        value === null || source.startsWith("KVRAFT_") ? "none" : `\`${value}\``,
+        value === null || source.startsWith("KVRAFT_") ? "not set" : `\`${value}\``,
       ]),
     ),
     "## What they mean",

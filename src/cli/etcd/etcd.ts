@@ -10,7 +10,7 @@ export const etcdCommand: Command = {
   isShellOnly: true,
   flags: [
     { name: "config-file", value: "FILE", summary: "read etcd's YAML file, in place of flags and variables" },
-    { name: "print-config", summary: "print the settings as YAML for kvraft server, and end" },
+    { name: "print-config", summary: "print these flags as YAML for kvraft server, and end" },
   ],
   details: [
     "Takes the flags of etcd 3.5 to 3.7 and their ETCD_* variables. docs/reference/etcd-flags.md says what becomes",
