@@ -26,6 +26,7 @@ const levels: Record<string, number> = {
   "0.4.0": 3,
   "0.5.0": 4,
   "0.6.0": 5,
+  "0.7.0": 6,
 };
 
 test("each earlier release has its program", () => expect(programs.toSorted()).toEqual(Object.keys(levels)));
