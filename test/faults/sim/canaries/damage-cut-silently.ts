@@ -40,6 +40,6 @@ export const canary: Canary = {
   ],
   kinds: ["bit-rot"],
   isStatic: true,
-  firstSeed: 171,
+  firstSeed: 431,
   runsMax: 60,
 };
