@@ -79,6 +79,8 @@ test("a stream of etcd that needs a leader ends, and the server goes on", async 
 
 test("a stream of etcd without a watch ends too, so that no later watch begins on the old node", async () => {
   await formed();
+  // A call waits until the port is ready, which is a little later than the member.
+  expect((await callEtcd("kv/range", { key: btoa("key") }).end()).status).toBe(200);
   const stream = callEtcd("watch", {});
   await world.run(50);
   await damage();
