@@ -8,20 +8,31 @@ const requester = { source: ownSource, login: clusterLogin, timeoutMs: 2000, isG
  * Does what an operator must do for a member with a peer URL that has moved: `etcdctl member update`. Two members that have
  * swapped their addresses need a third URL in between, and an unused reservation of the URL must make way.
  */
-export async function updatePeerUrl(server, clock, url) {
+export async function updatePeerUrls(own, clock, machines) {
+  const { server } = own;
   for (;;) {
     await new Promise((resume) => clock.after(300, resume));
-    const { membership, nodeId } = server.gateway.member ?? {};
-    const urlOf = (member) => member?.peerUrls?.[0];
-    const listed = urlOf(membership?.list.find((member) => member.nodeId === nodeId));
-    if (listed === undefined || listed === url) continue;
-    const holder = membership.list.find((member) => urlOf(member) === url);
-    const moved = holder?.isUnclaimed ? holder.nodeId : nodeId;
-    const wanted = holder === undefined ? url : `http://moving-${moved}:1`;
-    try {
-      if (wanted !== listed) await membership.update(requester, moved, [wanted]);
-    } catch (error) {
-      if (!(error instanceof ServiceError)) throw error;
+    const { member } = server.gateway;
+    if (member === undefined) continue;
+    await update(member.membership, member.nodeId, own.peerUrl);
+    // A server that has moved before it got any state cannot be asked itself.
+    for (const { server, peerUrl } of machines) {
+      const { nodeId, membership } = server?.gateway.member ?? {};
+      if (membership?.list.length === 0) await update(member.membership, nodeId, peerUrl);
     }
+  }
+}
+
+async function update(membership, nodeId, url) {
+  const urlOf = (member) => member?.peerUrls?.[0];
+  const listed = urlOf(membership.list.find((member) => member.nodeId === nodeId));
+  if (listed === undefined || listed === url) return;
+  const holder = membership.list.find((member) => urlOf(member) === url);
+  const moved = holder?.isUnclaimed ? holder.nodeId : nodeId;
+  const wanted = holder === undefined ? url : `http://moving-${moved}:1`;
+  try {
+    if (wanted !== listed) await membership.update(requester, moved, [wanted]);
+  } catch (error) {
+    if (!(error instanceof ServiceError)) throw error;
   }
 }

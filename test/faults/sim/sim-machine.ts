@@ -8,7 +8,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { quickPasswords } from "../../cluster/server/quick-passwords.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
-import { updatePeerUrl } from "./peer-url-updates.ts";
+import { updatePeerUrls } from "./peer-url-updates.ts";
 import type { Fate, MachinePlan, Plan } from "./plan.ts";
 import { preparedFiles } from "./restored-founders.ts";
 import { PowerCut, SimDisk } from "./sim-disk.ts";
@@ -244,7 +244,7 @@ export class SimMachine {
         ...(join && { join }),
       });
       this.server = server;
-      if (isByUrl) void updatePeerUrl(server, env.clock, this.peerUrl);
+      if (isByUrl) void updatePeerUrls(this, env.clock, this.#world.machines);
       void server.stopped.then((failure) => this.#stopped(server, failure));
     } catch (error) {
       if (error instanceof PowerCut) return;
