@@ -117,7 +117,7 @@ export class KVServer {
         this.#ports.closeWhere("client", () => true, why);
         if (who === "all") this.#ports.closeWhere("peer", () => true, why);
       },
-      failed: (error) => this.#fail(error),
+      failed: (error, isRepairedLater) => this.#fail(error, isRepairedLater),
     });
     this.stopped = this.#ended.promise;
     try {
@@ -295,15 +295,20 @@ export class KVServer {
   }
 
   /** Stops the server after a fatal error. Nothing more is written to the data folder. */
-  #fail(error: KvraftError): void {
+  #fail(error: KvraftError, isRepairedLater = false): void {
     if (this.#router.ignoresFrames) return;
     this.#isStopping = true;
     this.#router.ignoresFrames = true;
     this.#log("error", error.message);
+    if (isRepairedLater)
+      this.#log(
+        "warn",
+        "Leave the folder as it is: with rejoin, this server repairs it after its next start",
+      );
     this.#lifecycle.stop();
     this.#node?.stop();
     this.#node?.replica.store.close();
-    void this.#disconnect().then(() => this.#end(error));
+    void this.#disconnect().then(() => this.#end(isRepairedLater ? undefined : error, false));
   }
 
   /** Flushes the applied state to disk and closes the store. Returns an error if the flush fails or the folder is gone. */
@@ -340,9 +345,9 @@ export class KVServer {
     await Promise.all([this.#ports.close(), this.#node?.replica.closed()]);
   }
 
-  async #end(error: KvraftError | undefined): Promise<void> {
+  async #end(error: KvraftError | undefined, isInOrder = error === undefined): Promise<void> {
     await this.#closeConnections();
-    this.#lifecycle.close(error === undefined);
+    this.#lifecycle.close(isInOrder);
     this.#ended.resolve(error);
   }
 }

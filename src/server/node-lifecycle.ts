@@ -44,7 +44,7 @@ export interface NodeLifecycleOptions {
   /** Called when clients, and perhaps peers, must connect anew, because another node or none answers them now. */
   readonly changed: (why: string, who: "clients" | "all") => void;
   /** Called when the server cannot go on. */
-  readonly failed: (error: KvraftError) => void;
+  readonly failed: (error: KvraftError, isRepairedLater?: boolean) => void;
 }
 
 /** A data folder that was removed is opened again after this many ms. Its removal may still be under way. */
@@ -154,7 +154,8 @@ export class NodeLifecycle {
   /** Handles an error that ends the present node. The server ends too, unless a rejoin can mend the cause. */
   fail(error: KvraftError): void {
     const { config, failed } = this.#options;
-    if (this.#isStopped || config.rejoin === undefined || this.#others.length === 0) return failed(error);
+    if (config.rejoin === undefined || this.#others.length === 0) return failed(error);
+    if (this.#isStopped) return failed(error, isDamage(error));
     if (this.whyGone !== undefined) return this.#beginAnew();
     if (this.#makesRoom(error)) {
       this.#leave();

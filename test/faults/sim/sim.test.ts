@@ -222,3 +222,7 @@ test("a seed is a number or a commit hash", () => {
   expect(seedOf("d2dffd4c0ffee00000000000000000000000000")).toBe(0xd2dffd4c0ffe);
   expect(() => seedOf("xyz")).toThrow('Cannot read the seed "xyz"');
 });
+
+test("damage that a server with rejoin meets while it stops is repaired after its next start", async () => {
+  await mustPass(144555119435689);
+});
