@@ -20,12 +20,12 @@ async function compareAndPut(client, callers) {
   let unseen = 0;
   // The watch fails when the client is closed.
   void (async () => {
-    for await (const { previous } of client.watch({
+    for await (const { events } of client.watch({
       prefix: "key/",
       previous: true,
       from: scan.revision + 1,
     }))
-      if (previous !== undefined) unseen--;
+      for (const { previous } of events) if (previous !== undefined) unseen--;
   })().catch(() => {});
   const request = async (caller) => {
     const at = caller + callers * below(Math.floor(revisions.length / callers));
