@@ -36,11 +36,8 @@ export class LifetimeChecker {
   /** The leases and keys that are due, and the lease time of the first command at which they were. */
   #dueSinceMs = new Map<string, number>();
   #isInUse = false;
-  readonly #lateMsMax: number;
 
-  constructor(revision: number, nowMs: () => number, slownessMs: number) {
-    // A leader sees that a key is due only when it has applied its put, which takes three writes.
-    this.#lateMsMax = lateMsMax + slownessMs;
+  constructor(revision: number, nowMs: () => number) {
     this.#model.revision = revision;
     this.#nowMs = nowMs;
   }
@@ -241,7 +238,7 @@ export class LifetimeChecker {
       if (expires <= wallMs)
         due.set(`${key} at ${expires}`, this.#dueSinceMs.get(`${key} at ${expires}`) ?? clockMs);
     for (const [name, sinceMs] of due)
-      assert(clockMs - sinceMs <= this.#lateMsMax, `${name} has been due for ${clockMs - sinceMs} ms`);
+      assert(clockMs - sinceMs <= lateMsMax, `${name} has been due for ${clockMs - sinceMs} ms`);
     this.#dueSinceMs = due;
   }
 }

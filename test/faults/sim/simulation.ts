@@ -165,8 +165,7 @@ export class Simulation implements Observer {
     const { electionMinMs, electionMaxMs, tickMs } = plan.timings;
     const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
     const base = plan.restored === undefined ? undefined : restoredBase;
-    const slownessMs = 3 * (plan.slowWriteMs ?? 0);
-    this.#state = new StateChecker(base, () => timeline.running?.nowMs ?? timeline.nowMs, slownessMs);
+    this.#state = new StateChecker(base, () => timeline.running?.nowMs ?? timeline.nowMs);
     this.#watchers = new SimWatchers(this, this.#loop, this.#state);
     this.#raft = new RaftChecker(ticks(electionMinMs), (raft) => this.#isAlive(raft), base?.entry);
     this.#stores = new StoreChecker(
@@ -183,6 +182,7 @@ export class Simulation implements Observer {
     const operated = { timeline, net, trace, machines, addresses, idOf, asked, isWise, login: admin };
     this.#operator = new SimOperator({ ...operated, reserves: plan.reservations !== undefined }, prng.fork());
     this.#prng = prng;
+    const slownessMs = 3 * (plan.slowWriteMs ?? 0);
     if (hasUpgrades(plan))
       this.#prober = new LevelProber(timeline, net, addresses, admin, prng.fork(), slownessMs);
     this.#programs = (plan.programs ?? []).map(

@@ -70,12 +70,8 @@ export class StateChecker {
   transactions = 0;
 
   /** `revision` is the revision of the state with which the cluster was founded. */
-  constructor(
-    base: { readonly revision: number; readonly entry: EntryId } | undefined,
-    nowMs: () => number,
-    slownessMs: number,
-  ) {
-    this.lifetimes = new LifetimeChecker(base?.revision ?? 1, nowMs, slownessMs);
+  constructor(base: { readonly revision: number; readonly entry: EntryId } | undefined, nowMs: () => number) {
+    this.lifetimes = new LifetimeChecker(base?.revision ?? 1, nowMs);
     this.versions = new Versions(base?.revision);
     if (base === undefined) return;
     this.#revision = base.revision;
