@@ -1,4 +1,5 @@
 import { expireCommand } from "../kv/command.ts";
+import { leaseLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import { expireCountMax } from "../kv/state-limits.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
@@ -33,9 +34,14 @@ const delayStepMs = 1_000;
  * their results. Applying that many commands of the maximum size takes about 250 ms.
  */
 const urgentCommandsMax = 16;
+/** While commands take longer than this to be applied, the leader proposes an `expire` command this often. */
+const slowApplyMs = 1_000;
 
 export interface ExpiryOptions {
-  readonly machine: Pick<StateMachine, "leases" | "firstExpiryMs" | "expiringCount" | "freedCount">;
+  readonly machine: Pick<
+    StateMachine,
+    "leases" | "firstExpiryMs" | "expiringCount" | "freedCount" | "clockMs" | "featureLevel"
+  >;
   readonly driver: Pick<Driver, "propose" | "schedule">;
   readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs" | "preparedMs" | "preparedWallMs">;
 }
@@ -65,6 +71,9 @@ export class Expiry {
   #appliedIndex = 0;
   /** When other commands last lay between two `expire` commands of a backlog, on the lease clock. */
   #sharedAtMs = Number.NEGATIVE_INFINITY;
+  /** The lease time of the last command of a client, and of the last one that found all earlier ones applied. */
+  #lastCommandMs = 0;
+  #busySinceMs = 0;
 
   constructor(options: ExpiryOptions) {
     this.#options = options;
@@ -80,6 +89,27 @@ export class Expiry {
     // Check `time.isRunning` before calling `time.prepare()`, to avoid an endless loop. While the clock that expires leases
     // is paused, each `prepare` proposes a time correction, and each proposal makes the Raft driver call this method again.
     if (!isEmpty && this.#pending.length === 0 && time.isRunning && time.prepare()) this.proposeIfDue();
+  }
+
+  /**
+   * The leader learns a deadline only when it applies the command that sets it, and the next deadline only when it applies
+   * `expire`. On slow disks each takes seconds, so it does not wait for that.
+   */
+  tick(): void {
+    const { machine, time } = this.#options;
+    const isUnsure =
+      machine.clockMs < this.#lastCommandMs || (this.#pending.length > 0 && this.#delayMs >= 0);
+    if (!isUnsure || this.#hasBacklog || machine.featureLevel < leaseLevel) return;
+    const sinceMs = Math.max(machine.clockMs, this.#busySinceMs, this.#proposedMs);
+    if (time.preparedMs - sinceMs >= slowApplyMs && time.isRunning && time.prepare())
+      this.#propose(usualCount);
+  }
+
+  /** Called when a client's command has been proposed. */
+  commandProposed(): void {
+    const { machine, time } = this.#options;
+    if (machine.clockMs >= this.#lastCommandMs) this.#busySinceMs = time.preparedMs;
+    this.#lastCommandMs = time.preparedMs;
   }
 
   /**
@@ -141,6 +171,8 @@ export class Expiry {
   lostLeadership(): void {
     this.#pending = [];
     this.#proposedMs = 0;
+    this.#lastCommandMs = 0;
+    this.#busySinceMs = 0;
     this.#hasBacklog = false;
   }
 }

@@ -48,7 +48,7 @@ export interface RequestProcessorOptions {
     ClusterTime,
     "prepare" | "isAhead" | "nextStampMs" | "leaseMs" | "wallMs" | "correctedIndex"
   >;
-  readonly expiry: Pick<Expiry, "proposeIfDue">;
+  readonly expiry: Pick<Expiry, "proposeIfDue" | "commandProposed">;
   readonly level: Pick<FeatureLevelRaiser, "refusalOf">;
   readonly freshness: Pick<Freshness, "ageMs">;
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
@@ -261,9 +261,10 @@ export class RequestProcessor {
       !started.ok || driver.applied.index < started.index,
       "a request waits before its entry is applied",
     );
-    if (started.ok)
+    if (started.ok) {
+      expiry.commandProposed();
       this.#waiters.add(started.index, started.term, session, caller, deadlineMs, login?.principal);
-    else if (started.reason === "busy") caller.refused("ErrBusy", leaderBusyText);
+    } else if (started.reason === "busy") caller.refused("ErrBusy", leaderBusyText);
     else caller.refused("ErrWrongLeader", "This node does not lead any more");
   }
 

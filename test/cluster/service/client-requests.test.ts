@@ -69,7 +69,7 @@ class Scene {
     machine: new StateMachine(new MapStore(), 0),
     driver: this.driver,
     limits: { keyBytes: 10, valueBytes: 20, requestsInFlight: 100 },
-    expiry: { proposeIfDue() {} },
+    expiry: { proposeIfDue() {}, commandProposed() {} },
     time: {
       leaseMs: 0,
       correctedIndex: 0,

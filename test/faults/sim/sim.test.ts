@@ -152,6 +152,11 @@ for (const [seed, what] of found)
     await mustPass(seed, { isStatic: true });
   });
 
+for (const seed of [144555119435208, 144555119435394])
+  test(`seed ${seed}: on slow disks, expiry waits until the leader has applied the deadline`, async () => {
+    await mustPass(seed);
+  });
+
 for (const [seed, what] of foundInChange)
   test(`seed ${seed}: ${what}`, async () => {
     await mustPass(seed, { isFoundedEmpty: true });

@@ -64,3 +64,31 @@ test.each([
   },
   60_000,
 );
+
+test("with commits of 4 s, a key ends about a second after its time in the log, and then the log rests", () => {
+  const replica = new TimedReplica();
+  const log = [];
+  const time = { isRunning: true, prepare: () => true, nextStampMs: () => replica.nowMs };
+  const propose = (command) => ({ ok: true, index: log.push({ command, atMs: replica.nowMs }), term: 1 });
+  const expiry = new Expiry({ machine: replica.machine, driver: { propose, schedule() {} }, time });
+  const beganMs = replica.nowMs + 100;
+  let [applied, endedMs] = [0, undefined];
+  for (let nowMs = beganMs; nowMs < beganMs + 30_000; nowMs += 100) {
+    while (log[applied]?.atMs <= nowMs - 4000) {
+      const { command, atMs } = log[applied++];
+      replica.nowMs = atMs;
+      expiry.applied(applied, replica.propose(command));
+      if (replica.machine.freedCount > 0) endedMs ??= atMs;
+    }
+    replica.nowMs = nowMs;
+    Object.assign(time, { preparedMs: nowMs, preparedWallMs: replica.wallMs });
+    if (nowMs === beganMs) {
+      propose(commandOf([put("key", { expiry: { ttlMs: 10 } })]));
+      expiry.commandProposed();
+    }
+    expiry.turnBegins();
+    expiry.tick();
+  }
+  expect(endedMs - beganMs).toBe(1000);
+  expect(log.at(-1).atMs - beganMs).toBeLessThanOrEqual(5000);
+});
