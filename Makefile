@@ -11,10 +11,10 @@ SOURCES := $(CODE) dist/console dist/notices
 # A test process ends too soon to gain from the last tier of the JIT, and has no spare core for the collector. Test files share
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
-# These tests only compute, and no real clock limits them. So they can use the processor time that other tests leave over.
+# These tests only compute, and no real clock limits them. So they can use the CPU time that other tests leave over.
 SEARCHES := test/faults/sim/ \
 	$(patsubst %,test/%.test.ts,faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
-# Only the searches run beside these: they measure memory or processor time, or use the default ports.
+# Only the searches run beside these: they measure memory or CPU time, or use the default ports.
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,bursts client-memory dev large-inputs readme)
 # These install and run programs of others, so `make test` leaves them out.
 OUTSIDE := test/e2e/outside/
@@ -195,7 +195,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 #bench deletion: One deletion of many keys, and the end of a lease with many: KEYS=1000000, LEASED=100000
 #bench leases: Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
 #bench watch: Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
-#bench scrapes: The processor time of a scrape of /metrics
+#bench scrapes: The CPU time of a scrape of /metrics
 #bench http: 64 curl loops and 100 event streams beside 64 native clients: SECONDS=20 for each of three parts
 #bench security: What TLS, users and logins cost, and how soon a revocation holds: ROUNDS=5, OPERATIONS=40000
 #bench locks: A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500

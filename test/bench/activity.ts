@@ -1,4 +1,4 @@
-/** Measures the processor time of counting a request for `kvraft top`, and that of `kvraft du` on KEYS keys. Needs Linux. */
+/** Measures the CPU time of counting a request for `kvraft top`, and that of `kvraft du` on KEYS keys. Needs Linux. */
 import { readFileSync } from "node:fs";
 import { emptyBytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { ActivityCounter } from "../../src/service/activity/activity-counter.ts";

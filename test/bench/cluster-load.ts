@@ -14,7 +14,7 @@ export interface ClusterLoad extends Partial<WorkloadOptions> {
 }
 
 export interface Measured extends LoadResult {
-  /** The processor time of all servers for each operation, in microseconds. */
+  /** The CPU time of all servers for each operation, in microseconds. */
   readonly serverCpuUs: number;
 }
 

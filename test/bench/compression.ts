@@ -3,7 +3,7 @@
  *
  *     [KEYS=300000] [BLOCK=4096] [ONLY=none,prefixes,zstd] bun test/bench/compression.ts
  *
- * Times are processor time for one row, the best of three rounds. The worker runs in this thread, and the cache is off.
+ * Times are CPU time for one row, the best of three rounds. The worker runs in this thread, and the cache is off.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -24,7 +24,7 @@ export function valueAt(number: number, changes: number): string {
   return start + letters.slice(from, from + valueBytes - start.length);
 }
 
-/** The processor time that all servers have used, in ms. */
+/** The CPU time that all servers have used, in ms. */
 export function serverCpuMs(cluster: Cluster): number {
   return cluster.servers.reduce((sum, { pid }) => sum + cpuMsOf(pid), 0);
 }
@@ -34,7 +34,7 @@ export function storeCpuMs(cluster: Cluster): number {
   return cluster.servers.reduce((sum, { pid }) => sum + threadCpuMs(pid, "Worker"), 0);
 }
 
-/** The processor time of the threads with this name. 0 when /proc does not tell it. */
+/** The CPU time of the threads with this name. 0 when /proc does not tell it. */
 function threadCpuMs(pid: number, name: string): number {
   try {
     const tasks = readdirSync(`/proc/${pid}/task`).map((task) => `/proc/${pid}/task/${task}`);
@@ -49,7 +49,7 @@ function threadCpuMs(pid: number, name: string): number {
 }
 
 /**
- * Waits until the servers have written and merged their files. Then they use less than a tenth of a processor together.
+ * Waits until the servers have written and merged their files. Then they use less than a tenth of a core together.
  * Gives up after a minute.
  */
 export function awaitQuiet(cluster: Cluster): Promise<void> {
@@ -64,7 +64,7 @@ export interface PipedRun {
   readonly seconds: number;
   /** Length of the output. */
   readonly bytes: number;
-  /** Processor time of the command. */
+  /** CPU time of the command. */
   readonly cpuMs: number;
 }
 

@@ -61,7 +61,7 @@ function reported(what: string, seconds: number, cpuMs: number): Row {
     what,
     value: seconds,
     unit: "s",
-    beside: `processor time of the command ${(cpuMs / 1000).toFixed(1)} s`,
+    beside: `CPU time of the command ${(cpuMs / 1000).toFixed(1)} s`,
   };
 }
 

@@ -46,7 +46,7 @@ class Scanner {
 
 interface ScanRound {
   readonly perSecond: number;
-  /** Processor time of a record, in the client and in the leader. */
+  /** CPU time of a record, in the client and in the leader. */
   readonly clientUs: number;
   readonly serverUs: number;
   /** Memory of the leader, in MiB. */
@@ -96,7 +96,7 @@ export async function measureScan(cluster: Cluster, keys: number, rounds: number
       what: `scan of ${count(keys)} keys, one client`,
       value: perSecond,
       unit: "/s",
-      beside: `processor time of a record: leader ${mid((each) => each.serverUs).toFixed(2)} us, client ${mid((each) => each.clientUs).toFixed(2)} us`,
+      beside: `CPU time of a record: leader ${mid((each) => each.serverUs).toFixed(2)} us, client ${mid((each) => each.clientUs).toFixed(2)} us`,
     },
     {
       what: "  the leader's memory grows by",

@@ -60,7 +60,7 @@ export class Writers {
   }
 
   /**
-   * Runs this number of writes, and returns the processor time of the servers for each, in us. The stores merge their files
+   * Runs this number of writes, and returns the CPU time of the servers for each, in us. The stores merge their files
    * much later, and this work is the same for all kinds of writes, so it does not count.
    */
   async measure(write: Write, count: number): Promise<number> {
@@ -90,7 +90,7 @@ export class Writers {
   }
 }
 
-/** Compares the processor time of transactions with that of single puts. */
+/** Compares the CPU time of transactions with that of single puts. */
 export async function measureTransactions(cluster: Cluster, keys: number, rounds: number): Promise<Row[]> {
   const writers = new Writers(cluster, keys);
   const puts = Math.min(keys, 50_000);
@@ -114,7 +114,7 @@ export async function measureTransactions(cluster: Cluster, keys: number, rounds
     return { what, value, unit: "us", ratio, beside };
   };
   return [
-    row("compare-and-put, processor time", (each) => each.compare),
+    row("compare-and-put, CPU time", (each) => each.compare),
     row(`transaction of ${batchKeys} puts`, (each) => each.batch),
   ];
 }

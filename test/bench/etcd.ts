@@ -10,19 +10,19 @@ import { cleanUp, track } from "../e2e/processes.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
 import { printTable } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
-import { awaitIdle, totalCpuMs, totalDiskWrittenBytes, totalMegabytes } from "./processes.ts";
+import { awaitIdle, diskWrittenBytes, totalCpuMs, totalMegabytes } from "./processes.ts";
 import { workloads } from "./workloads.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];
 const load = await goProgram("load");
 
 /** Returns a function that waits until the servers rest, and gives their cost for each request. */
-function beginCounting(pids) {
-  const [beforeMs, beforeBytes] = [totalCpuMs(pids), totalDiskWrittenBytes(pids)];
+function beginCounting(pids, quietMs = 300) {
+  const [beforeMs, beforeBytes] = [totalCpuMs(pids), diskWrittenBytes()];
   return async (rate, count) => {
     const megabytes = totalMegabytes(pids);
-    await awaitIdle(pids, 300, 60_000);
-    const kilobytes = (totalDiskWrittenBytes(pids) - beforeBytes) / 1000 / count;
+    await awaitIdle(pids, quietMs, 60_000);
+    const kilobytes = (diskWrittenBytes() - beforeBytes) / 1000 / count;
     return { rate, megabytes, kilobytes, micros: (1000 * (totalCpuMs(pids) - beforeMs)) / count };
   };
 }
@@ -36,24 +36,30 @@ async function leaderOf(urls) {
   }
 }
 
-async function measureGo({ urls, pids }, { name, callers, seconds, rate = Infinity, count = 0, isAtLeader }) {
+async function measureGo(
+  { urls, pids },
+  { name, callers, seconds, rate = Infinity, count = 0, isAtLeader, quietMs },
+) {
   const endpoints = isAtLeader ? await leaderOf(urls) : urls;
   const flags = Object.entries({ endpoints, workload: name, callers, duration: `${seconds}s`, rate, count });
   const command = [load, ...flags.map(([flag, value]) => `-${flag}=${value}`)];
   const child = track(Bun.spawn(command, { stdout: "pipe", stderr: "inherit" }));
   let [output, endCounting] = ["", undefined];
   for await (const chunk of child.stdout) {
-    endCounting ??= beginCounting(pids);
+    endCounting ??= beginCounting(pids, quietMs);
     output += Buffer.from(chunk);
   }
   if ((await child.exited) !== 0) throw new Error(`The workload ${name} has failed`);
   return endCounting(...output.split("\n")[1].split(" ").map(Number));
 }
 
-async function measureNative({ cluster, pids }, { begin, callers, seconds, rate = Infinity, count }) {
+async function measureNative(
+  { cluster, pids },
+  { begin, callers, seconds, rate = Infinity, count, quietMs },
+) {
   await using client = cluster.client({ timeoutMs: 60_000 });
   const request = await begin(client, callers);
-  const [endCounting, beganMs] = [beginCounting(pids), performance.now()];
+  const [endCounting, beganMs] = [beginCounting(pids, quietMs), performance.now()];
   const passedMs = () => performance.now() - beganMs;
   let begun = 0;
   const repeat = async (_, caller) => {

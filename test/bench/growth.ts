@@ -29,15 +29,7 @@ await runBenchmark(async () => {
     `\nPuts of 256 bytes to random keys, medians of ${rounds} rounds. All nodes share this machine.\n`,
   );
   printTable(
-    [
-      "nodes",
-      "keys",
-      "clients",
-      "puts/s",
-      "p99, ms",
-      "processor per put and node, us",
-      "memory per node, MB",
-    ],
+    ["nodes", "keys", "clients", "puts/s", "p99, ms", "CPU per put and node, us", "memory per node, MB"],
     rows,
   );
   if (figures.length > 0) printFigures(figures);

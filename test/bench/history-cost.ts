@@ -1,5 +1,5 @@
 /**
- * What history costs: the processor time of a put on a state of level 2 (with events and old values), beside that of a put on a
+ * What history costs: the CPU time of a put on a state of level 2 (with events and old values), beside that of a put on a
  * state of level 1 (without). Both run in turn, in one process, with the real store. `PUTS` puts in a round, 9 rounds.
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -53,7 +53,7 @@ class State {
   }
 }
 
-/** Returns the microseconds of processor time for one put, of all threads. */
+/** Returns the microseconds of CPU time for one put, of all threads. */
 async function round(state: State): Promise<number> {
   const before = process.cpuUsage();
   for (let count = 0; count < puts; count++) {

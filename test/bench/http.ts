@@ -97,7 +97,7 @@ async function withCost(run: () => Promise<number>): Promise<void> {
   const before = usedMs();
   const count = await run();
   console.log(
-    `  ${(((usedMs() - before) * 1000) / count).toFixed(0)} µs of processor time for each, all servers together`,
+    `  ${(((usedMs() - before) * 1000) / count).toFixed(0)} µs of CPU time for each, all servers together`,
   );
 }
 

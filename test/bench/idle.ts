@@ -33,7 +33,7 @@ await runBenchmark(async () => {
     const calls = Array.from({ length: rounds * callsPerRound }, () =>
       [binary, etcdctl].map((program) => run([program, ...args], env)),
     );
-    for (const [field, what] of Object.entries({ cpuMs: "processor, ms", ms: "real time, ms" }))
+    for (const [field, what] of Object.entries({ cpuMs: "CPU, ms", ms: "real time, ms" }))
       rows.push(
         rowOf(
           `${args[0]}: ${what}`,
@@ -63,7 +63,7 @@ async function idlePercent(pids: readonly number[]): Promise<number> {
   return (100 * used) / (1e9 * seconds * pids.length);
 }
 
-/** The processor time of each thread. That of a whole process has steps of 10 ms, which is too coarse here. */
+/** The CPU time of each thread. That of a whole process has steps of 10 ms, which is too coarse here. */
 function threadNanos(pids: readonly number[]): Map<string, number> {
   const nanos = new Map<string, number>();
   for (const pid of pids)

@@ -63,7 +63,7 @@ try {
   printTable([`${nodes} nodes, ${rounds} rounds`, ...heads], [ours, etcd].map(rowOf));
   const ratio = (head) => median(ours.results, (each, round) => each[head] / etcd.results[round][head]);
   printFigures([
-    ["processor time / etcd's", ratio("servers, µs per write")],
+    ["CPU time / etcd's", ratio("servers, µs per write")],
     ["p99 / etcd's", ratio("p99, ms")],
   ]);
 } finally {

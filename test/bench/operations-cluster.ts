@@ -32,7 +32,7 @@ export async function fill(cluster: Cluster, puts: Puts): Promise<number> {
 }
 
 /**
- * Begins to measure the processor time of all processes. The returned function gives the share of each process since
+ * Begins to measure the CPU time of all processes. The returned function gives the share of each process since
  * then.
  */
 export function watchProcessors(cluster: Cluster): () => string {

@@ -52,7 +52,7 @@ export async function measureTransfer(bytes: number): Promise<Row[]> {
           `${rate!.toFixed(0)} a second, ${otherRate!.toFixed(0)} without: medians of ${withIt.length} turns; ` +
           `${after.perSecond.toFixed(0)} afterwards${failuresOf(...withIt, ...without, after)}`,
       },
-      { what: "  of a processor", value: undefined, unit: "", beside: processors },
+      { what: "  of a core", value: undefined, unit: "", beside: processors },
       {
         what: "  the transfer took",
         value: seconds,
@@ -76,7 +76,7 @@ interface Turns {
   readonly without: readonly LoadResult[];
   /** Seconds in which the follower was receiving the state. */
   readonly seconds: number;
-  /** The processor time of each process in the last complete turns. */
+  /** The CPU time of each process in the last complete turns. */
   readonly processors: string;
 }
 

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-/** Returns the processor time that a process has used, in ms. 0 when /proc does not tell it. */
+/** Returns the CPU time that a process has used, in ms. 0 when /proc does not tell it. */
 export function cpuMsOf(pid: number): number {
   try {
     const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
@@ -23,22 +23,18 @@ export function totalMegabytes(pids: readonly number[]): number {
 
 /** Returns how many bytes these processes have read from the disk. Reads from the kernel's page cache do not count. */
 export function totalDiskReadBytes(pids: readonly number[]): number {
-  return totalIo(pids, "read_bytes");
-}
-
-export function totalDiskWrittenBytes(pids: readonly number[]): number {
-  return totalIo(pids, "write_bytes");
-}
-
-function totalIo(pids: readonly number[], name: string): number {
-  const bytesOf = (pid: number) =>
-    new RegExp(`^${name}: (\\d+)`, "m").exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1];
+  const bytesOf = (pid: number) => /^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1];
   return pids.reduce((sum, pid) => sum + Number(bytesOf(pid)), 0);
+}
+
+/** Of the whole machine. A process's own count has a whole folio of the page cache, such as 256 KiB, for each small write. */
+export function diskWrittenBytes(): number {
+  return 1024 * Number(/^pgpgout (\d+)/m.exec(readFileSync("/proc/vmstat", "utf8"))![1]);
 }
 
 const quietShare = 0.1;
 
-/** Waits until the processes together use less than a tenth of a processor for `quietMs`, but at most `waitMsMax`. */
+/** Waits until the processes together use less than a tenth of a core for `quietMs`, but at most `waitMsMax`. */
 export async function awaitIdle(pids: readonly number[], quietMs: number, waitMsMax: number): Promise<void> {
   for (const untilMs = performance.now() + waitMsMax; performance.now() < untilMs; ) {
     const cpuMs = totalCpuMs(pids);

@@ -8,7 +8,7 @@ import { cpuMsOf } from "./processes.ts";
 export interface ScanFigures {
   readonly records: number;
   readonly ms: number;
-  /** Processor time of the scanning process. */
+  /** CPU time of the scanning process. */
   readonly cpuMs: number;
 }
 

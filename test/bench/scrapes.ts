@@ -1,4 +1,4 @@
-/** The processor time of a scrape, over HTTP, on a leader with data and 1000 clients. */
+/** The CPU time of a scrape, over HTTP, on a leader with data and 1000 clients. */
 
 import { sampleIn } from "../cluster/server/scrape.ts";
 import { monitoredCluster } from "../e2e/monitored-cluster.ts";
@@ -19,6 +19,6 @@ for (const count of [1, 10, 200]) {
   const beforeMs = processorMs(body);
   for (let done = 0; done < count; done++) body = await scrape();
   const ms = (processorMs(body) - beforeMs) / count;
-  console.log(`next ${count} scrapes of ${body.length} bytes: ${ms.toFixed(2)} ms of processor time each`);
+  console.log(`next ${count} scrapes of ${body.length} bytes: ${ms.toFixed(2)} ms of CPU time each`);
 }
 await Promise.all(clients.map((client) => client.close()));

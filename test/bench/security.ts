@@ -56,7 +56,7 @@ async function start(mode: "plain" | "tls" | "users"): Promise<Subject> {
   return subject;
 }
 
-/** The processor time of all threads of all servers, in µs. The ticks of /proc/PID/stat are too coarse for a slice. */
+/** The CPU time of all threads of all servers, in µs. The ticks of /proc/PID/stat are too coarse for a slice. */
 function processorUs({ servers }: Cluster): Map<string, number> {
   const times = new Map<string, number>();
   for (const { pid } of servers)
@@ -106,9 +106,9 @@ async function compareProcessor(subjects: readonly Subject[], kind: Kind): Promi
     for (let slice = 0; slice < slices; slice++)
       for (const [at, subject] of subjects.entries())
         sums[at]! += (await load(subject, kind, Math.ceil(operations / slices))).us / slices;
-  report(`processor time of a ${kind}, with TLS`, "µs", results, 1.4);
+  report(`CPU time of a ${kind}, with TLS`, "µs", results, 1.4);
   report(
-    `processor time of a ${kind}, with users`,
+    `CPU time of a ${kind}, with users`,
     "µs",
     results.map((sums) => sums.toSpliced(1, 1)),
     1.05,

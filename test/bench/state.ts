@@ -47,7 +47,7 @@ await runBenchmark(async () => {
     });
   });
   console.log(`\n${rounded(keyCount)} random values of ${valueBytes} bytes. Pairs are node 1 and node 2.\n`);
-  printTable(["step", "s", "processor, s", "peak memory since the start, MB", "folder afterwards, GB"], rows);
+  printTable(["step", "s", "CPU, s", "peak memory since the start, MB", "folder afterwards, GB"], rows);
   printFigures([["peak memory of a node, MB", peakMegabytes], ...figures]);
 });
 

@@ -11,7 +11,7 @@ import { processorTime, processorTimeSince } from "./store-processor.ts";
 import { batchPuts, keyBytes, StoreBatch, StoreWorkload, shuffled, valueBytes } from "./store-workload.ts";
 
 export interface HistoryFigures {
-  /** Processor time for each put: of the thread that writes, and of all threads with all flushes and merges. */
+  /** CPU time for each put: of the thread that writes, and of all threads with all flushes and merges. */
   readonly mainUs: number;
   readonly allUs: number;
   readonly restedBytes: number;

@@ -1,11 +1,11 @@
-/** Processor time. It shows the cost of work also on a busy machine. */
+/** CPU time. It shows the cost of work also on a busy machine. */
 import { readFileSync } from "node:fs";
 
 export interface ProcessorTime {
-  /** Processor time of all threads. */
+  /** CPU time of all threads. */
   readonly allMs: number;
   /**
-   * Processor time of the main thread, and the time that it has waited for a processor. 0 when /proc does not tell them.
+   * CPU time of the main thread, and the time that it has waited for a core. 0 when /proc does not tell them.
    */
   readonly mainMs: number;
   readonly mainWaitedMs: number;

@@ -70,7 +70,7 @@ function historyRows(mid: Mid): Row[] {
   const space = mid(({ history }) => history.restedBytes / (history.liveBytes + history.keptBytes))!;
   return [
     rowOf(
-      "history: processor time of a put",
+      "history: CPU time of a put",
       ratio((f) => f.mainUs),
       "x without",
       {
@@ -113,9 +113,9 @@ function processorRow(keys: number, mid: Mid, kvraft: Kvraft): Row {
     ["bun:sqlite", mid(({ sqlite }) => sqlite && (sqlite.processor.allMs * 1000) / sqlite.puts)],
   ] as const;
   const beside = others.flatMap(([name, value]) => (value ? [`${name} ${value.toFixed(1)}`] : []));
-  const main = `main thread ${us("mainMs").toFixed(1)}, which waited ${us("mainWaitedMs").toFixed(1)} for a processor`;
+  const main = `main thread ${us("mainMs").toFixed(1)}, which waited ${us("mainWaitedMs").toFixed(1)} for a core`;
   return {
-    what: "  processor time of a put",
+    what: "  CPU time of a put",
     value: us("allMs"),
     unit: "us",
     beside: [main, ...beside].join(", "),

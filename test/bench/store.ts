@@ -8,7 +8,7 @@
  * a profile of each part.
  *
  * A second table shows the embedded database (embedded.ts), with at most EMBEDDED_KEYS [300000]. ONLY=store or
- * ONLY=embedded prints one table. With CLOCK=processor the second table shows processor time, for a busy machine.
+ * ONLY=embedded prints one table. With CLOCK=processor the second table shows CPU time, for a busy machine.
  */
 import { cpus } from "node:os";
 import { measureEmbedded, printEmbedded } from "./embedded.ts";

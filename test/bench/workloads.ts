@@ -65,7 +65,8 @@ export const workloads = {
   compare: { callers: 64, begin: compareAndPut },
   paced: { callers: 64, rate: 500, begin: compareAndPut },
   // Five rounds write 120,000 times. After each, the history before it is compacted, as Kubernetes does it.
-  overwrite: { callers: 64, count: 24_000, isAtLeader: true, begin: compareAndPut },
+  // kvraft removes the last garbage after up to 4 s without writes, which must be counted.
+  overwrite: { callers: 64, count: 24_000, isAtLeader: true, quietMs: 4500, begin: compareAndPut },
   mixed: {
     callers: 64,
     begin: each((client) => {

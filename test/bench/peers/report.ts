@@ -47,7 +47,7 @@ export class Report {
         "puts/s",
         "p99 of puts, ms",
         "gets/s",
-        "processor per put, all nodes, us",
+        "CPU per put, all nodes, us",
         "memory, MB",
       ],
       this.#systems.map(({ name, title }) => [
