@@ -4,6 +4,7 @@ import { BunClock } from "../../../src/env/bun-clock.ts";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { Peers } from "../../../src/replica/peers/peers.ts";
+import { stableMs } from "../../../src/rpc/wire-limits.ts";
 import { until } from "../rpc/echo-service.ts";
 import { clusterId, heartbeatTo, own, peer } from "./peer-world.ts";
 
@@ -57,6 +58,8 @@ test("a killed process is reported without a long timeout, and so is the next on
   const second = await start(first.port, "0000000000000002");
   await until(isConnected, "the peer is connected again");
   expect(told).toHaveLength(1);
+  // A connection that ends at once keeps the backoff that has grown while the process was starting.
+  await Bun.sleep(2 * stableMs);
   second.child.kill("SIGKILL");
   await until(() => told.length > 1, "the second death is told");
   await Bun.sleep(50);
