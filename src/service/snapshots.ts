@@ -65,6 +65,9 @@ interface PieceRequest {
 const heldLogBytesMin = 256 * 1024 * 1024;
 /** Timers are late by about this much, which must not lower the rate. */
 const timerSlackMs = 1;
+/** While clients write, reading pieces gets this share of the time, but at least this rate, so that a join outruns the log. */
+const busyShare = 1 / 6;
+const busyBytesPerSecondMin = 32 * 1024 * 1024;
 const busyText = "Too many requests wait already; try again in a moment";
 const goneText = "The snapshot is not kept any more; begin again";
 
@@ -84,6 +87,8 @@ export class Snapshots {
   #tokens = 0;
   /** When the next piece of any transfer may be read. */
   #freeAtMs = 0;
+  /** The applied index when the last piece was sent. */
+  #appliedIndex = 0;
   #timer: Timer | undefined;
   #isStopped = false;
 
@@ -222,6 +227,7 @@ export class Snapshots {
   #answer({ caller, token, number }: PieceRequest, nowMs: number): void {
     const reading = this.#readings.get(token);
     if (reading === undefined || reading.peer !== caller.peer) return caller.refused("ErrSnapshot", goneText);
+    const beganMs = this.#clock.monotonicMs();
     try {
       if (number === reading.next && !reading.isFinished) this.#advance(reading);
     } catch (error) {
@@ -238,9 +244,21 @@ export class Snapshots {
     reading.source = caller.source;
     reading.lostAtMs = undefined;
     // A piece that is sent again counts, too. Otherwise readers that repeat one piece would take all time of the server.
-    const tookMs = (1000 * piece.rows.length) / this.#limits.transferBytesPerSecond;
+    const tookMs = this.#intervalMs(piece.rows.length, this.#clock.monotonicMs() - beganMs);
     this.#freeAtMs = Math.max(this.#freeAtMs, nowMs - timerSlackMs) + tookMs;
     caller.answered(piece);
+  }
+
+  /** Returns the time from a piece of `bytes`, which was read in `readMs`, to the next one. */
+  #intervalMs(bytes: number, readMs: number): number {
+    const { index } = this.#replica.driver.applied;
+    const sharedMs = index > this.#appliedIndex ? readMs / busyShare : 0;
+    this.#appliedIndex = index;
+    const msAt = (bytesPerSecond: number): number => (1000 * bytes) / bytesPerSecond;
+    return Math.max(
+      msAt(this.#limits.transferBytesPerSecond),
+      Math.min(sharedMs, msAt(busyBytesPerSecondMin)),
+    );
   }
 
   #advance(reading: Reading): void {
