@@ -36,6 +36,15 @@ const levelsMax = 5;
 const overflowPagesMax = 32;
 /** A scan that must wait for the disk fetches this many pages. */
 const scanPages = 128;
+/** SQLite puts the overflow pages of a leaf's first block before the leaf. A scan reads so many of them with it. */
+const leadingPages = 2;
+
+/** Adjacent pages that were read together, and memory for the blocks in them. */
+interface Extent {
+  readonly first: number;
+  readonly pages: Bytes;
+  free: Bytes;
+}
 
 export class SqliteBlocks {
   readonly #file: PagedFile;
@@ -98,6 +107,8 @@ export class SqliteBlocks {
       leaves[leaf + count] === page + count
     )
       count++;
+    const gathered = count === 1 && most > 1 ? this.#gather(leaf, number, most, memoryFor) : undefined;
+    if (gathered !== undefined) return gathered;
     const bytes = this.#read(page, count, memoryFor, count === 1 ? 1 : scanPages);
     const first = leaf === 0 ? 0 : lastBlocks[leaf - 1]! + 1;
     if (count === 1) return [this.#block(bytes, number, first)];
@@ -113,6 +124,27 @@ export class SqliteBlocks {
 
   close(): void {
     this.#file.close();
+  }
+
+  /** Reads blocks that share leaves or overflow, with one system call. Returns undefined if they lie too far apart. */
+  #gather(leaf: number, number: number, most: number, memoryFor: MemoryFor = newMemory): Bytes[] | undefined {
+    const [leaves, lastBlocks] = [this.#leaves, this.#lastBlocks];
+    const first = Math.max(rootPage, leaves[leaf]! - leadingPages);
+    const isNear = (at: number): boolean =>
+      at < leaves.length && leaves[at]! > leaves[at - 1]! && leaves[at]! - first <= overflowPagesMax;
+    let end = leaf;
+    while (isNear(end + 1) && (end === leaf || lastBlocks[end]! < number + most)) end++;
+    if (end === leaf || leaves[leaf]! < first) return undefined;
+    const pages = this.#read(first, leaves[end]! - first, lendExtentMemory, scanPages);
+    const extent = { first, pages, free: memoryFor(pages.length) };
+    const blocks: Bytes[] = [];
+    for (let at = leaf; at < end; at++) {
+      const page = pagesIn(extent, leaves[at]!, 1)!;
+      const firstBlock = at === 0 ? 0 : lastBlocks[at - 1]! + 1;
+      while (blocks.length < most && number + blocks.length <= lastBlocks[at]!)
+        blocks.push(this.#block(page, number + blocks.length, firstBlock, extent));
+    }
+    return blocks;
   }
 
   /** Returns the position in `#leaves` of the leaf page that holds block `number`. */
@@ -131,13 +163,13 @@ export class SqliteBlocks {
   }
 
   /** Extracts block `number` from the leaf page `page`, whose first block has the number `first`. */
-  #block(page: Bytes, number: number, first: number): Bytes {
+  #block(page: Bytes, number: number, first: number, extent?: Extent): Bytes {
     const cell = number - first;
     if (page[0] !== leafPage || cell >= readU16(page, 3)) throw missing(number);
-    return this.#payload(new CellReader(page, readU16(page, leafHeaderBytes + 2 * cell)), number);
+    return this.#payload(new CellReader(page, readU16(page, leafHeaderBytes + 2 * cell)), number, extent);
   }
 
-  #payload(cell: CellReader, number: number): Bytes {
+  #payload(cell: CellReader, number: number, extent?: Extent): Bytes {
     const payloadBytes = cell.varint();
     if (cell.varint() !== number) throw missing(number);
     const start = cell.at;
@@ -150,18 +182,21 @@ export class SqliteBlocks {
     if (cell.at !== start + headerBytes || payloadBytes !== headerBytes + length)
       throw new DecodeError(`block ${number} has another length`);
     const inLeaf = bytesInLeaf(payloadBytes, this.#usableBytes);
-    if (inLeaf < payloadBytes) return this.#longBlock(cell, length, start + inLeaf);
+    if (inLeaf < payloadBytes) return this.#longBlock(cell, length, start + inLeaf, extent);
     if (cell.at + length > this.#usableBytes) throw new DecodeError(`block ${number} leaves its page`);
-    return cell.page.subarray(cell.at, cell.at + length);
+    if (extent === undefined) return cell.page.subarray(cell.at, cell.at + length);
+    const block = takeMemory(extent, length);
+    copyRange(cell.page, cell.at, cell.at + length, block, 0);
+    return block;
   }
 
   /** Assembles a block of `length` bytes that spills onto overflow pages. Its first part is page[at, end). */
-  #longBlock({ page, at }: CellReader, length: number, end: number): Bytes {
+  #longBlock({ page, at }: CellReader, length: number, end: number, extent: Extent | undefined): Bytes {
     if (length > this.#pages * sqlitePageBytes || end + 4 > this.#usableBytes)
       throw new DecodeError("a block is too long");
     // An overflow page begins with the number of the next one.
     const furtherBytes = this.#usableBytes - 4;
-    const block = new Uint8Array(length);
+    const block = takeMemory(extent, length);
     block.set(page.subarray(at, end));
     let next = readU32(page, end);
     for (let filled = end - at; filled < length; ) {
@@ -172,12 +207,14 @@ export class SqliteBlocks {
         overflowPagesMax,
         this.#pages - first + 1,
       );
-      const pages = this.#read(
-        first,
-        Math.max(1, count),
-        lendOverflowMemory,
-        Math.ceil((length - filled) / furtherBytes),
-      );
+      const pages =
+        pagesIn(extent, first, count) ??
+        this.#read(
+          first,
+          Math.max(1, count),
+          lendOverflowMemory,
+          Math.ceil((length - filled) / furtherBytes),
+        );
       for (let used = 0; used < count && next === first + used; used++, filled += furtherBytes) {
         const from = used * sqlitePageBytes + 4;
         next = readU32(pages, from - 4);
@@ -368,13 +405,31 @@ function newMemory(bytes: number): Bytes {
   return new Uint8Array(bytes);
 }
 
-let overflowMemory: Bytes | undefined;
-
-/** Returns a shared scratch buffer for reading overflow pages. The next call reuses the same memory. */
-function lendOverflowMemory(bytes: number): Bytes {
-  overflowMemory ??= new Uint8Array(overflowPagesMax * sqlitePageBytes);
-  return overflowMemory.subarray(0, bytes);
+function pagesIn(extent: Extent | undefined, page: number, count: number): Bytes | undefined {
+  if (extent === undefined || page < extent.first || count < 1) return undefined;
+  const start = (page - extent.first) * sqlitePageBytes;
+  const end = start + count * sqlitePageBytes;
+  return end <= extent.pages.length ? extent.pages.subarray(start, end) : undefined;
 }
+
+function takeMemory(extent: Extent | undefined, bytes: number): Bytes {
+  if (extent === undefined || extent.free.length < bytes) return newMemory(bytes);
+  const { free } = extent;
+  extent.free = free.subarray(bytes);
+  return free.subarray(0, bytes);
+}
+
+/** Each call of the returned function gives the same memory. */
+function scratchMemory(): MemoryFor {
+  let memory: Bytes | undefined;
+  return (bytes) => {
+    memory ??= new Uint8Array(overflowPagesMax * sqlitePageBytes);
+    return memory.subarray(0, bytes);
+  };
+}
+
+const lendOverflowMemory = scratchMemory();
+const lendExtentMemory = scratchMemory();
 
 function missing(number: number): DecodeError {
   return new DecodeError(`block ${number} is missing`);

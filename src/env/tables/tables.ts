@@ -69,7 +69,7 @@ export interface TableReader {
    * Returns between 1 and `most` consecutive blocks, starting with block `number`. Faster than reading them one by one. The
    * blocks may share a buffer, so holding on to one can keep all in memory.
    *
-   * `memoryFor` supplies the buffer to read into, which takes one SQLite page (`sqlitePageBytes`) for each block. By
+   * `memoryFor` supplies the buffer to read into, at most once in a call. It has one SQLite page if `most` is 1. By
    * default a new buffer is allocated.
    */
   blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[];

@@ -96,7 +96,7 @@ function find(
   const hash = hashKey(key);
   for (let at = Math.max(0, from - memory.length); at < runs.length; at++) {
     const table = runs[at]!.tableOf(key, hash);
-    if (table === undefined) continue;
+    if (table === undefined || table.footer.sequenceMin > sequence) continue;
     const section = reads === "rows" ? table.rows : table.heads;
     const pointer = section.find(key, sequence, fillCache);
     if (pointer === undefined) continue;

@@ -1,4 +1,4 @@
-import { blockBytesIn } from "../../env/tables/tables.ts";
+import { blockBytesIn, pageBlockBytes } from "../../env/tables/tables.ts";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { checksumBytes, offsetBytes, rowsTrailerBytes, writeU32 } from "./block.ts";
@@ -18,6 +18,12 @@ const packedBlocksMax = 8;
  * turns out too large must be compressed again with fewer rows.
  */
 const aimedFill = 0.97;
+/**
+ * A block below the first size would leave a quarter of its page empty. It takes one more row if it then stays below the
+ * second: SQLite fills an overflow page, and keeps the small rest in a page that other blocks share.
+ */
+const sparseBytes = 3072;
+const overflowingBytesMax = 6100;
 
 /** Callback that receives a finished block. The payload ends at `end`, and is followed by room for the checksum. */
 type BlockSink = (block: Bytes, end: number) => void;
@@ -66,8 +72,7 @@ export class BlockBuilder {
    */
   add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
     const rowBytes = rowHeaderBytesMax + recordEnd - keyStart + offsetBytes;
-    while (this.#count > 0 && this.#plainBytesOf(this.#count) + rowBytes > this.#plainBytesMax)
-      this.#endBlock(bytes.subarray(keyStart, keyEnd));
+    while (this.#count > 0 && !this.#hasRoomFor(rowBytes)) this.#endBlock(bytes.subarray(keyStart, keyEnd));
     const wanted = this.#plainBytesOf(this.#count) + rowBytes;
     if (wanted > this.#rows.length) {
       const larger = new Uint8Array(wanted + this.#plainBytesMax);
@@ -88,6 +93,14 @@ export class BlockBuilder {
     return this.#index.finish();
   }
 
+  #hasRoomFor(rowBytes: number): boolean {
+    const bytes = this.#plainBytesOf(this.#count);
+    if (bytes + rowBytes <= this.#plainBytesMax) return true;
+    if (this.#layout.compression !== "none" || this.#storedBytesMax !== pageBlockBytes) return false;
+    // A row larger than a page stays alone, because its reader keeps the block as the value.
+    return bytes < sparseBytes && rowBytes <= pageBlockBytes && bytes + rowBytes <= overflowingBytesMax;
+  }
+
   /**
    * Writes one block with as many buffered rows as fit. `nextKey` is the key about to be added; undefined if none
    * follows.
@@ -95,7 +108,7 @@ export class BlockBuilder {
   #endBlock(nextKey: Bytes | undefined): void {
     let count = this.#count;
     let stored = this.#pack(count);
-    while (stored > this.#storedBytesMax && count > 1) {
+    while (this.#layout.compression !== "none" && stored > this.#storedBytesMax && count > 1) {
       const fitting = this.#fittingBytes(count, stored);
       do count--;
       while (count > 1 && this.#plainBytesOf(count) > fitting);

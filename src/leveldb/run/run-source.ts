@@ -111,7 +111,7 @@ function alternatingMemory(): MemoryFor {
   let turn = 0;
   return (bytes) => {
     turn = 1 - turn;
-    if (buffers[turn]!.length !== bytes) buffers[turn] = new Uint8Array(bytes);
-    return buffers[turn]!;
+    if (buffers[turn]!.length < bytes) buffers[turn] = new Uint8Array(bytes);
+    return buffers[turn]!.subarray(0, bytes);
   };
 }

@@ -154,7 +154,7 @@ export class Section {
 
   #blockOf(key: Bytes, sequence: number, pointer: RowPointer, fillCache: boolean): number {
     let from = this.#index.blockOf(key);
-    if (sequence === Infinity) return from;
+    if (sequence >= this.table.footer.sequenceMax) return from;
     // The versions of one key may span many blocks. Find the block for `sequence` with a binary search that compares with
     // the last row of each block.
     let to = this.#index.lastBlockOf(key);

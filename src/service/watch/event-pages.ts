@@ -133,7 +133,12 @@ export class EventPages {
       } catch (error) {
         if (!(error instanceof ColdRead)) throw error;
         if (at > start) break;
-        throw this.#fetchAhead(events.slice(at + 1, at + aheadEventsMax), selection, error);
+        throw this.#fetchAhead(
+          events.slice(at + 1, at + aheadEventsMax),
+          selection,
+          events === bucket.recent,
+          error,
+        );
       }
       if (event === undefined) return undefined;
       const eventBytes =
@@ -159,7 +164,12 @@ export class EventPages {
   }
 
   /** With one wait for the disk for each event, a watcher would never catch up. Returns the last fetch. */
-  #fetchAhead(events: readonly KeptEvent[], selection: Selection, first: ColdRead): ColdRead {
+  #fetchAhead(
+    events: readonly KeptEvent[],
+    selection: Selection,
+    isRecent: boolean,
+    first: ColdRead,
+  ): ColdRead {
     let last = first;
     let bytes = first.bytes;
     for (const event of events.filter((each) => isWanted(selection, each)))
@@ -168,7 +178,7 @@ export class EventPages {
         : (["record"] as const)) {
         if (bytes >= aheadBytesMax) return last;
         try {
-          const found = this.#read(event, field, false);
+          const found = this.#read(event, field, isRecent);
           if (typeof found === "object") bytes += found.value.length;
         } catch (error) {
           // The watcher meets any other error when it gets there.

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { systemCalls } from "../../../src/env/tables/page-reads.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { pageBlockBytes } from "../../../src/env/tables/tables.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -344,3 +345,27 @@ function runWithDescriptors(count: number, code: string): string {
   const shell = `ulimit -n ${count}; exec "$0" "$1"`;
   return execFileSync("bash", ["-c", shell, process.execPath, script], { encoding: "utf8" }).trim();
 }
+
+test.each([
+  [4200, 4200, 200],
+  [100, 6100, 300],
+  [3000, 12_000, 400],
+  [1, 200_000, Infinity],
+])("a scan of blocks of %d to %d bytes gets each right, in few system calls", (least, most, callsMax) => {
+  const [path, prng] = [newPath(), new Prng(least)];
+  const source = Uint8Array.from({ length: most + 1000 }, () => prng.int(0, 255));
+  const count = most > 100_000 ? 100 : 1000;
+  const blocks = Array.from({ length: count }, (_, at) => source.subarray(at, at + prng.int(least, most)));
+  buildRun(tables, path, blocks);
+  let calls = 0;
+  const read = (...args) => {
+    calls++;
+    return systemCalls.read(...args);
+  };
+  const table = new SqliteTables(8, { ...systemCalls, read }).open(path);
+  const found = [];
+  while (found.length < count) found.push(...table.blocks(found.length, Math.min(8, count - found.length)));
+  table.close();
+  expect(found).toEqual(blocks);
+  expect(calls).toBeLessThan(callsMax);
+});
