@@ -170,7 +170,9 @@ export class OwnAddress {
     this.#asking.run().then(
       () => {
         this.#asking = undefined;
-        log("info", `The cluster looks for this node at ${placeOf(this.#own)} now`);
+        // Only MemberUpdate moves a member that has peer URLs.
+        if (this.#own.peerUrls === undefined)
+          log("info", `The cluster looks for this node at ${placeOf(this.#own)} now`);
       },
       (error: unknown) => {
         if (!(error instanceof KvraftError)) throw error;
