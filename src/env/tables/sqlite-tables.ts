@@ -31,8 +31,8 @@ import {
   type Tables,
 } from "./tables.ts";
 
-/** The size (KiB) of SQLite's page cache while it builds a table file. */
-const builderCacheKib = 512;
+/** The size (KiB) of SQLite's page cache while it builds a table file. A small one stays in the CPU's cache. */
+const builderCacheKib = 64;
 /**
  * A new table file is synced each time it has grown by this many bytes. This avoids one huge sync at the end, which could
  * stall the Raft log's writes.
@@ -237,7 +237,8 @@ class SqliteTable implements TableReader, Closable {
     try {
       const blocks = file.blocks(number, most, memoryFor);
       for (const { length } of blocks)
-        if (memoryFor === undefined || length > sqlitePageBytes) countGarbage(length);
+        if (memoryFor === undefined || (blocks.length === 1 && length > sqlitePageBytes))
+          countGarbage(length);
       return blocks;
     } catch (error) {
       throw error instanceof ColdRead ? error : failure("read", this.#path, error);

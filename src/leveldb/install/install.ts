@@ -42,6 +42,9 @@ export class Install {
   readonly #store: InstallStore;
   /** Numbers of the files that the worker has completed for this install. */
   readonly #files = new Set<number>();
+  /** The memory of the chunks that the worker has, in order, and of those that it has written. */
+  readonly #lent: SharedArrayBuffer[] = [];
+  readonly #free: SharedArrayBuffer[] = [];
   #phase: "taking" | "finishing" | "over" | "closed" = "taking";
 
   constructor(number: number, hooks: InstallHooks, store: InstallStore) {
@@ -67,7 +70,10 @@ export class Install {
   add(rows: Bytes): void {
     this.#checkTaking();
     // Copy the rows into shared memory. This is several times faster than posting an ordinary buffer to the worker.
-    const shared = new Uint8Array(new SharedArrayBuffer(rows.length));
+    let memory = this.#free.pop();
+    if (memory === undefined || memory.byteLength < rows.length) memory = new SharedArrayBuffer(rows.length);
+    this.#lent.push(memory);
+    const shared = new Uint8Array(memory, 0, rows.length);
     shared.set(rows);
     this.#store.send({ step: "add", install: this.number, rows: shared });
   }
@@ -106,6 +112,7 @@ export class Install {
   receive(report: InstallReport): void {
     switch (report.step) {
       case "taken":
+        this.#free.push(this.#lent.shift()!);
         return this.#hooks.consumed(report.bytes);
       case "built":
         this.#files.add(report.file.number);
