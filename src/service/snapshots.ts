@@ -65,7 +65,7 @@ interface PieceRequest {
 const heldLogBytesMin = 256 * 1024 * 1024;
 /** Timers are late by about this much, which must not lower the rate. */
 const timerSlackMs = 1;
-/** While clients write, reading pieces gets this share of the time, but at least this rate, so that a join outruns the log. */
+/** While clients write, transfers get this share of the time. They keep this rate, so that a join outruns the log. */
 const busyShare = 1 / 6;
 const busyBytesPerSecondMin = 32 * 1024 * 1024;
 const busyText = "Too many requests wait already; try again in a moment";

@@ -152,7 +152,7 @@ export class CompactorThread {
 
   keepHeads(): void {
     if (this.#options.layout.keepsHeads === true) return;
-    const layout = { ...this.#options.layout, keepsHeads: true };
+    const layout = { ...this.#options.layout, keepsHeads: true, fillsPages: true };
     this.#options = { ...this.#options, layout };
     if (this.#thread !== undefined) this.#send({ kind: "layout", layout });
   }

@@ -96,7 +96,7 @@ export class BlockBuilder {
   #hasRoomFor(rowBytes: number): boolean {
     const bytes = this.#plainBytesOf(this.#count);
     if (bytes + rowBytes <= this.#plainBytesMax) return true;
-    if (this.#layout.compression !== "none" || this.#storedBytesMax !== pageBlockBytes) return false;
+    if (this.#layout.fillsPages !== true || this.#storedBytesMax !== pageBlockBytes) return false;
     // A row larger than a page stays alone, because its reader keeps the block as the value.
     return bytes < sparseBytes && rowBytes <= pageBlockBytes && bytes + rowBytes <= overflowingBytesMax;
   }

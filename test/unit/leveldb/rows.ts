@@ -55,10 +55,10 @@ export class RunFiles {
     this.disk.createFolder("store");
   }
 
-  build(rows: readonly Row[]): TableFile {
+  build(rows: readonly Row[], layout = undefined): TableFile {
     const number = this.#nextNumber++;
     const path = runPath("store", number);
-    const writer = new TableWriter(number, this.tables.begin(path));
+    const writer = new TableWriter(number, this.tables.begin(path), undefined, layout);
     for (const row of rows) addRow(writer, row);
     const { sample, ...file } = writer.finish();
     return { ...file, bytes: this.disk.read(path)!.length };

@@ -245,7 +245,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
     read,
     close() {},
   });
-  const replica = { store: { applied, scanDurable }, machine: { featureLevel: level } };
+  const replica = { store: { applied, scanDurable }, driver: { applied }, machine: { featureLevel: level } };
   const sender = new Snapshots(clock, replica as never, { transferBytesPerSecond: 2e7 }, () => undefined);
   const call = (_from, number, write) =>
     new Promise((resolve) => {
