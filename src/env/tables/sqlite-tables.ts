@@ -236,9 +236,9 @@ class SqliteTable implements TableReader, Closable {
     this.#open.used(this);
     try {
       const blocks = file.blocks(number, most, memoryFor);
-      for (const { length } of blocks)
-        if (memoryFor === undefined || (blocks.length === 1 && length > sqlitePageBytes))
-          countGarbage(length);
+      // A long block may have got a new buffer, which it then begins.
+      for (const { length, byteOffset } of blocks)
+        if (memoryFor === undefined || (byteOffset === 0 && length > sqlitePageBytes)) countGarbage(length);
       return blocks;
     } catch (error) {
       throw error instanceof ColdRead ? error : failure("read", this.#path, error);

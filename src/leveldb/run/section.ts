@@ -1,4 +1,4 @@
-import { sqlitePageBytes, type TableReader as TableBlocks } from "../../env/tables/tables.ts";
+import { pageBlockBytes, sqlitePageBytes, type TableReader as TableBlocks } from "../../env/tables/tables.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -204,7 +204,7 @@ export class Section {
     const bytes = this.table.blocks(place, 1, page === undefined ? lendSharedPage : () => page)[0]!;
     const rows = this.#checkRows(block, bytes);
     if (page !== undefined)
-      this.#cache?.add(number, place, rows, rows.bytes.length > sqlitePageBytes ? undefined : page);
+      this.#cache?.add(number, place, rows, rows.bytes.length > pageBlockBytes ? undefined : page);
     return rows;
   }
 }

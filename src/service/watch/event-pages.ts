@@ -80,10 +80,13 @@ export class EventPages {
     const nowMs = this.#clock.monotonicMs();
     const shared = this.shared.find(watcher, nowMs);
     if (shared !== undefined) return shared;
-    const step = this.#make(watcher, events, start, end, pageBytes);
-    if (step !== undefined) this.shared.keep(watcher, step, nowMs);
-    this.#recent.trim();
-    return step;
+    try {
+      const step = this.#make(watcher, events, start, end, pageBytes);
+      if (step !== undefined) this.shared.keep(watcher, step, nowMs);
+      return step;
+    } finally {
+      this.#recent.trim();
+    }
   }
 
   /**
