@@ -29,8 +29,8 @@ const figures: Figure[] = [];
 let peakMegabytes = 0;
 
 await runBenchmark(async () => {
-  if (numberOption("JOINS", 0) > 0)
-    return withCluster({ nodes: 1 }, (cluster) => measureJoins(cluster, numberOption("JOINS", 0)));
+  if (process.env.JOINS !== undefined)
+    return withCluster({ nodes: 1 }, (cluster) => measureJoins(cluster, numberOption("JOINS", 5)));
   await withCluster({ nodes: 1 }, async (cluster) => {
     await step(cluster, "load", () => load(cluster));
     await step(cluster, "merges settle", () => settle(cluster));
