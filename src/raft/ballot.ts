@@ -9,6 +9,10 @@ export class Ballot {
     if (!this.#votes.has(voter)) this.#votes.set(voter, granted);
   }
 
+  awaits(voter: NodeId): boolean {
+    return !this.#votes.has(voter);
+  }
+
   result(configuration: Configuration): "won" | "lost" | "open" {
     if (isQuorum(configuration, (id) => this.#votes.get(id) === true)) return "won";
     if (isRefused(configuration, (id) => this.#votes.get(id) === false)) return "lost";

@@ -519,9 +519,10 @@ export class Raft {
     return this.#leader !== undefined && this.#timer.elapsed < this.#options.electionTicksMin;
   }
 
-  #requestVotes(term: Term, kind: Pick<RequestVote, "preVote" | "isTransfer">): void {
+  #requestVotes(term: Term, kind: Pick<RequestVote, "preVote" | "isTransfer">, only?: NodeId): void {
     const { id: from } = this.#options;
     for (const to of voters(this.configuration).filter((id) => id !== from)) {
+      if (only !== undefined && to !== only) continue;
       const message: RequestVote = { kind: "request-vote", from, to, term, ...kind, last: this.#log.last };
       if (kind.preVote) this.#outbox.send(message);
       else this.#reply(message);
@@ -546,6 +547,13 @@ export class Raft {
     // If this node is itself a pre-candidate, and has refused only because the sender's log is behind its own, start a new
     // pre-vote now instead of after the election timeout. The sender has no leader either, so it would vote for this node.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
+    // Ask again, because the sender ignored this node's request if it had not yet noticed the leader's exit.
+    else if (
+      this.#goneLeader !== undefined &&
+      message.term > this.#term &&
+      this.#preVotes?.awaits(message.from)
+    )
+      this.#requestVotes(this.#term + 1, { preVote: true, isTransfer: false }, message.from);
   }
 
   /** Votes at most once in each term, for the first candidate whose log is up to date (paper 5.2, 5.4.1). */
