@@ -531,8 +531,11 @@ export class Driver {
       if (!this.#owner.send(message) && message.kind === "append-entries")
         this.#raft.reportUnreachable(message.to);
     this.#owner.messagesSent();
-    if (this.#announcement === undefined && this.#raft.owesCommit)
-      this.#announcement = this.#options.clock.after(announceMs, this.#announce);
+    if (this.#raft.owesCommit) this.#announcement ??= this.#options.clock.after(announceMs, this.#announce);
+    else {
+      this.#announcement?.cancel();
+      this.#announcement = undefined;
+    }
     const offeredBy = this.#raft.takeSnapshotOffer();
     if (offeredBy !== undefined) this.#owner.snapshotOffered(offeredBy);
   }

@@ -1,14 +1,19 @@
-import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { sealChunk, takeChunk } from "./chunk-pool.ts";
 import { type Field, fieldKind, type Layout, layoutOf } from "./layouts.ts";
 import type { Draft, MessageName } from "./messages.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** A message that fits in here is encoded in one pass. For a larger one, that pass yields the size. */
+const scratch = new Uint8Array(1024);
+
 /** Encodes a message as protobuf. */
 export function encode<Name extends MessageName>(name: Name, draft: Draft<Name>): Bytes {
   const layout = layoutOf(name);
-  const bytes = new Uint8Array(-new Encoder(undefined).message(layout, draft));
+  const start = new Encoder(scratch).message(layout, draft);
+  if (start >= 0) return scratch.slice(start);
+  const bytes = new Uint8Array(scratch.length - start);
   new Encoder(bytes).message(layout, draft);
   return bytes;
 }
@@ -16,7 +21,7 @@ export function encode<Name extends MessageName>(name: Name, draft: Draft<Name>)
 /** Like `encode`. A large result comes from the pool, so it may be sent only once. */
 export function encodePooled<Name extends MessageName>(name: Name, draft: Draft<Name>): Bytes {
   const layout = layoutOf(name);
-  const length = -new Encoder(undefined).message(layout, draft);
+  const length = -new Encoder(emptyBytes).message(layout, draft);
   const chunk = takeChunk(length);
   chunk.skip(length);
   new Encoder(chunk.view()).message(layout, draft);
@@ -36,14 +41,14 @@ function sizeOf(low: number, high: number): number {
   return (((high === 0 ? 32 - Math.clz32(low | 1) : 64 - Math.clz32(high)) + 6) / 7) | 0;
 }
 
-/** Writes from the end to the start, so that the length of a nested message is known. Without a buffer, it only measures. */
+/** Writes from the end to the start, so that the length of a nested message is known. What does not fit is only measured. */
 class Encoder {
-  readonly #bytes: Bytes | undefined;
+  readonly #bytes: Bytes;
   #at: number;
 
-  constructor(bytes: Bytes | undefined) {
+  constructor(bytes: Bytes) {
     this.#bytes = bytes;
-    this.#at = bytes?.length ?? 0;
+    this.#at = bytes.length;
   }
 
   /** Returns where the message starts. */
@@ -66,7 +71,7 @@ class Encoder {
     else if (kind >= fieldKind.bytes) {
       const bytes = typeof value === "string" ? toUtf8(value) : (value as Bytes);
       this.#at -= bytes.length;
-      this.#bytes?.set(bytes, this.#at);
+      if (this.#at >= 0) this.#bytes.set(bytes, this.#at);
       this.#varint(bytes.length, 0);
     } else if (typeof value === "bigint") {
       wide[0] = value;
@@ -79,7 +84,7 @@ class Encoder {
     const last = this.#at - 1;
     const bytes = this.#bytes;
     this.#at -= highBits === 0 && lowBits < 0x80 ? 1 : sizeOf(lowBits, highBits);
-    if (bytes === undefined) return;
+    if (this.#at < 0) return;
     let low = lowBits;
     for (let at = this.#at, high = highBits; at < last; at++, high >>>= 7) {
       bytes[at] = low | 0x80;

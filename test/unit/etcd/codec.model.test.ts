@@ -38,3 +38,13 @@ test("a number has the bytes of the same bigint", () => {
   for (const count of [1, 127, 128, 2 ** 31, 2 ** 32, 2 ** 35 + 7, 2 ** 53 - 1, -1, -(2 ** 40)])
     expect(encode("RangeResponse", { count })).toEqual(encode("RangeResponse", { count: BigInt(count) }));
 });
+
+test("a message of each size keeps its bytes while later ones are encoded", () => {
+  const type = descriptorOf("RangeResponse");
+  const drafts = Array.from({ length: 2100 }, (_, size) => ({
+    header: { revision: 300n },
+    kvs: [{ value: new Uint8Array(size).fill(size) }],
+  }));
+  const encoded = drafts.map((draft) => encode("RangeResponse", draft));
+  expect(encoded).toEqual(drafts.map((draft) => toBinary(type, create(type, draft))));
+});
