@@ -5,6 +5,7 @@ import { supportedLevel } from "../../src/kv/feature-level.ts";
 import { binary } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
+import { keyOf, putMany, valueAt } from "./put-many.ts";
 import { programOf, unpack, upgradableReleases } from "./release-programs.ts";
 import { until } from "./wait.ts";
 import { Workload } from "./workload.ts";
@@ -99,6 +100,31 @@ for (const version of programs)
     const from = await client.put("brief", "1", { ttlMs: 10, whileHeld: lock });
     for await (const _ of client.watch({ key: "brief", from, types: ["expired"] })) break;
   }, 60_000);
+
+test("before the level rises, a server goes back to 0.6.0 with the files that this version has written", async () => {
+  await using cluster = new Cluster();
+  const old = unpack("0.6.0", cluster.folder);
+  for (const [index, server] of cluster.servers.entries()) {
+    if (index > 0) server.binary = old;
+    server.start();
+  }
+  await awaitLevel(cluster, 5);
+  // Blocks with values of this size overflow their pages.
+  const puts = { name: "pod", count: 3000, keys: 3000, valueBytes: 2048 };
+  await putMany([cluster.client({ timeoutMs: 20_000 })], puts);
+  await cluster.awaitEqual();
+  for (const index of [0, 1, 2]) expect(await cluster.stop(index)).toBe(0);
+
+  // It runs alone, so no other server can repair it or answer for it.
+  cluster.servers[0].binary = old;
+  cluster.servers[0].start();
+  const client = cluster.client({ timeoutMs: 20_000 });
+  await until("it answers", () => client.getStale("pod/0").then(Boolean, () => false), 20_000);
+  for (let at = 0; at < puts.count; at++) {
+    const { value: record } = await client.getStale(keyOf(puts, at));
+    expect(Buffer.from(record.value).toString()).toBe(valueAt(puts, at));
+  }
+}, 60_000);
 
 async function expectTooOld(call: Promise<unknown>): Promise<void> {
   const error = await call.catch((reason: unknown) => reason);
