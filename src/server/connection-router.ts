@@ -193,7 +193,7 @@ export class ConnectionRouter implements Router {
     isMember: boolean,
   ): string | undefined {
     const nodeId = hello.nodeId as NodeId;
-    const isAdmitted = this.node?.replica.boots.isAdmitted(nodeId, bootId) ?? false;
+    const isAdmitted = (): boolean => this.node?.replica.boots.isAdmitted(nodeId, bootId) ?? false;
     return this.#peerSlots.admit(
       connection,
       { nodeId, purpose: hello.purpose, isAdmitted, isMember },

@@ -10,9 +10,9 @@ export interface SlotApplicant {
   readonly purpose: HelloPurpose;
   /**
    * Whether the connecting process has passed the check for a copied or rolled-back data folder
-   * (replica/boots/admission.ts).
+   * (replica/boots/admission.ts). The check runs over its first connections, so the answer changes while they are open.
    */
-  readonly isAdmitted: boolean;
+  readonly isAdmitted: () => boolean;
   readonly isMember: boolean;
 }
 
@@ -22,15 +22,8 @@ export interface SlotApplicant {
  * When a peer exceeds its limit, this class closes the peer's oldest connection, which has probably hung.
  */
 export class PeerSlots {
-  /**
-   * The incoming connections of peers, in groups, oldest first. Connections are in the same group if they have the same node
-   * id, purpose and `isAdmitted`. When a group has too many connections, its oldest one is closed.
-   *
-   * `isAdmitted` says whether this node has checked and accepted the peer's data folder. A server that runs on a copy of a
-   * member's folder has that member's node id, but fails the check. So its connections form a separate group, and cannot
-   * cause the real member's connections to be closed.
-   */
-  readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
+  /** The incoming connections of peers, oldest first, grouped by node id and purpose. */
+  readonly #byGroup = new Map<string, Map<Connection<ConnectionInfo>, SlotApplicant>>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();
   /**
    * The connections of nodes that were not members when they connected. `admit` limits their total number to `unknownMax`.
@@ -57,13 +50,20 @@ export class PeerSlots {
     if (!isMember && this.#unknown.size >= unknownMax)
       return `${unknownMax} connections of nodes that are not members are open already`;
     if (!isMember) this.#unknown.add(connection);
-    const group = `${nodeId} ${purpose} ${isAdmitted}`;
-    const connections = this.#byGroup.get(group) ?? [];
+    const group = `${nodeId} ${purpose}`;
+    const connections = this.#byGroup.get(group) ?? new Map<Connection<ConnectionInfo>, SlotApplicant>();
     this.#byGroup.set(group, connections);
     this.#groups.set(connection, group);
-    connections.push(connection);
-    if (connections.length > (isAdmitted ? connectionsOfOneKindMax : unadmittedConnectionsMax))
-      connections.shift()!.close("newer connections of the same node have taken its place");
+    connections.set(connection, applicant);
+    // A copy of a member's folder has the member's node id. It is counted apart, so that it cannot evict the member.
+    const alike = [...connections].filter(([, other]) => other.isAdmitted() === isAdmitted());
+    for (const [oldest] of alike.slice(
+      0,
+      -(isAdmitted() ? connectionsOfOneKindMax : unadmittedConnectionsMax),
+    )) {
+      connections.delete(oldest);
+      oldest.close("newer connections of the same node have taken its place");
+    }
     return undefined;
   }
 
@@ -74,9 +74,9 @@ export class PeerSlots {
     const group = this.#groups.get(connection);
     if (group === undefined) return;
     this.#groups.delete(connection);
-    const left = this.#byGroup.get(group)?.filter((other) => other !== connection) ?? [];
-    if (left.length > 0) this.#byGroup.set(group, left);
-    else this.#byGroup.delete(group);
+    const connections = this.#byGroup.get(group);
+    connections?.delete(connection);
+    if (connections?.size === 0) this.#byGroup.delete(group);
   }
 }
 

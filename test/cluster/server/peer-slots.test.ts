@@ -27,7 +27,7 @@ function come(
   nodeId: NodeId,
   purpose: HelloPurpose,
   isMember: boolean,
-  isAdmitted = true,
+  isAdmitted = () => true,
 ) {
   const connection = new FakeConnection(nodeId, purpose);
   const applicant = { nodeId, purpose, isMember, isAdmitted };
@@ -50,9 +50,18 @@ test("only the newest three control connections of a node stay open", () => {
 test("even many processes that are not admitted close no connection of the admitted process", () => {
   const admission = new PeerSlots();
   const own = [1, 2, 3].map(() => come(admission, idOf(1), "control", true));
-  const copies = Array.from({ length: 9 }, () => come(admission, idOf(1), "control", true, false));
+  const copies = Array.from({ length: 9 }, () => come(admission, idOf(1), "control", true, () => false));
   expect(own.map(({ connection }) => connection.isClosed)).toEqual([false, false, false]);
   expect(copies.filter(({ connection }) => !connection.isClosed)).toHaveLength(2);
+});
+
+test("that holds for a connection that was opened before its process was admitted", () => {
+  const admission = new PeerSlots();
+  let isAdmitted = false;
+  const own = come(admission, idOf(1), "control", true, () => isAdmitted);
+  isAdmitted = true;
+  for (let copy = 0; copy < 9; copy++) come(admission, idOf(1), "control", true, () => false);
+  expect(own.connection.isClosed).toBe(false);
 });
 
 test("nodes that are not members share a few connections, and members still find places", () => {

@@ -157,6 +157,10 @@ for (const seed of [144555119435208, 144555119435394])
     await mustPass(seed);
   });
 
+test("seed 134535304331771: two copies of a folder do not evict the connections of its original", async () => {
+  await mustPass(134535304331771);
+});
+
 for (const [seed, what] of foundInChange)
   test(`seed ${seed}: ${what}`, async () => {
     await mustPass(seed, { isFoundedEmpty: true });
