@@ -61,6 +61,8 @@ interface Described<Input, Output> {
   readonly kind?: RequestKind;
   /** Whether a member also answers it below feature level 5, and ignores the caller's token. */
   readonly isPublic?: boolean;
+  /** Whether it is public only for a caller without a token. */
+  readonly checksToken?: boolean;
   /** Whether its single answer may take any time, as that of a lock does. */
   readonly mayWait?: boolean;
 }

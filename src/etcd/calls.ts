@@ -89,7 +89,7 @@ export class Calls implements CallOwner {
       },
     }: RunningCall,
   ): Login | undefined | Promise<Login | undefined> {
-    if (method.isPublic === true) return undefined;
+    if (method.isPublic === true && (token === undefined || method.checksToken !== true)) return undefined;
     if (db.featureLevel >= wideLevel) return this.#logins.loginOf(token, client);
     return this.#awaitLevel(db).then(() => this.#logins.loginOf(token, client));
   }

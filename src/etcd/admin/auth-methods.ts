@@ -34,6 +34,7 @@ export const authMethods: readonly GrpcMethod[] = [
     input: "Nothing",
     output: "AuthStatusResponse",
     isPublic: true,
+    checksToken: true,
     async answer(call) {
       await call.db.catchUp(asServer(call));
       const { isEnabled, revision } = usersOf(call).meta;

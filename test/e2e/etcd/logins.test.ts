@@ -34,6 +34,8 @@ test("use keeps a token valid, and an idle one opens no watch on its old stream"
   idle.headers = {};
   await idle.call("AuthEnable");
   expect(await failureOf(busy.call("Range", { key: "a" }))).toBe(invalid);
+  expect(await failureOf(busy.call("AuthStatus"))).toBe(invalid);
+  expect((await idle.call("AuthStatus")).enabled).toBe(true);
 });
 
 test("a Campaign whose login ends leaves no key, also on a follower", async () => {
