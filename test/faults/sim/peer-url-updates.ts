@@ -5,8 +5,8 @@ import { ServiceError } from "../../../src/service/service-error.ts";
 const requester = { source: ownSource, login: clusterLogin, timeoutMs: 2000, isGone: false };
 
 /**
- * Does what an operator must do for a member with a peer URL that has moved: `etcdctl member update`. Two members that have
- * swapped their addresses need a third URL in between, and an unused reservation of the URL must make way.
+ * Does what an operator must do for a member with a peer URL that has moved: `etcdctl member update`. Whoever is still
+ * listed at the new URL must make way first: a member that has moved too or lost its disk, or an unused reservation.
  */
 export async function updatePeerUrls(own, clock, machines) {
   const { server } = own;
@@ -28,10 +28,10 @@ async function update(membership, nodeId, url) {
   const listed = urlOf(membership.list.find((member) => member.nodeId === nodeId));
   if (listed === undefined || listed === url) return;
   const holder = membership.list.find((member) => urlOf(member) === url);
-  const moved = holder?.isUnclaimed ? holder.nodeId : nodeId;
+  const moved = holder?.nodeId ?? nodeId;
   const wanted = holder === undefined ? url : `http://moving-${moved}:1`;
   try {
-    if (wanted !== listed) await membership.update(requester, moved, [wanted]);
+    await membership.update(requester, moved, [wanted]);
   } catch (error) {
     if (!(error instanceof ServiceError)) throw error;
   }
