@@ -189,6 +189,10 @@ export class ClientEnd {
     this.#retire("it has other credentials");
   }
 
+  get isClosed(): boolean {
+    return this.#closed !== undefined;
+  }
+
   get isConnected(): boolean {
     return this.#connection?.isOpen === true;
   }

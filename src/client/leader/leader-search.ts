@@ -215,7 +215,10 @@ export class LeaderSearch {
         this.#at = this.#ends.indexOf(namedBy);
       } else {
         this.#at = this.#next();
+        // One after the other, each dead address would cost a round trip, and a member that is back would wait for all.
+        if (this.#at === this.#memberCount) for (const each of this.#ends) connect(each);
         if (isDialling) this.#passUnconnected();
+        else if (this.#at > this.#memberCount) this.#preferConnected();
       }
       // Reset the backoff if the previous attempt timed out, but this one failed quickly. That suggests that the network
       // works again.
@@ -290,7 +293,7 @@ export class LeaderSearch {
     if (leader.isReady) {
       this.#detour = undefined;
       this.#at = place;
-    } else if (++this.#detourAnswers % detourAnswersPerDial === 0) leader.connect();
+    } else if (++this.#detourAnswers % detourAnswersPerDial === 0) connect(leader);
   }
 
   /**
@@ -329,8 +332,14 @@ export class LeaderSearch {
         this.#at = at;
         return;
       }
-      ends[at]!.connect();
+      connect(ends[at]!);
     }
+  }
+
+  /** Moves the search to a connected server among the remaining non-members, or else among the members. */
+  #preferConnected(): void {
+    const ahead = [...this.#ends.slice(this.#at), ...this.#ends.slice(0, this.#memberCount)];
+    this.#at = this.#ends.indexOf(ahead.find((end) => end.isReady) ?? this.current);
   }
 
   /**
@@ -381,4 +390,9 @@ export class LeaderSearch {
       for (const other of this.#ends) if (other !== end) other.check();
     };
   }
+}
+
+/** A program may have closed an end that it gave to the client. */
+function connect(end: ClientEnd): void {
+  if (!end.isClosed) end.connect();
 }

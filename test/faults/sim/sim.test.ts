@@ -235,3 +235,11 @@ test("a seed is a number or a commit hash", () => {
 test("damage that a server with rejoin meets while it stops is repaired after its next start", async () => {
   await mustPass(144555119435689);
 });
+
+test("a client with many dead addresses is back soon after a silence", async () => {
+  await mustPass(134535304332719);
+});
+
+test("members move to the peer URLs of members that have lost their disks", async () => {
+  await mustPass(134535304332852);
+});

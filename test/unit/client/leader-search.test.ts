@@ -161,6 +161,26 @@ describe("members that were learned", () => {
     expect(walk(one, 12, unreachable)).toEqual([1, 2, 4, 3, 5, 1, 2, 4, 3, 5, 1, 2]);
   });
 
+  test.each([
+    ["a member that is back", 2, [3, 2]],
+    ["a given server", 6, [3, 6]],
+    ["nobody", 3, [3, 4, 5, 6, 7, 1]],
+  ])("are dialled beside the given servers, and dead ones are skipped for %s", (_, live, expected) => {
+    const dialled = [];
+    const given = [1, 2, 3, 4, 5, 6, 7].map((port) => ({
+      ...endAt(port),
+      isClosed: port === 5,
+      connect: () => dialled.push(port),
+    }));
+    const one = new LeaderSearch(given, 400, ({ port }) => endAt(port));
+    one.learn([given[0].address, given[1].address]);
+    const unreachable = { ...silent, isLate: false };
+    expect(walk(one, 2, unreachable)).toEqual([1, 2]);
+    expect(dialled).toEqual([1, 2, 3, 4, 6, 7]);
+    given[live - 1].isReady = true;
+    expect(walk(one, expected.length, unreachable)).toEqual(expected);
+  });
+
   test("that answer keep the search among the members, so old servers that hang cost no time", () => {
     const one = search();
     one.learn(members);
