@@ -56,8 +56,14 @@ function serverOf(kind: string, name: string) {
     ...{ ...own, url, ctl, start },
     native: async (line: string) =>
       (await kvraft([...line.split(" "), "--endpoints", `127.0.0.1:${port}`])).stdout,
-    says: (line: string, text: string) =>
-      until(`"${line}" says ${text}`, async () => (await ctl(line)).includes(text), 40_000),
+    async says(line: string, ...texts: string[]) {
+      let output = "";
+      const isSaid = async () => {
+        output = await ctl(line);
+        return texts.some((text) => output.includes(text));
+      };
+      await until(`"${line}" says ${texts[0]}`, isSaid, 40_000, () => `\n${output}`);
+    },
     async add(other: typeof own, flags = "") {
       const output = await ctl(`member add ${other.name} --peer-urls=${other.peerUrl}${flags}`);
       expect(output).toContain(`ETCD_INITIAL_ADVERTISE_PEER_URLS="${other.peerUrl}"`);
@@ -99,7 +105,9 @@ describe.each(["kvraft", "etcd"])("%s", (kind) => {
     const root = "--user=root:a-long-password";
     await b.says(`member promote ${voter}`, "user name is empty");
     const follower = (await b.ctl(`endpoint status ${root}`)).includes("true, false") ? a : b;
-    await follower.says(`member promote ${learner} ${root}`, "promoted in cluster");
+    // A follower of etcd may report a timeout for a promotion that has happened. The next attempt then meets a voter.
+    const repeated = kind === "etcd" ? ["can only promote a learner member\n"] : [];
+    await follower.says(`member promote ${learner} ${root}`, "promoted in cluster", ...repeated);
     await c.says(`get k ${root}`, "k\nv");
     expect(await c.ctl(`member list ${root}`)).toContain(
       `${learner}, started, c, ${c.peerUrl}, ${c.url}, false`,
