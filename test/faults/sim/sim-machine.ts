@@ -88,6 +88,8 @@ export class SimMachine {
   onWiped: (machine: SimMachine) => void = () => {};
   /** Called when the server sets its folder aside. */
   onSetAside: (machine: SimMachine) => void = () => {};
+  /** Called when an update of a peer URL is refused, because the cluster's level is too low. */
+  onLevelNeeded: () => void = () => {};
   /** A copy has replaced the folder. */
   wasSetBack = false;
   /** Called when the disk has been set back to an earlier state. */

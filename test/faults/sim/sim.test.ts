@@ -243,3 +243,7 @@ test("a client with many dead addresses is back soon after a silence", async () 
 test("members move to the peer URLs of members that have lost their disks", async () => {
   await mustPass(134535304332852);
 });
+
+test("a member that has moved below level 6 gets its peer URL when the dead members are removed", async () => {
+  await mustPass(134535304331734);
+});

@@ -155,6 +155,7 @@ export class Simulation implements Observer {
       machine.onWiped = () => this.#wipedOut(machine);
       machine.onSetBack = () => this.#wasSetBack(machine);
       machine.onSetAside = () => this.#setAside(machine);
+      machine.onLevelNeeded = () => this.#removeDead();
     }
     const addresses = addressesOf(this.machines, plan);
     const { timeline, net, trace, history } = this;
@@ -468,6 +469,14 @@ export class Simulation implements Observer {
     this.timeline.after(0, undefined, () => {
       for (const machine of core) machine.start();
     });
+  }
+
+  /** Members that are dead for good hold the level back. The refusal tells the operator to remove them. */
+  #removeDead(): void {
+    const survivors = this.#survivors;
+    if (survivors === undefined || !this.#operator.isIdle) return;
+    const dead = this.machines.filter((machine) => !survivors.includes(machine));
+    this.#operator.removeDead([...dead.flatMap((each) => this.#idOf(each) ?? []), ...this.#raft.wipedIds]);
   }
 
   #upgradeNow(machine: SimMachine): void {
