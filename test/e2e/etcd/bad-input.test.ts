@@ -192,7 +192,8 @@ test("a client that asks for much and never reads is cut off", async () => {
   using link = session();
   for (let count = 0; count < 500; count++) link.open(range).end(framed(encode("RangeRequest", { key })));
   await until("the connection is closed", () => link.raw.destroyed, 60_000);
-  expect(cluster.logOf(leader)).toContain("does not read its responses");
+  // The server closes the socket before it writes the line.
+  await until("the log says why", () => cluster.logOf(leader).includes("does not read its responses"), 2000);
 });
 
 test("connections that never finish their greeting are closed", async () => {
