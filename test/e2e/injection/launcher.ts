@@ -21,8 +21,9 @@ const rules = handlersOf(process.env).flatMap(([name]) => {
 });
 const filter = Uint32Array.from([...rules, allow].flat());
 
+const script = join(import.meta.dir, "supervisor.ts");
 // It starts first, because a later child would inherit the filter.
-const supervisor = Bun.spawn([process.execPath, "--smol", join(import.meta.dir, "supervisor.ts")], {
+const supervisor = Bun.spawn([process.execPath, "--smol", script, `${process.pid}`], {
   stdio: ["pipe", "pipe", "inherit"],
   detached: true,
 });

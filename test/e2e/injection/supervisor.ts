@@ -6,7 +6,8 @@ import { mustCall, numberOf, syscall } from "./linux.ts";
 const [receive, send, isValid] = [0xc0502100, 0xc0182101, 0x80082102];
 const [pollIn, pollHangUp] = [1, 16];
 const [ptraceContinue, ptraceDetach, ptraceSeize, traceExec] = [7, 17, 0x4206, 0x10];
-const target = process.ppid;
+/** Not `process.ppid`, which is another process if the launcher is dead already. */
+const target = Number(process.argv[2]);
 const handlers = handlersOf(process.env);
 
 function inMemory(thread, transfer, address, bytes) {
@@ -79,12 +80,28 @@ function hideVdsoAtExec() {
   return true;
 }
 
+/** A test may kill the launcher at any moment. Calls on it then fail, a little before this process gets another parent. */
+function fail(error) {
+  for (let tries = 0; tries < 100 && process.ppid === target; tries++) Bun.sleepSync(10);
+  if (process.ppid === target) console.error(error);
+  process.exit(1);
+}
+
+function attach(descriptor) {
+  try {
+    const listener = mustCall("pidfdGetfd", mustCall("pidfdOpen", target), descriptor);
+    if (isTracing) mustCall("ptrace", ptraceSeize, target, 0, traceExec);
+    writeSync(1, "ready\n");
+    return listener;
+  } catch (error) {
+    fail(error);
+  }
+}
+
 const { value } = await Bun.stdin.stream().getReader().read();
 if (value === undefined) process.exit();
-const listener = mustCall("pidfdGetfd", mustCall("pidfdOpen", target), Number(String(Buffer.from(value))));
 let isTracing = handlers.some(([name]) => name === "clockGettime");
-if (isTracing) mustCall("ptrace", ptraceSeize, target, 0, traceExec);
-writeSync(1, "ready\n");
+const listener = attach(Number(String(Buffer.from(value))));
 
 for (let calls = []; ; calls = calls.filter((call) => !call.answer())) {
   const poll = Int32Array.of(listener, pollIn);
