@@ -3,6 +3,7 @@ import { expiryIndexStart } from "../kv/expiry/expiry-index.ts";
 import { leasePrefix, metaKey, userKey } from "../kv/keys.ts";
 import { decodeLeaseTimes, encodeLeaseTimes } from "../kv/lease/lease-rows.ts";
 import { encodeMeta, readMeta } from "../kv/meta.ts";
+import { writeRow } from "../leveldb/install/row-chunk.ts";
 import { encodeRecord } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";
@@ -49,7 +50,8 @@ export function* restoredState(
 ): Generator<Bytes> {
   const writer = new ByteWriter(chunkBytesMax);
   for (const row of rowsOf(backup, saved, revision)) {
-    writeRow(writer, row);
+    const record = encodeRecord({ ...row, isTombstone: false, isComplete: true });
+    writeRow(writer, { key: row.key, sequence: row.modified, record });
     if (writer.length < chunkBytesMax) continue;
     yield writer.copy();
     writer.clear();
@@ -101,14 +103,4 @@ function restoredMeta({ level, clockMs, expiringKeys }: Backup, revision: number
   const clock = { clockMs: clockMs + clockAheadMs, wallMs: clockMs + clockAheadMs, bornFloorMs };
   const walkFrom = expiringKeys === undefined ? empty.walkFrom : expiryIndexStart;
   return encodeMeta({ ...empty, walkFrom, level, revision, compactRevision: revision, ...clock });
-}
-
-function writeRow(writer: ByteWriter, row: StateRow): void {
-  const { key, modified } = row;
-  const record = encodeRecord({ ...row, isTombstone: false, isComplete: true });
-  writer.varint(modified);
-  writer.varint(key.length);
-  writer.varint(record.length);
-  writer.raw(key);
-  writer.raw(record);
 }

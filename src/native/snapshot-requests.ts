@@ -32,6 +32,7 @@ function callerOf<Answer>(
   return {
     source: replyTo.connection,
     peer: replyTo.connection.context?.peer,
+    level: replyTo.connection.context?.level ?? 1,
     answered: (answer) => replies.answer(replyTo, "OK", (body) => encode(body, answer)),
     refused: (status, text) => replies.refuse(replyTo, status, text),
   };

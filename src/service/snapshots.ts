@@ -1,6 +1,6 @@
 import type { Limits } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import { historyLevel } from "../kv/feature-level.ts";
+import { type FeatureLevel, historyLevel } from "../kv/feature-level.ts";
 import { localPrefix, signingKeysKey } from "../kv/keys.ts";
 import type { Status } from "../kv/result-status.ts";
 import { emptyBytes } from "../lib/bytes.ts";
@@ -8,6 +8,7 @@ import { crc32 } from "../lib/checksum.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { SentState } from "../replica/members/caught-up.ts";
+import { OlderClientRows } from "../replica/older-client-rows.ts";
 import type { Replica } from "../replica/replica.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "../replica/replica-limits.ts";
 import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../rpc/snapshot-messages.ts";
@@ -26,6 +27,8 @@ export interface SnapshotCaller<Answer> {
   readonly source: object;
   /** The member that asks. Undefined for a client. */
   readonly peer: NodeId | undefined;
+  /** The highest feature level that the caller knows. Absent for this server itself. */
+  readonly level?: FeatureLevel;
   answered(answer: Answer): void;
   refused(status: Status, text: string): void;
 }
@@ -35,6 +38,7 @@ interface Reading {
   /** It is closed after the last row. */
   readonly scan: ReturnType<Replica["store"]["scanDurable"]>;
   readonly peer: NodeId | undefined;
+  readonly older: OlderClientRows | undefined;
   /** The connection of the last request, and when it was lost. */
   source: object;
   lostAtMs: number | undefined;
@@ -195,7 +199,7 @@ export class Snapshots {
   /** Returns whether the request got its answer. */
   #settle({ caller, index, deadlineMs }: Opening, nowMs: number): boolean {
     const { store, driver, machine } = this.#replica;
-    const { peer, source } = caller;
+    const { peer, source, level = machine.featureLevel } = caller;
     if (store.applied.index < index) {
       driver.sealUpTo(index);
       if (nowMs < deadlineMs) return false;
@@ -207,9 +211,18 @@ export class Snapshots {
     // The secrets that sign tokens would let a client log in as any user.
     const limit = peer === undefined ? signingKeysKey : localPrefix;
     const scan = store.scanDurable({ limit, withHistory });
+    const older = peer === undefined && level < machine.featureLevel ? new OlderClientRows(level) : undefined;
     const token = ++this.#tokens;
     const progress = { sentBytes: 0, next: 0, kept: [], isFinished: false, crc: 0 };
-    this.#readings.set(token, { scan, peer, source, lostAtMs: undefined, readAtMs: nowMs, ...progress });
+    this.#readings.set(token, {
+      scan,
+      peer,
+      older,
+      source,
+      lostAtMs: undefined,
+      readAtMs: nowMs,
+      ...progress,
+    });
     const { applied, sequence: revision, bytes } = scan;
     const historyFloor = withHistory ? scan.historyFloor : undefined;
     caller.answered({ token, ...applied, revision, bytes, level: machine.featureLevel, historyFloor });
@@ -262,8 +275,9 @@ export class Snapshots {
   }
 
   #advance(reading: Reading): void {
-    const { scan, kept, peer } = reading;
-    const rows = scan.read(snapshotPieceBytes);
+    const { scan, kept, peer, older } = reading;
+    const stored = scan.read(snapshotPieceBytes);
+    const rows = stored && older ? older.translate(stored) : stored;
     reading.next++;
     if (kept.length === (peer === undefined ? 1 : snapshotPiecesAheadMax)) kept.shift();
     if (rows !== undefined) {
@@ -274,7 +288,7 @@ export class Snapshots {
     }
     scan.close();
     reading.isFinished = true;
-    kept.push({ rows: emptyBytes, end: { rowCount: scan.rows, crc: reading.crc } });
+    kept.push({ rows: emptyBytes, end: { rowCount: older?.count ?? scan.rows, crc: reading.crc } });
     // The newest finished transfers of members, and those of clients, stay: their last answers may have been lost.
     const finished = [...this.#readings].filter(
       ([, each]) => each.isFinished && (each.peer === undefined) === (peer === undefined),

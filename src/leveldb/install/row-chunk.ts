@@ -18,7 +18,7 @@
  *     AC 02  01  07  6B  01 02 AC 02 01 68 69
  */
 import { type Bytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
-import { ByteReader, DecodeError } from "../../lib/codec.ts";
+import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { decodeRecord } from "../record.ts";
 import type { RowSource, RunRowSink } from "../run/row-stream.ts";
 
@@ -42,6 +42,15 @@ export function* decodeRows(bytes: Bytes, hasHistory = false): IterableIterator<
     const { keyStart, keyEnd, recordEnd, sequence } = rows;
     yield { key: bytes.subarray(keyStart, keyEnd), sequence, record: bytes.subarray(keyEnd, recordEnd) };
   }
+}
+
+/** Appends a row to a chunk. */
+export function writeRow(writer: ByteWriter, { key, sequence, record }: LiveRow): void {
+  writer.varint(sequence);
+  writer.varint(key.length);
+  writer.varint(record.length);
+  writer.raw(key);
+  writer.raw(record);
 }
 
 /** The last row of the previous chunk, kept to check that the next chunk continues in sort order. */
