@@ -53,6 +53,8 @@ servers:
 #   peerUrls: []        # such as https://db1:2380; listed as given. With them, only peer ports of others are dialled
 #   clientUrls: []      # listed instead of etcd.advertise
 #   state: new          # existing: an empty folder claims the member that "etcdctl member add" has reserved
+#   formation: all      # majority: empty folders form their cluster without the absent servers, which join later
+#   token: ""           # a new or restored folder waits while the others have another token; none matches any
 #   reservedOnly: false # true: a server joins only with a reservation, or in the place of its lost member
 #   healthyFor: 0s      # adding and removing count only voters that have been connected for so long
 #   learnersMax: 1000   # "etcdctl member add --learner" adds no learner beyond this number

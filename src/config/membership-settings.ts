@@ -10,6 +10,10 @@ export interface MembershipSettings {
   readonly clientUrls?: readonly string[] | undefined;
   /** With `existing`, an empty folder forms no cluster, but claims the member that was reserved for it. */
   readonly state?: "new" | "existing" | undefined;
+  /** With `majority`, empty folders form their cluster also if some listed servers are absent. */
+  readonly formation?: "all" | "majority" | undefined;
+  /** Tells a new cluster from an earlier one at the same addresses. An absent token matches any. */
+  readonly token?: string | undefined;
   /** Whether this server, as the leader, lets only servers with a reservation or a predecessor join. */
   readonly reservedOnly?: boolean | undefined;
   /** MemberAdd and MemberRemove count only the voters that have been connected for so long. */
@@ -21,10 +25,21 @@ export interface MembershipSettings {
 /** Reads the section `membership`. The result is empty if all its settings have their defaults. */
 export function readMembership(file: Mapping): { membership?: MembershipSettings } {
   const from = file.mapping("membership");
-  from.allowOnly(["peerUrls", "clientUrls", "state", "reservedOnly", "healthyFor", "learnersMax"]);
+  from.allowOnly([
+    "peerUrls",
+    "clientUrls",
+    "state",
+    "formation",
+    "token",
+    "reservedOnly",
+    "healthyFor",
+    "learnersMax",
+  ]);
   const peerUrls = readUrls(from, "peerUrls", (url) => parsePeerUrl(url) !== undefined);
   const clientUrls = readUrls(from, "clientUrls", isClientUrl);
   const state = readWord<"new" | "existing">(from, "state", ["new", "existing"], "new");
+  const formation = readWord<"all" | "majority">(from, "formation", ["all", "majority"], "all");
+  const token = readToken(from);
   const reservedOnly = readBoolean(from, "reservedOnly", false);
   const healthyForMs = readDuration(from, "healthyFor", { min: 0, max: 3_600_000 }, 0);
   const learnersMax = readWhole(from, "learnersMax", { min: 0, max: anyLearners }, anyLearners);
@@ -32,6 +47,8 @@ export function readMembership(file: Mapping): { membership?: MembershipSettings
     ...(peerUrls && { peerUrls }),
     ...(clientUrls && { clientUrls }),
     ...(state === "existing" && { state }),
+    ...(formation === "majority" && { formation }),
+    ...(token && { token }),
     ...(reservedOnly && { reservedOnly }),
     ...(healthyForMs !== 0 && { healthyForMs }),
     ...(learnersMax !== anyLearners && { learnersMax }),
@@ -41,6 +58,18 @@ export function readMembership(file: Mapping): { membership?: MembershipSettings
 
 /** More than a cluster can have. */
 const anyLearners = 1000;
+
+const tokenLengthMax = 4096;
+
+function readToken(from: Mapping): string | undefined {
+  const given = from.get("token");
+  if (given === undefined) return undefined;
+  const { scalar, line, key, shown } = given;
+  if (typeof scalar === "string" ? scalar.length <= tokenLengthMax : Number.isSafeInteger(scalar))
+    return String(scalar);
+  from.problems.add(line, key, shown, `a text of at most ${tokenLengthMax} characters, in quotes`);
+  return undefined;
+}
 
 function readUrls(from: Mapping, key: string, isUrl: (text: string) => boolean): string[] | undefined {
   const given = from.get(key);

@@ -11,7 +11,7 @@ import { ownProfile, profileOf } from "../replica/members/profile.ts";
 import type { Closing } from "../rpc/byte-link.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { type Frame, frameKind } from "../rpc/frame.ts";
-import { firstServers, type Hello } from "../rpc/hello.ts";
+import { firstServers, type Hello, noId } from "../rpc/hello.ts";
 import { type Greeting, refuse } from "../rpc/listener.ts";
 import { clientMethodMax, method } from "../rpc/method.ts";
 import { openRequestsMax } from "../service/service-limits.ts";
@@ -137,12 +137,13 @@ export class ConnectionRouter implements Router {
   #greet(hello: Hello, connection: Connection<ConnectionInfo>): Greeting {
     const distrust = this.#options.security.problemOf(connection, hello);
     if (distrust !== undefined) return refuse("credentials", distrust);
-    const { nodeId, clusterId } = this.#options.lifecycle.identity;
+    const { nodeId, clusterId, state } = this.#options.lifecycle.identity;
     const { keyBytes, valueBytes } = this.#options.config.limits;
     const leader = this.node?.replica.leaderAddress ?? "";
     const timeMs = this.node?.replica.time.leaseMs ?? 0;
     const welcome = {
-      clusterId,
+      // A client keeps the first id that it hears, and a proposal may be withdrawn.
+      clusterId: state === "forming" ? noId : clusterId,
       nodeId,
       timeMs,
       keyBytesMax: keyBytes,
@@ -231,12 +232,11 @@ export class ConnectionRouter implements Router {
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
     const request = decodeFormRequest(frame.reader());
-    // A request with `prepare` proposes a new cluster. Only the first server in `servers` may do that, so check that the
-    // sender's certificate matches that server.
-    const { config, lifecycle, level } = this.#options;
-    const first = profileOf(foundingServers(config, lifecycle.identity)[0]!, level);
+    // The certificate of a server that proposes a cluster must match its place. `formReply` refuses an unknown place.
+    const { config, lifecycle, level, security } = this.#options;
+    const proposer = request.prepare && foundingServers(config, lifecycle.identity)[request.place];
     const problem =
-      request.prepare && this.#options.security.problemOfClaim(connection, request.nodeId, first);
+      proposer && security.problemOfClaim(connection, request.nodeId, profileOf(proposer, level));
     if (problem !== undefined) throw new DecodeError(problem);
     const reply = this.#options.formReply(request);
     if (reply === undefined) return;

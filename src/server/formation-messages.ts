@@ -3,13 +3,13 @@
  *
  *     request = place varint, node id, servers bytes, backup bytes, prepare u8, [cluster id, members]
  *     reply   = place varint, node id, backup bytes, state u8, cluster id, accepted u8, text bytes, level u16,
- *               [isAsked u8]
+ *               [isAsked u8, [stance u8, token bytes, reserved bytes]]
  *
  * - `place` is the position of the sender in the list of servers, from 0.
  * - `servers` is the list of servers in the sender's configuration, as text. All servers must have the same list.
  * - `backup` is the checksum of the backup from which the sender's data folder was restored, or empty.
  * - `prepare` is 1 when the request proposes a cluster. Otherwise it is 0, and the fields in brackets are absent.
- * - `state`, `accepted`, `text` and `level` are explained at FormReply.
+ * - The other fields are explained at FormReply. Only the reply can grow: 0.7.0 refuses a longer request.
  */
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
@@ -23,10 +23,7 @@ export interface FormRequest {
   readonly servers: string;
   /** If the sender's data folder was restored from a backup, this is the backup's checksum. Otherwise "". */
   readonly backup: string;
-  /**
-   * The proposed new cluster. Only the first server in the configured list sets this field. If it is undefined, the sender
-   * only asks for the receiver's state.
-   */
+  /** The proposed new cluster. If it is undefined, the sender only asks for the receiver's state. */
   readonly prepare: { readonly clusterId: string; readonly members: Members } | undefined;
 }
 
@@ -54,8 +51,21 @@ export interface FormReply {
   readonly level: FeatureLevel;
   /** Present if a person has just run `kvraft form` against the answering server. */
   readonly isAsked?: true;
+  /** `majority`: the server would form a cluster without some of the list. `importing`: it will have a restored folder. */
+  readonly stance?: "majority" | "importing" | undefined;
+  /** The setting `membership.token`. */
+  readonly token?: string | undefined;
+  /** The peer addresses, with spaces between them, under which the asker may claim a member; or `unknownAddresses`. */
+  readonly reserved?: string | undefined;
 }
 
+/** The replies of one round, by the place that was asked. */
+export type FormReplies = ReadonlyMap<number, FormReply>;
+
+/** Stands in `reserved` while the answering member has no list of members. */
+export const unknownAddresses = "*";
+
+const stances: readonly FormReply["stance"][] = [undefined, "majority", "importing"];
 const states: readonly FormationState[] = ["alone", "forming", "formed"];
 /** The maximum size in bytes of the fields `servers` and `text`: enough for a hundred servers with long names. */
 const textBytesMax = 32_768;
@@ -92,7 +102,13 @@ export function encodeFormReply(body: ByteWriter, reply: FormReply): void {
   body.u8(Number(reply.accepted));
   body.text(reply.text);
   body.u16(reply.level);
-  if (reply.isAsked === true) body.u8(1);
+  const { isAsked = false, stance, token, reserved } = reply;
+  const hasMore = (stance ?? token ?? reserved) !== undefined;
+  if (isAsked || hasMore) body.u8(Number(isAsked));
+  if (!hasMore) return;
+  body.u8(stances.indexOf(stance));
+  body.text(token ?? "");
+  body.text(reserved ?? "");
 }
 
 export function decodeFormReply(reader: ByteReader): FormReply {
@@ -110,5 +126,12 @@ export function decodeFormReply(reader: ByteReader): FormReply {
     text,
     level,
     ...(reader.remaining > 0 && reader.u8() === 1 && { isAsked: true }),
+    ...(reader.remaining > 0 && decodeMore(reader)),
   };
+}
+
+function decodeMore(reader: ByteReader): Pick<FormReply, "stance" | "token" | "reserved"> {
+  const stance = stances[reader.u8()];
+  const [token, reserved] = [reader.text(textBytesMax), reader.text(textBytesMax)];
+  return { ...(stance && { stance }), ...(token && { token }), ...(reserved && { reserved }) };
 }

@@ -1,48 +1,65 @@
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../config/config.ts";
+import type { MembershipSettings } from "../config/membership-settings.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Disk } from "../env/disk/disk.ts";
 import type { Net } from "../env/net/net.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { formatAddress } from "../lib/address.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import { addAgainAdvice, KvraftError } from "../lib/error.ts";
 import { shellWord } from "../lib/text.ts";
-import { type Identity, writeIdentity } from "../replica/folder/identity.ts";
+import type { NodeId } from "../raft/types.ts";
+import { aloneIdentity, type Identity } from "../replica/folder/identity.ts";
 import { type Member, membersOf } from "../replica/members/members.ts";
-import { profileOf, titleOf } from "../replica/members/profile.ts";
+import { type Profile, profileOf } from "../replica/members/profile.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
 import {
+  differenceOfFolders,
+  disagreementWith,
+  formatServer,
+  formatServers,
+  mayAwait,
+  originChecksum,
+  whyForeign,
+} from "./formation-answers.ts";
+import type { Majority } from "./formation-majority.ts";
+import {
   decodeFormReply,
   encodeFormRequest,
+  type FormReplies,
   type FormReply,
   type FormRequest,
 } from "./formation-messages.ts";
 
 export interface FormationOptions {
-  readonly env: { readonly clock: Clock; readonly net: Net; readonly disk: Disk };
+  readonly env: { readonly clock: Clock; readonly net: Net };
   readonly folder: string;
   readonly servers: readonly ListedServer[];
   readonly identity: Identity;
   /** The highest feature level (kv/DESIGN.md) that this server allows for the new cluster. */
   readonly level: FeatureLevel;
-  /** Whether a new member needs a reservation. */
-  readonly reservedOnly?: boolean | undefined;
-  /** Returns a random id for a new cluster. */
+  readonly profile: Profile;
+  readonly membership: MembershipSettings;
+  /** Present if a majority of the servers may form the cluster. */
+  readonly majority: Majority | undefined;
+  /** With the setting `rejoin`, an empty folder forms a cluster only when a person asks. */
+  readonly rejoins: boolean;
+  /** Whether an earlier process has called `bootstrap`. Its proposal is decided then. */
+  readonly hasLog: boolean;
+  /** Returns when the identity is durable. */
+  readonly store: (identity: Identity) => void;
+  /** Returns a random id. */
   readonly newId: () => string;
-  /** Logs which servers are still missing, and why. A new cluster needs all its servers. */
+  /** Logs which servers are still missing, and why. */
   readonly log: (line: string) => void;
   /**
    * Writes the new cluster's first log entries (its members and feature level) to disk, and then calls `done`. Only after
    * that does the server mark its data folder as "formed". So a formed folder has these entries, even after a crash.
    */
   readonly bootstrap: (identity: Identity, done: (error?: Error) => void) => void;
-  /**
-   * Present with the setting `rejoin`. An empty folder then forms a cluster only when a person asks, and this is called
-   * instead if the other servers have one.
-   */
-  readonly found?: ((clusterId: string) => void) | undefined;
+  /** Called instead of an outcome if the other servers have a cluster that this one may join. */
+  readonly found: (clusterId: string) => void;
 }
 
 /** `kvraft form` counts for this many ms, and repeats its request until the cluster is formed. */
@@ -55,8 +72,10 @@ const askTimeoutMs = 1000;
 const explainAfterMs = 5000;
 /** While a server stays unreachable, its connection error is logged again at this interval, in ms. */
 const explainEveryMs = 60_000;
-/** How many digits of a checksum are shown in a message. */
-const checksumDigitsShown = 12;
+/** A proposal that some voter has not stored after this many ms is withdrawn. */
+const withdrawAfterMs = 3000;
+/** A server that tells at least this level lets go of a proposal that was withdrawn. */
+const withdrawalLevel = 7;
 
 /**
  * Forms a cluster from a list of servers, at their first start:
@@ -69,8 +88,11 @@ const checksumDigitsShown = 12;
  *
  * Each server writes its state to disk before announcing it, so formation can continue after a crash.
  *
- * A new server stops if it finds that the cluster is already formed, because it may really be a member that has lost its
- * data folder. Such a member has forgotten entries that it acknowledged, so it must not vote again.
+ * With `majority`, the lowest place that is present does the same with those that are present, and reserves members for the
+ * others. Until step 4 it may withdraw its proposal. DESIGN.md says why that is safe.
+ *
+ * A new server stops if the cluster is already formed and has reserved no member for it, because it may really be a member
+ * that has lost its data folder. Such a member has forgotten entries that it acknowledged, so it must not vote again.
  */
 export class Formation {
   readonly #options: FormationOptions;
@@ -81,6 +103,8 @@ export class Formation {
   #isAsking = false;
   #isOver = false;
   #waitingFor = "";
+  /** When this process has first seen its present state, in monotonic ms. */
+  #sinceMs: number;
   /** Until when a person's request to form the cluster counts: one to this server, and one to any server. */
   #askedUntilMs = 0;
   #allowedUntilMs = 0;
@@ -96,6 +120,7 @@ export class Formation {
     this.#options = options;
     this.#identity = options.identity;
     const { env, servers, identity } = options;
+    this.#sinceMs = env.clock.monotonicMs();
     const hello = makeHello({ clusterId: noId, nodeId: identity.nodeId, role: "peer", purpose: "form" });
     servers.forEach((server, place) => {
       if (place !== identity.place) this.#ends.set(place, new ClientEnd(env, peerAddressOf(server), hello));
@@ -107,7 +132,9 @@ export class Formation {
    * Rejects with a KvraftError when this server cannot take part.
    */
   run(): Promise<Identity> {
-    this.#ask();
+    const { state, origin } = this.#identity;
+    if (state === "forming" && origin === undefined && this.#options.hasLog) this.#finish();
+    else this.#ask();
     return this.#done.promise;
   }
 
@@ -135,7 +162,7 @@ export class Formation {
   answer(request: FormRequest): FormReply {
     const refusal = this.#accept(request);
     const { place, nodeId, state, clusterId } = this.#identity;
-    const backup = backupOf(this.#identity);
+    const backup = originChecksum(this.#identity);
     const accepted = refusal === undefined;
     const text = refusal ?? "";
     const isAsked = this.#options.env.clock.monotonicMs() < this.#askedUntilMs;
@@ -149,6 +176,7 @@ export class Formation {
       text,
       level: this.#options.level,
       ...(isAsked && { isAsked }),
+      ...(this.#takesMajority && { stance: "majority" }),
     };
   }
 
@@ -159,6 +187,7 @@ export class Formation {
   #accept(request: FormRequest): string | undefined {
     const disagreement = disagreementWith(this.#options.servers, this.#identity, request);
     if (disagreement !== undefined) return disagreement;
+    this.#options.majority?.asked(request);
     // A proposal names this node only if the node has accepted before.
     if (request.prepare === undefined)
       return this.#mayForm ? undefined : 'With rejoin, a new cluster needs "kvraft form"';
@@ -167,9 +196,11 @@ export class Formation {
       const isSame = this.#identity.clusterId === clusterId;
       return isSame ? undefined : `This server is already part of cluster ${this.#identity.clusterId}`;
     }
-    if (request.place !== 0) return "Only the first server of the list forms a cluster";
-    const { place, nodeId } = this.#identity;
-    if (members.list.length !== this.#options.servers.length || members.list[place]?.nodeId !== nodeId)
+    const { nodeId } = this.#identity;
+    if (members.list[0]?.nodeId !== request.nodeId) return "Only the first voter proposes a cluster";
+    if (!this.#takesMajority && (request.place !== 0 || members.list.length !== this.#options.servers.length))
+      return "It forms a cluster only with all servers of the list";
+    if (!members.incoming.includes(nodeId))
       return "Its folder was emptied while the cluster was formed; empty the folders of all servers and start again";
     this.#become({ ...this.#identity, state: "forming", clusterId, members });
     return undefined;
@@ -178,25 +209,30 @@ export class Formation {
   #ask(): void {
     if (this.#isOver || this.#isAsking) return;
     this.#isAsking = true;
-    const isFirst = this.#identity.place === 0;
-    const isForming = this.#identity.state === "forming";
-    const { clusterId, members } = this.#identity;
-    const prepare = isFirst && isForming ? { clusterId, members } : undefined;
-    void this.#round(prepare).finally(() => {
+    void this.#round().finally(() => {
       this.#isAsking = false;
       if (!this.#isOver) this.#timer = this.#options.env.clock.after(askEveryMs, () => this.#ask());
     });
   }
 
-  async #round(prepare: FormRequest["prepare"]): Promise<void> {
-    const { place, nodeId } = this.#identity;
-    const servers = formatServers(this.#options.servers);
-    const request = { place, nodeId, servers, backup: backupOf(this.#identity), prepare };
+  async #round(): Promise<void> {
+    const [before, { servers }] = [this.#identity, this.#options];
+    const { place, nodeId, clusterId, members } = before;
+    const request = { place, nodeId, servers: formatServers(servers), backup: originChecksum(before) };
+    const prepareOf = (other: number): FormRequest["prepare"] => {
+      const isAbsent = members.reserved.some(({ address }) => address === formatAddress(servers[other]!));
+      return this.#isProposer && !isAbsent ? { clusterId, members } : undefined;
+    };
     const places = [...this.#ends.keys()];
-    const replies = await Promise.all(places.map((each) => this.#askOne(each, request)));
+    const replies = await Promise.all(
+      places.map((each) => this.#askOne(each, { ...request, prepare: prepareOf(each) })),
+    );
     if (this.#isOver) return;
     try {
-      this.#conclude(places, replies, prepare !== undefined);
+      const given = replies.flatMap((reply, at) =>
+        reply === undefined ? [] : [[places[at]!, reply] as const],
+      );
+      this.#conclude(new Map(given), before === this.#identity);
     } catch (error) {
       this.stop();
       this.#done.reject(error);
@@ -230,30 +266,107 @@ export class Formation {
     if (dueMs === undefined) this.#explainAtMs.set(place, nowMs + explainAfterMs);
     else if (nowMs >= dueMs && !this.#isOver && this.#mayForm) {
       this.#explainAtMs.set(place, nowMs + explainEveryMs);
-      this.#options.log(`A new cluster needs all of its servers. ${reason}`);
+      const needed = this.#options.majority === undefined ? "all" : "a majority";
+      this.#options.log(`A new cluster needs ${needed} of its servers. ${reason}`);
     }
   }
 
-  #conclude(places: readonly number[], replies: readonly (FormReply | undefined)[], prepared: boolean): void {
-    if (this.#searches && this.#endsSearch(replies)) return;
+  /** Without `areFresh`, this server has accepted a proposal during the round, and the replies may be older than that. */
+  #conclude(given: FormReplies, areFresh: boolean): void {
+    const { servers, majority } = this.#options;
+    const replies = this.#withForeignRefused(given);
+    const all = [...replies.values()];
+    majority?.heard(replies);
+    if (this.#searches && this.#endsSearch(all)) return;
+    if (areFresh && this.#isWithdrawn(all)) return this.#letGo();
+    if (this.#findsReservation(all)) return;
     // Run `#checkFormed` on all replies before `#checkForming`, because the first error ends the loop. `#checkFormed`
     // detects a cluster that already exists. The error of `#checkForming` advises the operator to empty all data folders,
     // which would destroy such a cluster.
     for (const check of [this.#checkFormed, this.#checkForming])
-      for (const [at, reply] of replies.entries())
-        if (reply !== undefined) check.call(this, this.#options.servers[places[at]!]!, reply);
-    const { state, place, clusterId } = this.#identity;
-    this.#logMissing(places, replies);
-    if (state === "forming" && replies.some((reply) => reply?.state === "formed")) return this.#finish();
-    if (place !== 0 || !replies.every(isReady)) return;
-    if (state === "alone") this.#begin(replies as FormReply[]);
-    else if (prepared && replies.every((reply) => reply?.clusterId === clusterId)) this.#finish();
+      for (const [place, reply] of replies) check.call(this, servers[place]!, reply);
+    const { state, place } = this.#identity;
+    if (state === "forming" && all.some((reply) => reply.state === "formed")) return this.#finish();
+    this.#logMissing(replies);
+    if (this.#isProposer) return this.#decide(replies);
+    if (state !== "alone") return;
+    const free = all.filter((reply) => reply.accepted && reply.state === "alone");
+    const isWhole = place === 0 && free.length === this.#ends.size;
+    const voters = isWhole ? free : majority?.dueVoters(this.#identity, servers.length, replies);
+    if (voters !== undefined) this.#propose(voters);
+  }
+
+  /** A server that is meant for another cluster counts as one that is not ready yet. */
+  #withForeignRefused(replies: FormReplies): FormReplies {
+    const { servers, membership } = this.#options;
+    const refused = new Map(replies);
+    for (const [place, reply] of replies) {
+      const why = whyForeign(this.#identity, membership.token, reply, replies);
+      if (why === undefined) continue;
+      const text = `${formatServer(servers[place]!)} ${why}`;
+      refused.set(place, {
+        ...reply,
+        state: "alone",
+        backup: originChecksum(this.#identity),
+        accepted: false,
+        text,
+      });
+    }
+    return refused;
+  }
+
+  get #isProposer(): boolean {
+    const { members, nodeId } = this.#identity;
+    return members.list[0]?.nodeId === nodeId;
+  }
+
+  get #takesMajority(): boolean {
+    return this.#options.majority?.placesWithData.size === 0;
+  }
+
+  /** Forms the cluster that this server has proposed, or withdraws the proposal, or goes on waiting. */
+  #decide(replies: FormReplies): void {
+    const { env, majority } = this.#options;
+    const { clusterId, members } = this.#identity;
+    const isPart = members.reserved.length > 0;
+    if (isPart && majority?.objectors(replies).length !== 0) return this.#letGo();
+    const holders = [...replies.values()].filter((reply) => reply.accepted && reply.clusterId === clusterId);
+    const holds = (voter: NodeId): boolean => holders.some(({ nodeId }) => nodeId === voter);
+    if (members.incoming.slice(1).every(holds)) return this.#finish();
+    const allLetGo = isPart || members.list.every(({ level = 1 }) => level >= withdrawalLevel);
+    if (majority !== undefined && allLetGo && env.clock.monotonicMs() - this.#sinceMs >= withdrawAfterMs)
+      this.#letGo();
+  }
+
+  /** Only the node that has proposed can tell. A new folder at its place does not know whether the cluster was formed. */
+  #isWithdrawn(replies: readonly FormReply[]): boolean {
+    const { members, clusterId, origin } = this.#identity;
+    const proposer = replies.find(({ nodeId }) => nodeId === members.list[0]?.nodeId);
+    return origin === undefined && proposer !== undefined && proposer.clusterId !== clusterId;
+  }
+
+  #letGo(): void {
+    const { place, nodeId, clusterId } = this.#identity;
+    this.#become(aloneIdentity(place, nodeId));
+    this.#options.log(`the proposal of cluster ${clusterId} is withdrawn`);
+  }
+
+  /** Ends the formation if the others have formed one cluster without this server, and may await it. */
+  #findsReservation(replies: readonly FormReply[]): boolean {
+    const { profile, found, rejoins } = this.#options;
+    const [clusterId, ...more] = formedClusters(replies);
+    if (clusterId === undefined || more.length > 0 || clusterId === this.#identity.clusterId) return false;
+    if (rejoins || this.#identity.origin !== undefined) return false;
+    if (!replies.some((reply) => reply.state === "formed" && mayAwait(reply, profile))) return false;
+    this.stop();
+    found(clusterId);
+    return true;
   }
 
   /** Whether this is an empty folder that may have lost its member. */
   get #searches(): boolean {
     const { state, origin } = this.#identity;
-    return this.#options.found !== undefined && state === "alone" && origin === undefined;
+    return this.#options.rejoins && state === "alone" && origin === undefined;
   }
 
   get #mayForm(): boolean {
@@ -261,23 +374,23 @@ export class Formation {
   }
 
   /** Looks for a cluster among the replies. Returns false if there is none, and a person wants a new one. */
-  #endsSearch(replies: readonly (FormReply | undefined)[]): boolean {
+  #endsSearch(replies: readonly FormReply[]): boolean {
     const { env, found } = this.#options;
-    const clusters = [
-      ...new Set(replies.flatMap((reply) => (reply?.state === "formed" ? reply.clusterId : []))),
-    ];
-    if (replies.some((reply) => reply?.isAsked)) this.#allowedUntilMs = env.clock.monotonicMs() + askedMs;
+    const clusters = formedClusters(replies);
+    const foreign = replies.find(({ state, clusterId }) => state === "alone" && clusterId !== noId);
+    if (replies.some((reply) => reply.isAsked)) this.#allowedUntilMs = env.clock.monotonicMs() + askedMs;
     if (clusters.length === 1) {
       this.stop();
-      found!(clusters[0]!);
+      found(clusters[0]!);
     } else if (clusters.length > 1)
       this.#tell(
         `one cluster: the listed servers belong to ${clusters.join(" and ")}; correct the list of servers`,
       );
     else if (this.#mayForm) return false;
+    else if (foreign !== undefined) this.#tell("a cluster: the listed servers have another cluster token");
     else
       this.#tell(
-        `a cluster: ${replies.filter(Boolean).length} of ${replies.length} other servers answer, and none has one. Start ` +
+        `a cluster: ${replies.length} of ${this.#ends.size} other servers answer, and none has one. Start ` +
           'its servers, restore a backup, or run "kvraft form" to make a new one',
       );
     return true;
@@ -297,7 +410,7 @@ export class Formation {
     if (reply.state !== "formed" || this.#identity.clusterId === reply.clusterId) return;
     const { folder } = this.#options;
     const member = formatAddress(server);
-    const way = this.#options.reservedOnly
+    const way = this.#options.membership.reservedOnly
       ? addAgainAdvice
       : `start it with --join ${shellWord(member)}, and run kvraft member replace`;
     throw new KvraftError(
@@ -319,6 +432,8 @@ export class Formation {
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;
+    // Where majorities form clusters, proposals compete and are withdrawn.
+    if (this.#options.majority !== undefined || reply.stance === "majority") return;
     const isOther = reply.state === "forming" && reply.clusterId !== clusterId;
     if (!isOther || (state === "alone" && place !== 0)) return;
     throw new KvraftError(
@@ -336,27 +451,28 @@ export class Formation {
     return origin === undefined ? "is empty" : "was prepared from a backup";
   }
 
-  /**
-   * Creates the cluster id and the list of members, and stores them with the state "forming". Only the first server in
-   * `servers` does this, once all the others have agreed to form the cluster.
-   */
-  #begin(replies: readonly FormReply[]): void {
+  /** Stores a new cluster with the state "forming". Its voters are this server and those that have given `replies`. */
+  #propose(replies: readonly FormReply[]): void {
     const { servers, newId, level } = this.#options;
-    const nodeIds = new Map(replies.map((reply) => [reply.place, reply.nodeId]));
-    const isClash = new Set([...nodeIds.values(), this.#identity.nodeId]).size < servers.length;
-    if (isClash) throw clashingFolders(this.#options.folder);
-    nodeIds.set(0, this.#identity.nodeId);
-    const levels = new Map(replies.map((reply) => [reply.place, reply.level]));
-    levels.set(0, level);
-    const list = servers.map(
-      (server, place): Member => ({
-        nodeId: nodeIds.get(place)!,
-        ...profileOf(server, levels.get(place)!),
-        role: "voter",
-      }),
+    const voters = [{ ...this.#identity, level }, ...replies];
+    if (new Set(voters.map(({ nodeId }) => nodeId)).size < voters.length)
+      throw clashingFolders(this.#options.folder);
+    const list = voters.map(
+      ({ nodeId, place, level }): Member => ({ nodeId, ...profileOf(servers[place]!, level), role: "voter" }),
     );
+    const reserved = servers
+      .filter((_, place) => !voters.some((voter) => voter.place === place))
+      .map(
+        (server): Member => ({
+          nodeId: newId() as NodeId,
+          ...profileOf(server, 1),
+          role: "learner",
+          isUnclaimed: true,
+          wantsVote: true,
+        }),
+      );
     const clusterId = this.#identity.origin?.founders?.clusterId ?? newId();
-    this.#become({ ...this.#identity, state: "forming", clusterId, members: membersOf(list, []) });
+    this.#become({ ...this.#identity, state: "forming", clusterId, members: membersOf(list, [], reserved) });
     if (servers.length === 1) this.#finish();
   }
 
@@ -374,50 +490,52 @@ export class Formation {
   }
 
   #become(identity: Identity): void {
-    writeIdentity(this.#options.env.disk, this.#options.folder, identity);
+    this.#options.store(identity);
+    this.#sinceMs = this.#options.env.clock.monotonicMs();
     this.#identity = identity;
   }
 
-  #logMissing(places: readonly number[], replies: readonly (FormReply | undefined)[]): void {
-    const names = places
-      .filter((_, at) => !isReady(replies[at]))
-      .map((place) => formatServer(this.#options.servers[place]!));
-    const refusals = replies.filter((reply) => reply?.accepted === false);
-    const difference = this.#differenceOfFolders(places, replies);
-    const reasons = new Set(difference === undefined ? refusals.map((reply) => reply!.text) : [difference]);
+  #logMissing(replies: FormReplies): void {
+    const { servers } = this.#options;
+    const names = [...this.#ends.keys()]
+      .filter((place) => !replies.get(place)?.accepted)
+      .map((place) => formatServer(servers[place]!));
+    const refusals = [...replies.values()].filter(({ accepted }) => !accepted);
+    const difference = differenceOfFolders(servers, this.#identity, replies);
+    const reasons = new Set(difference === undefined ? refusals.map(({ text }) => text) : [difference]);
     for (const text of this.#refusedDials.values()) reasons.add(text);
-    if (this.#identity.origin?.founders !== undefined && replies.includes(undefined))
+    if (replies.size < this.#ends.size) for (const text of this.#whyAllAreNeeded(replies)) reasons.add(text);
+    const { members, clusterId } = this.#identity;
+    const proposer = this.#isProposer ? undefined : members.list[0];
+    if (proposer !== undefined && !replies.values().some(({ nodeId }) => nodeId === proposer.nodeId)) {
+      if (names.length === 0) names.push(proposer.address);
       reasons.add(
-        "a restored cluster needs all its members: to do with fewer, restore with only those in --initial-cluster",
+        `node ${proposer.nodeId} at ${proposer.address} has proposed cluster ${clusterId}, and must tell the outcome. ` +
+          "If its folder is lost, and no other server has logged that the cluster is formed, set all servers up anew",
       );
+    }
     if (names.length > 0) this.#tell([names.join(", "), ...reasons].join("; "));
     else this.#waitingFor = "";
   }
 
-  /**
-   * Returns an error text if the servers' data folders were restored from different backups, or only some were restored.
-   * Otherwise returns undefined.
-   */
-  #differenceOfFolders(
-    places: readonly number[],
-    replies: readonly (FormReply | undefined)[],
-  ): string | undefined {
-    const backups = new Map([[this.#identity.place, backupOf(this.#identity)]]);
-    for (const [at, place] of places.entries()) {
-      const reply = replies[at];
-      if (reply !== undefined) backups.set(place, reply.backup);
-    }
-    if (new Set(backups.values()).size === 1) return undefined;
-    const told = [...backups]
-      .toSorted(([a], [b]) => a - b)
-      .map(
-        ([place, backup]) => `${formatServer(this.#options.servers[place]!)} has ${describeBackup(backup)}`,
-      );
-    const wayOut =
-      this.#identity.origin?.founders === undefined
-        ? "run kvraft snapshot restore with the same backup for every server, or empty the folders of all servers"
-        : "run etcdutl snapshot restore on each machine with the same snapshot, members, token and --bump-revision";
-    return `the data folders differ: ${told.join(", ")}; ${wayOut}`;
+  #whyAllAreNeeded(replies: FormReplies): string[] {
+    const { servers, majority, membership, rejoins } = this.#options;
+    const { origin } = this.#identity;
+    if (origin?.founders !== undefined)
+      return [
+        "a restored cluster needs all its members: to do with fewer, restore with only those in --initial-cluster",
+      ];
+    if (origin !== undefined || servers.length < 3) return [];
+    if (majority !== undefined)
+      return majority.objectors(replies).map((place) => {
+        const why = majority.placesWithData.has(place)
+          ? "had data when it last answered (a restart of this server forgets that)"
+          : "has or knows of data, is older than 0.8.0, or has other membership settings";
+        return `a majority is not enough, because ${formatServer(servers[place]!)} ${why}`;
+      });
+    if (membership.formation === "majority")
+      return ["with rejoin, or a levelMax below 6, a majority is not enough"];
+    return rejoins ? [] : ['to begin with a majority, set membership.formation to "majority"'];
   }
 }
 
@@ -430,8 +548,8 @@ export function foundingServers(
   return founders?.length === 1 ? [servers[me]!] : (founders ?? servers);
 }
 
-function isReady(reply: FormReply | undefined): boolean {
-  return reply?.accepted === true;
+function formedClusters(replies: readonly FormReply[]): string[] {
+  return [...new Set(replies.flatMap(({ state, clusterId }) => (state === "formed" ? clusterId : [])))];
 }
 
 function clashingFolders(folder: string): KvraftError {
@@ -440,68 +558,4 @@ function clashingFolders(folder: string): KvraftError {
     `Cannot form a cluster: two servers have the same node id, so one of their data folders is a copy; this one's is ` +
       `"${folder}". Give each server an empty folder of its own`,
   );
-}
-
-/**
- * Answers another server's request to form a cluster. Used when this server already belongs to a cluster or is joining one.
- */
-export function answerFormed(
-  servers: readonly ListedServer[],
-  identity: Identity,
-  level: FeatureLevel,
-  request: FormRequest,
-): FormReply {
-  const { place, nodeId, clusterId } = identity;
-  const backup = backupOf(identity);
-  const state = identity.state === "joined" ? "formed" : identity.state;
-  const isSame = request.prepare === undefined || request.prepare.clusterId === clusterId;
-  const text =
-    disagreementWith(servers, identity, request) ??
-    (isSame ? "" : `This server is already part of cluster ${clusterId}`);
-  return { place, nodeId, backup, state, clusterId, accepted: text === "", text, level };
-}
-
-function disagreementWith(
-  servers: readonly ListedServer[],
-  identity: Identity,
-  request: FormRequest,
-): string | undefined {
-  const own = formatServers(servers);
-  // Name each server in the error texts, instead of saying "this server". The sender of the request may log these texts too,
-  // and in its log "this server" would mean the wrong one.
-  const address = servers[identity.place];
-  const here = address === undefined ? `the server with "me" ${identity.place}` : formatServer(address);
-  const there = `the server with "me" ${request.place}`;
-  if (request.servers !== own)
-    return `The server lists differ: ${here} has ${own}, ${there} has ${request.servers}; give all servers the same list`;
-  if (request.place === identity.place || request.place >= servers.length)
-    return `Two servers claim place ${identity.place} of the list; give each its own "me"`;
-  const backup = backupOf(identity);
-  if (request.backup !== backup)
-    return `The data folders differ: ${here} has ${describeBackup(backup)}, ${there} has ${describeBackup(request.backup)}`;
-  return undefined;
-}
-
-/** Returns the name of a server, if it has one, and its address. */
-function formatServer(server: ListedServer): string {
-  return titleOf({ address: formatAddress(server), name: server.name });
-}
-
-/** Formats each server's address, peer port and name. All servers of a new cluster must agree on this text. */
-function formatServers(servers: readonly ListedServer[]): string {
-  return servers
-    .map((server) => {
-      const { peerPort, name } = server;
-      const port = peerPort === undefined ? "" : `,peerPort=${peerPort}`;
-      return `${formatAddress(server)}${port}${name === undefined ? "" : `,name=${name}`}`;
-    })
-    .join(" ");
-}
-
-function backupOf({ origin }: Identity): string {
-  return origin?.checksum ?? "";
-}
-
-function describeBackup(checksum: string): string {
-  return checksum === "" ? "nothing" : `backup ${checksum.slice(0, checksumDigitsShown)}`;
 }

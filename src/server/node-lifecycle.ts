@@ -3,10 +3,10 @@ import type { Timer } from "../env/clock.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import type { Env } from "../env/env.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
+import { type FeatureLevel, reservationLevel } from "../kv/feature-level.ts";
 import { type Address, placeOf } from "../lib/address.ts";
 import { isDamage } from "../lib/damage.ts";
-import { KvraftError, LostFolder, messageOf } from "../lib/error.ts";
+import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
 import {
@@ -26,10 +26,12 @@ import {
   writeMark,
 } from "../replica/folder/set-aside.ts";
 import type { Members } from "../replica/members/members.ts";
-import { joinAddressOf, ownServer } from "../replica/members/profile.ts";
+import { joinAddressOf, ownProfile, ownServer, titleOf } from "../replica/members/profile.ts";
 import { nameOf, placesOf, predecessorOf } from "../replica/members/succession.ts";
 import { noId } from "../rpc/hello.ts";
-import { answerFormed, Formation, foundingServers } from "./formation.ts";
+import { Formation, foundingServers } from "./formation.ts";
+import { answerFormed, formatServer, reservedFor } from "./formation-answers.ts";
+import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { type Joined, Joining, type JoiningOptions } from "./joining.ts";
 import type { Node, NodeOptions } from "./node.ts";
@@ -72,6 +74,8 @@ export class NodeLifecycle {
   /** Why `#open` has not opened the folder. */
   #loss: KvraftError | undefined;
   #formation: Formation | undefined;
+  /** Outlives each `Formation`, because it remembers who has data. */
+  readonly #majority: Majority;
   #joining: Joining | undefined;
   #timer: Timer | undefined;
   #isStopped = false;
@@ -80,6 +84,7 @@ export class NodeLifecycle {
   constructor(options: NodeLifecycleOptions) {
     const { env, config } = options;
     this.#options = options;
+    this.#majority = new Majority(env.clock);
     this.#lock = lockFolder(env, config.dataDir);
     this.#standIn = aloneIdentity(config.me, (config.rejoin === undefined ? noId : newId(env)) as NodeId);
     try {
@@ -145,9 +150,15 @@ export class NodeLifecycle {
   /** Answers a server that wants to form a cluster. Throws a KvraftError if its proposal cannot be saved. */
   formReply(request: FormRequest): FormReply {
     const { config, level } = this.#options;
-    if (this.#formation !== undefined) return this.#formation.answer(request);
-    const reply = answerFormed(foundingServers(config, this.identity), this.identity, level, request);
-    const problem = this.node === undefined ? this.stage : undefined;
+    const token = config.membership?.token;
+    if (this.#formation !== undefined) return { ...this.#formation.answer(request), token };
+    const reply = {
+      ...answerFormed(foundingServers(config, this.identity), this.identity, level, request),
+      token,
+      reserved: reservedFor(request.nodeId, this.node?.replica.members.inForce),
+    };
+    const joins = `${formatServer(ownServer(config))} waits to join an existing cluster`;
+    const problem = this.node === undefined ? (this.stage ?? joins) : undefined;
     return problem === undefined ? reply : { ...reply, accepted: false, text: problem };
   }
 
@@ -313,23 +324,30 @@ export class NodeLifecycle {
   #form(): void {
     const { env, config, level, log } = this.#options;
     const folder = this.#folder!;
+    const { membership = {} } = config;
+    const rejoins = config.rejoin !== undefined;
+    // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
+    const levelMax = Math.min(level, config.levelMax ?? level);
+    const mayReserve = !rejoins && folder.identity.origin === undefined && levelMax >= reservationLevel;
     const formation = new Formation({
       env,
       folder: config.dataDir,
       servers: foundingServers(config, folder.identity),
       identity: folder.identity,
-      // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
-      level: Math.min(level, config.levelMax ?? level),
-      reservedOnly: config.membership?.reservedOnly,
+      level: levelMax,
+      profile: ownProfile(config, level),
+      membership,
+      majority: membership.formation === "majority" && mayReserve ? this.#majority : undefined,
+      rejoins,
+      hasLog: folder.hasLog,
+      store: (identity) => folder.store(identity),
       newId: () => newId(env),
       log: (line) => log("info", line),
       bootstrap: (identity, done) => folder.bootstrap(identity, done),
-      found:
-        config.rejoin &&
-        ((clusterId) => {
-          this.#join(clusterId);
-          this.#timer = env.clock.after(searchAgainMs, () => this.#form());
-        }),
+      found: (clusterId) => {
+        this.#join(clusterId);
+        this.#timer = env.clock.after(searchAgainMs, () => this.#form());
+      },
     });
     this.#stopAsking();
     this.#formation = formation;
@@ -338,6 +356,11 @@ export class NodeLifecycle {
       () => this.#formation === formation,
       (identity) => {
         log("info", `the cluster ${identity.clusterId} is formed`);
+        for (const absent of identity.members.reserved)
+          log(
+            "warn",
+            `${titleOf(absent)} was absent, and joins when it comes; until then the cluster bears fewer failures`,
+          );
         this.#startNode(identity);
       },
     );
@@ -346,7 +369,8 @@ export class NodeLifecycle {
   #join(clusterId: string | undefined): void {
     const { config, join, log } = this.#options;
     const oldId = this.#mark?.stage === "empty" ? this.#mark.oldId : noId;
-    const needsReservation = config.membership?.state === "existing";
+    const isLate = clusterId !== undefined && config.rejoin === undefined;
+    const needsReservation = isLate || config.membership?.state === "existing";
     const rejoin = config.rejoin && {
       ...config.rejoin,
       oldId,
@@ -370,6 +394,10 @@ export class NodeLifecycle {
         ...(clusterId && { clusterId }),
       },
       ({ clusterId, flags, claimedId }) => {
+        if (isLate && claimedId === undefined)
+          throw new LostFolder(
+            `Cannot join: "${config.dataDir}" is a copy from before its node became a member; ${replaceNodeAdvice}`,
+          );
         const identity = this.#folder!.joined(clusterId, claimedId);
         if (claimedId !== undefined) {
           log("info", `this server has claimed the reserved member ${claimedId} of cluster ${clusterId}`);

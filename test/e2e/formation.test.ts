@@ -21,7 +21,11 @@ test("servers that start one after the other wait for each other, and log the mi
   expect(status).toMatchObject({ code: 1 });
   expect(status.stdout).toContain("waiting");
   cluster.restart(2);
-  await until("it waits for one", () => cluster.logOf(0).includes(`waiting for ${cluster.address(1)}\n`));
+  await until("it waits for one", () =>
+    cluster
+      .logOf(0)
+      .includes(`waiting for ${cluster.address(1)}; to begin with a majority, set membership.formation`),
+  );
   cluster.restart(1);
   await cluster.awaitLeader();
   // After the formation, a majority of the servers is enough.

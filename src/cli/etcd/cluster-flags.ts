@@ -79,6 +79,9 @@ export function clusterSettings(flags: GivenFlags, listeners: EtcdListeners, has
       "initial-cluster",
       'the list that "etcdctl member add" has printed, because the state is existing',
     );
+  // Only a founder's flags say which token its cluster has.
+  const token =
+    flags.text("initial-cluster-token") ?? (listed && state === "new" ? "etcd-cluster" : undefined);
   return {
     me: servers.indexOf(own),
     servers: servers.map(({ name, host, port }) => ({ name, ip: host, port })),
@@ -89,6 +92,8 @@ export function clusterSettings(flags: GivenFlags, listeners: EtcdListeners, has
         formatListenUrl,
       ),
       state: isListed ? state : "existing",
+      formation: "majority",
+      ...(token && { token }),
       reservedOnly: true,
       healthyFor: flags.boolean("strict-reconfig-check") === false ? "0s" : "5s",
       learnersMax: flags.whole("max-learners") ?? 1,

@@ -22,6 +22,7 @@ const translated: Rows = [
   ["advertise-client-urls", "`membership.clientUrls`"],
   ["initial-advertise-peer-urls", "`membership.peerUrls`; members dial the first"],
   ["initial-cluster-state", "`membership.state`"],
+  ["initial-cluster-token", "`membership.token`"],
   ["strict-reconfig-check?", "`membership.healthyFor`"],
   ["max-learners*", "`membership.learnersMax`"],
   ["heartbeat-interval election-timeout", "`timings`"],
@@ -50,7 +51,6 @@ const translated: Rows = [
 ];
 
 const withoutEffect: Rows = [
-  ["initial-cluster-token", "each new cluster has a random id, which its members check"],
   ["snapshot-count max-snapshots max-wals", "the log is cut after each flush of the store"],
   [
     "backend-batch-interval backend-batch-limit backend-bbolt-freelist-type memory-mlock?* compaction-batch-limit* " +

@@ -166,7 +166,7 @@ export function problemsOf(node: NodeStatus): string[] {
   if (!node.reachable) return [error.includes(address) ? error : `${address}: ${error}`];
   const problems =
     node.role === "waiting" && node.problems === undefined
-      ? ["is in no cluster yet; a new cluster needs all of its servers"]
+      ? ["is in no cluster yet; its log names the servers that it waits for"]
       : [];
   return [...problems, ...(node.problems ?? [])].map((problem) => `${address}: ${problem}`);
 }

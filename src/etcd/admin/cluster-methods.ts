@@ -151,13 +151,15 @@ function listOf(call: GrpcCall, list: readonly Member[]): Draft<"MemberListRespo
 }
 
 function etcdMemberOf({ host }: GrpcCall, member: Member): Draft<"Member"> {
-  const { nodeId, address, peerAddress = address, name = address } = member;
+  const { nodeId, address, peerAddress = address, name = member.isUnclaimed ? "" : address } = member;
   // The URLs of a founder reach the list a moment after its start.
   const { etcdUrl, clientUrls, peerUrls } = nodeId === host.services.member!.nodeId ? host.address : member;
+  // A founder that is still absent has told no URL, and all founders have one scheme.
+  const scheme = (member.isUnclaimed && host.address.peerUrls?.[0]?.split(":")[0]) || "kvraft";
   return {
     ID: memberIdOf(nodeId),
-    name: member.isUnclaimed ? "" : name,
-    peerURLs: [...(member.peerUrls ?? peerUrls ?? [`kvraft://${peerAddress}`])],
+    name,
+    peerURLs: [...(member.peerUrls ?? peerUrls ?? [`${scheme}://${peerAddress}`])],
     clientURLs: [...(clientUrls ?? (etcdUrl === undefined ? [] : [etcdUrl]))],
     isLearner: isListedAsLearner(member),
   };

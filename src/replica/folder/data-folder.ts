@@ -50,7 +50,8 @@ import { newId } from "./ids.ts";
  * Opening fails, without changing anything, if the folder belongs to another node or its files contradict each other.
  */
 export class DataFolder {
-  readonly identity: Identity;
+  /** Changed only by `store`. */
+  identity: Identity;
   /** The on-disk list of this node's process starts, including the current one. */
   readonly boots: BootList;
   readonly memory: BootMemory;
@@ -180,9 +181,18 @@ export class DataFolder {
 
   /** Records that this node has joined a cluster, perhaps under an id that it has claimed. Returns the new identity. */
   joined(clusterId: string, nodeId = this.identity.nodeId): Identity {
-    const identity: Identity = { ...this.identity, state: "joined", clusterId, nodeId };
+    this.store({ ...aloneIdentity(this.identity.place, nodeId), state: "joined", clusterId });
+    return this.identity;
+  }
+
+  /** Replaces the identity, and returns when it is durable. */
+  store(identity: Identity): void {
     writeIdentity(this.#env.disk, this.#config.dataDir, identity);
-    return identity;
+    this.identity = identity;
+  }
+
+  get hasLog(): boolean {
+    return hasLog(this.#env.disk, this.#config.dataDir);
   }
 
   /**
@@ -387,11 +397,15 @@ function checkPrepared(
   );
 }
 
+function hasLog(disk: Disk, dataDir: string): boolean {
+  return disk.list(logFolder(dataDir)).some((name) => name.endsWith(".log"));
+}
+
 /**
  * Throws if the Raft log is missing. With a new, empty log the node would forget its vote, and could vote twice in a term.
  */
 function checkHasLog(disk: Disk, dataDir: string): void {
-  if (!disk.list(logFolder(dataDir)).some((name) => name.endsWith(".log")))
+  if (!hasLog(disk, dataDir))
     throw corruptLog(dataDir, "there is no log, and this node is a member of a formed cluster");
 }
 

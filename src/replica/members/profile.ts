@@ -145,7 +145,7 @@ export function sharesPeerUrl(one: Profile, other: Profile): boolean {
   return peerPlacesOf(other).some((place) => places.includes(place));
 }
 
-function peerPlacesOf(profile: Profile): string[] {
+export function peerPlacesOf(profile: Profile): string[] {
   const addresses = profile.peerUrls?.map(parsePeerUrl) ?? [parseAddress(peerAddressIn(profile))];
   return addresses.filter((address) => address !== undefined).map(placeOf);
 }

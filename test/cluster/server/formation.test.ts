@@ -37,7 +37,9 @@ test("a cluster forms when all servers are there, and not before", async () => {
   world.machines[1]!.start();
   await world.run(3000);
   expect(world.machines.slice(0, 2).map(stateOf)).toEqual(["alone", "alone"]);
-  expect(world.machines[0]!.lines).toContain("waiting for sim:7003");
+  expect(world.machines[0]!.lines).toContain(
+    'waiting for sim:7003; to begin with a majority, set membership.formation to "majority"',
+  );
   world.start();
   await world.until(() => world.leader !== undefined, "a leader");
   expect(world.machines.map(stateOf)).toEqual(["formed", "formed", "formed"]);

@@ -283,6 +283,9 @@ export function randomFormReply(prng: Prng): FormReply {
     accepted: prng.chance(1, 2),
     text: randomText(prng, 200),
     level: prng.int(1, 65_535),
+    ...(prng.chance(1, 2) && { stance: prng.pick(["majority", "importing"] as const) }),
+    ...(prng.chance(1, 2) && { token: `t${randomText(prng, 40)}` }),
+    ...(prng.chance(1, 2) && { reserved: "a:1 b:2" }),
   };
 }
 

@@ -5,13 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/server/formation.ts",
-      from: "    if (place !== 0 || !replies.every(isReady)) return;",
-      to: '    if (place !== 0 || (state === "alone" && !replies.every(isReady))) return;',
-    },
-    {
-      file: "src/server/formation.ts",
-      from: "    else if (prepared && replies.every((reply) => reply?.clusterId === clusterId)) this.#finish();",
-      to: "    else if (prepared && replies.some((reply) => reply?.clusterId === clusterId)) this.#finish();",
+      from: "    if (members.incoming.slice(1).every(holds)) return this.#finish();",
+      to: "    if (members.incoming.slice(1).some(holds)) return this.#finish();",
     },
   ],
   runsMax: 200,
