@@ -33,6 +33,7 @@ export async function search(
     hasUsers,
     hasSlowDisks,
     hasReservations,
+    hasLateFounders,
     losses,
   } = canary;
   const first = from ?? canary.firstSeed ?? 1;
@@ -51,6 +52,7 @@ export async function search(
         hasUsers,
         hasSlowDisks,
         hasReservations,
+        hasLateFounders,
         losses,
       }),
     );

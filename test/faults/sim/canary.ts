@@ -37,6 +37,8 @@ export interface Canary {
   readonly hasSlowDisks?: boolean;
   /** Search only worlds in which members are reserved before they join. */
   readonly hasReservations?: boolean;
+  /** Search only worlds in which a majority may form the cluster. */
+  readonly hasLateFounders?: boolean;
   /** Search only worlds with `rejoin` and these kinds of loss. */
   readonly losses?: readonly LossKind[];
   /**

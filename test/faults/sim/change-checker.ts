@@ -33,7 +33,8 @@ export class ChangeChecker {
     if (members.outgoing.length > 0) return;
     const before = this.#settled;
     this.#settled = members;
-    if (before === undefined) return;
+    // The list of servers is the request for the founders that were absent.
+    if (before === undefined) return this.asked({ promote: members.reserved.map(({ nodeId }) => nodeId) });
     this.#count(before, members);
     this.#noteSuccessions(before);
     this.#checkReservations(before, members);

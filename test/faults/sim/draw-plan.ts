@@ -2,6 +2,7 @@ import { defaultLimits } from "../../../src/config/config.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { withFieldFaults } from "./draw-field-faults.ts";
 import { drawIncident, drawOrder } from "./draw-incident.ts";
+import { withLateFounders } from "./draw-late-founders.ts";
 import { withUpgrades } from "./draw-levels.ts";
 import { withLockHolders } from "./draw-lock-holders.ts";
 import { withLosses } from "./draw-losses.ts";
@@ -39,6 +40,8 @@ export interface DrawOptions {
   readonly hasColdReads?: boolean | undefined;
   /** Whether members are reserved before they join. Default: in some worlds, if no other option is given. */
   readonly hasReservations?: boolean | undefined;
+  /** Whether a majority may form the cluster. Default: in some worlds, if no other option is given. */
+  readonly hasLateFounders?: boolean | undefined;
   /** A world with `rejoin`, and these kinds of loss or "any". Default: some worlds, if no other option is given. */
   readonly losses?: readonly LossKind[] | "any" | undefined;
 }
@@ -85,6 +88,9 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
     });
     return withLosses(standard, lossPrng, losses === "any" ? undefined : losses);
   }
+  const latePrng = new Prng(seed ^ lateStream);
+  if (options.hasLateFounders ?? (Object.keys(options).length === 0 && seed > 1000 && latePrng.chance(1, 8)))
+    return withLateFounders(drawColdReads(seed, { isStandard: true }), latePrng);
   const { hasReservations = Object.keys(options).length === 0 && seed > 1000 && lossPrng.chance(1, 2) } =
     options;
   const drawn = drawColdReads(seed, options);
@@ -433,3 +439,4 @@ const slowStream = 0x51_0d;
 const guestStream = 0x6e_57;
 const programStream = 0x90_6a;
 const lossStream = 0x10_55_e5;
+const lateStream = 0x1a_7e;

@@ -316,6 +316,8 @@ export interface Plan {
   readonly machines: readonly MachinePlan[];
   /** The first machines, this many, form the cluster. The others can join later. */
   readonly founders: number;
+  /** When each founder first starts. Present if a majority of them may form the cluster. */
+  readonly startsMs?: readonly number[];
   /** The port for the other servers. Undefined when the servers use the port for clients. */
   readonly peerPort?: number;
   readonly clients: readonly ClientPlan[];
@@ -405,6 +407,7 @@ export function describePlan(plan: Plan): string[] {
       `${plan.restored === undefined ? "" : "; founded from a backup"}` +
       `${plan.restored?.forgotten === undefined ? "" : `, but for n${plan.restored.forgotten + 1}`}` +
       `${plan.isFormationDisturbed ? "; disturbed while it is formed" : ""}` +
+      `${plan.startsMs ? `; formed by a majority, with starts at ${plan.startsMs.join(", ")} ms` : ""}` +
       `${plan.isCareless ? "; a majority may be damaged" : ""}` +
       `${lastSilence === undefined ? "" : `; in the end ${lastSilence.forMs} ms of silence between ${lastSilence.between}`}`,
     ...plan.incidents.map((incident) => `  ${describeIncident(incident)}`),

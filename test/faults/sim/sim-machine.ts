@@ -229,13 +229,16 @@ export class SimMachine {
         if (line.startsWith("The scrub has found") && !this.isDamaged)
           throw new Error(`${this.name} is sound: ${line}`);
       };
-      const { reservations, peerPort = 5001 } = this.#world.plan;
+      const { reservations, startsMs, peerPort = 5001 } = this.#world.plan;
       const isByUrl = reservations === "by URL";
       const join = this.joinVia && isByUrl ? { ...this.joinVia, port: peerPort } : this.joinVia;
       const { level } = this;
       const config = {
         ...this.#config(),
-        ...(isByUrl && { membership: { peerUrls: [this.peerUrl] } }),
+        membership: {
+          ...(isByUrl && { peerUrls: [this.peerUrl] }),
+          ...(startsMs && { formation: "majority" }),
+        },
         ...(this.#world.plan.guests ? { clusterKey: ["cluster.key"] } : {}),
       };
       const server = KVServer.start(config, {

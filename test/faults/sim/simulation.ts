@@ -33,6 +33,7 @@ import { checkDatabaseHistory, checkHistory } from "./check-history.ts";
 import type { Coverage } from "./coverage.ts";
 import { hasUpgrades } from "./draw-levels.ts";
 import { EventLoop } from "./event-loop.ts";
+import { FormationChecker } from "./formation-checker.ts";
 import type { Effect } from "./incident-effects.ts";
 import { addressesOf, Incidents } from "./incidents.ts";
 import { checkLastSilence } from "./last-silence.ts";
@@ -105,6 +106,8 @@ export class Simulation implements Observer {
   readonly #state: StateChecker;
   readonly #logs = new LogChecker();
   readonly #levels = new LevelChecker();
+  /** Undefined in a world whose cluster needs all founders. */
+  readonly #formation: FormationChecker | undefined;
   #levelRises = 0;
   /** Undefined in a world whose machines all support the same level. */
   readonly #prober: LevelProber | undefined;
@@ -175,7 +178,12 @@ export class Simulation implements Observer {
       ticks(plan.timings.diskStallMs),
     );
     const { machines } = this;
-    const haveVotes = plan.founders === machines.length && !changesMembers(plan) && plan.losses === undefined;
+    if (plan.startsMs) this.#formation = new FormationChecker(machines);
+    const haveVotes =
+      plan.founders === machines.length &&
+      !plan.startsMs &&
+      !changesMembers(plan) &&
+      plan.losses === undefined;
     this.#time = new TimeChecker(machines, haveVotes, base?.leaseMs ?? 0);
     const isWise = (voters: readonly SimMachine[]) => this.#isWise(voters);
     const idOf = (machine: SimMachine) => this.#idOf(machine);
@@ -295,7 +303,12 @@ export class Simulation implements Observer {
 
   /** The machines start in an event, so that all promises of their start settle in it. */
   #startAll(): void {
-    const { restored, founders } = this.plan;
+    const { restored, founders, startsMs } = this.plan;
+    if (startsMs !== undefined) {
+      for (const machine of this.machines)
+        this.timeline.after(startsMs[machine.place], undefined, () => machine.start());
+      return;
+    }
     const prepared = restored === undefined ? [] : this.machines.slice(0, founders);
     for (const machine of prepared) if (machine.place !== restored?.forgotten) machine.prepare();
     this.timeline.after(0, undefined, () => {
@@ -516,11 +529,22 @@ export class Simulation implements Observer {
 
   /** Whether a majority would remain that has all data, if these machines lost their data. */
   #mayLose(...machines: SimMachine[]): boolean {
-    if (this.plan.isFormationDisturbed || this.#raft.members === undefined) return false;
+    // An emptied founder and those that never came could be a majority, which forms another cluster.
+    const isForming = this.plan.startsMs ? !this.#haveAllFoundersCome : this.plan.isFormationDisturbed;
+    if (isForming || this.#raft.members === undefined) return false;
     const lost = [...this.#lost, ...machines]
       .map((each) => this.#idOf(each))
       .filter((id) => id !== undefined);
     return isBearable(this.#raft.openConfigurations, new Set([...lost, ...this.#raft.wipedIds]));
+  }
+
+  get #haveAllFoundersCome(): boolean {
+    const { members } = this.#raft;
+    return (
+      members?.reserved.length === 0 &&
+      !members.list.some(({ wantsVote }) => wantsVote) &&
+      this.machines.every((machine) => (this.#idOf(machine) ?? machine.lostId) !== undefined)
+    );
   }
 
   /** Until the founders are members, they find each other by their list of addresses. */
@@ -546,6 +570,8 @@ export class Simulation implements Observer {
     this.#loop.until(`${names} have a leader`, this.#calmMsMax, () =>
       core.some((machine) => machine.isLeader),
     );
+    if (this.plan.startsMs)
+      this.#loop.until("all founders vote", this.#calmMsMax, () => this.#haveAllFoundersCome);
     const probes = [
       ...this.clients.map((client) => this.#probe(client)),
       ...this.#programs.map((program) => this.#probeProgram(program)),
@@ -861,6 +887,7 @@ export class Simulation implements Observer {
     this.#processes.set(raft, machine.process!);
     this.#ids.set(machine, id);
     this.#names.set(id, machine.name);
+    this.#formation?.born(machine);
     this.#raft.born(raft);
     if (!this.#raft.isRemoved(id)) this.#levels.isMember(machine.name, machine.level);
   }
