@@ -48,6 +48,10 @@ servers:
 # A server that would rejoin more often than this within 24 hours stops instead: its disk is bad.
 # rejoinsPerDay: 5
 
+# The same as --force-new-cluster: this server becomes the only member of a new cluster, with its data (docs/recovery.md).
+# It counts once, until a start without it.
+# forceNewCluster: false
+
 # For members that etcd's tools add and remove (docs/members.md).
 # membership:
 #   peerUrls: []        # such as https://db1:2380; listed as given. With them, only peer ports of others are dialled
@@ -110,8 +114,9 @@ servers:
 # - tokenTtl: 1h                  a token ends so long after its last use
 # - tokenRenewal: true            false: a token ends tokenTtl after the login
 # - snapshotFormat: kvraft        or etcd: what "etcdctl snapshot save" gets
-# - importDataDir: false          import a dataDir that "etcdutl snapshot restore" has made, and keep etcd out of dataDir
+# - importDataDir: false          keep the data in dataDir/member, and import what "etcdutl snapshot restore" has made there
 # - walDir: FOLDER                where that import finds etcd's WAL, if not in dataDir
+# - keepRevision: false           true: forceNewCluster keeps the revision, as etcd does
 # etcd: {}
 
 # A listener with only /metrics, /health, /livez and /readyz, which need no login there. By default there is none. Its key:

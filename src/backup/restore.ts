@@ -9,7 +9,7 @@
 
 import type { ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
-import { guardName, refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { namesIn } from "../env/disk/names-in.ts";
 import type { Env } from "../env/env.ts";
 import { checkFeatureLevel, headsLevel, supportedLevel } from "../kv/feature-level.ts";
@@ -20,6 +20,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import { restoredEntry } from "../replica/folder/data-folder.ts";
+import { setForceSpent, spentName } from "../replica/folder/forced-swap.ts";
 import { type Origin, readIdentity, unstartedIdentity, writeIdentity } from "../replica/folder/identity.ts";
 import { learnerFolder, removeMark, voterFolder } from "../replica/folder/set-aside.ts";
 import type { CheckedBackup } from "./backup-reader.ts";
@@ -46,13 +47,14 @@ const waitingBytesMax = 16 * 1024 * 1024;
  * - `lost+found`: present if the data folder is the root of a file system
  * - `member`: the file that keeps etcd out
  */
-const namesBefore: readonly string[] = ["LOCK", "identity.new", "lost+found", guardName];
+const namesBefore: readonly string[] = ["LOCK", "identity.new", "lost+found", "member"];
 /** What a server has made that has only waited for a cluster. The folders that it has set aside stay. */
 const namesOfWaiting: readonly string[] = [
   "identity",
   "boots",
   "admitted",
   "rejoin",
+  spentName,
   voterFolder,
   learnerFolder,
 ];
@@ -92,6 +94,7 @@ export async function restore(
   try {
     checkUnused(env, dataDir);
     removeMark(env.disk, dataDir);
+    setForceSpent(env.disk, dataDir, false);
     const origin = { checksum: checked.checksum, servers: formatAddresses(servers), level: checked.level };
     await prepareFolder(checked, rows, { revision, place: me, origin }, options);
     return revision;
@@ -114,7 +117,7 @@ export async function prepareFolder(
   writeIdentity(env.disk, dataDir, unstartedIdentity("prepared", place, origin));
 }
 
-export function lockForRestore({ disk }: RestoreEnv, folder: string): DiskLock {
+function lockForRestore({ disk }: RestoreEnv, folder: string): DiskLock {
   const lock = disk.lock(`${folder}/LOCK`);
   if (lock !== undefined) return lock;
   throw new KvraftError(

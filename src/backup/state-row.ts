@@ -50,6 +50,13 @@ export function stateRowOf({ key, sequence, record }: LiveRow): StateRow {
   return withLifetime({ key, value, created, modified: sequence, count }, stored);
 }
 
+/** Returns the row as a backup has it, or undefined if a backup has no such row. */
+export function savedRowOf(row: StateRow): SavedRow | undefined {
+  const kind = kindOfRow(row);
+  if (kind === "user") return { ...row, key: row.key.subarray(1) };
+  return kind === "other" ? { storeKey: row.key, value: row.value } : undefined;
+}
+
 /**
  * Classifies a store row for a backup, which saves the first three kinds:
  *

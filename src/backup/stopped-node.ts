@@ -7,18 +7,29 @@ import type { Disk, DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { OverlayDisk } from "../env/disk/overlay-disk.ts";
 import type { Env } from "../env/env.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { localPrefix } from "../kv/keys.ts";
+import { readMeta } from "../kv/meta.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { assert, unreachable } from "../lib/assert.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import type { Entry, EntryId } from "../raft/types.ts";
 import { Persister } from "../raftlog/persister.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
-import { appliedProblem, condemnationOf, followStore } from "../replica/folder/data-folder.ts";
+import {
+  appliedProblem,
+  condemnationOf,
+  decodeLogMembers,
+  followStore,
+} from "../replica/folder/data-folder.ts";
+import { refuseUnfinishedSwap } from "../replica/folder/forced-swap.ts";
 import { type FolderIdentity, type Identity, isStarted, readIdentity } from "../replica/folder/identity.ts";
+import { type Members, noMembers } from "../replica/members/members.ts";
+import type { Backup } from "./backup.ts";
 import type { StateRow } from "./state-row.ts";
 import { readOldIdentity } from "./version-0.1/old-identity.ts";
 import { OldStateMachine } from "./version-0.1/old-state-machine.ts";
@@ -26,6 +37,10 @@ import { OldStateMachine } from "./version-0.1/old-state-machine.ts";
 export interface StoppedNodeOptions {
   readonly env: Pick<Env, "disk" | "tables">;
   readonly folder: string;
+  /** What an error says cannot be done with the folder. Default: "back up". */
+  readonly action?: string;
+  /** The highest feature level that the build supports. Only tests have another one than `supportedLevel`. */
+  readonly level?: FeatureLevel;
   /** Whether to also replay the log entries after the node's last known commit index. They may be uncommitted. */
   readonly withUncommitted: boolean;
   /** Receives the messages from opening the log and the store, which a server would print at startup. */
@@ -55,6 +70,7 @@ export class StoppedNode {
   readonly uncommitted: EntryRange | undefined;
   /** Warnings that this data folder may have lost writes or hold a wrong state. If there are any, prefer another node. */
   readonly doubts: readonly string[];
+  readonly #options: StoppedNodeOptions;
   readonly #lock: DiskLock;
   readonly #log: Persister;
   readonly #store: Store;
@@ -74,6 +90,7 @@ export class StoppedNode {
   static open(options: StoppedNodeOptions): StoppedNode {
     const { env, folder } = options;
     refuseEtcdFolder(env.disk, folder, "back up");
+    refuseUnfinishedSwap(env.disk, folder, "back up");
     const old = readOldIdentity(env.disk, folder);
     if (old?.isMember === false) throw hasNoData(folder);
     const identity = old ?? readFormed(env.disk.exists(folder), readIdentity(env.disk, folder), folder);
@@ -91,13 +108,20 @@ export class StoppedNode {
     }
   }
 
+  /** Opens the folder of a member, whose lock the caller holds. */
+  static openLocked(options: StoppedNodeOptions): StoppedNode {
+    const identity = readFormed(true, readIdentity(options.env.disk, options.folder), options.folder);
+    return new StoppedNode(options, identity, false, { release: () => {} });
+  }
+
   private constructor(
     options: StoppedNodeOptions,
     identity: Pick<Identity, "nodeId" | "clusterId">,
     isOld: boolean,
     lock: DiskLock,
   ) {
-    const { env, folder, report } = options;
+    const { env, folder, report, action = "back up" } = options;
+    this.#options = options;
     this.clusterId = identity.clusterId;
     this.#lock = lock;
     const disk = new OverlayDisk(env.disk);
@@ -120,14 +144,14 @@ export class StoppedNode {
       if (problem !== undefined)
         throw new KvraftError(
           "CORRUPTION",
-          `Cannot back up "${folder}": ${problem}; ` +
+          `Cannot ${action} "${folder}": ${problem}; ` +
             "use another node's folder (kvraft doctor says what is wrong with this one)",
         );
       const { index } = this.#store.applied;
       this.#index = index;
       this.#machine = isOld
         ? new OldStateMachine(this.#store)
-        : replayOf(new StateMachine(this.#store, index));
+        : replayOf(new StateMachine(this.#store, index, options.level));
       const known = Math.max(index, this.#log.readRaftState().hardState.commit);
       const { lastIndex } = this.#log;
       this.uncommitted = known < lastIndex ? { first: known + 1, last: lastIndex } : undefined;
@@ -167,6 +191,22 @@ export class StoppedNode {
     return stored;
   }
 
+  /** Returns the last list of members that the node has, committed or not. */
+  readMembers(): Members {
+    let newest = this.#machine.configuration;
+    for (let next = this.#index + 1; next <= this.#log.lastIndex; ) {
+      const entries = this.#log.slice(next, this.#log.lastIndex + 1, sliceBytesMax);
+      newest = entries.findLast(({ kind }) => kind === "config")?.data ?? newest;
+      next += entries.length;
+    }
+    return newest === undefined ? noMembers : decodeLogMembers(newest, this.#options.folder);
+  }
+
+  /** Call `replay` first. */
+  readMeta(): Pick<Backup, "level" | "revision" | "clockMs"> {
+    return readMeta(this.#store, this.#options.level);
+  }
+
   /** Applies the log entries that the store does not have yet. */
   *replay(): Generator<ExaminationProgress> {
     const from = this.#index;
@@ -202,11 +242,16 @@ export class StoppedNode {
     this.#log.close();
     this.#lock.release();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 /** Applies log entries to a store. */
 interface Replay {
   readonly revision: number;
+  readonly configuration?: Bytes | undefined;
   apply(entry: Entry): void;
   /** Writes the part of the state that lives in memory to the store. */
   save(): void;
@@ -216,6 +261,9 @@ function replayOf(machine: StateMachine): Replay {
   return {
     get revision() {
       return machine.revision;
+    },
+    get configuration() {
+      return machine.configuration;
     },
     apply: ({ kind, index, data }) => {
       switch (kind) {

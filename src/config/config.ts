@@ -115,6 +115,8 @@ export interface ServerConfig extends SecurityConfig {
   readonly levelMax?: number;
   /** Present if the server replaces its own member when its data folder is lost or damaged, at most `perDay` times. */
   readonly rejoin?: { readonly perDay: number };
+  /** Makes this server the only member of a new cluster with its data. It counts once, until a start without it. */
+  readonly forceNewCluster?: true;
   /** The time between two checks of all files. 0 means never. */
   readonly scrubEveryMs?: number;
   readonly membership?: MembershipSettings;

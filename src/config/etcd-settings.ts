@@ -26,10 +26,12 @@ export interface EtcdSettings {
   readonly tokenTtlMs?: number;
   /** What the Snapshot call sends. By default, a backup of kvraft. */
   readonly snapshotFormat?: "kvraft" | "etcd";
-  /** Whether a data folder that `etcdutl snapshot restore` has made is imported, and etcd is kept out of the folder. */
+  /** Whether `dataDir` has etcd's layout, and what `etcdutl snapshot restore` has made there is imported. */
   readonly importDataDir?: boolean;
   /** Where that import finds etcd's WAL. By default, in `member/wal`. */
   readonly walDir?: string;
+  /** Whether `forceNewCluster` keeps the revision, as etcd does. By default it rises as after a restore. */
+  readonly keepRevision?: boolean;
 }
 
 const mebibyte = 1024 * 1024;
@@ -69,6 +71,7 @@ export function readEtcd(
     "nativeClients",
     "snapshotFormat",
     "importDataDir",
+    "keepRevision",
     "walDir",
   ];
   from.allowOnly(keys, { port: "listen" });
@@ -118,7 +121,9 @@ export function readEtcd(
   };
 }
 
-function readMigration(from: Mapping): Pick<EtcdSettings, "snapshotFormat" | "importDataDir" | "walDir"> {
+function readMigration(
+  from: Mapping,
+): Pick<EtcdSettings, "snapshotFormat" | "importDataDir" | "walDir" | "keepRevision"> {
   const snapshotFormat = readWord(from, "snapshotFormat", ["kvraft", "etcd"], "kvraft");
   const importDataDir = readBoolean(from, "importDataDir", false);
   const walDir = from.has("walDir") ? readPath(from, "walDir", "") : undefined;
@@ -128,6 +133,7 @@ function readMigration(from: Mapping): Pick<EtcdSettings, "snapshotFormat" | "im
     ...(snapshotFormat === "etcd" && { snapshotFormat }),
     ...(importDataDir && { importDataDir }),
     ...(walDir && { walDir }),
+    ...(readBoolean(from, "keepRevision", false) && { keepRevision: true }),
   };
 }
 

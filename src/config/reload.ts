@@ -63,6 +63,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "timings",
     "levelMax",
     "rejoin",
+    "forceNewCluster",
     "membership",
     "metrics",
     "insecurePeers",

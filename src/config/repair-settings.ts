@@ -30,6 +30,10 @@ export function readRejoin(
   return { rejoin: { perDay } };
 }
 
+export function readForce(file: Mapping): Pick<ServerConfig, "forceNewCluster"> {
+  return readBoolean(file, "forceNewCluster", false) ? { forceNewCluster: true } : {};
+}
+
 /** Reads the section `scrub`. */
 export function readScrub(file: Mapping): Pick<ServerConfig, "scrubEveryMs"> {
   const from = file.mapping("scrub");

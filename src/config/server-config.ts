@@ -27,7 +27,7 @@ import { readMetrics } from "./listen-settings.ts";
 import { readMembership } from "./membership-settings.ts";
 import { readOwnPlace } from "./own-place.ts";
 import { putOverheadBytes } from "./reload.ts";
-import { readRejoin, readScrub } from "./repair-settings.ts";
+import { readForce, readRejoin, readScrub } from "./repair-settings.ts";
 import {
   type NumberRange,
   parseListenAddress,
@@ -80,7 +80,7 @@ export function parseServerConfig(
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
   if (areForPeers) checkNativeClients(file, servers, levelMax);
   const passwords = readBcryptCost(file);
-  const repair = { ...readRejoin(file, servers, security), ...readScrub(file) };
+  const repair = { ...readRejoin(file, servers, security), ...readForce(file), ...readScrub(file) };
   const membership = readMembership(file);
   const ignored = unknownVariables(given, problems);
   problems.throwIfAny();
@@ -126,6 +126,7 @@ export const serverKeys = [
   "levelMax",
   "rejoin",
   "rejoinsPerDay",
+  "forceNewCluster",
   "scrub",
   "membership",
   "metrics",

@@ -35,6 +35,7 @@ import {
   foundingLevel,
 } from "./folder/data-folder.ts";
 import type { Identity } from "./folder/identity.ts";
+import { writeRefusalNote } from "./folder/refusal-note.ts";
 import { Freshness } from "./freshness.ts";
 import { HistoryCompaction } from "./history/history-compaction.ts";
 import { KeyCount } from "./key-count.ts";
@@ -525,6 +526,7 @@ export class Replica {
       raft: this.raft,
       machine: this.machine,
       driver: () => this.driver,
+      problemChanged: (problem) => writeRefusalNote(env.disk, config.dataDir, problem),
       links: new ProcessLinks(() => this.peers, accepted),
       levelOf: (nodeId, bootId) => accepted.levelOf(nodeId, bootId),
       silenceMs: 2 * config.timings.electionMaxMs,

@@ -5,6 +5,7 @@
 
 import type { DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import { findDataFolder } from "../env/disk/member-layout.ts";
 import {
   type CheckEnv,
   checkStore,
@@ -19,7 +20,9 @@ import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
 import { condemnationOf, restoredEntry } from "../replica/folder/data-folder.ts";
+import { refuseUnfinishedSwap } from "../replica/folder/forced-swap.ts";
 import { type FolderIdentity, readIdentity } from "../replica/folder/identity.ts";
+import { readRefusalNote } from "../replica/folder/refusal-note.ts";
 import { encodeMembers } from "../replica/members/members.ts";
 
 /** A problem in the data folder, with advice for the operator. */
@@ -50,7 +53,9 @@ export interface DoctorProgress extends ExaminationProgress {
  * the damage that was found. Throws a KvraftError with NOT_FOUND when the folder is not a data folder, and with LOCKED while
  * another process uses the folder.
  */
-export function* examineDataFolder(env: CheckEnv, folder: string): Generator<DoctorProgress, Diagnosis> {
+export function* examineDataFolder(env: CheckEnv, directory: string): Generator<DoctorProgress, Diagnosis> {
+  const folder = findDataFolder(env.disk, directory);
+  refuseUnfinishedSwap(env.disk, folder, "check");
   checkIsDataFolder(env, folder);
   const lock = takeLock(env, folder);
   try {
@@ -116,6 +121,9 @@ class Examination {
       this.#find("CORRUPTION", `${this.#folder}/condemned`, condemned.why, "the state that a majority has");
     else if (condemned !== undefined)
       this.#find("IDENTITY", `${this.#folder}/condemned-boots`, condemned.why, "the folder that ran last");
+    const refusals = readRefusalNote(this.#env.disk, this.#folder);
+    if (refusals !== "" && condemned === undefined)
+      this.#notes.push(`when this server ran last: ${refusals}`);
   }
 
   readIdentity(): void {

@@ -1,7 +1,6 @@
 import type { LogLevel, ServerConfig } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import type { Env } from "../env/env.ts";
 import { type FeatureLevel, reservationLevel } from "../kv/feature-level.ts";
 import { type Address, placeOf } from "../lib/address.ts";
@@ -9,6 +8,7 @@ import { isDamage } from "../lib/damage.ts";
 import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
+import { setForceSpent, settleSwap } from "../replica/folder/forced-swap.ts";
 import {
   aloneIdentity,
   type FolderIdentity,
@@ -16,6 +16,7 @@ import {
   readIdentity,
 } from "../replica/folder/identity.ts";
 import { newId } from "../replica/folder/ids.ts";
+import { lockDataFolder } from "../replica/folder/node-files.ts";
 import {
   deleteSpareFolders,
   finishSettingAside,
@@ -85,7 +86,7 @@ export class NodeLifecycle {
     const { env, config } = options;
     this.#options = options;
     this.#majority = new Majority(env.clock);
-    this.#lock = lockFolder(env, config.dataDir);
+    this.#lock = lockDataFolder(env.disk, config.dataDir);
     this.#standIn = aloneIdentity(config.me, (config.rejoin === undefined ? noId : newId(env)) as NodeId);
     try {
       this.#withRoom(() => this.#open());
@@ -127,7 +128,8 @@ export class NodeLifecycle {
     if (this.#formation !== undefined)
       return `This server waits for ${this.#formation.obstacle || "the other servers"}`;
     return this.#folder === undefined || this.node !== undefined
-      ? "The data folder is damaged or outdated, and this server waits for the permit to set it aside"
+      ? "The data folder is damaged or outdated, and this server waits for the permit to set it aside. If no " +
+          "majority is left to give it, start the furthest sound member with --force-new-cluster"
       : "This server waits to rejoin its cluster, which needs a majority of the voters";
   }
 
@@ -207,6 +209,8 @@ export class NodeLifecycle {
 
   #open(): void {
     const { env, config, join, level, log } = this.#options;
+    settleSwap(env.disk, config.dataDir);
+    setForceSpent(env.disk, config.dataDir, config.forceNewCluster === true);
     this.#mark = finishSettingAside(env.disk, config.dataDir);
     try {
       if (config.rejoin !== undefined && this.#mark?.stage === "unusable")
@@ -262,7 +266,7 @@ export class NodeLifecycle {
       this.#orFail(() => {
         this.#lock.release();
         this.#lock = { release() {} };
-        this.#lock = lockFolder(env, config.dataDir);
+        this.#lock = lockDataFolder(env.disk, config.dataDir);
         this.#reopen();
       }),
     );
@@ -555,17 +559,6 @@ function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
 
 function isLoss(error: unknown): error is KvraftError {
   return error instanceof LostFolder || isDamage(error);
-}
-
-function lockFolder(env: Env, folder: string): DiskLock {
-  refuseEtcdFolder(env.disk, folder, "use");
-  env.disk.createFolder(folder, "private");
-  const lock = env.disk.lock(`${folder}/LOCK`);
-  if (lock !== undefined) return lock;
-  throw new KvraftError(
-    "LOCKED",
-    `Cannot open "${folder}": the folder is locked by another process; stop it, or choose another dataDir`,
-  );
 }
 
 export function asKvraftError(error: unknown): KvraftError {

@@ -298,6 +298,7 @@ export class Node implements Answerer {
     const problems = [
       ...stalls,
       replica.quota.problem,
+      replica.boots.problem,
       damage?.message ?? "",
       this.#options.rejoinProblem() ?? "",
     ].filter((text) => text !== "");

@@ -8,6 +8,7 @@
  */
 
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import { findDataFolder } from "../env/disk/member-layout.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
 import { fromUtf8, toUtf8 } from "../lib/bytes.ts";
@@ -28,9 +29,10 @@ export interface ResetMark {
 
 /**
  * Writes the file `auth-reset`, which makes the server propose to disable authentication at its next start. Throws NOT_FOUND
- * if `folder` is not a data folder, and LOCKED if its server is running.
+ * if `directory` has no data folder, and LOCKED if its server is running.
  */
-export function writeResetMark(env: Env, folder: string): void {
+export function writeResetMark(env: Env, directory: string): void {
+  const folder = findDataFolder(env.disk, directory);
   refuseEtcdFolder(env.disk, folder, "mark");
   const action = `Cannot mark "${folder}" for a reset`;
   if (!env.disk.exists(`${folder}/identity`))

@@ -9,11 +9,11 @@ export interface Step {
  * Returns all fenced `console` blocks of a Markdown text. A line that starts with `$ ` is a command,
  * and a line that starts with `> ` continues it. All other lines are its output.
  */
-export function consoleBlocks(markdown: string): Step[][] {
+export function consoleBlocks(markdown: string, language = "console"): Step[][] {
   const blocks: Step[][] = [];
   const lines = markdown.split("\n");
   for (let at = 0; at < lines.length; at++) {
-    if (lines[at]!.trim() !== "```console") continue;
+    if (lines[at]!.trim() !== `\`\`\`${language}`) continue;
     const block: { command: string; expected: string[]; line: number }[] = [];
     for (at++; at < lines.length && lines[at]!.trim() !== "```"; at++) {
       const line = lines[at]!;

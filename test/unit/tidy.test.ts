@@ -213,7 +213,9 @@ test("every file is used", () => {
     "src/env/storage/s3-storage.ts",
     "src/etcd/snapshot/export.ts",
     "src/server/backup-thread.ts",
-    "src/server/etcd-import.ts",
+    "src/server/directory/etcd-import.ts",
+    "src/server/directory/flat-move.ts",
+    "src/server/directory/force.ts",
     "src/etcd/transport/json-gateway.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);

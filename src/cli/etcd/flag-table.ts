@@ -23,6 +23,7 @@ const translated: Rows = [
   ["initial-advertise-peer-urls", "`membership.peerUrls`; members dial the first"],
   ["initial-cluster-state", "`membership.state`"],
   ["initial-cluster-token", "`membership.token`"],
+  ["force-new-cluster?", "`forceNewCluster`, with `etcd.keepRevision`; it counts once"],
   ["strict-reconfig-check?", "`membership.healthyFor`"],
   ["max-learners*", "`membership.learnersMax`"],
   ["heartbeat-interval election-timeout", "`timings`"],
@@ -104,10 +105,6 @@ const refused: Rows = [
   [
     "discovery discovery-srv discovery-endpoints",
     "list the members in `--initial-cluster`; a directory with data ignores the flag",
-  ],
-  [
-    "force-new-cluster?",
-    "run `kvraft snapshot save FILE --data-dir DIR --format etcd --uncommitted`, and restore FILE with `etcdutl`",
   ],
   ["proxy", "give the clients the addresses of the members, or run etcd's own `grpc-proxy` in front of them"],
   ["enable-log-rotation?", "use logrotate; the server opens the file anew for each line"],

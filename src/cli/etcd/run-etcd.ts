@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { memberLayoutOf } from "../../env/disk/member-layout.ts";
 import { apiVersion } from "../../etcd/version.ts";
 import type { Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -31,8 +32,7 @@ export async function runAsEtcd(
     generate: async (warn) => {
       const flags = await gather(context, ofArguments, warn);
       const dataDir = context.environment["KVRAFT_DATADIR"] || dataDirOfFlags(flags);
-      const hasData = ["log", "store", "member/snap"].some((name) => existsSync(`${dataDir}/${name}`));
-      yaml = translateFlags(flags, hasData, warn);
+      yaml = translateFlags(flags, hasData(dataDir), warn);
       return yaml;
     },
   };
@@ -41,6 +41,13 @@ export async function runAsEtcd(
   // A problem of the settings names its line, so they are printed in any case.
   await readServerConfig(context, source).finally(() => context.stdout.write(yaml));
   return exitStatus.done;
+}
+
+/** A server that has only waited for its cluster has a data folder, but no log and no store. */
+function hasData(dataDir: string): boolean {
+  const { db, newDb } = memberLayoutOf(dataDir);
+  const hasNode = (folder: string): boolean => existsSync(`${folder}/log`) || existsSync(`${folder}/store`);
+  return [dataDir, db, newDb].some(hasNode) || (existsSync(db) && !existsSync(`${db}/.`));
 }
 
 /** A flag overrides its variable, and a file replaces both. */

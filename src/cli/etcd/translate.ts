@@ -37,6 +37,7 @@ export function translateFlags(flags: GivenFlags, hasData: boolean, warn: Warn):
     etcd: { listen: listenTexts(listeners.clients), ...portSettings(flags, warn) },
     metrics: listeners.metrics.length === 0 ? undefined : { listen: listenTexts(listeners.metrics) },
     ...tlsSettings(flags, listeners, dataDir, warn),
+    forceNewCluster: flags.boolean("force-new-cluster") || undefined,
     bcryptCost: bcryptCostOf(flags),
     timings: timingsOf(flags),
     limits: {
@@ -88,6 +89,7 @@ function portSettings(flags: GivenFlags, warn: Warn): object {
     nativeClients: true,
     snapshotFormat: "etcd",
     importDataDir: true,
+    keepRevision: true,
     walDir: flags.text("wal-dir"),
     gateway: flags.boolean("enable-grpc-gateway"),
     requestBytes: within(

@@ -34,6 +34,10 @@ export const serverCommand: Command = {
       value: "HOST:PORT",
       summary: "become a learner of that server's cluster; the data folder must be empty",
     },
+    {
+      name: "force-new-cluster",
+      summary: "after the loss of a majority: go on alone, with the data of this server",
+    },
     { name: "me", value: "N", summary: "this server's place in the list of servers, from 0" },
     {
       name: "log-level",
@@ -63,6 +67,8 @@ export const serverCommand: Command = {
     'add" makes it a voter. The flag matters only at the first start; later it may stay or go. The configuration',
     "needs to list only the server itself, at the place 'me'. The server gets the addresses of the other members from",
     "the cluster.",
+    "--force-new-cluster makes this server the only member of a new cluster, with its keys, leases and users. It is",
+    "refused while another member reports a leader, and counts once, until a start without it. Wipe the other members.",
   ].join("\n"),
   examples: [
     "kvraft server config/server1.yml",
@@ -88,6 +94,7 @@ export function sourceOf(call: Call): ServerSource {
   const [path] = call.positionals;
   const flags = new Map<string, string>();
   if (call.settings.format === "json") flags.set("logFormat", "json");
+  if (call.flags.has("force-new-cluster")) flags.set("forceNewCluster", "true");
   for (const [setting, flag] of Object.entries({
     me: "me",
     logLevel: "log-level",

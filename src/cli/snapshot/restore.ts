@@ -53,14 +53,12 @@ export const snapshotRestoreCommand: Command = {
   run: async (context, call) => {
     const [path, configPath] = call.positionals as [string, string?];
     checkSource(context, call, { path: configPath }, snapshotRestoreCommand);
-    const config = await readConfig(
-      context,
-      configPath,
-      folderFlag(call, "data-dir", snapshotRestoreCommand),
-    );
+    const given = await readConfig(context, configPath, folderFlag(call, "data-dir", snapshotRestoreCommand));
     const { checkRestorable, restore } = await import("../../backup/restore.ts");
     const { realEnv } = await import("../../env/real-env.ts");
+    const { findDataFolder } = await import("../../env/disk/member-layout.ts");
     const env = realEnv();
+    const config = { ...given, dataDir: findDataFolder(env.disk, given.dataDir) };
     // Check the target folder first, to fail early: verifying the backup may take minutes.
     checkRestorable(env, config.dataDir);
     const service = serviceOf(call, path, snapshotRestoreCommand, config.backup);

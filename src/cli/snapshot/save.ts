@@ -160,7 +160,7 @@ async function saveRunning(
 async function saveFolder(
   context: Context,
   path: string,
-  folder: string,
+  directory: string,
   withUncommitted: boolean,
 ): Promise<Backup> {
   const { BunDisk } = await import("../../env/disk/bun-disk.ts");
@@ -168,9 +168,11 @@ async function saveFolder(
   const { StoppedNode } = await import("../../backup/stopped-node.ts");
   const { saveStopped } = await import("../../backup/save.ts");
   const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
+  const { findDataFolder } = await import("../../env/disk/member-layout.ts");
   checkNewFile(path);
   const note = (line: string) => context.stderr.write(`kvraft: ${line}\n`);
   const env = { disk: new BunDisk(), tables: new SqliteTables() };
+  const folder = findDataFolder(env.disk, directory);
   const node = StoppedNode.open({ env, folder, withUncommitted, report: () => {} });
   try {
     for (const doubt of node.doubts) note(`warning: ${doubt}`);

@@ -109,6 +109,28 @@ export class BunDisk implements Disk {
     }
   }
 
+  removeFolder(path: string): void {
+    attempt("remove the folder", path, () => {
+      if (fs.lstatSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return;
+      for (const name of fs.readdirSync(path)) this.removeFolder(`${path}/${name}`);
+      if (fs.readdirSync(path).length === 0) fs.rmdirSync(path);
+    });
+  }
+
+  isMountOrLink(parent: string, name: string): boolean {
+    const path = `${parent}/${name}`;
+    const found = attempt("look at", path, () => fs.lstatSync(path, { throwIfNoEntry: false }));
+    if (found === undefined) return false;
+    if (found.isSymbolicLink() || found.dev !== fs.statSync(parent).dev) return true;
+    try {
+      // A bind mount has the same device. Linux compares the mounts before it refuses to rename ".".
+      fs.renameSync(`${path}/.`, `${parent}/.`);
+    } catch (error) {
+      return codeOf(error) === "EXDEV";
+    }
+    return false;
+  }
+
   syncFolder(path: string): void {
     attempt("sync the folder", path, () => {
       const descriptor = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY);

@@ -32,13 +32,17 @@ export interface Disk {
    * - "read": opens an existing file for reading only.
    */
   open(path: string, mode: "create" | "write" | "read"): DiskFile;
-  /** Renames a file. The new name is durable only after `syncFolder`. */
+  /** Renames a file, or on the real disk also a folder. The new name is durable only after `syncFolder`. */
   rename(from: string, to: string): void;
   /**
    * Removes a file. A missing file is not an error. The removal is durable only after `syncFolder`. If `freeing` is "soon",
    * the file disappears at once, but its disk space may be freed in the background, because that is slow.
    */
   remove(path: string, freeing?: "now" | "soon"): void;
+  /** Removes a folder and the folders in it, as far as they hold no file. Only the real disk has this. */
+  removeFolder?(path: string): void;
+  /** Whether the folder `name` in `parent` is a link or a mount. Only the real disk has this. */
+  isMountOrLink?(parent: string, name: string): boolean;
   /** Makes all new names, renames and removals in this folder durable. */
   syncFolder(path: string): void;
   /**

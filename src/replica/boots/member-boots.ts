@@ -16,6 +16,7 @@ import type { DataFolder } from "../folder/data-folder.ts";
 import { Admission } from "./admission.ts";
 import { decodeBootMessage } from "./boot-messages.ts";
 import type { ProcessLinks } from "./process-links.ts";
+import { folderAdvice, forceAdvice } from "./set-back-advice.ts";
 
 export interface MemberBootsOptions {
   readonly clock: Clock;
@@ -37,6 +38,8 @@ export interface MemberBootsOptions {
   readonly links: ProcessLinks;
   /** Called when a peer has passed the check for a copied or rolled-back data folder. Its Raft messages are now accepted. */
   readonly admitted: (nodeId: NodeId, bootId: string) => void;
+  /** Called when `problem` has another text, and with an empty one when there is a leader. */
+  readonly problemChanged: (problem: string) => void;
   readonly log: (level: "warn" | "info", line: string) => void;
   readonly failed: (error: KvraftError) => void;
 }
@@ -88,6 +91,9 @@ export class MemberBoots {
    */
   readonly #warnings: RateLimitedLog;
   readonly #news: RateLimitedLog;
+  /** The start that each member has told last. */
+  readonly #starts = new Map<NodeId, ProcessStart>();
+  #toldProblem: string | undefined;
   #isCondemned = false;
   #ticks = 0;
   /**
@@ -125,6 +131,15 @@ export class MemberBoots {
     });
   }
 
+  /** Empty unless there is no leader while members refuse each other. */
+  get problem(): string {
+    const { raft, nameOf } = this.#options;
+    if (raft.leader !== undefined) return "";
+    const refused = this.#heardIds.filter((id) => this.#isRefused(id)).map(nameOf);
+    if (refused.length === 0) return "";
+    return `Members are refused, because their data folders were set back: ${refused.join(", ")}. ${this.#forceAdvice}`;
+  }
+
   // ---- connections ----
 
   /**
@@ -138,6 +153,7 @@ export class MemberBoots {
   }
 
   met(nodeId: NodeId, start: ProcessStart): void {
+    if (this.#options.isMember(nodeId)) this.#starts.set(nodeId, start);
     this.#admission.met(nodeId, start);
   }
 
@@ -187,13 +203,14 @@ export class MemberBoots {
     this.#refusedBy.set(nodeId, text);
     const isMajority = isQuorum(raft.configuration, (id) => this.#refusedBy.has(id));
     if (isFinal && isVoter(raft.configuration, nodeId))
-      this.#condemn(`The leader, ${nameOf(nodeId)}, says: ${text}`);
-    else if (isMajority) this.#condemn(`A majority of the voters says: ${text}`);
+      this.#condemn(`The leader, ${nameOf(nodeId)}, says: ${text}`, this.#ownAdvice);
+    else if (isMajority)
+      this.#condemn(`A majority of the voters says: ${text}`, `${this.#ownAdvice}. ${this.#forceAdvice}`);
     else if (isNews)
       log(
         "warn",
         `${nameOf(nodeId)} refuses this process, and they ignore the messages of each other: ${text}. ` +
-          folderAdvice(this.#options),
+          this.#ownAdvice,
       );
   }
 
@@ -275,6 +292,7 @@ export class MemberBoots {
   tick(): void {
     this.#warnings.check();
     this.#admission.tick();
+    this.#tellProblem();
     // On the leader, propose the members' latest process starts (boots) that the replicated state does not have yet. Do this
     // once per term, and again whenever this node has accepted a new process of a peer (`#isProposalDue`).
     const { raft } = this.#options;
@@ -286,6 +304,41 @@ export class MemberBoots {
 
   get #mayCondemn(): boolean {
     return this.#options.driver().isReady;
+  }
+
+  get #heardIds(): NodeId[] {
+    const { nodeId, isMember } = this.#options;
+    return [nodeId, ...new Set([...this.#starts.keys(), ...this.#refusedBy.keys()].filter(isMember))];
+  }
+
+  get #forceAdvice(): string {
+    const { raft, nodeId, nameOf } = this.#options;
+    const { term, last } = raft.getState();
+    return forceAdvice(
+      this.#heardIds.map((id) => ({
+        ...(id === nodeId ? { term, index: last.index } : (this.#starts.get(id) ?? { term: 0, index: 0 })),
+        name: nameOf(id),
+        isRefused: this.#isRefused(id),
+      })),
+    );
+  }
+
+  get #ownAdvice(): string {
+    return folderAdvice(this.#options.nodeId, this.#options.dataDir);
+  }
+
+  #isRefused(id: NodeId): boolean {
+    if (id === this.#options.nodeId) return this.#refusedBy.size > 0;
+    return this.#admission.isRefused(id) && this.admittedBoot(id) === undefined;
+  }
+
+  #tellProblem(): void {
+    const { raft, problemChanged } = this.#options;
+    const { problem } = this;
+    if (problem === this.#toldProblem || (problem === "" && raft.leader === undefined)) return;
+    this.#toldProblem = problem;
+    if (problem !== "") this.#warnings.tell(problem);
+    problemChanged(problem);
   }
 
   #replicated(nodeId: NodeId): Boot | undefined {
@@ -349,11 +402,11 @@ export class MemberBoots {
 
   #refused(nodeId: NodeId, bootId: string, text: string): void {
     const { nameOf, raft } = this.#options;
-    const line = `Refused ${nameOf(nodeId)}: ${text}. ${folderAdvice({ nodeId, dataDir: undefined })}`;
+    const line = `Refused ${nameOf(nodeId)}: ${text}. ${folderAdvice(nodeId, undefined)}`;
     this.#warnings.tell(line, `refused ${nodeId}`);
-    const isGone = (id: NodeId) => this.#admission.isRefused(id) && this.admittedBoot(id) === undefined;
+    const isGone = (id: NodeId) => id !== this.#options.nodeId && this.#isRefused(id);
     if (isRefused(raft.configuration, isGone))
-      this.#warnings.tell(noMajorityAdvice(raft.configuration, isGone));
+      this.#warnings.tell(`${noMajorityText(raft.configuration, isGone)}. ${this.#forceAdvice}`);
     this.#tellRefusal(nodeId, bootId, text);
   }
 
@@ -381,7 +434,7 @@ export class MemberBoots {
     )
       return;
     this.#refusalNotices.add(by);
-    log("warn", `${nameOf(by)} says that it refuses this process: ${text}. ${folderAdvice(this.#options)}`);
+    log("warn", `${nameOf(by)} says that it refuses this process: ${text}. ${this.#ownAdvice}`);
   }
 
   #noteWaiting(by: NodeId): void {
@@ -395,11 +448,11 @@ export class MemberBoots {
     );
   }
 
-  #condemn(why: string): void {
+  #condemn(why: string, advice: string): void {
     if (this.#isCondemned) return;
     this.#isCondemned = true;
     const { folder, nodeId, dataDir, failed } = this.#options;
-    const text = `Cannot go on as node ${nodeId} with "${dataDir}". ${why}. ${folderAdvice(this.#options)}`;
+    const text = `Cannot go on as node ${nodeId} with "${dataDir}". ${why}. ${advice}`;
     folder.condemn("boots", text);
     failed(new LostFolder(text));
   }
@@ -416,28 +469,11 @@ function isPromise(message: RaftMessage): boolean {
   return message.kind === "append-entries-reply" && message.accepted;
 }
 
-function folderAdvice({
-  nodeId,
-  dataDir,
-}: {
-  readonly nodeId: NodeId;
-  readonly dataDir: string | undefined;
-}): string {
-  const folder = dataDir === undefined ? "the folder that was refused, on its own machine" : `"${dataDir}"`;
-  return (
-    "It must not vote, or acknowledged writes would be lost. If the folder that ran last still exists, start the server " +
-    `with that one. Else, when the other members have a leader, empty ${folder}, start the server with --join HOST:PORT ` +
-    `of a member, and run "kvraft member replace ${nodeId}=NEWID"; while they have none, keep every folder`
-  );
-}
-
-function noMajorityAdvice({ incoming, outgoing }: Configuration, isGone: (id: NodeId) => boolean): string {
+function noMajorityText({ incoming, outgoing }: Configuration, isGone: (id: NodeId) => boolean): string {
   const voters = [...new Set([...incoming, ...outgoing])];
   const left = voters.filter((id) => !isGone(id)).length;
   return (
     `Only ${left} of ${voters.length} voters still accept each other, which is no majority: this cluster cannot ` +
-    "go on by itself. Stop all servers, save the most advanced folder (the one whose log ends in the highest term, " +
-    'and of those at the highest entry, see "kvraft doctor") with "kvraft snapshot save FILE --data-dir FOLDER ' +
-    '--uncommitted", and restore it into empty folders with "kvraft snapshot restore"'
+    "go on by itself"
   );
 }

@@ -15,6 +15,7 @@ import type { Disk } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
+import { deleteNodeFiles, moveNodeFiles } from "./node-files.ts";
 
 export interface RejoinMark {
   readonly stage: "retired" | "unusable" | "clearing" | "moving" | "empty";
@@ -32,7 +33,6 @@ export const voterFolder = "set-aside";
 export const learnerFolder = "set-aside-learner";
 const markName = "rejoin";
 const spareName = "spare";
-const parts = ["/store", "/log", ""];
 
 /** A damaged mark counts as none. The folder is then judged by its other files, and a half-moved one is damaged. */
 export function readMark(disk: Disk, dataDir: string): RejoinMark | undefined {
@@ -62,16 +62,10 @@ export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | un
   if (mark?.stage !== "clearing" && mark?.stage !== "moving") return mark;
   const target = `${dataDir}/${mark.folder}`;
   if (mark.stage === "clearing") {
-    clear(disk, target);
+    deleteNodeFiles(disk, target);
     writeMark(disk, dataDir, { ...mark, stage: "moving" });
   }
-  for (const part of parts) {
-    const names = disk.list(dataDir + part).filter((name) => part !== "" || isOfNode(name));
-    disk.createFolder(target + part, "private");
-    for (const name of names) disk.rename(`${dataDir}${part}/${name}`, `${target}${part}/${name}`);
-    disk.syncFolder(target + part);
-    if (disk.exists(dataDir + part)) disk.syncFolder(dataDir + part);
-  }
+  moveNodeFiles(disk, dataDir, target);
   if (mark.isSpare === true) replaceFile(disk, target, spareName, emptyBytes);
   const done: RejoinMark = { ...mark, stage: "empty" };
   writeMark(disk, dataDir, done);
@@ -83,19 +77,6 @@ export function deleteSpareFolders(disk: Disk, dataDir: string): string[] {
   const paths = [learnerFolder, voterFolder]
     .map((name) => `${dataDir}/${name}`)
     .filter((path) => disk.exists(`${path}/${spareName}`));
-  for (const path of paths) clear(disk, path);
+  for (const path of paths) deleteNodeFiles(disk, path);
   return paths;
-}
-
-/** Other files in the data folder, such as an audit log or a key, are not the node's. */
-function isOfNode(name: string): boolean {
-  return /^(identity|boots|admitted|condemned|condemned-boots)(\.new)?$/.test(name);
-}
-
-function clear(disk: Disk, folder: string): void {
-  for (const part of parts) {
-    for (const name of disk.list(folder + part)) disk.remove(`${folder}${part}/${name}`);
-    // Also when it is empty: a process that was killed here has left its removals unsynced.
-    if (disk.exists(folder + part)) disk.syncFolder(folder + part);
-  }
 }

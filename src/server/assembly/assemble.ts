@@ -1,36 +1,48 @@
 /** The one place that puts a server together. It loads the code of a port, or of backups, only if the setting is there. */
 import type { ServerConfig } from "../../config/config.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
-import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
+import { isDamage } from "../../lib/damage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { tcpUrlsOf } from "../../lib/listen-url.ts";
+import { checkDirectory, prepareDirectory } from "../directory/data-directory.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";
 import { portHostOf } from "./port-host-of.ts";
 
+/** The errors themselves advise replacing the node, which needs a cluster that works. */
+const lastCopyAdvice =
+  "The data folder is damaged, or it was copied while its server ran, so that its files are of different moments. Keep " +
+  "it if no cluster has its data: --force-new-cluster takes a copy whose log only ends too early. Otherwise " +
+  "restore a snapshot";
+
 /** Resolves when all ports listen. If a part cannot start, stops the others, and rejects with a KvraftError. */
 export async function assembleServer(
-  config: ServerConfig,
+  given: ServerConfig,
   options: KVServerOptions,
-  stopsImport?: AbortSignal,
+  stopsPreparing?: AbortSignal,
 ): Promise<KVServer> {
   const { env = realEnv(), log = () => {} } = options;
-  const { http, etcd, metrics, backup, bcryptCost } = config;
-  await checkBackups(config);
-  if (etcd?.importDataDir)
-    await (await import("../etcd-import.ts")).takeOverEtcdFolder(env, config, log, stopsImport);
+  const { http, etcd, metrics, backup, bcryptCost } = given;
+  await checkBackups(given);
+  const config = { ...given, dataDir: await prepareDirectory(env, given, log, stopsPreparing) };
   await signOwnCertificates(env, config);
   // All code is loaded first, so that the server cannot stop between the starts of its parts.
   const httpPort = http && (await import("./http-port.ts"));
   const etcdPort = etcd && (await import("./etcd-port.ts"));
   const metricsPort = metrics && (await import("../../etcd/metrics-port.ts"));
   const backups = backup && (await import("./backups.ts"));
-  const server = KVServer.start(config, {
-    ...options,
-    env: bcryptCost ? { ...env, passwords: bcrypt(bcryptCost) } : env,
-  });
+  const own = { ...options, env: bcryptCost ? { ...env, passwords: bcrypt(bcryptCost) } : env };
+  let server: KVServer;
+  try {
+    if (config.forceNewCluster)
+      await (await import("../directory/force.ts")).forceNewCluster(config, own, stopsPreparing);
+    server = KVServer.start(config, own);
+  } catch (error) {
+    if (isDamage(error)) log("warn", lastCopyAdvice);
+    throw error;
+  }
   try {
     if (http) opening("http.listen", () => httpPort!.openHttpPort(server, { ...config, http }, log, env));
     const port =
@@ -57,8 +69,7 @@ export async function checkServer(
 ): Promise<void> {
   const env = realEnv();
   try {
-    if (config.etcd?.importDataDir) (await import("../etcd-import.ts")).checkTakeOver(env.disk, config);
-    else refuseEtcdFolder(env.disk, config.dataDir, "use");
+    await checkDirectory(env.disk, config);
   } catch (error) {
     // Whoever checks a configuration need not have the rights of the server.
     if (!(error instanceof KvraftError) || error.code === "FORMAT") throw error;
@@ -78,7 +89,6 @@ async function signOwnCertificates(
   for (const files of [tls, peerTls]) {
     if (files?.selfSignedMs === undefined) continue;
     // The files may be in the data folder.
-    refuseEtcdFolder(disk, dataDir, "use");
     disk.createFolder(dataDir, "private");
     const { keepSelfSigned } = await import("../../env/crypto/self-signed.ts");
     await keepSelfSigned(files, [...new Set([...hosts, "localhost", "127.0.0.1"])], files.selfSignedMs);

@@ -29,7 +29,7 @@ export function planMembers(
   const members = names.map((name) => {
     const [address, peerAddress] = freePorts(2).map((port) => `127.0.0.1:${port}`);
     const [url, peerUrl, cwd] = [`${clients}://${address}`, `${peers}://${peerAddress}`, temporaryFolder()];
-    const start = (more = {}, env = {}) => {
+    const start = (more = {}, env = {}, own = program) => {
       const flags = {
         name,
         "listen-client-urls": url,
@@ -44,7 +44,7 @@ export function planMembers(
       const words = Object.entries(flags).flatMap(([flag, value]) =>
         value === undefined ? [] : `--${flag}=${value}`,
       );
-      return startLogged(withFaults([program, ...words], env), { cwd, env: cleanEnvironment(env) });
+      return startLogged(withFaults([own, ...words], env), { cwd, env: cleanEnvironment(env) });
     };
     return { name, address, peerAddress, url, peerUrl, cwd, start };
   });

@@ -1,11 +1,11 @@
 // Goal: etcd's restore runbook works, and nobody serves stale data. Method: folders that the real etcdutl and etcd have made.
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
-import { takeOverEtcdFolder } from "../../../src/server/etcd-import.ts";
+import { prepareDirectory } from "../../../src/server/directory/data-directory.ts";
 import { Cluster } from "../cluster.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
@@ -145,7 +145,8 @@ test.each([["3.7", undefined], ...olderReleases.map((each) => [each, each])])(
       expect(await idsOf(url)).toMatchObject({ cluster_id, member_id });
       await expect(etcdctl(url, `watch a --rev=${content.revision + 1}`)).rejects.toThrow("compacted");
     }
-    expect(readdirSync(cluster.dataDir(0))).toContain("member.imported");
+    expect(readdirSync(cluster.dataDir(0))).toEqual(["member"]);
+    expect(readdirSync(`${cluster.dataDir(0)}/member/snap`).sort()).toEqual(["db", "db.imported"]);
     await cluster.stop(0);
     await startEtcdByMistake(cluster.dataDir(0), [`--wal-dir=${walDir}`], version);
   },
@@ -176,7 +177,8 @@ test("a folder in which etcd has run, a damaged WAL, and a restore beside kvraft
   await cluster.awaitLeader();
   await cluster.stop(0);
   await startEtcdByMistake(dataDir);
-  rmSync(`${dataDir}/member`);
+  cpSync(`${dataDir}/member/snap/db`, dataDir, { recursive: true });
+  rmSync(`${dataDir}/member`, { recursive: true });
   cpSync(await etcdutlRestore(snapshot, newPath("data")), dataDir, { recursive: true });
   expect(await refusalOf(cluster)).toContain("holds data of kvraft");
 }, 120_000);
@@ -186,29 +188,29 @@ test("an import that is interrupted at any change of a name begins again, and en
   const { config } = parseServerConfig(readFileSync(cluster.servers[0].configPath, "utf8"), "c.yml");
   await restore(cluster, 0);
   const stop = new AbortController();
-  await expect(takeOverEtcdFolder(realEnv(), config, () => stop.abort(), stop.signal)).rejects.toThrow(
+  await expect(prepareDirectory(realEnv(), config, () => stop.abort(), stop.signal)).rejects.toThrow(
     "aborted",
   );
-  expect(readdirSync(config.dataDir).sort()).toEqual(["LOCK", "member"]);
+  expect(readdirSync(config.dataDir).sort()).toEqual(["member"]);
   const checksums = [];
   for (let isWhole = false; !isWhole; ) {
     await restore(cluster, 0);
     const env = realEnv();
     let left = checksums.length;
-    for (const name of ["rename", "syncFolder"]) {
+    for (const name of ["rename", "remove", "syncFolder"]) {
       const real = env.disk[name].bind(env.disk);
       env.disk[name] = (...paths) => {
         if (left-- <= 0) throw new KvraftError("IO_ERROR", "interrupted");
         real(...paths);
       };
     }
-    isWhole = await takeOverEtcdFolder(env, config, () => {}).then(
+    isWhole = await prepareDirectory(env, config, () => {}).then(
       () => true,
       (error) => expect(error.message).toContain("interrupted"),
     );
-    await takeOverEtcdFolder(realEnv(), config, () => {});
-    expect(statSync(`${config.dataDir}/member`).isFile()).toBe(true);
-    checksums.push(readIdentity(env.disk, config.dataDir).origin.checksum);
+    await prepareDirectory(realEnv(), config, () => {});
+    expect(readdirSync(`${config.dataDir}/member/snap`).sort()).toEqual(["db", "db.imported"]);
+    checksums.push(readIdentity(env.disk, `${config.dataDir}/member/snap/db`).origin.checksum);
     cluster.restart(0);
     await cluster.awaitLeader();
     expect(await contentOf(cluster.etcdUrls[0])).toEqual(content);
@@ -217,6 +219,26 @@ test("an import that is interrupted at any change of a name begins again, and en
   expect(checksums.length).toBeGreaterThan(8);
   expect(new Set(checksums).size).toBe(1);
 }, 180_000);
+
+test("leftovers of earlier imports neither block an import nor count as data, and member and wal keep their inodes", async () => {
+  await using cluster = new Cluster({ nodes: 1, etcd });
+  const { config } = parseServerConfig(readFileSync(cluster.servers[0].configPath, "utf8"), "c.yml");
+  const [{ dataDir }, earlier] = [config, newPath("earlier")];
+  await restore(cluster, 0, ["--bump-revision=9", "--mark-compacted"]);
+  cpSync(await prepareDirectory(realEnv(), config, () => {}), earlier, { recursive: true });
+  await restore(cluster, 0);
+  // The first two are where 0.7.0 leaves them.
+  for (const to of ["", "member.imported", "member/snap/db.new"])
+    cpSync(earlier, `${dataDir}/${to}`, { recursive: true });
+  for (const name of ["db.imported", "db.replaced"]) writeFileSync(`${dataDir}/member/snap/${name}`, "old");
+  const inodes = () => ["member", "member/wal"].map((name) => realEnv().disk.fileId(`${dataDir}/${name}`));
+  const before = inodes();
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  expect(await contentOf(cluster.etcdUrls[0])).toEqual(content);
+  expect(inodes()).toEqual(before);
+  expect(readdirSync(dataDir).sort()).toEqual(["member", "member.imported"]);
+}, 60_000);
 
 test("during an import, probes find the server alive and not ready", async () => {
   await using cluster = new Cluster({ nodes: 1, etcd });
@@ -227,7 +249,7 @@ test("during an import, probes find the server alive and not ready", async () =>
   const env = realEnv();
   const paused = Promise.withResolvers<() => void>();
   using _ = spyOn(env.clock, "soon").mockImplementationOnce(paused.resolve);
-  const importing = takeOverEtcdFolder(env, parseServerConfig(yaml, "c.yml").config, () => {});
+  const importing = prepareDirectory(env, parseServerConfig(yaml, "c.yml").config, () => {});
   const resume = await paused.promise;
   const paths = ["/livez", "/health?serializable=true", "/readyz", "/health", "/metrics"];
   const statuses = await Promise.all(paths.map(async (path) => (await fetch(url + path)).status));

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../src/env/disk/disk.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { settleSwap, swapNodes } from "../../../src/replica/folder/forced-swap.ts";
 import { finishSettingAside, writeMark } from "../../../src/replica/folder/set-aside.ts";
 import { PowerCut, SimDisk } from "./sim-disk.ts";
 import { SimProcess } from "./sim-process.ts";
@@ -18,7 +19,7 @@ const weather = {
   failSyncs: false,
 };
 
-function markedFolder(seed = 1) {
+function newMachine(seed) {
   const timeline = new Timeline();
   const disk = new SimDisk(timeline, new Prng(seed), weather);
   /** Runs a process, which is killed after so many operations. */
@@ -31,6 +32,11 @@ function markedFolder(seed = 1) {
       if (!(error instanceof PowerCut)) throw error;
     }
   };
+  return { disk, run };
+}
+
+function markedFolder(seed = 1) {
+  const { disk, run } = newMachine(seed);
   disk.load(new Map(["data/log/1.log", "data/set-aside/log/9.log"].map((path) => [path, Uint8Array.of(1)])));
   run((own) =>
     writeMark(own, "data", { stage: "clearing", why: "", oldId: "a", clusterId: "b", folder: "set-aside" }),
@@ -60,4 +66,29 @@ test("a kill and then a power cut do not mix the files of two nodes that were se
       run(finish);
       expect(disk.list("data/set-aside/log"), `killed at ${killedAt}, cut at ${cutAt}`).toEqual(["1.log"]);
     }
+});
+
+test("after a kill and then a power cut at any steps of a force, the folder has one whole node, and the old files", () => {
+  const filesOf = (folder, byte) =>
+    ["identity", "log/1.log", "store/1.run"].map((name) => [`${folder}/${name}`, byte]);
+  const [before, after] = [
+    filesOf("data", 1),
+    [...filesOf("data/before-force-id", 1), ...filesOf("data", 2)],
+  ];
+  const settle = (own: Disk): void => settleSwap(own, "data");
+  for (const fate of ["lost", "torn"])
+    for (let killedAt = 0; killedAt < 34; killedAt++)
+      for (let cutAt = 0; cutAt < 28; cutAt++) {
+        const { disk, run } = newMachine(100 * killedAt + cutAt);
+        const files = [...before, ...filesOf("data/force-new", 2)];
+        disk.load(new Map(files.map(([path, byte]) => [path, Uint8Array.of(byte)])));
+        run((own) => swapNodes(own, "data", "id"), killedAt);
+        run(settle, cutAt);
+        disk.powerCut(fate);
+        run(settle);
+        const found = [...disk.files()]
+          .filter(([path]) => !path.endsWith(".new"))
+          .map(([path, [byte]]) => [path, byte]);
+        expect(found.sort(), `killed at ${killedAt}, ${fate} at ${cutAt}`).toBeOneOf([before, after]);
+      }
 });

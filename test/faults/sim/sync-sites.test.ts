@@ -13,6 +13,14 @@ const settingAside = {
   because: "the other voters hold all that such a folder has; test/unit/replica/set-aside.test.ts",
 };
 
+const importing = { because: "no simulated server has a folder of etcd" };
+const moving = {
+  because: "no simulated server has etcd's layout; test/e2e/recovery/interrupted-move.test.ts",
+};
+const swapping = {
+  because: "it takes a kill and a power cut at two exact steps; test/faults/sim/set-aside.test.ts",
+};
+
 /** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
 const sites: Record<string, { readonly canary: string } | { readonly because: string }> = {
   "src/cli/output/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
@@ -25,9 +33,14 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
     because: "it only spreads the work of the last sync",
   },
   "src/etcd/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
-  "src/server/etcd-import.ts: disk.syncFolder(dataDir);": {
-    because: "no simulated server has a folder of etcd",
-  },
+  "src/server/directory/etcd-import.ts: disk.syncFolder(dataDir);": importing,
+  "src/server/directory/etcd-import.ts: disk.syncFolder(folder);": importing,
+  "src/server/directory/etcd-import.ts: disk.syncFolder(snap);": importing,
+  "src/server/directory/flat-move.ts: disk.syncFolder(dataDir);": moving,
+  "src/server/directory/flat-move.ts: for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);":
+    moving,
+  'src/env/disk/rename-durably.ts: disk.syncFolder(to.slice(0, to.lastIndexOf("/")));': swapping,
+  "src/replica/folder/forced-swap.ts: disk.syncFolder(dataDir);": swapping,
   "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
   "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
   "src/embedded/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,
@@ -58,10 +71,10 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
       "test/faults/sim/sim.test.ts, seed 133955846442085",
   },
   "src/replica/folder/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": settingAside,
-  "src/replica/folder/set-aside.ts: disk.syncFolder(target + part);": settingAside,
-  "src/replica/folder/set-aside.ts: if (disk.exists(dataDir + part)) disk.syncFolder(dataDir + part);":
+  "src/replica/folder/node-files.ts: disk.syncFolder(to + part);": settingAside,
+  "src/replica/folder/node-files.ts: if (disk.exists(from + part)) disk.syncFolder(from + part);":
     settingAside,
-  "src/replica/folder/set-aside.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);":
+  "src/replica/folder/node-files.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);":
     settingAside,
   "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
   "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },

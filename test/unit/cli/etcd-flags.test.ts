@@ -110,7 +110,6 @@ test.each([
   ["--join=a:1", "etcdctl member add"],
   ["--name", "needs a value"],
   ["grpc-proxy start", "etcd's own binary"],
-  ["--force-new-cluster", "kvraft snapshot save"],
   ["--discovery-srv=example.org", "--initial-cluster"],
   ["--quota-backend-bytes=8GB", "wanted a whole number"],
   ["--listen-client-urls=127.0.0.1:2379", "wanted URLs"],

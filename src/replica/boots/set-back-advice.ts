@@ -1,0 +1,32 @@
+/** What to tell a person when members refuse each other, because their data folders were set back. */
+import type { NodeId } from "../../raft/types.ts";
+import type { ProcessStart } from "../../rpc/hello.ts";
+
+/** What one member has heard of a member. */
+export interface HeardMember extends Pick<ProcessStart, "term" | "index"> {
+  readonly name: string;
+  readonly isRefused: boolean;
+}
+
+export function folderAdvice(nodeId: NodeId, dataDir: string | undefined): string {
+  const folder = dataDir === undefined ? "the folder that was refused, on its own machine" : `"${dataDir}"`;
+  return (
+    "It must not vote, or acknowledged writes would be lost. If the folder that ran last still exists, start the server " +
+    `with that one. Else, when the other members have a leader, empty ${folder}, start the server with --join HOST:PORT ` +
+    `of a member, and run "kvraft member replace ${nodeId}=NEWID"; while they have none, keep every folder`
+  );
+}
+
+/**
+ * A peer tells only how far it was at its start, which may be long ago. But it refuses another member only if it knows a
+ * later state, so a refusal counts first.
+ */
+export function forceAdvice(members: readonly HeardMember[]): string {
+  const [furthest] = members.toSorted(
+    (a, b) => Number(a.isRefused) - Number(b.isRefused) || b.term - a.term || b.index - a.index,
+  );
+  return (
+    "If a majority was set back, stop all servers, and start the furthest member once with --force-new-cluster. Of " +
+    `those that this server has heard of, that is ${furthest!.name}. Then wipe the others, and add them as new members`
+  );
+}

@@ -1,0 +1,23 @@
+/** The file `refusals`. It says that members have refused each other, which `kvraft doctor` cannot see in one folder. */
+import type { Disk } from "../../env/disk/disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
+import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+
+const fileName = "refusals";
+
+export function readRefusalNote(disk: Disk, dataDir: string): string {
+  return fromUtf8(disk.read(`${dataDir}/${fileName}`) ?? emptyBytes);
+}
+
+/** An empty text removes the note. */
+export function writeRefusalNote(disk: Disk, dataDir: string, text: string): void {
+  try {
+    if (text === readRefusalNote(disk, dataDir)) return;
+    if (text === "") disk.remove(`${dataDir}/${fileName}`);
+    else replaceFile(disk, dataDir, fileName, toUtf8(text));
+  } catch (error) {
+    // The log and the status have the same text.
+    if (!(error instanceof KvraftError)) throw error;
+  }
+}

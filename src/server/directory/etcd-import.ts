@@ -1,0 +1,188 @@
+/**
+ * Imports what `etcdutl snapshot restore` has left in a directory. An import counts once etcd's file `db` has another name.
+ * Until then etcd may run in the directory, so each start checks etcd's files and imports them anew. `member` and `wal`
+ * may be mounts, so they keep their names.
+ */
+import { ContentChecksum } from "../../backup/content-checksum.ts";
+import { prepareFolder } from "../../backup/restore.ts";
+import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import type { Disk } from "../../env/disk/disk.ts";
+import { isEtcdLogFile } from "../../env/disk/etcd-folder.ts";
+import { memberLayoutOf, writeWalNote } from "../../env/disk/member-layout.ts";
+import { renameDurably } from "../../env/disk/rename-durably.ts";
+import type { Env } from "../../env/env.ts";
+import { openImportProbes } from "../../etcd/import-probes.ts";
+import { EtcdSnapshot } from "../../etcd/snapshot/etcd-snapshot.ts";
+import { type RestoredWal, readRestoredWal } from "../../etcd/snapshot/restored-wal.ts";
+import { Store } from "../../leveldb/store.ts";
+import { formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { ExaminationProgress } from "../../lib/examination.ts";
+import { isMemberName } from "../../lib/server-name.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Founders } from "../../replica/folder/identity.ts";
+import { takeFolderLock } from "../../replica/folder/node-files.ts";
+import { restoreAgain } from "./directory-content.ts";
+import { StartProgress } from "./start-progress.ts";
+
+type Log = (level: LogLevel, line: string) => void;
+
+const importedSuffix = ".imported";
+const saveFirst =
+  "Start etcd on it, stop the programs that write, and run:\n  etcdctl snapshot save etcd.db\n" +
+  "Then stop etcd, move the directory away on each machine, and run there, with the flags of that member:\n" +
+  "  etcdutl snapshot restore etcd.db --data-dir DIR --name NAME --initial-cluster LIST --initial-advertise-peer-urls URL";
+
+export async function importEtcdData(
+  env: Env,
+  config: ServerConfig,
+  log: Log,
+  signal?: AbortSignal,
+): Promise<void> {
+  const { disk } = env;
+  const { db, newDb, importMark } = memberLayoutOf(config.dataDir);
+  checkImportable(disk, config);
+  disk.createFolder(newDb, "private");
+  using held = new DisposableStack();
+  held.adopt(takeFolderLock(disk, newDb), (lock) => lock.release());
+  let imported: string;
+  try {
+    // Another process may have finished the import before this one got the lock.
+    const wal = checkImportable(disk, config);
+    removeEarlierImport(env, config.dataDir);
+    const probes = config.metrics && openImportProbes(env, config.metrics, log);
+    imported = await importDatabase(env, config, wal, log, signal).finally(() => probes?.close());
+    // etcd may have been started meanwhile.
+    checkImportable(disk, config);
+  } catch (error) {
+    Store.destroy(env, `${newDb}/store`);
+    for (const name of disk.list(newDb)) disk.remove(`${newDb}/${name}`);
+    disk.removeFolder?.(newDb);
+    throw error;
+  }
+  disk.rename(db, importMark);
+  finishImport(disk, config);
+  log("info", `imported ${imported} from etcd's files; you may delete "${db}${importedSuffix}"`);
+}
+
+/** Puts a complete import in the place of etcd's files. Each step can be repeated. */
+export function finishImport(disk: Disk, { dataDir, etcd }: ServerConfig): void {
+  const { snap, wal, db, newDb, importMark } = memberLayoutOf(dataDir);
+  disk.syncFolder(snap);
+  if (!disk.exists(db)) renameDurably(disk, newDb, db);
+  writeWalNote(disk, wal);
+  // These files hold only the list of members, and the WAL would add 64 MB of zeros to each copy of `member`.
+  for (const folder of [etcd?.walDir ?? wal, snap].filter((each) => disk.exists(each))) {
+    for (const name of disk.list(folder)) if (isEtcdLogFile(name)) disk.remove(`${folder}/${name}`);
+    disk.syncFolder(folder);
+  }
+  renameDurably(disk, importMark, db + importedSuffix);
+}
+
+/** Removes what an interrupted import has left. That of 0.7.0 lies beside `member`. */
+function removeEarlierImport(env: Env, dataDir: string): void {
+  const { disk } = env;
+  const { db, importMark } = memberLayoutOf(dataDir);
+  if (disk.exists(importMark)) renameDurably(disk, importMark, db + importedSuffix);
+  if (!disk.exists(`${dataDir}/identity`)) return;
+  using held = new DisposableStack();
+  held.adopt(takeFolderLock(disk, dataDir), (lock) => lock.release());
+  Store.destroy(env, `${dataDir}/store`);
+  disk.removeFolder?.(`${dataDir}/store`);
+  for (const name of ["identity", "LOCK"]) disk.remove(`${dataDir}/${name}`);
+  disk.syncFolder(dataDir);
+}
+
+/** Throws FORMAT for data of etcd that cannot be imported. Changes nothing. */
+export function checkImportable(disk: Disk, config: ServerConfig): RestoredWal {
+  const walDir = config.etcd?.walDir ?? memberLayoutOf(config.dataDir).wal;
+  try {
+    const wal = readRestoredWal(disk, walDir);
+    if (wal === "missing")
+      throw refusal(
+        config,
+        `"${walDir}" holds no WAL`,
+        `Name its folder by --wal-dir (etcd.walDir). A snapshot that was only copied here has none. ${restoreAgain}`,
+      );
+    if (wal === "used")
+      throw refusal(
+        config,
+        "etcd has run in it, so writes may be only in its WAL or on another member",
+        saveFirst,
+      );
+    return wal;
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    throw refusal(config, `the WAL in "${walDir}" cannot be used: ${error.message}`, restoreAgain);
+  }
+}
+
+/** Returns what was imported, in words. */
+async function importDatabase(
+  env: Env,
+  config: ServerConfig,
+  wal: RestoredWal,
+  log: Log,
+  signal: AbortSignal | undefined,
+): Promise<string> {
+  const founders = foundersOf(wal, config);
+  const { db: path, newDb } = memberLayoutOf(config.dataDir);
+  const progress = new StartProgress(
+    env.clock,
+    (line) => log("info", `importing "${path}": ${line}`),
+    signal,
+  );
+  using opened = new DisposableStack();
+  const file = opened.adopt(env.disk.open(path, "read"), (each) => each.close());
+  const snapshot = opened.adopt(new EtcdSnapshot(path, file, newDb), (each) => each.close());
+  const checked = await progress.inTurns("reading", snapshot.check());
+  if (snapshot.appliedIndex !== wal.members.length)
+    throw refusal(config, "its database and its WAL are not those of one finished restore", restoreAgain);
+  snapshot.checkSizes(config.limits.keyBytes);
+  // The files differ on each machine, so the servers compare their content. The cluster id follows from the members.
+  const { revision, keys, level } = checked;
+  const hash = await progress.inTurns("hashing", hashRows(snapshot, keys));
+  const checksum = hash.finish(new Map(Object.entries({ clusterId: wal.clusterId, revision })));
+  const origin = { checksum, servers: formatAddresses(founders.servers), level, founders };
+  await prepareFolder(
+    checked,
+    snapshot.rows(),
+    { revision, place: wal.place, origin },
+    { env, config: { ...config, dataDir: newDb }, progress: (each) => progress.tell("writing", each) },
+  );
+  return `${keys} keys at revision ${revision}`;
+}
+
+function* hashRows(snapshot: EtcdSnapshot, total: number): Generator<ExaminationProgress, ContentChecksum> {
+  const hash = new ContentChecksum();
+  let done = 0;
+  for (const row of snapshot.rows()) {
+    hash.add(row);
+    if ("key" in row) done++;
+    yield { done, total };
+  }
+  return hash;
+}
+
+function foundersOf({ clusterId, members, place }: RestoredWal, config: ServerConfig): Founders {
+  const own = peerAddressOf(config.servers[config.me]!);
+  const servers = members.map(({ nodeId, name, peerUrl }) => {
+    const address = parseAddress(peerUrl.replace(/^https?:\/\//, ""));
+    if (address === undefined)
+      throw refusal(config, `the peer URL ${peerUrl} has no host and port`, restoreAgain);
+    return { nodeId: nodeId as NodeId, ...address, ...(isMemberName(name) && { name }) };
+  });
+  const { name, peerUrl } = members[place]!;
+  if (servers.length > 1 && servers[place]!.port !== own.port)
+    throw refusal(
+      config,
+      `it was restored for ${name} at ${peerUrl}, and peers find this server at ${formatAddress(own)}`,
+      restoreAgain,
+    );
+  return { clusterId, servers };
+}
+
+function refusal({ dataDir }: ServerConfig, why: string, wayOut: string): KvraftError {
+  return new KvraftError("FORMAT", `Cannot import the data of etcd in "${dataDir}": ${why}. ${wayOut}`);
+}

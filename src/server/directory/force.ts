@@ -1,0 +1,192 @@
+/** The setting `forceNewCluster`: decides whether the data folder becomes that of a new cluster of one. */
+import { StoppedNode } from "../../backup/stopped-node.ts";
+import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import type { Env } from "../../env/env.ts";
+import { openImportProbes } from "../../etcd/import-probes.ts";
+import { type FeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
+import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
+import { isDamage } from "../../lib/damage.ts";
+import { type ErrorCode, KvraftError } from "../../lib/error.ts";
+import { problemOf } from "../../lib/examination.ts";
+import { condemnationOf } from "../../replica/folder/data-folder.ts";
+import { isForceSpent, settleSwap, swapNodes } from "../../replica/folder/forced-swap.ts";
+import {
+  type FolderIdentity,
+  type Origin,
+  readIdentity,
+  unstartedIdentity,
+  writeIdentity,
+} from "../../replica/folder/identity.ts";
+import { deleteNodeFiles, immovablePartOf, lockDataFolder } from "../../replica/folder/node-files.ts";
+import { finishSettingAside } from "../../replica/folder/set-aside.ts";
+import { ownProfile, peerAddressIn, sharesPeerUrl } from "../../replica/members/profile.ts";
+import type { KVServerOptions } from "../kv-server.ts";
+import { ServerSecurity } from "../security/server-security.ts";
+import { buildForcedNode, type ForcedNode, soleOrigin } from "./forced-node.ts";
+import { runningMembers } from "./old-cluster.ts";
+import { StartProgress } from "./start-progress.ts";
+
+interface Forcing extends KVServerOptions {
+  readonly env: Env;
+  readonly config: ServerConfig;
+  readonly level: FeatureLevel;
+  readonly log: (level: LogLevel, line: string) => void;
+  readonly progress: StartProgress;
+}
+
+const action = "force a new cluster from";
+const afterwards =
+  "Remove --force-new-cluster now. Wipe the data of each old member before it starts again: a majority of them would " +
+  "go on serving the old cluster";
+
+/** Call it before `KVServer.start`, which spends the setting. After a KvraftError, the old node is as it was. */
+export async function forceNewCluster(
+  config: ServerConfig,
+  options: KVServerOptions & { readonly env: Env },
+  signal?: AbortSignal,
+): Promise<void> {
+  const { env, log = () => {}, level = supportedLevel } = options;
+  using held = new DisposableStack();
+  held.adopt(lockDataFolder(env.disk, config.dataDir), (lock) => lock.release());
+  settleSwap(env.disk, config.dataDir);
+  if (isForceSpent(env.disk, config.dataDir))
+    return log(
+      "warn",
+      "--force-new-cluster is ignored, because the last start had it too; remove it. To force a new cluster again, " +
+        "start once without it, and then with it",
+    );
+  const progress = new StartProgress(
+    env.clock,
+    (line) => log("info", `forcing a new cluster: ${line}`),
+    signal,
+  );
+  const probes = config.metrics && openImportProbes(env, config.metrics, log);
+  try {
+    log("warn", await force({ ...options, config, level, log, progress }));
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    throw refusal(
+      "CORRUPTION",
+      config,
+      `it is damaged (${problemOf(error)}), and "kvraft doctor" names the file`,
+      "Use the folder of another member, or restore a backup",
+    );
+  } finally {
+    await probes?.close();
+  }
+}
+
+/** Returns what was done, in words. */
+async function force(forcing: Forcing): Promise<string> {
+  const [{ disk }, { dataDir }] = [forcing.env, forcing.config];
+  const mark = finishSettingAside(disk, dataDir);
+  if (mark?.stage === "retired" || mark?.stage === "unusable") throw new KvraftError("CORRUPTION", mark.why);
+  if (condemnationOf(disk, dataDir)?.what === "state")
+    throw new KvraftError("CORRUPTION", "its state differs from that of the other members");
+  const identity = readIdentity(disk, dataDir);
+  if (identity?.state === "formed" || identity?.state === "joined") return forceMember(forcing, identity);
+  if (identity?.origin !== undefined && identity.state !== "restoring")
+    return forceRestored(forcing, identity.origin);
+  return unchanged("the data folder has no cluster");
+}
+
+async function forceMember(forcing: Forcing, identity: FolderIdentity): Promise<string> {
+  const [{ disk }, { dataDir }] = [forcing.env, forcing.config];
+  const built = await buildSuccessor(forcing, identity).catch((error: unknown) => {
+    settleSwap(disk, dataDir);
+    throw error;
+  });
+  if (built === undefined) return unchanged("this is the only member of its cluster");
+  const oldFolder = swapNodes(disk, dataDir, built.clusterId);
+  return (
+    `Forced the new cluster ${built.clusterId}, with this server as its only member and ${built.keys} keys at revision ` +
+    `${built.revision}. ${afterwards}. The old files are in "${oldFolder}"; delete them when the cluster is healthy`
+  );
+}
+
+/** Returns undefined if the node can serve alone as it is. */
+async function buildSuccessor(
+  forcing: Forcing,
+  { nodeId, clusterId }: FolderIdentity,
+): Promise<ForcedNode | undefined> {
+  const { env, config, level, log, progress } = forcing;
+  const report = (line: string): void => log("warn", line);
+  using node = StoppedNode.openLocked({
+    env,
+    folder: config.dataDir,
+    action,
+    level,
+    withUncommitted: true,
+    report,
+  });
+  const { list, reserved } = node.readMembers();
+  if (list.length === 0)
+    throw refusal("IDENTITY", config, "its server has joined, but has got no data yet", "Use another member");
+  const own = list.find((member) => member.nodeId === nodeId);
+  const others = list.filter((member) => member !== own);
+  if (others.length + reserved.length + node.doubts.length === 0) return undefined;
+  const part = immovablePartOf(env.disk, config.dataDir);
+  if (part !== undefined)
+    throw refusal(
+      "CONFIG",
+      config,
+      `"${part}" is a mount or a link, so its files cannot be set aside`,
+      'Copy the folder to one disk with "cp -aL", and force the copy',
+    );
+  // A copy at another address takes no clients from the cluster. People start one to read a backup.
+  if (own === undefined || sharesPeerUrl(own, ownProfile(config, level)))
+    await checkNoLeader(
+      forcing,
+      clusterId,
+      others.flatMap((member) => parseAddress(peerAddressIn(member)) ?? []),
+    );
+  for (const doubt of node.doubts) report(doubt);
+  return await buildForcedNode(env, config, level, node, progress);
+}
+
+/** A restored folder that waits for its other founders has the right state already. */
+async function forceRestored(forcing: Forcing, origin: Origin): Promise<string> {
+  const { env, config } = forcing;
+  const { founders } = origin;
+  if ((founders ?? config).servers.length === 1) return unchanged("the restore has only this member");
+  if (founders !== undefined)
+    await checkNoLeader(forcing, founders.clusterId, founders.servers.map(peerAddressOf));
+  // An interrupted formation may have written its first entries.
+  deleteNodeFiles(env.disk, `${config.dataDir}/log`);
+  writeIdentity(env.disk, config.dataDir, unstartedIdentity("prepared", 0, soleOrigin(env, config, origin)));
+  return `Forced a new cluster, with this server as its only member and the restored keys. ${afterwards}`;
+}
+
+async function checkNoLeader(forcing: Forcing, clusterId: string, others: readonly Address[]): Promise<void> {
+  const { config, log, readFile } = forcing;
+  using held = new DisposableStack();
+  const { env } = held.adopt(new ServerSecurity(forcing.env, config, () => {}, readFile), (each) =>
+    each.stop(),
+  );
+  if ((await runningMembers(env, clusterId, others)).length === 0) return;
+  // This server may have led a moment ago. The others need time to miss a leader, and to elect one.
+  log("info", "forcing a new cluster: other members answer; waiting to see whether they have a leader");
+  await new Promise<void>((resume) => env.clock.after(2 * config.timings.electionMaxMs, resume));
+  const running = await runningMembers(env, clusterId, others);
+  const led = running.find(({ leader }) => leader !== "");
+  if (led !== undefined)
+    throw refusal(
+      "IDENTITY",
+      config,
+      `its cluster still works: the member at ${formatAddress(led.address)} reports the leader ${led.leader}`,
+      "Start without --force-new-cluster. To give that cluster up, stop all its members first",
+    );
+  if (running.length > 0)
+    log(
+      "warn",
+      `Old members still run, without a leader, at ${formatAddresses(running.map(({ address }) => address))}; stop them`,
+    );
+}
+
+function unchanged(why: string): string {
+  return `--force-new-cluster changes nothing, because ${why}; remove it`;
+}
+
+function refusal(code: ErrorCode, { dataDir }: ServerConfig, why: string, wayOut: string): KvraftError {
+  return new KvraftError(code, `Cannot ${action} "${dataDir}": ${why}; nothing was changed. ${wayOut}`);
+}

@@ -1,0 +1,58 @@
+// Goal: etcd's usual recoveries bring the objects of a real Kubernetes back. CONTROL=1 runs the same steps with etcd.
+import { afterAll, expect, test } from "bun:test";
+import { $ } from "bun";
+import { consoleBlocks } from "../console-blocks.ts";
+import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
+import { root, runBlocks } from "../page-shell.ts";
+import { cleanUp } from "../processes.ts";
+import { directoryOf, serve } from "../recovery/members.ts";
+import { until } from "../wait.ts";
+import { contentOf, etcdctl } from "./etcd-snapshots.ts";
+import { configMap, Kubernetes } from "./kubernetes.ts";
+import { etcdTool, goProgram } from "./programs.ts";
+
+afterAll(cleanUp);
+
+test("the commands of the page Recovery for etcd's tools print what it shows", async () => {
+  const blocks = consoleBlocks(await Bun.file(`${root}/docs/recovery.md`).text(), "shell-session");
+  expect(blocks.length).toBeGreaterThan(4);
+  await runBlocks(blocks, [await goProgram("etcdctl"), await etcdTool("etcdutl")]);
+}, 900_000);
+
+test("Kubernetes has the same objects after archives of member are unpacked, and after a survivor is forced", async () => {
+  const kube = await Kubernetes.make();
+  const program = process.env["CONTROL"] ? await goProgram("etcd") : linkAsEtcd();
+  const members = planMembers(["a", "b", "c"], { program });
+  const [a, , c] = members;
+  const kinds = "configmaps,secrets,deployments,namespaces,services,clusterroles";
+  const objects = async () => JSON.parse(await kube.kubectl(`get ${kinds} --all-namespaces -o json`)).items;
+  let left;
+  const compareAndChange = async (step, through) => {
+    await using _ = await kube.startApiServer(through.map(({ url }) => url));
+    if (left) expect(await objects()).toEqual(left);
+    await kube.create(...Array.from({ length: 20 }, (_, at) => configMap(`${step}-${at}`, { at: `${at}` })));
+    await kube.kubectl(`create secret generic ${step} --from-literal=word=Müller`);
+    await kube.kubectl(`delete configmap ${step}-0`);
+    left = await objects();
+    await contentOf(c.url);
+    console.log(`${step}: ${left.length} objects`);
+  };
+  {
+    await using _ = await serve(members);
+    await compareAndChange("first", members);
+  }
+  for (const member of members) {
+    const data = directoryOf(member);
+    await $`tar czf ${data}.tgz -C ${data} member && rm -r ${data} && mkdir ${data} && tar xzf ${data}.tgz -C ${data}`;
+  }
+  {
+    await using _ = await serve(members);
+    await compareAndChange("unpacked", members);
+  }
+  await $`rm -r ${directoryOf(a)}/member`;
+  await using _survivor = await serve([c], { "force-new-cluster": true });
+  await until("a is added", () => etcdctl(c.url, `member add a --peer-urls=${a.peerUrl}`).catch(() => false));
+  const joins = { "initial-cluster": `a=${a.peerUrl},c=${c.peerUrl}`, "initial-cluster-state": "existing" };
+  await using _added = await serve([a], joins);
+  await compareAndChange("forced", [a]);
+}, 900_000);

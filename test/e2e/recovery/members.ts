@@ -1,0 +1,47 @@
+/** Members under `kvraft etcd`, and what a test of recovery does with them. */
+import { expect } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
+import { parseAddress } from "../../../src/lib/address.ts";
+import { temporaryFolder } from "../processes.ts";
+import { unpack } from "../release-programs.ts";
+
+export const directoryOf = ({ cwd, name }) => `${cwd}/${name}.etcd`;
+
+export function clientOf(members, options = {}) {
+  const ends = clientEndsOf(members.map(({ address }) => parseAddress(address)));
+  return makeKVClient(ends, { timeoutMs: 60_000, ...options });
+}
+
+/** Starts the members, and waits until all serve. */
+export async function serve(members, flags = {}, env = {}) {
+  const servers = members.map((member) => member.start(flags, env));
+  await Promise.all(servers.map(({ ready }) => ready()));
+  return Object.assign(servers, {
+    [Symbol.asyncDispose]: () => Promise.all(servers.map(({ kill }) => kill())),
+  });
+}
+
+/** Runs the members while `use` has a client of them. */
+export async function whileServing(members, use, flags = {}, env = {}) {
+  await using servers = await serve(members, flags, env);
+  await using client = clientOf(members);
+  return await use(client, servers);
+}
+
+/** Returns the log of a start that must be refused. */
+export async function refusalOf(member, flags = {}, status = 2) {
+  await using server = member.start(flags);
+  await server.logs(" error ");
+  expect(await server.child.exited, server.log()).toBe(status);
+  return server.log();
+}
+
+/** Returns the member as one that 0.7.0 runs. */
+export function underOldRelease(member) {
+  const folder = temporaryFolder();
+  writeFileSync(`${folder}/etcd`, `#!/bin/sh\nexec "${unpack("0.7.0", folder)}" etcd "$@"\n`, {
+    mode: 0o755,
+  });
+  return { ...member, start: (flags, env) => member.start(flags, env, `${folder}/etcd`) };
+}
