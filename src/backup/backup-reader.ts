@@ -88,9 +88,9 @@ export class BackupReader {
     }
   }
 
-  /** Yields the clients' keys in the order of their last changes. */
-  keysByRevision(): Generator<BackupRow> {
-    return this.#checked(this.#file.rowsByRevision());
+  /** Yields the clients' keys in the order of their last changes. It sorts them in `folder`. */
+  keysByRevision(folder: string): Generator<BackupRow> {
+    return this.#checked(this.#file.rowsByRevision(folder));
   }
 
   *#userRows(): Generator<BackupRow> {

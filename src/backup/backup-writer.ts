@@ -7,6 +7,7 @@ import { DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import { type Backup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
+import { LastEventRows } from "./last-events.ts";
 import { kindOfRow, type StateRow } from "./state-row.ts";
 
 /** The metadata of a backup that the caller supplies. `BackupWriter` derives the other fields of `Backup` from the rows. */
@@ -25,6 +26,7 @@ export interface BackupOrigin {
 export class BackupWriter {
   readonly #file: SqliteBackupWriter;
   readonly #checksum = new ContentChecksum();
+  readonly #events = new LastEventRows();
   #keys = 0;
   #bytes = 0;
   readonly #counts = { leases: 0, expiringKeys: 0 };
@@ -41,6 +43,7 @@ export class BackupWriter {
     if (kind === "meta") this.#meta = row.value.slice();
     else if (kind === "user") this.#addUser({ ...row, key: row.key.subarray(1) });
     else if (kind === "other") this.#addOther({ storeKey: row.key, value: row.value });
+    else this.#events.see(row);
   }
 
   /**
@@ -61,7 +64,8 @@ export class BackupWriter {
     };
     const fields = fieldsOf(backup);
     this.#file.finish(new Map([...fields, ["checksum", this.#checksum.finish(fields)]]));
-    return backup;
+    const events = this.#events.eventsOf(revision);
+    return events.length === 0 ? backup : { ...backup, lastEvents: () => events };
   }
 
   /** Removes the unfinished file. Does nothing after `finish`. */

@@ -1,6 +1,7 @@
 import type { BackupFields } from "../env/tables/sqlite-backup.ts";
 import { KvraftError } from "../lib/error.ts";
 import { abridged } from "../lib/text.ts";
+import type { LastEvent } from "./last-events.ts";
 
 /**
  * Format numbers of a backup file. Format 3 adds leases, times to live, and user accounts with their roles. A backup that
@@ -33,6 +34,8 @@ export interface Backup {
   readonly createdAt: string;
   /** The version of the program that wrote the backup. */
   readonly version: string;
+  /** Returns the events of `revision`, or none if they are unknown. Only the source has them: the file does not. */
+  readonly lastEvents?: () => readonly LastEvent[];
 }
 
 const textNames = ["clusterId", "createdAt", "version"] as const;

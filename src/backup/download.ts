@@ -12,17 +12,17 @@ export type DownloadHead = Pick<SnapshotSource, "clusterId" | "index" | "term" |
   readonly format: "kvraft" | "etcd";
 };
 
-/** Writes a backup to a temporary file. `version` is that of the program. Rejects with a KvraftError or KVError. */
+/** Writes a backup to a temporary file. Rejects with a KvraftError or KVError. */
 export async function saveInThread(
   source: SnapshotSource,
-  version: string,
+  { dataDir, build: { version } }: { readonly dataDir: string; readonly build: { readonly version: string } },
   signal: AbortSignal,
   format: DownloadHead["format"] = "kvraft",
 ): Promise<SpooledFile> {
   const { clusterId, index, term, bytes } = source;
   try {
     return await spool(
-      "backup",
+      { dataDir, bytes },
       { clusterId, index, term, bytes, version, format } satisfies DownloadHead,
       source,
       signal,
@@ -31,7 +31,7 @@ export async function saveInThread(
     // A failed call of the source has its own advice.
     if (cause instanceof Error && ("outcome" in cause || "status" in cause)) throw cause;
     if (cause instanceof KvraftError && cause.code === "FORMAT") throw cause;
-    const advice = 'give the server another TMPDIR, or use "kvraft snapshot save"';
+    const advice = 'make room in the data folder or the TMPDIR of the server, or use "kvraft snapshot save"';
     throw new KvraftError("IO_ERROR", `Cannot prepare the backup: ${messageOf(cause)}; ${advice}`, { cause });
   }
 }

@@ -10,6 +10,7 @@ import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { Backup } from "./backup.ts";
+import { eventRowsOf } from "./last-events.ts";
 import type { SavedRow, StateRow } from "./state-row.ts";
 
 /** `restoredState` yields a chunk of rows as soon as the chunk has at least this many bytes. */
@@ -61,19 +62,19 @@ export function* restoredState(
 
 function* rowsOf(backup: Backup, saved: Iterable<SavedRow>, revision: number): Generator<StateRow> {
   const life = { created: revision, modified: revision, count: 1 };
-  // The loop below must yield the metadata row exactly once, at its place in key order. So the row is kept in an array: the
-  // first `meta.splice(0)` takes it out, and later calls find the array empty.
-  const meta = [{ key: metaKey, value: restoredMeta(backup, revision), ...life }];
+  const events = revision === backup.revision ? (backup.lastEvents?.() ?? []) : [];
+  // The rows that no backup has are merged in by their first bytes, which no saved row shares.
+  const added = [
+    ...eventRowsOf(revision, events),
+    { key: metaKey, value: restoredMeta(backup, revision) },
+  ].map((row) => ({ ...row, ...life }));
   for (const row of saved) {
-    if (!("storeKey" in row)) {
-      yield { ...row, key: userKey(row.key) };
-      continue;
-    }
-    const { storeKey: key, value } = row;
-    if (key[0]! > metaKey[0]!) yield* meta.splice(0);
-    yield { key, value: key[0] === leasePrefix ? restoredLease(value) : value, ...life };
+    const key = "storeKey" in row ? row.storeKey : userKey(row.key);
+    while (added.length > 0 && added[0]!.key[0]! < key[0]!) yield added.shift()!;
+    if (!("storeKey" in row)) yield { ...row, key };
+    else yield { key, value: key[0] === leasePrefix ? restoredLease(row.value) : row.value, ...life };
   }
-  yield* meta;
+  yield* added;
 }
 
 /**

@@ -18,6 +18,8 @@ export interface Env {
   readonly workers: Workers;
   /** The maximum number of file descriptors that this process may open. Undefined if unknown. */
   readonly descriptorsMax?: number | undefined;
+  /** Removes the unfinished backups that a killed server of this data folder has left. */
+  readonly clearSpool?: (dataDir: string) => void;
   /** Returns how many more file descriptors this process may open now. Undefined if unknown. */
   readonly freeDescriptors?: () => number | undefined;
   /** These three functions report resource use. The simulator omits them. */

@@ -7,6 +7,7 @@ import type { Env } from "./env.ts";
 import { BunNet } from "./net/bun-net.ts";
 import { isBuilt } from "./own-program.ts";
 import { freeDescriptors, freeDiskBytes, measureFreeDiskBytes, processUsage } from "./process-usage.ts";
+import { clearSpool } from "./spool-folder.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 
 /** The file that a worker runs: the built program, or `main.ts` when kvraft runs from source. */
@@ -24,6 +25,7 @@ export function realEnv(): Env {
     tables: new SqliteTables(),
     workers: new BunWorkers(workerProgram),
     descriptorsMax: descriptorLimit(),
+    clearSpool,
     freeDescriptors,
     usage: processUsage,
     freeDiskBytes,

@@ -2,13 +2,13 @@
 import { on, once } from "node:events";
 import { rmSync } from "node:fs";
 import { mkdtemp, open, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { dirname } from "node:path";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import type { Bytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../lib/error.ts";
 import { freeDiskBytes } from "./process-usage.ts";
 import { workerProgram } from "./real-env.ts";
+import { chooseSpool, type SpoolNeed } from "./spool-folder.ts";
 
 export interface SpooledRows extends AsyncIterable<Bytes> {
   /** The number of rows in all chunks. It is known after the last chunk. */
@@ -30,9 +30,9 @@ type FromThread =
   | { readonly warnings: readonly string[] }
   | { readonly problem: string; readonly code: ErrorCode };
 
-/** Starts a thread, which must call `serveSpool` and gets `head` there. `name` is the name of the file while it has one. */
+/** Starts a thread, which must call `serveSpool` and gets `head` there. */
 export async function spool(
-  name: string,
+  need: SpoolNeed,
   head: object,
   source: SpooledRows,
   signal: AbortSignal,
@@ -49,9 +49,10 @@ export async function spool(
   };
   process.once("exit", removeAtExit);
   try {
-    folder = await mkdtemp(`${tmpdir()}/kvraft-${name}-`);
-    const warnings = await feedThread(`${folder}/${name}`, head, source, signal);
-    const file = await open(`${folder}/${name}`);
+    const { parent, prefix } = await chooseSpool(need, "download");
+    folder = await mkdtemp(`${parent}/${prefix}`);
+    const warnings = await feedThread(`${folder}/backup`, head, source, signal);
+    const file = await open(`${folder}/backup`);
     const { size } = await file.stat();
     const chunks = file.createReadStream();
     return { bytes: size, chunks, warnings, close: () => chunks.destroy() };
@@ -92,7 +93,7 @@ async function feedThread(
  * Returns a function that throws if more bytes would leave less than half of the space that `folder` has free now. The data
  * folder may be on the same disk, and a server stops when it cannot write its log.
  */
-export function roomCheckOf(folder: string, shown = folder): (moreBytes: number) => void {
+export function roomCheckOf(folder: string): (moreBytes: number) => void {
   const freeBytes = () => freeDiskBytes(folder) ?? Number.POSITIVE_INFINITY;
   const bytesAtStart = freeBytes();
   let takenBytes = 0;
@@ -101,7 +102,7 @@ export function roomCheckOf(folder: string, shown = folder): (moreBytes: number)
     takenBytes += moreBytes;
     if (Math.min(bytesAtStart - takenBytes, freeBytes() - moreBytes) >= bytesAtStart / 2) return;
     throw new Error(
-      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(shown)}`,
+      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(folder)}`,
     );
   };
 }
@@ -120,7 +121,7 @@ export async function serveSpool<Head>(
 ): Promise<void> {
   const { path, head } = workerData as { readonly path: string; readonly head: Head };
   const send = (message: FromThread) => parentPort!.postMessage(message);
-  const checkRoom = roomCheckOf(dirname(path), tmpdir());
+  const checkRoom = roomCheckOf(dirname(dirname(path)));
   const source = {
     rowCount: undefined as number | undefined,
     async *[Symbol.asyncIterator]() {

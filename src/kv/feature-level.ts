@@ -48,6 +48,9 @@ export const askAheadLevel = 6;
 /** From this feature level on, the list of members may hold reservations. */
 export const reservationLevel = 6;
 
+/** A client of this level or a later one gets the events of the last revision with a snapshot. */
+export const lastEventsLevel = 7;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

@@ -11,11 +11,23 @@ export function serveBackupThread(): Promise<void> {
     const now = new Date();
     const from = format === "etcd" ? `${path}.kvraft` : path;
     const options = { createdAt: now.toISOString(), version, progress: () => {} };
-    const { bytes, keys } = await saveSnapshot(from, async () => Object.assign(rows, head), options);
+    const { bytes, keys, lastEvents } = await saveSnapshot(
+      from,
+      async () => Object.assign(rows, head),
+      options,
+    );
     if (format !== "etcd") return [];
     const { exportToEtcd, exportedRowBytes } = await import("../etcd/snapshot/export.ts");
     await proceed(bytes + keys * exportedRowBytes);
-    using steps = exportToEtcd({ from, to: path, nowMs: now.getTime(), isForced: false, withHash: false });
+    using steps = exportToEtcd({
+      from,
+      to: path,
+      folder: path.slice(0, path.lastIndexOf("/")),
+      nowMs: now.getTime(),
+      lastEvents: lastEvents?.() ?? [],
+      accepted: ["empty key"],
+      withHash: false,
+    });
     for (let count = 1; ; count++) {
       const step = steps.next();
       if (step.done) return step.value.warnings;

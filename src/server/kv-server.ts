@@ -119,6 +119,7 @@ export class KVServer {
       },
       failed: (error, isRepairedLater) => this.#fail(error, isRepairedLater),
     });
+    env.clearSpool?.(config.dataDir);
     this.stopped = this.#ended.promise;
     try {
       if (config.auditLog !== undefined)
@@ -170,6 +171,11 @@ export class KVServer {
   /** The entry of this server in the list of servers. */
   get address(): OwnServer {
     return ownServer(this.#config);
+  }
+
+  /** @internal */
+  get dataDir(): string {
+    return this.#config.dataDir;
   }
 
   /** Whether this server leads the cluster and answers requests as the leader. */

@@ -302,6 +302,7 @@ export class Node implements Answerer {
       damage?.message ?? "",
       this.#options.rejoinProblem() ?? "",
     ].filter((text) => text !== "");
+    const { warnings } = this.services.snapshots;
     const behind = ageProblemOf(replica, config.timings);
     return {
       ...statusReportOf(ownProfile(config, level), replica),
@@ -311,6 +312,7 @@ export class Node implements Answerer {
       ...(damage && { isDamaged: true }),
       watches: this.service.watches.count,
       ...(problems.length > 0 && { problems }),
+      ...(warnings.length > 0 && { warnings }),
       ...(behind !== "" && { behind }),
       backup: this.#options.backupStatus?.(),
       reserved: this.services.members.reserved,

@@ -13,6 +13,7 @@ export interface PortHost<Settings> {
   readonly settings: Settings;
   readonly env: Pick<Env, "clock" | "net" | "collect" | "random32">;
   readonly tls: ReloadableTls | undefined;
+  readonly dataDir: string;
   readonly limits: Limits;
   readonly timings: Timings;
   readonly log: (level: LogLevel, line: string) => void;

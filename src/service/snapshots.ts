@@ -1,6 +1,6 @@
 import type { Limits } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import { type FeatureLevel, historyLevel } from "../kv/feature-level.ts";
+import { type FeatureLevel, historyLevel, lastEventsLevel } from "../kv/feature-level.ts";
 import { localPrefix, signingKeysKey } from "../kv/keys.ts";
 import type { Status } from "../kv/result-status.ts";
 import { emptyBytes } from "../lib/bytes.ts";
@@ -8,7 +8,7 @@ import { crc32 } from "../lib/checksum.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Index, NodeId } from "../raft/types.ts";
 import type { SentState } from "../replica/members/caught-up.ts";
-import { OlderClientRows } from "../replica/older-client-rows.ts";
+import { rowsAtLevel } from "../replica/older-client-rows.ts";
 import type { Replica } from "../replica/replica.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "../replica/replica-limits.ts";
 import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../rpc/snapshot-messages.ts";
@@ -38,7 +38,8 @@ interface Reading {
   /** It is closed after the last row. */
   readonly scan: ReturnType<Replica["store"]["scanDurable"]>;
   readonly peer: NodeId | undefined;
-  readonly older: OlderClientRows | undefined;
+  /** The level of a client that does not know the cluster's. */
+  readonly olderLevel: FeatureLevel | undefined;
   /** The connection of the last request, and when it was lost. */
   source: object;
   lostAtMs: number | undefined;
@@ -80,6 +81,8 @@ const goneText = "The snapshot is not kept any more; begin again";
  * for backups. Opening one copies nothing. It pins the store's current files until it is closed.
  */
 export class Snapshots {
+  /** What the last snapshot for etcd has left out. Its client is not told, so the status shows it. */
+  warnings: readonly string[] = [];
   readonly #clock: Clock;
   readonly #replica: Replica;
   readonly #limits: Pick<Limits, "transferBytesPerSecond">;
@@ -199,7 +202,7 @@ export class Snapshots {
   /** Returns whether the request got its answer. */
   #settle({ caller, index, deadlineMs }: Opening, nowMs: number): boolean {
     const { store, driver, machine } = this.#replica;
-    const { peer, source, level = machine.featureLevel } = caller;
+    const { peer, source, level = Number.POSITIVE_INFINITY } = caller;
     if (store.applied.index < index) {
       driver.sealUpTo(index);
       if (nowMs < deadlineMs) return false;
@@ -210,14 +213,15 @@ export class Snapshots {
     const withHistory = peer !== undefined && machine.featureLevel >= historyLevel;
     // The secrets that sign tokens would let a client log in as any user.
     const limit = peer === undefined ? signingKeysKey : localPrefix;
-    const scan = store.scanDurable({ limit, withHistory });
-    const older = peer === undefined && level < machine.featureLevel ? new OlderClientRows(level) : undefined;
+    const withLastDropped = peer === undefined && level >= lastEventsLevel;
+    const scan = store.scanDurable({ limit, withHistory, withLastDropped });
+    const olderLevel = peer === undefined && level < machine.featureLevel ? level : undefined;
     const token = ++this.#tokens;
     const progress = { sentBytes: 0, next: 0, kept: [], isFinished: false, crc: 0 };
     this.#readings.set(token, {
       scan,
       peer,
-      older,
+      olderLevel,
       source,
       lostAtMs: undefined,
       readAtMs: nowMs,
@@ -275,9 +279,9 @@ export class Snapshots {
   }
 
   #advance(reading: Reading): void {
-    const { scan, kept, peer, older } = reading;
+    const { scan, kept, peer, olderLevel } = reading;
     const stored = scan.read(snapshotPieceBytes);
-    const rows = stored && older ? older.translate(stored) : stored;
+    const rows = stored && olderLevel ? rowsAtLevel(stored, olderLevel) : stored;
     reading.next++;
     if (kept.length === (peer === undefined ? 1 : snapshotPiecesAheadMax)) kept.shift();
     if (rows !== undefined) {
@@ -288,7 +292,7 @@ export class Snapshots {
     }
     scan.close();
     reading.isFinished = true;
-    kept.push({ rows: emptyBytes, end: { rowCount: older?.count ?? scan.rows, crc: reading.crc } });
+    kept.push({ rows: emptyBytes, end: { rowCount: scan.rows, crc: reading.crc } });
     // The newest finished transfers of members, and those of clients, stay: their last answers may have been lost.
     const finished = [...this.#readings].filter(
       ([, each]) => each.isFinished && (each.peer === undefined) === (peer === undefined),

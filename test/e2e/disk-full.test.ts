@@ -177,11 +177,7 @@ describe.if(canMount)("over HTTP", () => {
     const freeBytes = () => statfsSync(disk).bavail * statfsSync(disk).bsize;
     // The first backup also flushes the memtable. The second one would fit, but would take two thirds of the rest.
     const { length } = await (await fetch(`${url}/v1/snapshot`)).bytes();
-    // The file of a backup has no name, and holds its space until the server has closed it.
-    await until(
-      "only named files take space",
-      () => statfsSync(disk).blocks * statfsSync(disk).bsize - freeBytes() === bytesIn(disk),
-    );
+    await untilAllIsNamed(disk);
     writeFileSync(join(disk, "filler"), new Uint8Array(freeBytes() - 1.5 * length));
     const refused = await fetch(`${url}/v1/snapshot`);
     expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining("more than half")]);
@@ -193,10 +189,17 @@ describe.if(canMount)("over HTTP", () => {
   });
 
   test("a backup that fills the temporary folder is refused, leaves no file, and harms nothing", async () => {
-    const temporary = mountTmpfs("1m")!;
-    await using cluster = new Cluster({ nodes: 1 });
+    const [disk, temporary] = [mountTmpfs("96m")!, mountTmpfs("5m")!];
+    await using cluster = new Cluster({ nodes: 1, dataDir: () => join(disk, "data") });
     const [url] = (await startWithHttp(cluster, { TMPDIR: temporary })) as [string];
     for (let number = 0; number < 60; number++) expect(await put(url, number)).toBe(201);
+    // The temporary folder is used only when the data folder has even less room.
+    await (await fetch(`${url}/v1/snapshot`)).bytes();
+    await untilAllIsNamed(disk);
+    writeFileSync(
+      join(disk, "filler"),
+      new Uint8Array(statfsSync(disk).bavail * statfsSync(disk).bsize - 4 * 2 ** 20),
+    );
     const refused = await fetch(`${url}/v1/snapshot`);
     expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining("TMPDIR")]);
     await until("the unfinished backup is removed", () => readdirSync(temporary).length === 0);
@@ -205,3 +208,11 @@ describe.if(canMount)("over HTTP", () => {
     expect((await (await fetch(`${url}/v1/snapshot`)).bytes()).length).toBeGreaterThan(61 * valueBytes);
   });
 });
+
+/** The file of a backup has no name, and holds its space until the server has closed it. */
+function untilAllIsNamed(disk) {
+  return until("only named files take space", () => {
+    const { blocks, bavail, bsize } = statfsSync(disk);
+    return (blocks - bavail) * bsize === bytesIn(disk);
+  });
+}

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, readlinkSync, rmSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { connect } from "node:net";
 import { Cluster } from "./cluster.ts";
 import { startWithHttp } from "./http-cluster.ts";
@@ -9,7 +9,6 @@ import { until } from "./wait.ts";
 // Goal: what test/unit/http cannot show in virtual time: real sockets, descriptors, threads and files.
 
 const cluster = new Cluster({ nodes: 1, wrapper: ["sh", "-c", 'ulimit -n 256; exec "$@"', "sh"] });
-const temporary = `${cluster.folder}/tmp`;
 let url: string;
 /** Repeats a request while a slow machine makes it time out. */
 const ask = (path: string, init: RequestInit = {}) =>
@@ -20,7 +19,7 @@ const ask = (path: string, init: RequestInit = {}) =>
   );
 
 beforeAll(async () => {
-  [url] = (await startWithHttp(cluster, { TMPDIR: temporary })) as [string];
+  [url] = (await startWithHttp(cluster, { TMPDIR: `${cluster.folder}/missing` })) as [string];
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
 
@@ -28,19 +27,14 @@ test("the largest value comes back unchanged, and is in the backup, which leaves
   const value = randomBytes(8 * 1024 * 1024);
   expect((await ask("/v1/kv/large", { method: "PUT", body: value })).ok).toBe(true);
   expect(value.equals(await (await ask("/v1/kv/large")).bytes())).toBe(true);
-  rmSync(temporary, { recursive: true, force: true });
-  await until("the missing folder is reported", async () =>
-    (await (await fetch(`${url}/v1/snapshot`)).text()).includes("TMPDIR"),
-  );
-  mkdirSync(temporary);
   await ask("/v1/snapshot", { method: "HEAD" });
   await Bun.write(`${cluster.folder}/backup`, await (await ask("/v1/snapshot")).bytes());
   const { stdout } = await cluster.cli(["snapshot", "inspect", `${cluster.folder}/backup`, "-o", "json"]);
   expect(JSON.parse(`${stdout}`)).toMatchObject({ keys: 1, bytes: value.length + 5 });
-  expect(readdirSync(temporary)).toEqual([]);
+  expect(readdirSync(cluster.dataDir(0)).join()).not.toContain("spool");
   const open = `/proc/${cluster.servers[0]!.pid}/fd`;
   const isClosed = async () =>
-    readdirSync(open).every((name) => !readlinkSync(`${open}/${name}`).startsWith(temporary));
+    readdirSync(open).every((name) => !readlinkSync(`${open}/${name}`).includes("spool"));
   await until("the files are closed", () => isClosed().catch(() => false));
 });
 

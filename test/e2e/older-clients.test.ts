@@ -148,10 +148,8 @@ test("each earlier release saves a whole backup that today's restores, or none i
     }
   }
 
-  // The events of these keys fill whole pieces of the snapshot.
-  const long = (at) => ({ type: "put", key: `long/${at}/${"k".repeat(1000)}`, value: "" });
-  for (let round = 0; round < 25; round++)
-    await client.batch(Array.from({ length: 100 }, (_, at) => long(at)));
+  // The snapshot has several pieces.
+  for (const key of ["x", "y", "z"]) await client.put(key, "v".repeat(600_000));
   await client.put("a", "1");
   await expectWholeFrom("0.2.0", "0.2.0");
 

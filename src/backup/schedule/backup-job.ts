@@ -1,9 +1,10 @@
 import type { BackupSettings } from "../../config/backup-settings.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { roomCheckOf } from "../../env/spool.ts";
+import { chooseSpool, clearSpool, type SpoolNeed } from "../../env/spool-folder.ts";
 import { openStorage } from "../../env/storage/open-storage.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
-import { inTemporaryFolder, removeTemporaryFolders } from "../../env/storage/temporary-folder.ts";
+import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import {
@@ -20,7 +21,7 @@ import type { JobResult } from "./backup-schedule.ts";
 export interface Job {
   readonly settings: BackupSettings;
   readonly clusterId: string;
-  readonly nodeId: string;
+  readonly spool: SpoolNeed;
   /** The version of the program. */
   readonly version: string;
   /** The time of the backup, in ms since 1970. */
@@ -40,19 +41,18 @@ const unverified = ".unverified";
 
 /** Makes one backup, unless the storage has a recent one, and then removes old ones. It blocks: see `job-process.ts`. */
 export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
-  const { settings, clusterId, nodeId, nowMs } = job;
+  const { settings, clusterId, spool, nowMs } = job;
   const storage = await openStorage(settings.to, settings, host.moved);
   if (storage.folder !== undefined) new BunDisk().createFolder(storage.folder, "private");
   const names = (await storage.list()).map(({ name }) => name);
   const last = lastBackupOf(names, clusterId, nowMs);
   if (last !== undefined && nowMs - last.timeMs < settings.everyMs) return { name: last.name };
   // What killed jobs have left goes first, because it may be the reason why the disk is full.
-  const prefix = `kvraft-backup-${nodeId}-`;
-  removeTemporaryFolders(prefix);
+  clearSpool(spool.dataDir, "upload");
   for (const name of names) if (isLeftOver(name, clusterId)) await storage.remove(name);
   const write = (folder: string) => writeBackup(job, host, storage, folder);
   const { made, bytes } = await (storage.folder === undefined
-    ? inTemporaryFolder(write, prefix)
+    ? chooseSpool(spool, "upload").then(({ parent, prefix }) => inTemporaryFolder(write, prefix, parent))
     : write(storage.folder));
   const result = { name: formatBackupName(made), bytes };
   try {

@@ -38,8 +38,10 @@ export async function writeEtcdFormat(
     using steps = exportToEtcd({
       from,
       to,
+      folder,
       nowMs: Date.now(),
-      isForced: call.flags.has("force"),
+      lastEvents: backup.lastEvents?.() ?? [],
+      accepted: call.flags.has("force") ? ["empty key", "administrators"] : [],
       withHash: true,
     });
     const { warnings, ...counts } = await runInTurns(steps, (progress) => {

@@ -142,6 +142,7 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
   ];
   return narrowTable(columns, nodes, [
     ...nodes.flatMap(problemsOf),
+    ...nodes.flatMap(({ address, warnings = [] }) => warnings.map((warning) => `${address}: ${warning}`)),
     ...nodes.flatMap(slowPartsOf),
     ...nodes.flatMap(rejoinOf),
     ...(leaderOf(nodes)?.reserved ?? []).map(

@@ -107,6 +107,8 @@ export interface NodeStatus {
   readonly counters?: NodeCounters;
   /** Human-readable warnings: some work on this node has stalled, or the storage quota is exceeded. Absent if none apply. */
   readonly problems?: readonly string[];
+  /** What the last snapshot for etcd has left out. Unlike `problems`, these do not affect the health. */
+  readonly warnings?: readonly string[];
   /**
    * Typical delays of the last seconds: a synced write of the log, a ping to the nearest member, and how late the event loop
    * runs. Each is absent unless it was measured in three seconds of the last minute.
@@ -167,16 +169,17 @@ const followerNumberKeys = ["match", "lag"] as const;
 export function nodeStatusOf(address: string, json: string): NodeStatus {
   const fields = fieldsOf(JSON.parse(json));
   const followers = fields.get("followers");
-  const problems = fields.get("problems");
+  const [problems, warnings] = [fields.get("problems"), fields.get("warnings")];
+  const sentencesOf = (list: unknown[]): string[] =>
+    list.filter((text) => typeof text === "string").map(printable);
   return {
     ...textsOf(fields, textKeys),
     ...numbersOf(fields, numberKeys),
     ...reservedOf(fields.get("reserved")),
     ...(Array.isArray(followers) ? { followers: followers.map(followerOf) } : {}),
     ...(fields.has("counters") ? { counters: numbersOf(fieldsOf(fields.get("counters")), counterKeys) } : {}),
-    ...(Array.isArray(problems)
-      ? { problems: problems.filter((text) => typeof text === "string").map(printable) }
-      : {}),
+    ...(Array.isArray(problems) && { problems: sentencesOf(problems) }),
+    ...(Array.isArray(warnings) && { warnings: sentencesOf(warnings) }),
     ...(fields.has("backup") && { backup: backupOf(fieldsOf(fields.get("backup"))) }),
     ...(fields.get("isOverQuota") === true && { isOverQuota: true }),
     ...(fields.get("isDamaged") === true && { isDamaged: true }),

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 
@@ -16,16 +16,6 @@ export async function inTemporaryFolder<T>(
   } finally {
     process.off("exit", remove);
     remove();
-  }
-}
-
-/** Removes the folders with this prefix that killed processes have left. */
-export function removeTemporaryFolders(prefix: string): void {
-  try {
-    for (const name of readdirSync(tmpdir()))
-      if (name.startsWith(prefix)) rmSync(`${tmpdir()}/${name}`, { recursive: true, force: true });
-  } catch {
-    // If the place cannot be used at all, `inTemporaryFolder` says so.
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * Reads and writes backups as SQLite files. backup/FORMAT.md defines their tables. Every SQLite tool can read them.
  */
+
 import { constants, Database, SQLiteError, type Statement } from "bun:sqlite";
 import * as fs from "node:fs";
 import { dirname } from "node:path";
@@ -9,6 +10,7 @@ import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { unpackerOf } from "../disk/compressed-file.ts";
 import { rightsAdviceFor } from "../disk/rights-advice.ts";
 import { codeOf } from "../error-code.ts";
+import { ScratchMap } from "./scratch-map.ts";
 
 /**
  * A key that a client wrote, as a backup stores it. `lease` and `expires` come from the SQL table `lifetimes`. The other
@@ -363,12 +365,25 @@ export class SqliteBackupReader {
     return this.#select(`${this.#selectKeys} ORDER BY key`);
   }
 
-  /** Returns the same rows in the order of their last changes. Only the keys are sorted, in a temporary file. */
-  *rowsByRevision(): Generator<Unchecked<BackupRow>> {
-    this.#database.run("PRAGMA temp_store=FILE");
+  /**
+   * Returns the same rows in the order of their last changes. Only the keys are sorted, in `folder`: ORDER BY would need
+   * the temporary folder of the system.
+   */
+  *rowsByRevision(folder: string): Generator<Unchecked<BackupRow>> {
     using find = this.#database.prepare<Unchecked<BackupRow>, [Bytes]>(`${this.#selectKeys} WHERE key = ?`);
-    for (const { key } of this.#select<{ key: Bytes }>("SELECT key FROM kv ORDER BY modified, key"))
-      yield this.#attempt(() => find.get(key)!);
+    const order = new ScratchMap<0>(folder);
+    const revision = Buffer.alloc(8);
+    try {
+      for (const { key, modified } of this.#select<Pick<BackupRow, "key" | "modified">>(
+        "SELECT key, modified FROM kv",
+      )) {
+        revision.writeBigUInt64BE(BigInt(modified));
+        order.set(Buffer.concat([revision, key]), 0);
+      }
+      for (const [place] of order) yield this.#attempt(() => find.get(place.subarray(revision.length))!);
+    } finally {
+      order.close();
+    }
   }
 
   get #selectKeys(): string {

@@ -1,6 +1,7 @@
 /**
  * Reads a file of `etcdctl snapshot save` as a backup: a bbolt file, and then its SHA-256. Keys and values stay on the disk.
  */
+import type { LastEvent } from "../../backup/last-events.ts";
 import { ScratchMap } from "../../env/tables/scratch-map.ts";
 import type { BackupRow, OtherRow } from "../../env/tables/sqlite-backup.ts";
 import { wideLevel } from "../../kv/feature-level.ts";
@@ -20,7 +21,7 @@ import {
 } from "../../kv/state-limits.ts";
 import { adminRole, isBcrypt, nameBytesMax } from "../../kv/users/user-change.ts";
 import { encodeUserRow, keyOfUserRow, type UserRow } from "../../kv/users/user-rows.ts";
-import { type Bytes, emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
+import { type Bytes, copyBytes, emptyBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
@@ -50,6 +51,8 @@ export class EtcdSnapshot {
   readonly #leases = new Map<string, OtherRow>();
   readonly #attached: ScratchMap<0>;
   #users: OtherRow[] = [];
+  /** The rows of the newest revision. */
+  #lastRows: { readonly kind: LastEvent["kind"]; readonly place: Extent }[] = [];
 
   /** With `dataDir`, the file is the database that etcdutl has restored there, which has no SHA-256. */
   constructor(path: string, file: ReadableFile, dataDir?: string) {
@@ -81,7 +84,15 @@ export class EtcdSnapshot {
         expiringKeys: 0,
       };
       const origin = { clusterId: "unknown", index: 0, term: 0, createdAt: "unknown", version: "etcd" };
-      return { ...origin, level: wideLevel, revision, clockMs: 0, ...counts, checksum };
+      return {
+        ...origin,
+        level: wideLevel,
+        revision,
+        clockMs: 0,
+        ...counts,
+        checksum,
+        lastEvents: () => this.#lastEvents(),
+      };
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       throw new KvraftError(
@@ -144,6 +155,7 @@ export class EtcdSnapshot {
     let [revision, done] = [1n, 0];
     for (const [row, place] of this.#bolt.entries("key")) {
       if (row.length !== 17 && row.length !== 18) throw new DecodeError("a row has no revision");
+      if (row.readBigUInt64BE() !== revision) this.#lastRows = [];
       revision = row.readBigUInt64BE();
       // An empty row only raises the revision, as that of --bump-revision does.
       if (place.bytes === 0) continue;
@@ -165,6 +177,7 @@ export class EtcdSnapshot {
           key.length + value.length,
           lease === 0n ? "" : leaseOf(lease),
         ]);
+      this.#lastRows.push({ kind: row.length === 18 ? "delete" : "put", place });
       done += place.bytes;
       if (done > size) throw new DecodeError("its rows overlap");
       yield { done: hashed + done, total: hashed + size };
@@ -173,10 +186,21 @@ export class EtcdSnapshot {
     for (const [name, { at }] of this.#bolt.entries("meta")) {
       const number = (): bigint => this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE();
       if (name.toString() === "consistent_index") this.appliedIndex = Number(number());
-      if (name.toString().endsWith("CompactRev") && number() > revision) revision = number();
+      if (name.toString().endsWith("CompactRev") && number() > revision)
+        [revision, this.#lastRows] = [number(), []];
     }
     if (revision >= 2n ** 52n) throw new DecodeError("its revision is too high");
     return Number(revision);
+  }
+
+  /** A key has one version in a revision, so only its last row counts. */
+  #lastEvents(): LastEvent[] {
+    const events = new Map<string, LastEvent>();
+    for (const { kind, place } of this.#lastRows) {
+      const key = copyBytes(this.#decode("KeyValue", place).key);
+      events.set(toHex(key), { kind, key });
+    }
+    return [...events.values()];
   }
 
   /** Each lease starts anew, as it does in a restored etcd. */

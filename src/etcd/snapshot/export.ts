@@ -1,5 +1,6 @@
-/** Turns a backup into a database of etcd that is compacted at the backup's revision. */
+/** Turns a backup into a database of etcd that is compacted at its last revision. */
 import { BackupReader } from "../../backup/backup-reader.ts";
+import type { LastEvent } from "../../backup/last-events.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { ScratchMap } from "../../env/tables/scratch-map.ts";
 import type { BackupRow } from "../../env/tables/sqlite-backup.ts";
@@ -20,25 +21,33 @@ import { exportUsers } from "./export-users.ts";
 /** About what a key takes in the new file, besides its own bytes and those of its value. */
 export const exportedRowBytes = 64;
 
+type Loss = "empty key" | "administrators";
+
 export interface ExportRequest {
   /** The paths of a backup that is known to be whole, and of the new file. */
   readonly from: string;
   readonly to: string;
+  /** Where keys and leases are sorted. */
+  readonly folder: string;
   /** The wall time from which the times to live of keys count. */
   readonly nowMs: number;
-  readonly isForced: boolean;
+  /** The events of the backup's revision, or none if they are unknown. */
+  readonly lastEvents: readonly LastEvent[];
+  /** The losses that give a warning instead of an error. */
+  readonly accepted: readonly Loss[];
   /** Whether the file ends with its SHA-256, as one of `etcdctl snapshot save` does. */
   readonly withHash: boolean;
 }
 
 export interface Exported {
+  readonly revision: number;
   readonly keys: number;
   readonly bytes: number;
   /** What etcd will not have as kvraft had it. */
   readonly warnings: readonly string[];
 }
 
-/** Throws FORMAT for a loss that needs `isForced`. The caller removes the new file after a failure. */
+/** Throws FORMAT for a loss that is not accepted. The caller removes the new file after a failure. */
 export function* exportToEtcd(request: ExportRequest): Generator<ExaminationProgress, Exported> {
   using opened = new DisposableStack();
   const close = (each: { close(): void }): void => each.close();
@@ -59,15 +68,21 @@ class Export {
   readonly #request: ExportRequest;
   readonly #warnings: string[] = [];
   /** The seconds to live of each lease, by its id. */
-  readonly #leases = new ScratchMap<number>();
+  readonly #leases: ScratchMap<number>;
   readonly #overdueLeases = new Set<string>();
+  /** The keys that the backup's revision has deleted, and has not put again. */
+  readonly #deleted: ScratchMap<0>;
   /** The upper half of the ids of the leases that stand for times to live. No lease of the backup has it. */
   #ttlPrefix = 0x7474_6c00;
+  /** The revision of the last row of keys, and how many rows have it. */
+  #last = { revision: 1, rows: 0 };
 
   constructor(reader: BackupReader, bolt: BoltWriter, request: ExportRequest) {
     this.#reader = reader;
     this.#bolt = bolt;
     this.#request = request;
+    this.#deleted = new ScratchMap(request.folder);
+    this.#leases = new ScratchMap(request.folder);
   }
 
   *write(): Generator<ExaminationProgress, Exported> {
@@ -76,6 +91,7 @@ class Export {
     this.#warnings.push(...warnings);
     if (locksOut)
       this.#lose(
+        "administrators",
         "users are on, and no administrator has a password that etcd can check",
         'run "kvraft auth disable" first, and set the passwords in etcd',
       );
@@ -84,7 +100,7 @@ class Export {
     for (const [id, TTL] of this.#leases) bolt.add(id, encode("StoredLease", { ID: idOf(toHex(id)), TTL }));
     bolt.endBucket("lease");
     // Without a storage version, each etcd from 3.5 on takes the file.
-    const { revision } = this.#reader.backup;
+    const { revision } = counts;
     if (revision > 1)
       for (const name of ["finishedCompactRev", "scheduledCompactRev"])
         bolt.add(toUtf8(name), rowKey(revision, 0));
@@ -94,6 +110,7 @@ class Export {
 
   close(): void {
     this.#leases.close();
+    this.#deleted.close();
   }
 
   /** Notes the leases, and returns the rows about users. */
@@ -111,31 +128,60 @@ class Export {
     return users;
   }
 
-  *#writeKeys(): Generator<ExaminationProgress, { keys: number; bytes: number }> {
+  *#writeKeys(): Generator<ExaminationProgress, Omit<Exported, "warnings">> {
     const { backup } = this.#reader;
-    let [keys, bytes, withBoth, revision, number] = [0, 0, 0, 1, 0];
-    for (const row of this.#reader.keysByRevision()) {
+    let [keys, bytes, withBoth, overdue] = [0, 0, 0, 0];
+    for (const { kind, key } of this.#request.lastEvents) if (kind !== "put") this.#deleted.set(key, 0);
+    for (const row of this.#reader.keysByRevision(this.#request.folder)) {
       // The last tenth is for the hash.
       yield { done: 0.9 * bytes, total: backup.bytes };
-      if (this.#isOverdue(row)) continue;
-      if (row.key.length === 0) {
-        this.#lose("etcd cannot hold the empty key", "delete that key");
+      if (this.#isOverdue(row)) {
+        overdue++;
         continue;
       }
+      if (row.key.length === 0) {
+        this.#lose(
+          "empty key",
+          "etcd cannot hold the empty key, so a snapshot must leave it out",
+          "delete that key",
+        );
+        continue;
+      }
+      if (row.modified === backup.revision) this.#deleted.delete(row.key);
       if (row.lease !== undefined && row.expires !== undefined) withBoth++;
-      if (row.modified !== revision) [revision, number] = [row.modified, 0];
       const record = keyValueOf(row.key, { ...row, lease: row.lease ?? this.#leaseUntil(row.expires) });
-      this.#bolt.add(rowKey(revision, number++), encode("KeyValue", record));
+      this.#bolt.add(this.#nextRowKey(row.modified), encode("KeyValue", record));
       keys++;
       bytes += row.key.length + row.value.length;
     }
-    // etcdutl takes the revision from the last row, also for --bump-revision. This one deletes a key that cannot exist.
-    if (revision < backup.revision)
-      this.#bolt.add(Buffer.concat([rowKey(backup.revision, 0), toUtf8("t")]), emptyBytes);
+    const revision = this.#writeDeletions(overdue > 0);
     this.#bolt.endBucket("key");
     if (withBoth > 0)
       this.#warnings.push(`keys with both a lease and a time to live keep only the lease: ${withBoth}`);
-    return { keys, bytes };
+    return { keys, bytes, revision };
+  }
+
+  /**
+   * Writes the deletions of the file's last revision, and returns that revision. etcd serves a watch from it, which must
+   * miss nothing. If the backup's revision cannot be shown whole, one more follows, so that such a watch ends as compacted.
+   */
+  #writeDeletions(hasOverdue: boolean): number {
+    const { lastEvents } = this.#request;
+    const saved = this.#reader.backup.revision;
+    const revision = saved > 1 && (hasOverdue || lastEvents.length === 0) ? saved + 1 : saved;
+    const write = (key: Bytes): void =>
+      this.#bolt.add(Buffer.concat([this.#nextRowKey(revision), toUtf8("t")]), encode("KeyValue", { key }));
+    if (hasOverdue) {
+      for (const row of this.#reader.rows()) if ("key" in row && this.#isOverdue(row)) write(row.key);
+    } else for (const [key] of this.#deleted) write(key);
+    // etcdutl takes the revision from the last row, also for --bump-revision. This one deletes a key that cannot exist.
+    if (this.#last.revision < revision) write(emptyBytes);
+    return revision;
+  }
+
+  #nextRowKey(revision: number): Bytes {
+    if (revision !== this.#last.revision) this.#last = { revision, rows: 0 };
+    return rowKey(revision, this.#last.rows++);
   }
 
   #isOverdue({ lease = "", expires = Number.POSITIVE_INFINITY }: BackupRow): boolean {
@@ -151,8 +197,8 @@ class Export {
     return id;
   }
 
-  #lose(what: string, wayOut: string): void {
-    if (!this.#request.isForced)
+  #lose(loss: Loss, what: string, wayOut: string): void {
+    if (!this.#request.accepted.includes(loss))
       throw new KvraftError(
         "FORMAT",
         `Cannot write a snapshot for etcd: ${what}; ${wayOut}, or accept the loss: "kvraft snapshot" has --force`,

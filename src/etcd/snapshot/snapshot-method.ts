@@ -9,30 +9,36 @@ import type { GrpcCall } from "../call.ts";
 import { code, ownError } from "../errors.ts";
 import { clusterVersion } from "../version.ts";
 
-/** Sends a backup and then its SHA-256. etcdctl wants those 32 bytes after a multiple of 512. */
+/**
+ * Sends a backup and then its SHA-256. etcdctl wants those 32 bytes after a multiple of 512. Without a quorum it sends this
+ * member's own state, as etcd does: that may be the last copy.
+ */
 export async function sendSnapshot(call: GrpcCall<"SnapshotResponse">): Promise<void> {
   await permit(call, { type: "snapshot" });
-  await call.db.catchUp(call);
+  const isCurrent = await call.host.services.catchUp(call.timeoutMs / 2);
   const ended = new AbortController();
   call.atEnd(() => ended.abort());
   if (call.isGone) return;
-  const stream = await openLocalSnapshot(call.host.services.parts, call, ended.signal).catch(
+  const member = call.host.services.parts;
+  const stream = await openLocalSnapshot(member, call, ended.signal).catch((error: unknown) => {
+    throw error instanceof ServiceError && error.status === "ErrBusy"
+      ? ownError(code.unavailable, error.message)
+      : error;
+  });
+  const file = await saveInThread(stream, call.host, ended.signal, call.settings.snapshotFormat).catch(
     (error: unknown) => {
-      throw error instanceof ServiceError && error.status === "ErrBusy"
-        ? ownError(code.unavailable, error.message)
-        : error;
+      if (!(error instanceof KvraftError)) throw error;
+      if (!call.isGone) call.host.log("warn", error.message);
+      throw ownError(code.failedPrecondition, error.message);
     },
   );
-  const file = await saveInThread(
-    stream,
-    call.host.build.version,
-    ended.signal,
-    call.settings.snapshotFormat,
-  ).catch((error: unknown) => {
-    if (!(error instanceof KvraftError)) throw error;
-    if (!call.isGone) call.host.log("warn", error.message);
-    throw ownError(code.failedPrecondition, error.message);
-  });
+  if (!isCurrent)
+    call.host.log(
+      "warn",
+      `No quorum has confirmed the snapshot: it has this member's own state, ` +
+        `at revision ${stream.revision}, and may lack later writes`,
+    );
+  member.snapshots.warnings = file.warnings.map((warning) => `in its last snapshot for etcd: ${warning}`);
   for (const warning of file.warnings) call.host.log("warn", `In the snapshot for etcd: ${warning}`);
   const sha = new Sha256();
   let remaining = file.bytes;

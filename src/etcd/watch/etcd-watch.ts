@@ -2,7 +2,7 @@ import type { EventPage, PageEvent } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
-import type { RefusalFacts, Source } from "../../service/caller.ts";
+import type { Source } from "../../service/caller.ts";
 import type { Watcher, WatchSink } from "../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
 import { keyValueOf } from "../kv/translation.ts";
@@ -15,7 +15,7 @@ export interface WatchResponder {
   began(watch: EtcdWatch): void;
   /** Called after each page. */
   moved(): void;
-  failed(watch: EtcdWatch, status: Status, text: string, facts?: RefusalFacts): void;
+  failed(watch: EtcdWatch, status: Status, text: string): void;
 }
 
 /** Encoded events. Unless `isWhole`, their last revision has more. */
@@ -81,8 +81,8 @@ export class EtcdWatch implements WatchSink {
 
   progress(): void {}
 
-  ended(status: Status, text: string, facts?: RefusalFacts): void {
-    this.#owner.failed(this, status, text, facts);
+  ended(status: Status, text: string): void {
+    this.#owner.failed(this, status, text);
   }
 
   close(): void {

@@ -2,7 +2,6 @@ import type { Timer } from "../../env/clock.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import type { Status } from "../../kv/result-status.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
-import type { RefusalFacts } from "../../service/caller.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "../call.ts";
 import { errors } from "../errors.ts";
@@ -76,7 +75,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     this.call.send({ header: this.call.header(this.call.db.appliedRevision), watchId: noWatch });
   }
 
-  failed(watch: EtcdWatch, status: Status, text: string, facts?: RefusalFacts): void {
+  failed(watch: EtcdWatch, status: Status, text: string): void {
     const { call } = this;
     watch.close();
     this.#watches.delete(watch.id);
@@ -86,7 +85,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
         header: call.header(0),
         watchId: watch.id,
         canceled: true,
-        compactRevision: BigInt(facts!.oldestRevision! - 1),
+        compactRevision: BigInt(call.db.oldestEventRevision),
       });
     }
     if (status === "ErrWrongLeader" && !watch.hasBegun) return this.#creation!.answered(false);

@@ -72,7 +72,7 @@ export const clusterRoutes: readonly Route[] = [
 async function snapshot({ client, host, exchange }: ApiCall): Promise<HttpResponse> {
   const stream = await client.snapshot({ fresh: true });
   exchange.defer(() => void stream.close());
-  const file = await saveInThread(stream, host.build.version, exchange.signal).catch((error: unknown) => {
+  const file = await saveInThread(stream, host, exchange.signal).catch((error: unknown) => {
     if (!(error instanceof KvraftError)) throw error;
     if (!exchange.signal.aborted) host.log("warn", error.message);
     throw new HttpError(503, error.code, error.message, "not-done");

@@ -91,6 +91,7 @@ export const schemas = {
             term: whole,
             applied: whole,
             revision: whole,
+            warnings: listOf(text),
             findings: listOf(text),
           },
         ),

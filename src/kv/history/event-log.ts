@@ -15,6 +15,7 @@ import {
   type RowPlace,
   readRowHead,
   rowHeadBytes,
+  unknownWallMs,
   writeRowHead,
 } from "./event-row.ts";
 
@@ -196,7 +197,7 @@ export class EventLog {
       if ((this.#rowOf(middle)?.wallMs ?? Number.POSITIVE_INFINITY) <= wallMs) low = middle + 1;
       else high = middle - 1;
     }
-    return high < first ? undefined : high;
+    return high < first || this.#rowOf(high)?.wallMs === unknownWallMs ? undefined : high;
   }
 
   /**

@@ -40,6 +40,9 @@ export interface RowPlace {
   readonly part: number;
 }
 
+/** The `wallMs` of the row with which a restored history begins. */
+export const unknownWallMs = 0;
+
 const format = 1;
 /** The size of the header that precedes the events in a stored row, in bytes. */
 export const rowHeadBytes = 25;

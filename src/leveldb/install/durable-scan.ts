@@ -29,6 +29,8 @@ export interface DurableScanOptions {
    * returns only the newest version of each existing key. Default: false.
    */
   readonly withHistory?: boolean | undefined;
+  /** Whether a scan without history keeps the temporary rows (`Retention.dropped`) of the last sequence number. */
+  readonly withLastDropped?: boolean | undefined;
 }
 
 /**
@@ -70,14 +72,15 @@ export class DurableScan {
     runs: readonly Run[],
     { applied, sequence, historyFloor }: Manifest,
     retention: Retention,
-    { limit, withHistory = false }: DurableScanOptions,
+    { limit, withHistory = false, withLastDropped = false }: DurableScanOptions,
     closed: (scan: DurableScan) => void,
   ) {
     this.historyFloor = withHistory ? historyFloor : sequence;
     // `isBottom` lets the scan drop tombstones. That is safe because the scan merges all table files, so no older version of
     // a key exists elsewhere. If `withHistory` is false, a `historyFloor` of Infinity makes the scan return only the newest
     // version of each key.
-    this.#rules = { ...retention, isBottom: true, historyFloor: withHistory ? historyFloor : Infinity };
+    const floor = withHistory || withLastDropped ? this.historyFloor : Infinity;
+    this.#rules = { ...retention, isBottom: true, historyFloor: floor };
     this.applied = applied;
     this.sequence = sequence;
     this.#closed = closed;

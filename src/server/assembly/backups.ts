@@ -56,13 +56,13 @@ export function startBackups(
     async runJob() {
       const { member } = gateway;
       if (member === undefined) throw new Error("this server is no member now");
-      const { clusterId, nodeId } = member;
+      const { clusterId, status } = member;
       const ended = new AbortController();
       try {
         const job = {
           settings,
           clusterId,
-          nodeId,
+          spool: { dataDir: server.dataDir, bytes: status.size.dataBytes },
           version: programVersion(),
           nowMs: Math.floor(clock.wallMs()),
         };

@@ -5,8 +5,17 @@ import type { KVServer } from "../kv-server.ts";
 
 /** Returns what every port gets from a running server. */
 export function portHostOf(
-  { gateway, monitor, address, security }: KVServer,
+  { gateway, monitor, address, security, dataDir }: KVServer,
   { limits, timings }: Pick<ServerConfig, "limits" | "timings">,
 ): Omit<PortHost<never>, "settings" | "env" | "log"> {
-  return { services: gateway, monitor, address, tls: security.tls, limits, timings, build: buildOfProgram() };
+  return {
+    services: gateway,
+    monitor,
+    address,
+    tls: security.tls,
+    dataDir,
+    limits,
+    timings,
+    build: buildOfProgram(),
+  };
 }

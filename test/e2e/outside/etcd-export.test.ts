@@ -1,12 +1,23 @@
 // Goal: etcd serves what kvraft had. Method: etcdutl checks and restores our snapshots, and etcdctl reads both stores.
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
+import { planMembers } from "../etcd/as-etcd.ts";
+import { GrpcClient, textOf } from "../etcd/clients.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
-import { contentOf, etcdctl, etcdRelease, newPath, olderReleases, restoredEtcd } from "./etcd-snapshots.ts";
+import {
+  contentOf,
+  etcdctl,
+  etcdRelease,
+  etcdutlRestore,
+  newPath,
+  olderReleases,
+  restoredEtcd,
+} from "./etcd-snapshots.ts";
 import { goProgram, outputOf, startEtcd } from "./programs.ts";
 
 beforeAll(async () => {
@@ -156,6 +167,7 @@ test("from a backup and from a stopped server, a time to live becomes a lease, a
     await using etcd = await restoredEtcd(path);
     const { kvs } = await contentOf(etcd.url);
     expect(kvs).toHaveLength(1);
+    expect(await watched(etcd.url, 4)).toEqual(["-short"]);
     const lease = BigInt(kvs[0].lease).toString(16);
     expect(await etcdctl(etcd.url, `lease timetolive ${lease} --keys`)).toMatch(/TTL\(35\d\ds\).*\[long\]/);
   }
@@ -190,4 +202,71 @@ test("losing the empty key or all administrators needs --force, and an ordinary 
     code: 0,
     stderr: expect.stringContaining('"root"'),
   });
+}, 120_000);
+
+/** What a watch of all keys gets first: its events, or the revision at which it is told to resume. */
+async function watched(url, from) {
+  using client = new GrpcClient(new URL(url).host);
+  const watch = await client.watch({ key: "\0", rangeEnd: "\0", startRevision: BigInt(from) });
+  const { canceled, compactRevision, events } = await watch.response(1);
+  return canceled
+    ? Number(compactRevision)
+    : events.map(({ type, kv }) => `${type === 1 ? "-" : "+"}${textOf(kv.key)}`);
+}
+
+test("after an export, a watch from the last revision gets all its changes, or ends as compacted", async () => {
+  await using cluster = await Cluster.start(options);
+  const client = cluster.client({ timeoutMs: 20_000 });
+  await client.put("old", "1");
+  await client.batch([
+    { type: "put", key: "new", value: "1" },
+    { type: "delete", key: "old" },
+  ]);
+  const [served, backup, converted] = [newPath(), newPath(), newPath()];
+  await etcdctl(cluster.etcdUrls[0], `snapshot save ${served}`);
+  await cluster.cli(["snapshot", "save", backup]);
+  const running = await exported(cluster);
+  await cluster.kill9(0);
+  const stopped = await exported(cluster, "--data-dir", cluster.dataDir(0), "--uncommitted");
+  for (const path of [served, running.path, stopped.path]) {
+    await using etcd = await restoredEtcd(path);
+    expect([await watched(etcd.url, 2), await watched(etcd.url, 3)]).toEqual([3, ["+new", "-old"]]);
+  }
+
+  // A backup does not tell what its last revision has deleted.
+  const { stdout } = await kvraft(["snapshot", "convert", backup, converted, "--format", "etcd"]);
+  expect(stdout).toContain("at revision 4,");
+  await using etcd = await restoredEtcd(converted);
+  await etcdctl(etcd.url, "put later 1");
+  expect([await watched(etcd.url, 3), await watched(etcd.url, 4)]).toEqual([4, ["+later"]]);
+}, 120_000);
+
+test("after an import, a watch from the compacted revision gets all its changes, also after one more move", async () => {
+  await using first = await startEtcd();
+  using client = new GrpcClient(new URL(first.url).host);
+  // Their events take several rows.
+  const keys = Array.from({ length: 100 }, (_, at) => `old/${100 + at}${"k".repeat(2000)}`);
+  await client.call("Txn", { success: keys.map((key) => ({ requestPut: { key } })) });
+  await client.call("Txn", {
+    success: [{ requestPut: { key: "new" } }, { requestDeleteRange: { key: "old/", rangeEnd: "old0" } }],
+  });
+  const changes = await watched(first.url, 3);
+  expect(changes).toHaveLength(101);
+  const [there, back] = [newPath(), newPath()];
+  await etcdctl(first.url, `snapshot save ${there}`);
+
+  const [{ url, peerUrl, start }] = planMembers(["default"]);
+  const flags = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
+  await using server = start({ "data-dir": await etcdutlRestore(there, newPath("data"), flags) });
+  await server.ready();
+  expect([await watched(url, 2), await watched(url, 3)]).toEqual([3, changes]);
+  await etcdctl(url, `snapshot save ${back}`);
+  await using last = await restoredEtcd(back);
+  expect(await watched(last.url, 3)).toEqual(changes);
+
+  await etcdctl(url, "put later 1");
+  expect(await watched(url, 4)).toEqual(["+later"]);
+  // Nobody knows when the imported revision was written.
+  const rollback = await kvraft(["-e", new URL(url).host, "rollback", "later", "--to", "1h", "--yes"]);
+  expect(rollback.code).toBe(4);
 }, 120_000);

@@ -283,7 +283,7 @@ test("a pod backs up with backup.ca, and rotates below its prefix", async () => 
   const backup = { to: "s3://bucket/in/folder", every: "1s", keep: 1, endpoint: secure.url, ca: ca.ca };
   await using cluster = new Cluster({ nodes: 1, backup });
   const server = cluster.servers[0]!;
-  server.environment = { ...webIdentity(mock, file("first")), TMPDIR: temporaryFolder() };
+  server.environment = { ...webIdentity(mock, file("first")), TMPDIR: `${temporaryFolder()}/missing` };
   let left: string[] | undefined;
   secure.fault = ({ method }, pass) => {
     const answer = pass();

@@ -35,7 +35,12 @@ async function backUp(names: string[], keep: number, meanwhile = (_folder: strin
       }
     },
   };
-  const job = { ...origin, settings: { to, keep, everyMs: hourMs }, nodeId: crypto.randomUUID(), nowMs };
+  const job = {
+    ...origin,
+    settings: { to, keep, everyMs: hourMs },
+    spool: { dataDir: temporaryFolder(), bytes: 100 },
+    nowMs,
+  };
   const result = await runJob(job, { open: async () => source, moved() {} }).catch((error) => error);
   return { result, left: new Set(readdirSync(to)) };
 }

@@ -51,9 +51,10 @@ test("a process that exits during a backup removes the temporary folder", async 
   const folder = mkdtempSync(`${tmpdir()}/kvraft-exit-`);
   const program = `
     import { saveInThread } from "${import.meta.dir}/../../../src/backup/download.ts";
-    await saveInThread({ [Symbol.asyncIterator]: () => process.exit(7) }, "0", new AbortController().signal);`;
-  const status = await Bun.spawn([process.execPath, "-e", program], { env: { TMPDIR: folder } }).exited;
-  const left = readdirSync(folder).filter((name) => name.startsWith("kvraft-backup-"));
+    const host = { dataDir: "${folder}", build: { version: "0" } };
+    await saveInThread({ bytes: 0, [Symbol.asyncIterator]: () => process.exit(7) }, host, new AbortController().signal);`;
+  const status = await Bun.spawn([process.execPath, "-e", program]).exited;
+  const left = readdirSync(folder);
   rmSync(folder, { recursive: true });
   expect([status, left]).toEqual([7, []]);
 }, 60_000);

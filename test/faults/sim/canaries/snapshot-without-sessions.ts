@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/snapshots.ts",
-      from: "const scan = store.scanDurable({ limit, withHistory });",
-      to: "const scan = store.scanDurable({ limit: new Uint8Array([0x73]), withHistory });",
+      from: "const scan = store.scanDurable({ limit, withHistory, withLastDropped });",
+      to: "const scan = store.scanDurable({ limit: new Uint8Array([0x73]), withHistory, withLastDropped });",
     },
   ],
   runsMax: 50,

@@ -1,0 +1,67 @@
+/**
+ * The events of a state's last revision. A database that is compacted at a revision still serves a watch from it, and the
+ * keys alone do not tell what it has deleted. So a move that keeps the revision takes these events along.
+ */
+import { rowBytesMax } from "../kv/history/event-log.ts";
+import {
+  type EventKind,
+  eventKinds,
+  eventRowKey,
+  eventRowPlace,
+  lastFlag,
+  readRowHead,
+  unknownWallMs,
+  writeRowHead,
+} from "../kv/history/event-row.ts";
+import { type Bytes, copyBytes } from "../lib/bytes.ts";
+import { ByteReader, ByteWriter } from "../lib/codec.ts";
+import type { StateRow } from "./state-row.ts";
+
+export interface LastEvent {
+  readonly kind: EventKind;
+  readonly key: Bytes;
+}
+
+type Row = Pick<StateRow, "key" | "value">;
+
+/** Sees the rows of a state in the order of their keys, and keeps those that hold the newest events. */
+export class LastEventRows {
+  #rows: { readonly first: number; readonly value: Bytes }[] = [];
+
+  see({ key, value }: Row): void {
+    const place = eventRowPlace(key);
+    if (place === undefined) return;
+    if (place.part === 0) this.#rows = [];
+    this.#rows.push({ first: place.revision, value: copyBytes(value) });
+  }
+
+  /** `last` is the revision of the state. Returns no event if its history begins after that. */
+  eventsOf(last: number): LastEvent[] {
+    const events: LastEvent[] = [];
+    for (const { first, value } of this.#rows) {
+      const reader = new ByteReader(value);
+      readRowHead(reader);
+      for (let revision = first; reader.remaining > 0; ) {
+        const [kind, key] = [reader.u8(), reader.bytes()];
+        if (revision === last) events.push({ kind: eventKinds[kind & ~lastFlag]!, key });
+        if (kind >= lastFlag) revision++;
+      }
+    }
+    return events;
+  }
+}
+
+/** Yields the rows of a history that has only this revision. They are so old that no later event is added to them. */
+export function* eventRowsOf(revision: number, events: readonly LastEvent[]): Generator<Row> {
+  const row = new ByteWriter();
+  let part = 0;
+  for (const [at, { kind, key }] of events.entries()) {
+    const next = events[at + 1];
+    if (row.length === 0) writeRowHead(row, { timeMs: 0, wallMs: unknownWallMs, bytesBefore: 0 });
+    row.u8(eventKinds.indexOf(kind) | (next === undefined ? lastFlag : 0));
+    row.bytes(key);
+    if (next !== undefined && row.length + next.key.length <= rowBytesMax) continue;
+    yield { key: eventRowKey({ revision, part: part++ }), value: row.copy() };
+    row.clear();
+  }
+}

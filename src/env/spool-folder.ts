@@ -1,0 +1,58 @@
+/** Where a server keeps a backup until it is sent. The data folder is the only place that it can surely write. */
+import { readdirSync, rmSync } from "node:fs";
+import { access, constants, statfs } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import { toUtf8 } from "../lib/bytes.ts";
+import { crc32 } from "../lib/checksum.ts";
+import { freeBytesOf } from "./process-usage.ts";
+
+export interface SpoolNeed {
+  readonly dataDir: string;
+  /** About how large the state is. */
+  readonly bytes: number;
+}
+
+interface SpoolPlace {
+  readonly parent: string;
+  /** How the name of a new folder in `parent` must begin. */
+  readonly prefix: string;
+}
+
+type SpoolUse = "download" | "upload";
+
+/** A snapshot for etcd takes two files with half-empty pages at worst, and only half of the free space may be used. */
+const roomFactor = 8;
+
+/** Chooses the data folder, unless that is short of room and the temporary folder of the system has more. */
+export async function chooseSpool({ dataDir, bytes }: SpoolNeed, use: SpoolUse): Promise<SpoolPlace> {
+  const [own, system] = placesOf(dataDir, use);
+  const room = await roomIn(own.parent);
+  return room >= roomFactor * bytes || room >= (await roomIn(system.parent)) ? own : system;
+}
+
+/** Removes what killed processes have left, by default of each use. The server must hold the lock of its data folder. */
+export function clearSpool(dataDir: string, use?: SpoolUse): void {
+  for (const { parent, prefix } of placesOf(dataDir, use))
+    try {
+      for (const name of readdirSync(parent))
+        if (name.startsWith(prefix)) rmSync(`${parent}/${name}`, { recursive: true, force: true });
+    } catch {
+      // A place that cannot be used must not stop a start. A backup that needs it tells the cause.
+    }
+}
+
+function placesOf(dataDir: string, use: SpoolUse | undefined): readonly [SpoolPlace, SpoolPlace] {
+  const ending = use === undefined ? "" : `${use}-`;
+  return [
+    { parent: dataDir, prefix: `kvraft-spool-${ending}` },
+    // Other servers share this one.
+    { parent: tmpdir(), prefix: `kvraft-spool-${crc32(toUtf8(resolve(dataDir)))}-${ending}` },
+  ];
+}
+
+function roomIn(folder: string): Promise<number> {
+  return access(folder, constants.W_OK)
+    .then(() => statfs(folder))
+    .then(freeBytesOf, () => 0);
+}

@@ -1,0 +1,99 @@
+import { afterAll, expect, test } from "bun:test";
+import { readdirSync, writeFileSync } from "node:fs";
+import { kvraft } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { until } from "../wait.ts";
+import { GrpcClient, textOf } from "./clients.ts";
+
+// Goal: the Snapshot call works on a bad day, as etcd's does. outside/etcd-export.test.ts gives its files to etcd.
+
+afterAll(cleanUp);
+
+const options = { nodes: 1, etcd: { snapshotFormat: "etcd" } };
+
+/** Saves a snapshot, and returns what `snapshot inspect` finds in it. */
+async function saved(client) {
+  const call = client.open("Snapshot", {});
+  const read = new Promise((resolve) => call.stream.on("end", resolve));
+  call.stream.end();
+  expect(await call.ended).toMatchObject({ code: 0 });
+  await read;
+  const path = `${temporaryFolder()}/snapshot`;
+  writeFileSync(path, Buffer.concat(call.responses.map(({ blob }) => blob)));
+  return { path, ...JSON.parse((await kvraft(["snapshot", "inspect", path, "-o", "json"])).stdout) };
+}
+
+test.each(["leader", "follower"])(
+  "a %s that has lost its quorum gives its own state, but only to an administrator",
+  async (role) => {
+    await using cluster = await Cluster.start({ ...options, nodes: 3, settings: { bcryptCost: 4 } });
+    const survivor = ((await cluster.awaitLeader()) + Number(role === "follower")) % 3;
+    using root = new GrpcClient(cluster.etcdAddress(survivor));
+    using ann = new GrpcClient(cluster.etcdAddress(survivor));
+    await root.enableUsers("ann");
+    await ann.logIn("ann");
+    await root.call("Put", { key: "kept" });
+    await root.call("Range", { key: "kept" });
+    await Promise.all([1, 2].map((step) => cluster.kill9((survivor + step) % 3)));
+    expect(await saved(root)).toMatchObject({ keys: 1, revision: 2 });
+    await until("the warning", () => /warn .*own state, at revision 2/.test(cluster.logOf(survivor)));
+    await expect(ann.call("Snapshot")).rejects.toThrow("permission denied");
+  },
+);
+
+test("the empty key is left out of a snapshot, with a warning in the log and in the status", async () => {
+  await using cluster = await Cluster.start(options);
+  using client = new GrpcClient(cluster.etcdAddress(0));
+  for (const key of ["a", ""]) await cluster.cli(["put", key, "x"]);
+  expect(await saved(client)).toMatchObject({ keys: 1, revision: 3 });
+  await until("the warning", () => /warn .*the empty key/.test(cluster.logOf(0)));
+  expect((await cluster.cli(["status"])).stdout).toContain("the empty key");
+  expect((await cluster.cli(["health"])).stdout).not.toContain("the empty key");
+  await cluster.cli(["delete", ""]);
+  expect(await saved(client)).toMatchObject({ keys: 1, revision: 4 });
+  expect((await cluster.cli(["status"])).stdout).not.toContain("the empty key");
+});
+
+test("a snapshot needs no temporary folder, and leaves nothing when its client or its server is killed", async () => {
+  await using cluster = new Cluster({ ...options, limits: { transferBytesPerSecond: "8MiB" } });
+  cluster.servers[0].environment = { TMPDIR: `${cluster.folder}/missing` };
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  using client = new GrpcClient(cluster.etcdAddress(0));
+  for (let at = 0; at < 30; at++) await client.call("Put", { key: `${at}`, value: "v".repeat(1_000_000) });
+  const hasSpool = () => readdirSync(cluster.dataDir(0)).some((name) => name.includes("spool"));
+  const begin = async () => {
+    const call = client.open("Snapshot", {});
+    call.stream.end();
+    await call.until("the file is begun", () => hasSpool() || call.status);
+    expect(call.status).toBeUndefined();
+    return call;
+  };
+  (await begin()).stream.cancel();
+  await until("the file is removed", () => !hasSpool());
+
+  await begin();
+  await cluster.kill9(0);
+  expect(hasSpool()).toBe(true);
+  expect((await kvraft(["doctor", cluster.dataDir(0)])).code).toBe(0);
+  cluster.configure(0, undefined, options);
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  expect(hasSpool()).toBe(false);
+  expect(await saved(client)).toMatchObject({ keys: 30 });
+});
+
+test("a restored state without events names a revision from which a watch is served", async () => {
+  await using first = await Cluster.start(options);
+  await first.cli(["snapshot", "save", "backup"]);
+  await using cluster = new Cluster(options);
+  await kvraft(["snapshot", "restore", `${first.folder}/backup`, cluster.servers[0].configPath]);
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  using client = new GrpcClient(cluster.etcdAddress(0));
+  const { compactRevision } = await (await client.watch({ key: "a", startRevision: 2n })).response(1);
+  const resumed = await client.watch({ key: "a", startRevision: compactRevision });
+  await client.call("Put", { key: "a", value: "new" });
+  expect((await resumed.response(1)).events.map(({ kv }) => textOf(kv.value))).toEqual(["new"]);
+});
