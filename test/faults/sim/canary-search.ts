@@ -34,6 +34,7 @@ export async function search(
     hasSlowDisks,
     hasReservations,
     hasLateFounders,
+    hasForce,
     losses,
   } = canary;
   const first = from ?? canary.firstSeed ?? 1;
@@ -53,6 +54,7 @@ export async function search(
         hasSlowDisks,
         hasReservations,
         hasLateFounders,
+        hasForce,
         losses,
       }),
     );

@@ -40,6 +40,8 @@ export interface DrawOptions {
   readonly hasColdReads?: boolean | undefined;
   /** Whether members are reserved before they join. Default: in some worlds, if no other option is given. */
   readonly hasReservations?: boolean | undefined;
+  /** Whether a forced cluster follows. Default: in an eighth of the runs, if no other option is given. */
+  readonly hasForce?: boolean | undefined;
   /** Whether a majority may form the cluster. Default: in some worlds, if no other option is given. */
   readonly hasLateFounders?: boolean | undefined;
   /** A world with `rejoin`, and these kinds of loss or "any". Default: some worlds, if no other option is given. */
@@ -75,6 +77,11 @@ const incidentKinds: readonly IncidentKind[] = [
  * far enough to fail in an interesting way.
  */
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
+  const { hasForce = Object.keys(options).length === 0 && seed > 1000 && seed % 8 === 0 } = options;
+  return { ...drawFirstWorld(seed, options), ...(hasForce && { hasForce }) };
+}
+
+function drawFirstWorld(seed: number, options: DrawOptions): Plan {
   const lossPrng = new Prng(seed ^ lossStream);
   // The first seeds keep their worlds, because many tests count what happens in them.
   const isDrawn = Object.keys(options).length === 0 && seed > 1000 && lossPrng.chance(1, 6);

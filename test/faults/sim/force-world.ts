@@ -7,9 +7,9 @@ import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/config.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import { formatAddress } from "../../../src/lib/address.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { readIdentity } from "../../../src/replica/folder/identity.ts";
 import { Replica } from "../../../src/replica/replica.ts";
 import { forceNewCluster } from "../../../src/server/directory/force.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
@@ -252,7 +252,8 @@ export class ForceWorld {
       machine.crash();
       machine.disk.wipe();
       await machine.start({ join: survivor.address });
-      const promote = () => client.changeMembers({ promote: [formatAddress(machine.address)] });
+      const { nodeId } = readIdentity(machine.disk.of(machine.process), "data");
+      const promote = () => client.changeMembers({ promote: [nodeId] });
       while (await promote().catch(() => true)) await this.#sleep(200);
     }
     this.#step = "all restart, and the flag was forgotten in the survivor's unit";

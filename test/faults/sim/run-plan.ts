@@ -1,5 +1,6 @@
 import { messageOf } from "../../../src/lib/error.ts";
 import type { Coverage } from "./coverage.ts";
+import { ForceWorld } from "./force-world.ts";
 import type { Effect } from "./incident-effects.ts";
 import type { LossKind } from "./losses.ts";
 import type { IncidentKind, Plan } from "./plan.ts";
@@ -51,10 +52,12 @@ function stackOf(error: unknown): string {
 function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Report {
   const simulation = new Simulation(plan);
   simulation.trace.onLine = onLine;
+  const forced = plan.hasForce ? new ForceWorld(plan, (line) => simulation.trace.add(line)) : undefined;
   let reason: string | undefined;
   let stack = "";
   try {
     simulation.run();
+    forced?.run();
   } catch (error) {
     reason = messageOf(error);
     stack = stackOf(error);
@@ -70,7 +73,7 @@ function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Rep
     events,
     virtualMs: timeline.nowMs,
     storeWork: simulation.storeWork,
-    coverage: simulation.coverage,
+    coverage: { ...simulation.coverage, ...forced?.counts },
     effects: simulation.effects,
     lossesDone: simulation.lossesDone,
     fingerprint: Bun.hash(
