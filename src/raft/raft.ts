@@ -138,11 +138,14 @@ export class Raft {
 
   /**
    * Proposes a command, and returns the index and term of its log entry. The command is committed once `takeCommitted`
-   * returns an entry with that index and term.
+   * returns an entry with that index and term. With `mayUseReserve`, it may wait behind twice the usual bytes.
    */
-  propose(command: Bytes): StartResult {
+  propose(command: Bytes, mayUseReserve = false): StartResult {
     if (this.#role !== "leader") return { ok: false, reason: "not-leader", leader: this.#leader };
-    if (this.#uncommittedBytes > this.#options.uncommittedBytesMax || this.#leadership!.isTransferring)
+    if (
+      this.#uncommittedBytes > this.#options.uncommittedBytesMax * (mayUseReserve ? 2 : 1) ||
+      this.#leadership!.isTransferring
+    )
       return { ok: false, reason: "busy", leader: this.#leader };
     const entry = this.#append("command", command);
     return { ok: true, index: entry.index, term: entry.term };

@@ -229,6 +229,10 @@ export class Driver {
     return { index: this.#appliedIndex, term: this.#appliedTerm };
   }
 
+  get commitIndex(): Index {
+    return this.#raft.getState().commit;
+  }
+
   /** Whether this node leads and has applied every entry that earlier leaders may have committed. */
   get isReady(): boolean {
     return this.#raft.isLeader && this.#readyTerm === this.#raft.term && !this.#isRetired;
@@ -254,8 +258,8 @@ export class Driver {
    * Proposes a command, and wakes the driver only if Raft accepts it. A caller may retry a refused command each time the
    * driver runs. If a refusal also woke the driver, that would be a busy loop.
    */
-  propose(command: Bytes): StartResult {
-    const result = this.#raft.propose(command);
+  propose(command: Bytes, mayUseReserve = false): StartResult {
+    const result = this.#raft.propose(command, mayUseReserve);
     if (result.ok) this.schedule();
     return result;
   }

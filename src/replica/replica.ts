@@ -446,7 +446,8 @@ export class Replica {
       raft: this.raft,
       machine: this.machine,
       isReady: () => this.driver.isReady,
-      propose: (command) => this.driver.propose(command),
+      // No renewal is proposed while a correction of the clock is due.
+      propose: (command) => this.driver.propose(command, true),
       electionMs: config.timings.electionMaxMs,
       writeMs: () => this.writeMs,
     });

@@ -5,22 +5,28 @@ import { leaseIdBytes } from "../kv/lease/lease-rows.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
 import { renewalsMax } from "../kv/state-limits.ts";
-import { type Bytes, copyBytes } from "../lib/bytes.ts";
-import { ByteReader } from "../lib/codec.ts";
+import { assert } from "../lib/assert.ts";
+import { type Bytes, copyBytes, equalBytes } from "../lib/bytes.ts";
+import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import type { Caller, Proposer } from "./caller.ts";
+
+interface RenewalRequest extends Renewal {
+  /** Undefined once the request is answered. */
+  caller: Caller | undefined;
+  /** The payload of an answer that was given before the entry was applied. */
+  early?: Bytes;
+}
 
 /** Merges several lease renewal requests into one log entry, and splits the entry's result among the requests. */
 export class RenewalBatch implements Proposer {
   /** The longest timeout among the requests in this batch, in ms. */
   remainingMs = 0;
-  readonly #requests: (Renewal & { readonly caller: Caller })[] = [];
-  readonly #answered: (requests: number) => void;
+  readonly #requests: RenewalRequest[] = [];
+  readonly #answered: () => void;
   #idBytes = 0;
 
-  /**
-   * The callback `answered` runs once, when the batch succeeds or fails. It receives the number of requests in the batch.
-   */
-  constructor(answered: (requests: number) => void) {
+  /** `answered` is called once for each request. */
+  constructor(answered: () => void) {
     this.#answered = answered;
   }
 
@@ -43,23 +49,46 @@ export class RenewalBatch implements Proposer {
     return joinedRenewCommand(this.#requests);
   }
 
+  /** Asks `ttlOf` for each lease, and answers the requests for which it knows all. */
+  answerEarly(revision: number, ttlOf: (lease: string, principal: number) => number | undefined): void {
+    const payload = new ByteWriter();
+    for (const request of this.#requests) {
+      let isKnown = true;
+      payload.clear();
+      for (const ids = new ByteReader(request.ids); ids.remaining > 0; ) {
+        const ttlMs = ttlOf(ids.id(), request.principal);
+        if (ttlMs === undefined) isKnown = false;
+        else payload.varint(ttlMs);
+      }
+      if (!isKnown) continue;
+      request.early = payload.copy();
+      this.#takeCaller(request)?.done({ status: "OK", revision, payload: request.early });
+    }
+  }
+
   done({ status, revision, payload }: Result): void {
-    this.#answered(this.#requests.length);
     const reader = new ByteReader(payload);
-    for (const { caller, ids } of this.#requests) {
+    for (const request of this.#requests) {
       const start = reader.offset;
-      for (let at = 0; at < ids.length; at += leaseIdBytes) reader.varint();
-      caller.done({ status, revision, payload: payload.subarray(start, reader.offset) });
+      for (let at = 0; at < request.ids.length; at += leaseIdBytes) reader.varint();
+      const own = payload.subarray(start, reader.offset);
+      assert(equalBytes(request.early ?? own, own), "a renewal is applied as it was answered");
+      this.#takeCaller(request)?.done({ status, revision, payload: own });
     }
   }
 
   refused(status: Status, text: string): void {
-    this.#answered(this.#requests.length);
-    for (const { caller } of this.#requests) caller.refused(status, text);
+    for (const request of this.#requests) this.#takeCaller(request)?.refused(status, text);
   }
 
   unknown(text: string): void {
-    this.#answered(this.#requests.length);
-    for (const { caller } of this.#requests) caller.unknown(text);
+    for (const request of this.#requests) this.#takeCaller(request)?.unknown(text);
+  }
+
+  #takeCaller(request: RenewalRequest): Caller | undefined {
+    const { caller } = request;
+    request.caller = undefined;
+    if (caller !== undefined) this.#answered();
+    return caller;
   }
 }

@@ -32,6 +32,7 @@ import { needsSpace } from "./needs-space.ts";
 import { PostponedReads } from "./postponed-reads.ts";
 import { ReadyReads } from "./ready-reads.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
+import { RenewalForecast } from "./renewal-forecast.ts";
 import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "./service-limits.ts";
 import { TransactionRequest } from "./transaction-request.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
@@ -42,7 +43,14 @@ export interface RequestProcessorOptions {
   readonly machine: StateMachine;
   readonly driver: Pick<
     Driver,
-    "isReady" | "applied" | "readIndex" | "propose" | "schedule" | "isRetired" | "isUnderPressure"
+    | "isReady"
+    | "commitIndex"
+    | "applied"
+    | "readIndex"
+    | "propose"
+    | "schedule"
+    | "isRetired"
+    | "isUnderPressure"
   >;
   readonly time: Pick<
     ClusterTime,
@@ -99,6 +107,7 @@ export class RequestProcessor {
   /** Reads that wait until this node has applied more of the log, sorted by the index that they wait for. */
   #behind: Behind[] = [];
   readonly #ready: ReadyReads;
+  readonly #forecast: RenewalForecast;
   readonly #large: LargeWrites;
   readonly #postponed: PostponedReads;
   /** The applied index at which the postponed reads were tried last. */
@@ -120,6 +129,7 @@ export class RequestProcessor {
     this.#options = options;
     const authorizer = new Authorizer(options.machine.users, options.audit, options.isJoining);
     this.authorizer = authorizer;
+    this.#forecast = new RenewalForecast(options.machine);
     this.#large = new LargeWrites(options.clock, options.driver);
     this.#postponed = new PostponedReads(options.clock);
     const postpone: PostponedReads["add"] = (read, keys) => {
@@ -142,7 +152,10 @@ export class RequestProcessor {
       return caller.refused("NoKeyValue", `Clients cannot propose a ${command.type} command`);
     if (command.type === "transaction" && this.#isRead(command, bytes))
       return this.read(new TransactionRequest(caller, command, bytes, chunk));
-    if (this.#large.mustPace(caller.source, bytes.length, command.session !== undefined))
+    if (
+      command.type !== "renew" &&
+      this.#large.mustPace(caller.source, bytes.length, command.session !== undefined)
+    )
       this.#pace(caller, command, bytes, chunk);
     else this.#write(caller, command, bytes, chunk);
   }
@@ -159,7 +172,7 @@ export class RequestProcessor {
     if (!driver.isReady) {
       const early = this.authorizer.earlyRefusalOf(caller, command);
       if (early !== undefined) return caller.refused(early.status, early.text);
-      if (caller.mayForward && this.#isFull) return caller.refused("ErrBusy", busyText);
+      if (caller.mayForward && !this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
       return forwarder.propose(caller, bytes, chunk);
     }
     const deadlineMs = clock.monotonicMs() + caller.remainingMs;
@@ -170,7 +183,7 @@ export class RequestProcessor {
     // Check for a duplicate first: a retry of an applied command must get its original result, even if a limit would refuse
     // the command now.
     if (session !== undefined && this.#isDecided(caller, command, session)) return;
-    if (this.#isFull) return caller.refused("ErrBusy", busyText);
+    if (!this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
     if (session !== undefined && this.#waiters.join(session, caller, deadlineMs, login?.principal)) return;
     const problem = this.authorizer.refusalOf(caller, command) ?? this.#problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
@@ -178,7 +191,8 @@ export class RequestProcessor {
     // A revocation must not overtake the renewals that have arrived before it.
     if (command.type === "transaction" && command.transaction.ifTrue[0]?.type === "revoke")
       this.#startRenewals();
-    this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
+    const index = this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
+    if (index !== undefined) this.#forecast.commandProposed(index, command);
   }
 
   /** One with a session number stays in the log, or its session would have a gap. The leader refuses one with a problem. */
@@ -223,8 +237,8 @@ export class RequestProcessor {
     this.#options.driver.schedule();
   }
 
-  readonly #renewalsAnswered = (requests: number): void => {
-    this.#waitingRenewals -= requests;
+  readonly #renewalsAnswered = (): void => {
+    this.#waitingRenewals--;
     assert(this.#waitingRenewals >= 0, "a renewal is answered once");
   };
 
@@ -232,18 +246,16 @@ export class RequestProcessor {
     const batch = this.#renewals;
     if (batch === undefined) return;
     this.#renewals = undefined;
-    this.#start(
-      batch,
-      batch.command(),
-      undefined,
-      this.#options.clock.monotonicMs() + batch.remainingMs,
-      clusterLogin,
-    );
+    const { clock, time } = this.#options;
+    const deadlineMs = clock.monotonicMs() + batch.remainingMs;
+    const index = this.#start(batch, batch.command(), undefined, deadlineMs, clusterLogin, true);
+    if (index !== undefined) this.#forecast.renewalsProposed(index, batch, time.nextStampMs());
   }
 
   /**
    * Writes the current lease time and the sender's identity into the header of the encoded command `owned`, and proposes the
-   * command. If keys or leases have expired, first proposes a command that deletes them.
+   * command. If keys or leases have expired, first proposes a command that deletes them. Returns the index of the entry,
+   * or undefined after a refusal.
    */
   #start(
     caller: Proposer,
@@ -251,12 +263,13 @@ export class RequestProcessor {
     session: SessionStamp | undefined,
     deadlineMs: number,
     login: Login | undefined,
-  ): void {
+    mayUseReserve = false,
+  ): number | undefined {
     const { driver, expiry } = this.#options;
-    if (!this.#options.time.prepare()) return caller.refused("ErrBusy", busyText);
+    if (!this.#options.time.prepare()) return void caller.refused("ErrBusy", busyText);
     expiry.proposeIfDue();
     writeHead(owned, this.#options.time.nextStampMs(), this.authorizer.authorOf(login));
-    const started = driver.propose(owned);
+    const started = driver.propose(owned, mayUseReserve);
     assert(
       !started.ok || driver.applied.index < started.index,
       "a request waits before its entry is applied",
@@ -266,6 +279,7 @@ export class RequestProcessor {
       this.#waiters.add(started.index, started.term, session, caller, deadlineMs, login?.principal);
     } else if (started.reason === "busy") caller.refused("ErrBusy", leaderBusyText);
     else caller.refused("ErrWrongLeader", "This node does not lead any more");
+    return started.ok ? started.index : undefined;
   }
 
   /** Queues a read, which is answered once this node's state is recent enough. May instead refuse the read at once. */
@@ -377,7 +391,9 @@ export class RequestProcessor {
    */
   turnEnds(): void {
     this.watches.turnEnds();
-    const { applied } = this.#options.driver;
+    const { driver } = this.#options;
+    const { applied } = driver;
+    if (!this.#forecast.isIdle && driver.isReady) this.#forecast.advance(applied.index, driver.commitIndex);
     if (
       this.#postponed.count > 0 &&
       this.#touches === 0 &&
@@ -432,6 +448,7 @@ export class RequestProcessor {
     for (const caller of this.#large.takeAll()) caller.refused("ErrWrongLeader", "This node does not lead");
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
     this.#renewals = undefined;
+    this.#forecast.lostLeadership();
     for (const chain of this.#waiters.takeAll())
       for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next)
         waiter.reply?.unknown("This node lost the leadership before the outcome was known");
@@ -606,6 +623,11 @@ export class RequestProcessor {
   #refuseRead(read: Read, text = "This node does not lead"): void {
     read.source.hold(-read.waitingBytes);
     read.refused("ErrWrongLeader", text);
+  }
+
+  /** Renewals have room of their own, so that a backlog of other requests ends no lease. */
+  #hasRoomFor({ type }: KeyCommand): boolean {
+    return this.inFlightCount < (type === "renew" ? 2 : 1) * this.#options.limits.requestsInFlight;
   }
 
   get #isFull(): boolean {

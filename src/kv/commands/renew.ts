@@ -23,6 +23,7 @@ import type { Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { renewalsMax } from "../state-limits.ts";
 import { isPermitted, type Rights } from "../users/permissions.ts";
+import type { ReadonlyUserTable } from "../users/user-table.ts";
 
 /** The leases that one request renews. */
 export interface Renewal {
@@ -66,6 +67,11 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
   return renewals;
 }
 
+/** The command carries no password version, so the user's present one counts. The leader has checked the login. */
+export function renewerRights(users: ReadonlyUserTable, principal: number): Rights {
+  return users.rightsOf({ principal, userGeneration: users.withPrincipal(principal)?.generation ?? 0 });
+}
+
 /**
  * Applies a `renew` command. All leases are renewed in `finish`; `step` does nothing. `finishSteps` counts the leases, so
  * that the state machine knows how much work was done and when to yield to the event loop.
@@ -98,12 +104,7 @@ export class RenewExecution implements Execution {
       return verdicts.get(name)!;
     };
     for (const { principal, ids } of this.#renewals) {
-      // `rightsOf` needs the user's password version (`userGeneration`), and rejects an old one. The command does not carry
-      // that version, so pass the user's current one. This is safe: the leader checked the login when the request arrived.
-      const rights = users.rightsOf({
-        principal,
-        userGeneration: users.withPrincipal(principal)?.generation ?? 0,
-      });
+      const rights = renewerRights(users, principal);
       for (const reader = new ByteReader(ids); reader.remaining > 0; this.finishSteps++) {
         const lease = reader.id();
         const mayRenew = !users.meta.isEnabled || isAllowed(principal, lease, rights);

@@ -35,6 +35,7 @@ export async function search(
     hasReservations,
     hasLateFounders,
     hasForce,
+    hasLongCommands,
     losses,
   } = canary;
   const first = from ?? canary.firstSeed ?? 1;
@@ -55,6 +56,7 @@ export async function search(
         hasReservations,
         hasLateFounders,
         hasForce,
+        hasLongCommands,
         losses,
       }),
     );

@@ -39,6 +39,8 @@ export interface Canary {
   readonly hasReservations?: boolean;
   /** Search only worlds in which a majority may form the cluster. */
   readonly hasLateFounders?: boolean;
+  /** Search only worlds in which some commands take long. */
+  readonly hasLongCommands?: boolean;
   /** Search only runs with a forced cluster. */
   readonly hasForce?: boolean;
   /** Search only worlds with `rejoin` and these kinds of loss. */

@@ -40,6 +40,8 @@ export interface DrawOptions {
   readonly hasColdReads?: boolean | undefined;
   /** Whether members are reserved before they join. Default: in some worlds, if no other option is given. */
   readonly hasReservations?: boolean | undefined;
+  /** Whether some commands take long. Default: in a third of the worlds with leases, if no other option is given. */
+  readonly hasLongCommands?: boolean | undefined;
   /** Whether a forced cluster follows. Default: in an eighth of the runs, if no other option is given. */
   readonly hasForce?: boolean | undefined;
   /** Whether a majority may form the cluster. Default: in some worlds, if no other option is given. */
@@ -78,7 +80,10 @@ const incidentKinds: readonly IncidentKind[] = [
  */
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
   const { hasForce = Object.keys(options).length === 0 && seed > 1000 && seed % 8 === 0 } = options;
-  return { ...drawFirstWorld(seed, options), ...(hasForce && { hasForce }) };
+  const plan = drawFirstWorld(seed, options);
+  const { hasLongCommands = Object.keys(options).length === 0 && seed > 1000 && seed % 3 === 0 } = options;
+  const long = hasLongCommands && plan.holders !== undefined && { longCommandMs: 200 + (seed % 7) * 200 };
+  return { ...plan, ...long, ...(hasForce && { hasForce }) };
 }
 
 function drawFirstWorld(seed: number, options: DrawOptions): Plan {

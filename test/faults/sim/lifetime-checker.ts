@@ -1,4 +1,4 @@
-import { type LogCommand, levelOf } from "../../../src/kv/command.ts";
+import { decodeCommand, type LogCommand, levelOf } from "../../../src/kv/command.ts";
 import type { ExpireCommand } from "../../../src/kv/commands/expire.ts";
 import type { RenewCommand } from "../../../src/kv/commands/renew.ts";
 import { leaseLevel, overdueLevel } from "../../../src/kv/feature-level.ts";
@@ -9,6 +9,7 @@ import { decodeTransactionResult } from "../../../src/kv/transaction/transaction
 import { assert } from "../../../src/lib/assert.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
+import type { Entry } from "../../../src/raft/types.ts";
 import { renewedIn } from "../../unit/kv/timed-replica.ts";
 import { TransactionModel } from "../../unit/kv/transaction-model.ts";
 import { modelOfRecord } from "../history/model-of.ts";
@@ -35,6 +36,9 @@ export class LifetimeChecker {
   readonly #expiredMs = new Map<string, number>();
   /** The leases and keys that are due, and the lease time of the first command at which they were. */
   #dueSinceMs = new Map<string, number>();
+  /** The renewals in any log that no node has applied yet, by their index and term. */
+  readonly #unapplied = new Map();
+  #appliedIndex = 0;
   #isInUse = false;
 
   constructor(revision: number, nowMs: () => number) {
@@ -47,9 +51,30 @@ export class LifetimeChecker {
     return this.#model.leases.has(name) || this.#model.records.has(name);
   }
 
+  written(entries: readonly Entry[], isDecided: (entry: Entry) => boolean): void {
+    for (const entry of entries) {
+      const { kind, index, term, data } = entry;
+      const command = kind === "command" && index > this.#appliedIndex ? decodeCommand(data) : undefined;
+      if (command?.type !== "renew") continue;
+      const leases = command.renewals.flatMap(({ ids }) => Buffer.from(ids).toString("hex").match(/.{16}/g));
+      this.#unapplied.set(`${index}/${term}`, { index, leases, isDecided: () => isDecided(entry) });
+    }
+  }
+
+  reached(index: number): void {
+    this.#appliedIndex = Math.max(this.#appliedIndex, index);
+    for (const [name, each] of this.#unapplied) if (each.index <= index) this.#unapplied.delete(name);
+  }
+
   /** The holder of a lease has got this many successful renewals, and now relies on the lease until this virtual time. */
   promised(id: string, renewals: number, untilMs: number): void {
-    assert(renewals <= (this.#renewals.get(id) ?? 0), "a renewal is answered only after it is committed");
+    const waiting = [...this.#unapplied.values()].filter(
+      (each) => each.leases.includes(id) && each.isDecided(),
+    );
+    assert(
+      renewals <= (this.#renewals.get(id) ?? 0) + waiting.length,
+      "a renewal is answered only after it is committed",
+    );
     this.#promisedMs.set(id, untilMs);
     this.#checkPromise(id);
   }

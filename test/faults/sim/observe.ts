@@ -23,6 +23,10 @@ import { describeMessage } from "../../unit/raft/describe.ts";
 
 /** Watches the cores and the state machines of a run from outside. An error that an observer throws ends the run. */
 export interface Observer {
+  /** Returns until when the command of this entry shall work, or undefined for an ordinary one. */
+  endOfLongCommand?(index: number): number | undefined;
+  /** Spends a slice of time, and returns whether more work is left. */
+  worksUntil?(untilMs: number): boolean;
   /**
    * Whether the code that runs now belongs to a machine that is not watched, such as a copy or a server of another
    * cluster.
@@ -145,9 +149,9 @@ Raft.prototype.step = function (this: Raft, message: RaftMessage): string | unde
   return problem;
 };
 
-Raft.prototype.propose = function (this: Raft, command: Bytes) {
+Raft.prototype.propose = function (this: Raft, command: Bytes, mayUseReserve?: boolean) {
   meet(this);
-  const result = start.call(this, command);
+  const result = start.call(this, command, mayUseReserve);
   observer()?.stepped(this);
   return result;
 };
@@ -276,6 +280,8 @@ Persister.prototype.compact = function (this: Persister, keep): boolean {
 };
 
 /** The long command that a state machine has begun, and the revision before it. */
+/** Commands that are made to take many turns before they begin. */
+const lengthened = new WeakMap<StateMachine, { index: number; data: Bytes; untilMs: number }>();
 const begun = new WeakMap<StateMachine, { index: number; data: Bytes; before: number }>();
 
 StateMachine.prototype.applyCommand = function (
@@ -283,14 +289,28 @@ StateMachine.prototype.applyCommand = function (
   index: number,
   data: Bytes,
 ): Result | undefined {
+  const untilMs = observer()?.endOfLongCommand?.(index);
+  lengthened.delete(this);
+  if (untilMs === undefined) return applyNow.call(this, index, data);
+  lengthened.set(this, { index, data, untilMs });
+  return undefined;
+};
+
+function applyNow(this: StateMachine, index: number, data: Bytes): Result | undefined {
   const before = this.revision;
   const result = applyCommand.call(this, index, data);
   if (result === undefined) begun.set(this, { index, data, before });
   else observer()?.applied(this, index, data, before, result);
   return result;
-};
+}
 
 StateMachine.prototype.continueCommand = function (this: StateMachine): Result | undefined {
+  const long = lengthened.get(this);
+  if (long !== undefined) {
+    if (observer()?.worksUntil?.(long.untilMs)) return undefined;
+    lengthened.delete(this);
+    return applyNow.call(this, long.index, long.data);
+  }
   const { index, data, before } = begun.get(this)!;
   const result = continueCommand.call(this);
   if (result !== undefined) observer()?.applied(this, index, data, before, result);

@@ -318,6 +318,8 @@ export interface Plan {
   readonly founders: number;
   /** When each founder first starts. Present if a majority of them may form the cluster. */
   readonly startsMs?: readonly number[];
+  /** During the faults, every fortieth entry takes so long to apply. */
+  readonly longCommandMs?: number;
   /** A second world follows, in which a survivor forces a new cluster. */
   readonly hasForce?: boolean;
   /** The port for the other servers. Undefined when the servers use the port for clients. */

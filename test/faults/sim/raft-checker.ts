@@ -124,6 +124,10 @@ export class RaftChecker {
     this.#electionTicksMin = electionTicksMin;
   }
 
+  isDecided({ index, term }: EntryId): boolean {
+    return this.#decided[index - 1]?.term === term;
+  }
+
   /** The index of the last decided entry. */
   get decidedIndex(): Index {
     return this.#decided.length;

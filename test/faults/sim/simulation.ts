@@ -878,6 +878,18 @@ export class Simulation implements Observer {
     return false;
   }
 
+  endOfLongCommand(index: number): number | undefined {
+    const { longCommandMs } = this.plan;
+    const isFirstPhase = this.#incidents !== undefined && this.#survivors === undefined;
+    if (longCommandMs === undefined || index % 40 !== 0 || !isFirstPhase) return undefined;
+    return this.timeline.nowMs + longCommandMs;
+  }
+
+  worksUntil(untilMs: number): boolean {
+    this.timeline.running?.spend(2);
+    return this.timeline.nowMs < untilMs;
+  }
+
   /** The former core of the machine is over. */
   born(raft: Raft): void {
     const machine = this.#running();
@@ -922,6 +934,8 @@ export class Simulation implements Observer {
     this.trace.add(() => `${this.#nameOfRunning()} ${describeWrite(write)}`);
     this.#raft.writeBegan(raft, write);
     this.#levels.written(write.entries);
+    if (this.#holders.length > 0)
+      this.#state.lifetimes.written(write.entries, (id) => this.#raft.isDecided(id));
   }
 
   readAsked(raft: Raft, context: number): void {
@@ -958,6 +972,7 @@ export class Simulation implements Observer {
   applied(machine: StateMachine, index: number, data: Bytes, before: number, result: Result): void {
     this.#noteState(machine, index);
     this.#state.applied(machine, index, data, before, result);
+    this.#state.lifetimes.reached(index);
     this.#time.applied(index, data, this.timeline.nowMs);
   }
 
