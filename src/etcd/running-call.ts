@@ -226,6 +226,8 @@ export class RunningCall implements GrpcCall {
     try {
       const login = this.#calls.loginOf(method, this);
       this.login = login instanceof Promise ? await login : login;
+      // A write that was cancelled during the login must not follow the next writes of its client.
+      if (this.isGone) return;
       if ("answer" in method) {
         const response = await method.answer(this, request);
         if (response !== undefined) this.send(response);

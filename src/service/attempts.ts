@@ -37,12 +37,14 @@ export abstract class Attempt<Answer> implements Caller {
   readonly source: Source;
   readonly login: Login | undefined;
   readonly remainingMs: number;
+  readonly isStale: boolean;
   readonly mayForward = true;
   protected resolve!: (answer: Answer) => void;
   readonly #requester: Requester;
   #reject!: (error: ServiceError) => void;
 
-  constructor(requester: Requester, remainingMs: number) {
+  constructor(requester: Requester, remainingMs: number, isStale = false) {
+    this.isStale = isStale;
     this.#requester = requester;
     this.source = requester.source;
     this.login = requester.login;
@@ -76,13 +78,7 @@ export class CommandAttempt extends Attempt<Result> {
 }
 
 export abstract class ReadAttempt<Answer> extends Attempt<Answer> {
-  readonly isStale: boolean;
   leaseMs = 0;
-
-  constructor(requester: Requester, remainingMs: number, isStale: boolean) {
-    super(requester, remainingMs);
-    this.isStale = isStale;
-  }
 }
 
 export class IndexAttempt extends ReadAttempt<{ readonly revision: number }> implements IndexRead {

@@ -50,6 +50,8 @@ export interface Caller extends Asker {
   readonly remainingMs: number;
   /** Whether a node that does not lead may forward the request to the leader. */
   readonly mayForward: boolean;
+  /** Whether a transaction that cannot write may be answered from the state of this member, however old. */
+  readonly isStale?: boolean;
   /** Whether the caller has stopped waiting, although its connection is open. */
   readonly isGone?: boolean | undefined;
   done(result: Result): void;

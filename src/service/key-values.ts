@@ -184,10 +184,19 @@ export class KeyValues {
 
   /**
    * Runs a transaction: puts, deletions, grants and revocations are its operations. A query of a revision that cannot be
-   * read fails with ErrCompacted or ErrFutureRevision.
+   * read fails with ErrCompacted or ErrFutureRevision. `isStale` is only for a transaction that cannot write.
    */
-  async transact(requester: Requester, transaction: Transaction): Promise<Answer & TransactionResult> {
-    const { status, revision, payload } = await this.#write(requester, transactionCommand(transaction));
+  async transact(
+    requester: Requester,
+    transaction: Transaction,
+    isStale = false,
+  ): Promise<Answer & TransactionResult> {
+    const { status, revision, payload } = await this.#write(
+      requester,
+      transactionCommand(transaction),
+      undefined,
+      isStale,
+    );
     const reader = new ByteReader(payload);
     if (status === "ErrRevision") throw unreadable(reader.varint(), revision);
     if (status !== "OK") throw new ServiceError(status, status);
@@ -266,16 +275,22 @@ export class KeyValues {
     return read;
   }
 
-  #write(requester: Requester, bytes: Bytes, command = decodedOrRefused(bytes)): Promise<Result> {
+  #write(
+    requester: Requester,
+    bytes: Bytes,
+    command = decodedOrRefused(bytes),
+    isStale = false,
+  ): Promise<Result> {
     let isFirst = true;
-    const propose = (remainingMs: number): CommandAttempt => {
+    const propose = (remainingMs: number, asStale = false): CommandAttempt => {
       // The leader writes its time into the bytes, and its log keeps them.
       const own = isFirst ? bytes : bytes.slice();
       isFirst = false;
-      const attempt = new CommandAttempt(requester, remainingMs);
+      const attempt = new CommandAttempt(requester, remainingMs, asStale);
       this.#service.propose(attempt, command, own, own);
       return attempt;
     };
+    if (isStale) return this.#readAs(requester, isStale, propose);
     return this.#repeat(requester, propose, command.type === "renew");
   }
 

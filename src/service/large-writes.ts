@@ -44,11 +44,11 @@ export class LargeWrites {
     this.#active = source;
   }
 
-  /** Whether a write must go through `add`. The writes of a session keep their order. */
-  mustPace(source: Source, bytes: number, hasSession: boolean): boolean {
+  /** Whether a write must go through `add`. A connection's writes keep their order: its client may have given up on one. */
+  mustPace(source: Source, bytes: number): boolean {
     if (bytes < largeBytes) this.noteSmall(source);
     else if (this.#hasOthers(source)) return true;
-    return hasSession && this.#lanes.size > 0 && (this.#lanes.get(source)?.waiting.length ?? 0) > 0;
+    return this.#lanes.size > 0 && (this.#lanes.get(source)?.waiting.length ?? 0) > 0;
   }
 
   add(caller: Caller, bytes: number, propose: (caller: Caller) => void): void {
@@ -99,7 +99,8 @@ export class LargeWrites {
       this.#waitingBytes -= write.bytes;
       lane.runningBytes += write.bytes;
       write.remainingMs = Math.max(1, write.remainingMs - waitedMs);
-      write.propose(write);
+      if (write.isGone) write.refused("ErrBusy", "The client has stopped waiting");
+      else write.propose(write);
     }
     if (lane.runningBytes === 0) this.#lanes.delete(source);
   }
@@ -133,6 +134,10 @@ class PacedWrite implements Caller {
     this.propose = propose;
     this.#caller = caller;
     this.#ended = ended;
+  }
+
+  get isGone(): boolean | undefined {
+    return this.#caller.isGone;
   }
 
   done(result: Result): void {

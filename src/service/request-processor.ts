@@ -152,10 +152,7 @@ export class RequestProcessor {
       return caller.refused("NoKeyValue", `Clients cannot propose a ${command.type} command`);
     if (command.type === "transaction" && this.#isRead(command, bytes))
       return this.read(new TransactionRequest(caller, command, bytes, chunk));
-    if (
-      command.type !== "renew" &&
-      this.#large.mustPace(caller.source, bytes.length, command.session !== undefined)
-    )
+    if (command.type !== "renew" && this.#large.mustPace(caller.source, bytes.length))
       this.#pace(caller, command, bytes, chunk);
     else this.#write(caller, command, bytes, chunk);
   }

@@ -13,7 +13,7 @@ const partBytes = 200;
 /** Makes a read of a proposed transaction that cannot write. */
 export class TransactionRequest implements TransactionRead {
   readonly type = "transaction";
-  readonly isStale = false;
+  readonly isStale: boolean;
   readonly transaction: Transaction;
   readonly bytes: Bytes;
   readonly waitingBytes: number;
@@ -28,6 +28,7 @@ export class TransactionRequest implements TransactionRead {
   /** `command` and `bytes` are views into the receive buffer `chunk`. */
   constructor(caller: Caller, command: TransactionCommand, bytes: Bytes, chunk: Bytes) {
     this.#caller = caller;
+    this.isStale = caller.isStale === true;
     this.source = caller.source;
     this.login = caller.login;
     this.remainingMs = caller.remainingMs;

@@ -7,7 +7,14 @@ import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";
 import { answerRange, streamRange } from "./range.ts";
 import { numberOf, queryOfRange } from "./translation.ts";
-import { always, negativeRevision, operationOfDelete, operationsOfPut, translateTxn } from "./txn-request.ts";
+import {
+  always,
+  isSerializable,
+  negativeRevision,
+  operationOfDelete,
+  operationsOfPut,
+  translateTxn,
+} from "./txn-request.ts";
 import { deleteResponseOf, putResponseOf, txnResponseOf } from "./txn-response.ts";
 
 export const kvMethods: readonly GrpcMethod[] = [
@@ -81,7 +88,7 @@ export const kvMethods: readonly GrpcMethod[] = [
     kind: "transaction",
     async answer(call, request) {
       const transaction = translateTxn(request, call.settings.transactionOperations);
-      const result = await write(call, transaction).catch((error: unknown) => {
+      const result = await write(call, transaction, isSerializable(request)).catch((error: unknown) => {
         throw error instanceof ServiceError && error.wantedRevision === negativeRevision
           ? errors.compacted
           : error;
@@ -120,8 +127,8 @@ function checkSize(call: GrpcCall): void {
   if (call.requestBytes > call.settings.requestBytes) throw errors.tooLarge;
 }
 
-function write(call: GrpcCall, transaction: Transaction): ReturnType<KeyValues["transact"]> {
+function write(call: GrpcCall, transaction: Transaction, isStale = false): ReturnType<KeyValues["transact"]> {
   call.host.services.counter?.touchAll(call, transaction);
   checkSize(call);
-  return call.db.transact(call, transaction);
+  return call.db.transact(call, transaction, isStale);
 }

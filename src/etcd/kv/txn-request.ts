@@ -65,6 +65,19 @@ export function translateTxn(request: Message<"TxnRequest">, operationsMax: numb
   return transaction;
 }
 
+/** One that only compares has not asked for an old state, so it stays linearizable. */
+export function isSerializable({ success, failure }: Message<"TxnRequest">): boolean {
+  return (
+    success.length + failure.length > 0 &&
+    success.every(isSerializableRange) &&
+    failure.every(isSerializableRange)
+  );
+}
+
+function isSerializableRange({ requestRange }: Message<"RequestOp">): boolean {
+  return requestRange?.serializable === true;
+}
+
 function translate(
   { compare, success, failure }: Message<"TxnRequest">,
   operationsMax: number,

@@ -5,7 +5,6 @@ import { copyOfRow } from "../../../src/kv/query-cursor.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { Forwarder } from "../../../src/native/forwarder.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { LargeWrites } from "../../../src/service/large-writes.ts";
 import { World } from "../server/world.ts";
 
 // Goal: `KeyValues` is all that the adapter of a protocol needs, on any member. So this file knows no frame.
@@ -248,15 +247,29 @@ describe("beside large writes", () => {
     },
   );
 
-  test("a small write queues behind the waiting ones of its connection only if it has a session", () => {
-    const writes = new LargeWrites(world.clock, { isUnderPressure: false, schedule: () => {} });
-    const [loud, quiet] = [other().source, other().source];
-    writes.noteSmall(quiet);
-    for (let count = 0; count < 2; count++)
-      writes.add({ source: loud, remainingMs: 5000 }, large.length, () => {});
-    expect(writes.mustPace(loud, 10, true)).toBe(true);
-    expect(writes.mustPace(loud, 10, false)).toBe(false);
-    expect(writes.mustPace(quiet, 10, true)).toBe(false);
+  test.each([
+    ["the leader", () => world.leader],
+    ["a follower", follower],
+  ])(
+    "on %s, a large put that was cancelled does not overwrite a later put of its connection",
+    async (_, machine) => {
+      const [db, loud] = [dbOf(machine()), other()];
+      await world.wait(dbOf(world.leader).get(other(), toUtf8("a")));
+      const cancelled = { ...loud };
+      const writes = Array.from({ length: 6 }, () => db.put(cancelled, toUtf8("a"), large));
+      cancelled.isGone = true;
+      await world.wait(Promise.allSettled([...writes, db.put(loud, toUtf8("a"), toUtf8("later"))]));
+      expect(textOf(await get(db, "a")).slice(0, 9)).toBe("later");
+    },
+  );
+
+  test("a large put that waits is dropped when its client has gone, which may go on by another connection", async () => {
+    const [db, cancelled] = [dbOf(world.leader), other()];
+    await world.wait(db.get(other(), toUtf8("a")));
+    const writes = Array.from({ length: 6 }, () => db.put(cancelled, toUtf8("a"), large));
+    cancelled.isGone = true;
+    await world.wait(Promise.allSettled([...writes, db.put(me, toUtf8("a"), toUtf8("later"))]));
+    expect(textOf(await get(db, "a")).slice(0, 9)).toBe("later");
   });
 
   test("the small writes of the same session keep their order, also through a change of the leader", async () => {
