@@ -1,4 +1,4 @@
-import { isClientUrl, memberUrlsMax, parsePeerUrl } from "../lib/member-url.ts";
+import { isClientUrl, isSocketUrl, memberUrlsMax, parsePeerUrl } from "../lib/member-url.ts";
 import { readBoolean, readDuration, readWhole, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
@@ -35,7 +35,7 @@ export function readMembership(file: Mapping): { membership?: MembershipSettings
     "healthyFor",
     "learnersMax",
   ]);
-  const peerUrls = readUrls(from, "peerUrls", (url) => parsePeerUrl(url) !== undefined);
+  const peerUrls = readUrls(from, "peerUrls", (url) => parsePeerUrl(url) !== undefined || isSocketUrl(url));
   const clientUrls = readUrls(from, "clientUrls", isClientUrl);
   const state = readWord<"new" | "existing">(from, "state", ["new", "existing"], "new");
   const formation = readWord<"all" | "majority">(from, "formation", ["all", "majority"], "all");

@@ -1,6 +1,7 @@
 import { type Address, placeOf } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import { tcpUrlsOf } from "../lib/listen-url.ts";
+import { isPeerless, isSocketUrl } from "../lib/member-url.ts";
 import { readBackup } from "./backup-settings.ts";
 import {
   defaultDataDir,
@@ -82,6 +83,7 @@ export function parseServerConfig(
   const passwords = readBcryptCost(file);
   const repair = { ...readRejoin(file, servers, security), ...readForce(file), ...readScrub(file) };
   const membership = readMembership(file);
+  if (servers !== undefined) checkPeerless(file, { servers, ...listens, ...membership });
   const ignored = unknownVariables(given, problems);
   problems.throwIfAny();
   const config = complete<ServerConfig>({ me, servers, dataDir, timings, limits, history, logLevel });
@@ -189,6 +191,19 @@ function readListens(
     ...(peerAddress && isElsewhere(peerListen, peerAddress) && { peerListen }),
     ...(more.length > 0 && { morePeerListen: more }),
   };
+}
+
+/** Records the settings that contradict a Unix socket as the peer URL. */
+function checkPeerless(
+  file: Mapping,
+  { membership, servers, etcd }: Pick<ServerConfig, "membership" | "servers" | "etcd">,
+): void {
+  if (membership === undefined || !isPeerless(membership)) return;
+  const isAlone = servers.length === 1 && membership.reservedOnly && membership.peerUrls?.every(isSocketUrl);
+  if (isAlone && etcd?.nativeClients && !file.has("peerListen")) return;
+  const wanted =
+    "it only with one server, etcd.nativeClients and reservedOnly, and without peerListen or other URLs";
+  file.problems.add(file.lineOf("membership"), "membership.peerUrls", "a Unix socket", wanted);
 }
 
 /** Records the settings that contradict `etcd.nativeClients`. */

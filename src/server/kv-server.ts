@@ -143,6 +143,7 @@ export class KVServer {
     }
     try {
       this.#lifecycle.begin();
+      this.#ports.checkPeerPort();
       this.#watchFolder();
       const { version } = packageJson;
       this.monitor = new Monitor({

@@ -2,7 +2,9 @@ import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
+import { KvraftError } from "../lib/error.ts";
 import { formatListenUrls } from "../lib/listen-url.ts";
+import { isPeerless } from "../lib/member-url.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";
@@ -102,6 +104,17 @@ export class ServerPorts {
     return unknownPeersMaxOf(this.#descriptors, this.#connectionsMax, this.#clientsMax);
   }
 
+  /** Throws a KvraftError (CONFIG) if the cluster has other members, which could not reach this server. */
+  checkPeerPort(): void {
+    const { config, memberCount } = this.#options;
+    if (!isPeerless(config.membership) || memberCount() <= 1) return;
+    throw new KvraftError(
+      "CONFIG",
+      `Cannot start with a Unix socket as the peer URL: the cluster has ${memberCount()} members, which talk only TCP; ` +
+        "give an http:// or https:// URL, or start a copy of the folder with --force-new-cluster",
+    );
+  }
+
   /** Logs a warning when the process may not open enough files and connections for the present number of members. */
   checkDescriptors(): void {
     const problem = problemOfDescriptors(this.#descriptors);
@@ -144,6 +157,7 @@ export class ServerPorts {
       { roles: ["client"], otherRoleAddress: formatAddress(peerAddress) },
       () => clientPortConnectionsMaxOf(this.#clientsMax),
     );
+    if (isPeerless(config.membership)) return;
     const forPeers = this.#listenOn(
       peerListen ?? peerAddress,
       {
@@ -190,9 +204,11 @@ export function describePorts(config: ServerConfig): string {
   const { servers, me, listen, peerListen } = config;
   const address = servers[me]!;
   const parts = [
-    config.etcd?.nativeClients
-      ? `listens for other members on ${describePort(peerListen, address)}`
-      : `listens on ${describePort(listen, address)}`,
+    isPeerless(config.membership)
+      ? "opens no port for other members, because its peer URL is a Unix socket"
+      : config.etcd?.nativeClients
+        ? `listens for other members on ${describePort(peerListen, address)}`
+        : `listens on ${describePort(listen, address)}`,
   ];
   if (address.peerPort !== undefined)
     parts.push(`for other members on ${describePort(peerListen, peerAddressOf(address))}`);

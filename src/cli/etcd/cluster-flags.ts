@@ -1,15 +1,21 @@
 /** Translates the flags that say who the members are, and where they listen. */
+
 import { hasDualStack } from "../../env/net/bun-acceptor.ts";
 import { type Address, formatAddress, isAnyHost, placeOf } from "../../lib/address.ts";
 import { formatListenUrl, type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
+import { isSocketUrl, peerlessAddress } from "../../lib/member-url.ts";
 import { isMemberName } from "../../lib/server-name.ts";
 import type { GivenFlags } from "./given-flags.ts";
 
 type PeerUrl = ListenUrl & Address;
 type NamedPeer = PeerUrl & { readonly name: string };
+type PeerSettings = Record<string, unknown> & { readonly membership: object };
+
+const states = { new: "new", existing: "existing" };
 
 export interface EtcdListeners {
   readonly clients: readonly ListenUrl[];
+  /** Empty if the peer URLs are Unix sockets. */
   readonly peers: readonly PeerUrl[];
   readonly metrics: readonly ListenUrl[];
 }
@@ -26,7 +32,10 @@ export function listenersOf(flags: GivenFlags): EtcdListeners {
       ...(flags.urls("listen-client-urls") ?? [{ host: "localhost", port: 2379, isTls: false }]),
       ...(flags.urls("listen-client-http-urls") ?? []),
     ],
-    peers: peerUrlsOf(flags, "listen-peer-urls") ?? [{ host: "localhost", port: 2380, isTls: false }],
+    peers:
+      peerSocketOf(flags) !== undefined
+        ? []
+        : (peerUrlsOf(flags, "listen-peer-urls") ?? [{ host: "localhost", port: 2380, isTls: false }]),
     metrics: flags.urls("listen-metrics-urls") ?? [],
   };
 }
@@ -43,8 +52,47 @@ export function listenTexts(urls: readonly ListenUrl[]): string[] {
   return [...new Set(bound.map(formatListenUrl))];
 }
 
-/** A directory that `hasData` knows its members, so the flags that begin with `initial` may be absent or out of date. */
 export function clusterSettings(flags: GivenFlags, listeners: EtcdListeners, hasData: boolean): object {
+  const socket = peerSocketOf(flags);
+  const { membership, ...servers } =
+    socket === undefined ? peersOf(flags, listeners, hasData) : aloneAt(socket, flags, hasData);
+  return {
+    ...servers,
+    membership: {
+      ...membership,
+      clientUrls: (flags.urls("advertise-client-urls") ?? listeners.clients.map(findable)).map(
+        formatListenUrl,
+      ),
+      reservedOnly: true,
+      healthyFor: flags.boolean("strict-reconfig-check") === false ? "0s" : "5s",
+      learnersMax: flags.whole("max-learners") ?? 1,
+    },
+  };
+}
+
+/** Returns the member's peer URL if that is a Unix socket. */
+function peerSocketOf(flags: GivenFlags): string | undefined {
+  const names = ["initial-advertise-peer-urls", "listen-peer-urls"];
+  const urlsOf = (name: string): string[] => flags.urls(name)?.map(formatListenUrl) ?? [];
+  const socket = names.flatMap(urlsOf).find(isSocketUrl);
+  const mixed = socket && names.find((name) => !urlsOf(name).every(isSocketUrl));
+  if (mixed) throw flags.wrong(mixed, `only Unix sockets, because the peer URL ${socket} is one`);
+  return socket;
+}
+
+function aloneAt(socket: string, flags: GivenFlags, hasData: boolean): PeerSettings {
+  const name = memberNameOf(flags);
+  const why = "because only a cluster of one member can have a Unix socket as its peer URL";
+  if (!hasData && flags.list("initial-cluster")?.some((pair) => !pair.startsWith(`${name}=unix`)))
+    throw flags.wrong("initial-cluster", `${name}=${socket}, ${why}`);
+  if (flags.word("initial-cluster-state", states) === "existing" && !hasData)
+    throw flags.wrong("initial-cluster-state", `new, ${why}`);
+  const { host, port } = peerlessAddress;
+  return { me: 0, servers: [{ name, ip: host, port }], membership: { peerUrls: [socket] } };
+}
+
+/** A directory that `hasData` knows its members, so the flags that begin with `initial` may be absent or out of date. */
+function peersOf(flags: GivenFlags, listeners: EtcdListeners, hasData: boolean): PeerSettings {
   const name = memberNameOf(flags);
   const listed = initialCluster(flags);
   const listedOwn = listed?.filter((peer) => peer.name === name) ?? [];
@@ -73,7 +121,7 @@ export function clusterSettings(flags: GivenFlags, listeners: EtcdListeners, has
     .filter((peer) => peer.name !== name && (isListed || placeOf(peer) !== placeOf(own)));
   // The servers must agree on the order, and etcd's members need not.
   const servers = [own, ...others].sort((a, b) => (formatAddress(a) < formatAddress(b) ? -1 : 1));
-  const state = flags.word("initial-cluster-state", { new: "new", existing: "existing" }) ?? "new";
+  const state = flags.word("initial-cluster-state", states) ?? "new";
   if (state === "existing" && others.length === 0 && !hasData)
     throw flags.wrong(
       "initial-cluster",
@@ -88,15 +136,9 @@ export function clusterSettings(flags: GivenFlags, listeners: EtcdListeners, has
     peerListen: listenTexts(listeners.peers.map(({ host, port }) => ({ host, port }))),
     membership: {
       peerUrls: ownUrls.map(formatListenUrl),
-      clientUrls: (flags.urls("advertise-client-urls") ?? listeners.clients.map(findable)).map(
-        formatListenUrl,
-      ),
       state: isListed ? state : "existing",
       formation: "majority",
       ...(token && { token }),
-      reservedOnly: true,
-      healthyFor: flags.boolean("strict-reconfig-check") === false ? "0s" : "5s",
-      learnersMax: flags.whole("max-learners") ?? 1,
     },
   };
 }

@@ -56,10 +56,10 @@ export function tlsSettings(
     "client",
     [...clients, ...metrics].some(({ isTls }) => isTls),
   );
-  const peerTls = sectionOf("peer", peers[0]!.isTls === true);
+  const peerTls = sectionOf("peer", peers[0]?.isTls === true);
   const isInsecure =
     peerTls === undefined ? tls !== undefined : flags.text("peer-trusted-ca-file") === undefined;
-  if (isInsecure)
+  if (isInsecure && peers.length > 0)
     warn(
       "Members are not authenticated: whoever reaches a peer URL can read and change all data; " +
         "use https:// with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file",

@@ -10,7 +10,7 @@ import {
   placeOf,
 } from "../../lib/address.ts";
 import { tcpUrlsOf } from "../../lib/listen-url.ts";
-import { parsePeerUrl } from "../../lib/member-url.ts";
+import { isPeerless, parsePeerUrl } from "../../lib/member-url.ts";
 
 /** The addresses, supported feature level and name that a node publishes in the list of members. */
 export interface Profile {
@@ -70,7 +70,7 @@ export function profileOf(server: OwnServer, level: FeatureLevel): Profile {
     ...(level > 1 && { level }),
     ...(name !== undefined && { name }),
     ...(etcdUrl !== undefined && { etcdUrl }),
-    ...(peerUrls && { peerUrls }),
+    ...(peerUrls && !isPeerless(server) && { peerUrls }),
     ...(clientUrls && { clientUrls }),
   };
 }

@@ -3,6 +3,7 @@
  * Until then etcd may run in the directory, so each start checks etcd's files and imports them anew. `member` and `wal`
  * may be mounts, so they keep their names.
  */
+
 import { ContentChecksum } from "../../backup/content-checksum.ts";
 import { prepareFolder } from "../../backup/restore.ts";
 import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
@@ -19,6 +20,7 @@ import { formatAddress, formatAddresses, parseAddress } from "../../lib/address.
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
+import { isPeerless, isSocketUrl } from "../../lib/member-url.ts";
 import { isMemberName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Founders } from "../../replica/folder/identity.ts";
@@ -167,8 +169,15 @@ function* hashRows(snapshot: EtcdSnapshot, total: number): Generator<Examination
 
 function foundersOf({ clusterId, members, place }: RestoredWal, config: ServerConfig): Founders {
   const own = peerAddressOf(config.servers[config.me]!);
+  const hasSocket = isPeerless(config.membership) || members.some(({ peerUrl }) => isSocketUrl(peerUrl));
+  if (hasSocket && members.length > 1)
+    throw refusal(
+      config,
+      "only a cluster of one member can have a Unix socket as its peer URL",
+      restoreAgain,
+    );
   const servers = members.map(({ nodeId, name, peerUrl }) => {
-    const address = parseAddress(peerUrl.replace(/^https?:\/\//, ""));
+    const address = hasSocket ? own : parseAddress(peerUrl.replace(/^https?:\/\//, ""));
     if (address === undefined)
       throw refusal(config, `the peer URL ${peerUrl} has no host and port`, restoreAgain);
     return { nodeId: nodeId as NodeId, ...address, ...(isMemberName(name) && { name }) };

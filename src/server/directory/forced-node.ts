@@ -1,6 +1,8 @@
 /** Builds the data folder of a new cluster of one from a stopped node: a save and a restore, without a file between them. */
+
 import type { CheckedBackup } from "../../backup/backup-reader.ts";
 import { ContentChecksum } from "../../backup/content-checksum.ts";
+import { LastEventRows } from "../../backup/last-events.ts";
 import { prepareFolder } from "../../backup/restore.ts";
 import { restoredRevision } from "../../backup/restored-state.ts";
 import { type SavedRow, savedRowOf } from "../../backup/state-row.ts";
@@ -84,10 +86,12 @@ function* savedRows(node: StoppedNode): Generator<SavedRow> {
 /** Returns what a backup of the node would say of itself. It reads every row, so damage shows before anything is written. */
 function* describe(node: StoppedNode): Generator<ExaminationProgress, CheckedBackup> {
   const hash = new ContentChecksum();
+  const events = new LastEventRows();
   const content: Content = { keys: 0, bytes: 0 };
   const total = node.bytes;
   for (const stored of node.rows()) {
     yield { done: content.bytes, total };
+    events.see(stored);
     const row = savedRowOf(stored);
     if (row === undefined) continue;
     hash.add(row);
@@ -99,7 +103,14 @@ function* describe(node: StoppedNode): Generator<ExaminationProgress, CheckedBac
   }
   const { clusterId, index, term } = node;
   const origin = { clusterId, index, term, createdAt: "", version: "" };
-  return { ...origin, ...node.readMeta(), ...content, checksum: hash.finish(new Map()) };
+  const meta = node.readMeta();
+  return {
+    ...origin,
+    ...meta,
+    ...content,
+    checksum: hash.finish(new Map()),
+    lastEvents: () => events.eventsOf(meta.revision),
+  };
 }
 
 function checkSpace(env: Env, dataDir: string, bytes: number): void {

@@ -1,4 +1,5 @@
 import { reservationLevel } from "../../kv/feature-level.ts";
+import { isPeerless } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Member, recordsOf, wasRemoved } from "../../replica/members/members.ts";
 import { sharesPeerUrl } from "../../replica/members/profile.ts";
@@ -87,6 +88,11 @@ export class Reservations {
         text: `The member ${owner.nodeId} has this peer URL; remove it first`,
       };
     if (change.kind === "update") return undefined;
+    if (isPeerless(config.membership))
+      return {
+        status,
+        text: "Cannot add a member: this one's peer URL is a Unix socket; restart it with an http:// or https:// URL",
+      };
     const { learnersMax = membersMax } = config.membership ?? {};
     if (change.kind === "add-learner" && others.filter(staysLearner).length >= learnersMax)
       return {

@@ -1,4 +1,5 @@
 // Goal: etcd's restore runbook works, and nobody serves stale data. Method: folders that the real etcdutl and etcd have made.
+
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
@@ -7,6 +8,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
 import { prepareDirectory } from "../../../src/server/directory/data-directory.ts";
 import { Cluster } from "../cluster.ts";
+import { planMembers } from "../etcd/as-etcd.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
@@ -258,3 +260,23 @@ test("during an import, probes find the server alive and not ready", async () =>
   expect(statuses).toEqual([200, 200, 503, 503, 503]);
   await expect(fetch(`${url}/livez`)).rejects.toThrow();
 }, 60_000);
+
+test.each(["unix", "unixs"])(
+  "a backup is read through a forced server on %s sockets, as kOps does",
+  async (scheme) => {
+    const [{ url, peerUrl, cwd, start }] = planMembers(["default"], { clients: scheme, peers: scheme });
+    const flags = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
+    const dataDir = await etcdutlRestore(snapshot, newPath("data"), flags);
+    await using server = start({
+      "data-dir": dataDir,
+      "force-new-cluster": true,
+      "auto-tls": true,
+      "peer-auto-tls": true,
+    });
+    await server.ready();
+    const ask = (words) => etcdctl(url, `--insecure-skip-tls-verify=${scheme === "unixs"} ${words}`, { cwd });
+    expect(await ask("get a")).toBe("a\n2\n");
+    expect(await ask("member list")).toContain(`default, ${peerUrl}, ${url},`);
+  },
+  120_000,
+);

@@ -120,6 +120,9 @@ test.each([
   ["--auth-token=jwt,pub-key=a", "no token that others sign"],
   ["--name=c --initial-cluster=a=http://a:2380", "a list that has this member"],
   ["--name=a --initial-cluster=a=http://a:2380,b=https://b:2380", "all http, or all https"],
+  ["--name=a --listen-peer-urls=unix://a:1 --initial-cluster=a=unix://a:1,b=unix://b:1", "one member"],
+  ["--listen-peer-urls=unix://a:1 --initial-cluster-state=existing", "one member"],
+  ["--listen-peer-urls=unix://a:1,http://127.0.0.1:2380", "only Unix sockets"],
   ["--initial-cluster-state=existing", "etcdctl member add"],
 ])("%s is refused", (line, text) => expect(() => of(line)).toThrow(text));
 
