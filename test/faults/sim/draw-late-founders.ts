@@ -40,10 +40,14 @@ export function withLateFounders(plan: Plan, prng: Prng): Plan {
       ...(prng.chance(1, 2) && long()),
     });
   };
+  const half = drawOrder(prng, founders).slice(0, founders >> 1);
   const incidents = [
     // Each of the first two places then takes itself for the lowest.
     ...some(1, () => drawn("broken-link", 0, { from: 0, to: 1, ...long() })),
     ...some(1, () => drawn("partition", prng.pick([0, 0, prng.int(200, 900), prng.int(5000, 7000)]), long())),
+    ...(prng.chance(1, 4)
+      ? [drawn("partition", 0, { side: half, direction: "both", forMs: prng.int(12_000, 20_000) })]
+      : []),
     ...some(3, crash),
     ...some(6, () => drawn(prng.pick(companions), prng.int(0, faultsMs))),
   ];
