@@ -18,12 +18,7 @@ import { openRequestsMax } from "../service/service-limits.ts";
 import type { MemberServices, Router } from "../service/services.ts";
 import { AcceptedPeers } from "./accepted-peers.ts";
 import { foundingServers } from "./formation.ts";
-import {
-  decodeFormRequest,
-  encodeFormReply,
-  type FormReply,
-  type FormRequest,
-} from "./formation-messages.ts";
+import { decodeFormRequest, type FormReply, type FormRequest, sendFormReply } from "./formation-messages.ts";
 import { helloRefusalOf } from "./hello-refusal.ts";
 import type { Node } from "./node.ts";
 import type { NodeLifecycle } from "./node-lifecycle.ts";
@@ -239,12 +234,7 @@ export class ConnectionRouter implements Router {
       proposer && security.problemOfClaim(connection, request.nodeId, profileOf(proposer, level));
     if (problem !== undefined) throw new DecodeError(problem);
     const reply = this.#options.formReply(request);
-    if (reply === undefined) return;
-    const body = connection.begin(frameKind.reply, frame.method, frame.requestId);
-    if (body === undefined) return;
-    encodeFormReply(body, reply);
-    connection.end();
-    connection.flush();
+    if (reply !== undefined) sendFormReply(connection, frame, reply);
   }
 
   #closed(connection: Connection<ConnectionInfo>, closing: Closing): void {

@@ -77,7 +77,10 @@ export function whyForeign(
     const restoredId = origin?.founders?.clusterId;
     if (isAlone || restoredId === undefined || restoredId === reply.clusterId) return undefined;
   }
-  return `still belongs to cluster ${reply.clusterId}: a restore makes a new cluster, so restore that server too`;
+  return (
+    `still belongs to cluster ${reply.clusterId}: a restore makes a new cluster, so restore that server too ` +
+    "(a single lost member needs no restore: it is removed and added again)"
+  );
 }
 
 /** Says so if the data folders were restored from different backups, or only some were restored. */

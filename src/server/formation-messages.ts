@@ -16,6 +16,8 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { FormationState } from "../replica/folder/identity.ts";
 import { type Members, readMembers, writeMembers } from "../replica/members/members.ts";
+import type { Connection } from "../rpc/connection.ts";
+import { type Frame, frameKind } from "../rpc/frame.ts";
 
 export interface FormRequest {
   readonly place: number;
@@ -91,6 +93,18 @@ export function decodeFormRequest(reader: ByteReader): FormRequest {
   const prepare = isPrepare ? { clusterId: reader.id(), members: readMembers(reader) } : undefined;
   reader.end();
   return { place, nodeId, servers, backup, prepare };
+}
+
+export function sendFormReply<Context>(
+  connection: Connection<Context>,
+  request: Frame,
+  reply: FormReply,
+): void {
+  const body = connection.begin(frameKind.reply, request.method, request.requestId);
+  if (body === undefined) return;
+  encodeFormReply(body, reply);
+  connection.end();
+  connection.flush();
 }
 
 export function encodeFormReply(body: ByteWriter, reply: FormReply): void {

@@ -12,7 +12,6 @@ import { isEtcdLogFile } from "../../env/disk/etcd-folder.ts";
 import { memberLayoutOf, writeWalNote } from "../../env/disk/member-layout.ts";
 import { renameDurably } from "../../env/disk/rename-durably.ts";
 import type { Env } from "../../env/env.ts";
-import { openImportProbes } from "../../etcd/import-probes.ts";
 import { EtcdSnapshot } from "../../etcd/snapshot/etcd-snapshot.ts";
 import { type RestoredWal, readRestoredWal } from "../../etcd/snapshot/restored-wal.ts";
 import { Store } from "../../leveldb/store.ts";
@@ -26,6 +25,7 @@ import type { NodeId } from "../../raft/types.ts";
 import type { Founders } from "../../replica/folder/identity.ts";
 import { takeFolderLock } from "../../replica/folder/node-files.ts";
 import { restoreAgain } from "./directory-content.ts";
+import { whileAnswering } from "./preparing-ports.ts";
 import { StartProgress } from "./start-progress.ts";
 
 type Log = (level: LogLevel, line: string) => void;
@@ -53,8 +53,9 @@ export async function importEtcdData(
     // Another process may have finished the import before this one got the lock.
     const wal = checkImportable(disk, config);
     removeEarlierImport(env, config.dataDir);
-    const probes = config.metrics && openImportProbes(env, config.metrics, log);
-    imported = await importDatabase(env, config, wal, log, signal).finally(() => probes?.close());
+    imported = await whileAnswering({ env, config, log }, () =>
+      importDatabase(env, config, wal, log, signal),
+    );
     // etcd may have been started meanwhile.
     checkImportable(disk, config);
   } catch (error) {

@@ -2,7 +2,6 @@
 import { StoppedNode } from "../../backup/stopped-node.ts";
 import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
-import { openImportProbes } from "../../etcd/import-probes.ts";
 import { type FeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { isDamage } from "../../lib/damage.ts";
@@ -24,6 +23,7 @@ import type { KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";
 import { buildForcedNode, type ForcedNode, soleOrigin } from "./forced-node.ts";
 import { runningMembers } from "./old-cluster.ts";
+import { whileAnswering } from "./preparing-ports.ts";
 import { StartProgress } from "./start-progress.ts";
 
 interface Forcing extends KVServerOptions {
@@ -60,9 +60,9 @@ export async function forceNewCluster(
     (line) => log("info", `forcing a new cluster: ${line}`),
     signal,
   );
-  const probes = config.metrics && openImportProbes(env, config.metrics, log);
+  const forcing = { ...options, config, level, log, progress };
   try {
-    log("warn", await force({ ...options, config, level, log, progress }));
+    log("warn", await whileAnswering(forcing, () => force(forcing)));
   } catch (error) {
     if (!isDamage(error)) throw error;
     throw refusal(
@@ -71,8 +71,6 @@ export async function forceNewCluster(
       `it is damaged (${problemOf(error)}), and "kvraft doctor" names the file`,
       "Use the folder of another member, or restore a backup",
     );
-  } finally {
-    await probes?.close();
   }
 }
 

@@ -1,6 +1,7 @@
 /** Goal: a majority of empty servers forms one cluster, never beside data that it has heard of, and the rest joins. */
 import { expect, test } from "bun:test";
 import { readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
+import { whileAnswering } from "../../../src/server/directory/preparing-ports.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "./world.ts";
 
@@ -178,4 +179,27 @@ test("a new server with a wrong token stays outside until it is corrected", asyn
   await a.stop();
   start(a, { token: "right" });
   await voters(world, 3);
+});
+
+test("a majority forms nothing beside a server that is preparing its data, nor when that one restarts", async () => {
+  const [world, a, b, c] = started([0, 1]);
+  const work = Promise.withResolvers();
+  const preparing = whileAnswering({ env: world, config: c.config, log() {} }, () => work.promise);
+  await world.run(patienceMs);
+  expect(waitingLineOf(a)).toContain("sim:7003 has data, and is still preparing it");
+  work.resolve();
+  await world.wait(preparing);
+  await world.run(patienceMs);
+  expect([a, b].map(stateOf)).toEqual(["alone", "alone"]);
+});
+
+test("a founder's folder from before the formation does not get its vote", async () => {
+  const [world, , , c] = started([0, 1, 2]);
+  const before = identityOf(c);
+  await voters(world, 3);
+  wipe(c);
+  writeIdentity(c.disk, "data", before);
+  start(c);
+  await world.until(() => c.failure !== undefined, "it stops");
+  expect([c.failure.code, stateOf(c)]).toEqual(["IDENTITY", "alone"]);
 });

@@ -73,6 +73,16 @@ test("a claim whose answer is lost in a crash is repeated, and the member become
   expect(idOf(fresh)).toBe(id);
 });
 
+test("an added member that starts with the state new claims its id", async () => {
+  const { world, add, claim, votes } = await formed(3);
+  const fresh = world.add();
+  const id = await add(fresh);
+  await world.run(200);
+  claim(fresh, { membership: { peerUrls: [urlOf(fresh)] } });
+  await votes(id);
+  expect(idOf(fresh)).toBe(id);
+});
+
 test("with rejoin, an empty folder claims first, and a later one replaces that member under a new id", async () => {
   const { world, add, claim, recordOf, votes } = await formed(3, { membership: { reservedOnly: true } });
   const fresh = world.add();
