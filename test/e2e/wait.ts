@@ -1,3 +1,9 @@
+/** A step that takes this long hangs. The limit only gives a failure its message: it says nothing about speed. */
+export const hangMs = 60_000;
+
+/** For a timeout that a test must not wait for. If the product does wait for it, the test hangs. */
+export const neverMs = 3_600_000;
+
 /**
  * Calls `read` until it returns a true value, and returns that. After the timeout, throws an error with `what` and the
  * last value.
@@ -5,7 +11,7 @@
 export async function until<Value>(
   what: string,
   read: () => Value | undefined | false | Promise<Value | undefined | false>,
-  timeoutMs = 20_000,
+  timeoutMs = hangMs,
   seen: () => unknown = () => "",
 ): Promise<Value> {
   const start = performance.now();

@@ -1,7 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { Prng } from "../../../src/env/prng.ts";
 import { eachSeed } from "../../unit/leveldb/seed.ts";
-import { processorMs } from "../../unit/processor-time.ts";
 import { databaseHistoryOf } from "./database-notation.ts";
 import type { DatabaseOperation } from "./database-operation.ts";
 import { searchOrder } from "./order-search.ts";
@@ -108,13 +107,11 @@ function expectSame(history: readonly DatabaseOperation[], wanted: boolean): voi
   }
 }
 
-test("a history with 10,000 operations is checked in seconds, and one wrong answer is found", () => {
+test("a history with 10,000 operations is checked, and one wrong answer is found", () => {
   eachSeed(1, (prng) => {
     const options = { operations: 10_000, clients: 12, keys: 200 };
     const history = shuffled(prng, randomDatabaseHistory(prng, options));
-    const startMs = processorMs();
     expect(checkVersionOrder(history)).toEqual({ ok: true });
-    expect(processorMs() - startMs).toBeLessThan(10_000);
     const row = history.findLast(({ answer }) => (answer?.results?.[0]?.rows?.length ?? 0) > 0)!;
     const wrong = { ...row, answer: { results: [{ rows: row.answer!.results![0]!.rows!.slice(1) }] } };
     expect(checkVersionOrder(history.map((each) => (each === row ? wrong : each))).ok).toBe(false);

@@ -7,9 +7,11 @@
  */
 import { clientEndsOf, type KVClient, KVError, makeKVClient } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { liveBytes } from "../../unit/live-bytes.ts";
+import { afterRunning } from "../../unit/running-time.ts";
 import type { Operation } from "../history/operation.ts";
 
-/** A call may end this much later than its deadline, in ms, because the machine is busy. */
+/** A call may end this much later than its deadline, in ms of running time. */
 const lateMsMax = 1_500;
 /** The greatest time for a status of servers that do not answer and a search for the leader together, in ms. */
 const otherMsMax = 12_000;
@@ -61,8 +63,7 @@ function makeClient(): Open {
 /** Makes a call. Checks that the call ends in time, and that it fails only with a KVError. */
 function watch<T>(what: string, msMax: number, call: () => Promise<T>): Promise<T | KVError> {
   calls++;
-  const start = performance.now();
-  const timer = setTimeout(() => found(`${what} has not ended after ${Math.round(msMax)} ms`), msMax);
+  const timer = afterRunning(msMax, () => found(`${what} has not ended after ${Math.round(msMax)} ms`));
   const watched = call().then(
     (value) => value,
     (error: unknown) => {
@@ -72,9 +73,8 @@ function watch<T>(what: string, msMax: number, call: () => Promise<T>): Promise<
     },
   );
   const done = watched.then(() => {
-    clearTimeout(timer);
+    clearInterval(timer);
     underWay.delete(done);
-    if (performance.now() - start > msMax) problems.push(`${what} took ${performance.now() - start} ms`);
   });
   underWay.add(done);
   return watched;
@@ -165,8 +165,7 @@ async function step(): Promise<void> {
   else await Bun.sleep(prng.int(0, 300));
 }
 
-Bun.gc(true);
-const before = process.memoryUsage().rss;
+const before = liveBytes();
 const endMs = performance.now() + Math.min(stepsMsMax, Number(msText ?? stepsMsMax));
 for (let count = 0; count < Number(stepsText) && performance.now() < endMs; count++) {
   const one = step();
@@ -181,7 +180,7 @@ if (prng.chance(1, 2)) await Promise.all([...underWay]);
 await Promise.all(clients.map(close));
 await Promise.all([...underWay]);
 clients.length = 0;
-Bun.gc(true);
 await Bun.sleep(100);
-Bun.gc(true);
-say({ end: { calls, problems, grownBytes: process.memoryUsage().rss - before } });
+say({ end: { calls, problems, grownBytes: liveBytes() - before } });
+// This runs only if a closed client keeps the process alive.
+afterRunning(5_000, () => process.exit(124)).unref();

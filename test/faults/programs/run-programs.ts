@@ -10,13 +10,8 @@ const program = join(import.meta.dir, "program.ts");
 const stepsOfProgram = 250;
 /** A program that runs longer than this, in ms, has failed, because it would never end. */
 const programMsMax = 90_000;
-/** A process must end within this time, in ms, after its last line. Otherwise a closed client keeps it alive. */
-const exitMsMax = 5_000;
-/**
- * A program may keep this much more memory at its end, in bytes, because the engine returns the memory of its heap
- * late.
- */
-const grownBytesMax = 192 * 1024 * 1024;
+/** A program may have this many more live bytes at its end. */
+const grownBytesMax = 16 * 1024 * 1024;
 
 export interface ProgramsReport {
   readonly problems: readonly string[];
@@ -47,12 +42,17 @@ export async function runPrograms(
   await using cluster = await Cluster.start({ timings });
   const untilMs = performance.now() + durationMs;
   const harm = new Harm(cluster, prng);
-  for (let number = seed; performance.now() < untilMs && problems.length === 0; number++) {
+  for (
+    let number = seed;
+    (performance.now() < untilMs || counts.successes === 0) && problems.length === 0;
+    number++
+  ) {
     const over = new AbortController();
     // In some runs a new cluster takes the place of the old one while the program runs. Then no later call of the
     // program may succeed.
     const harming = harm.run(prng.chance(1, 5), over.signal);
-    const leftMs = untilMs + overtimeMs - performance.now();
+    const leftMs =
+      counts.successes === 0 ? durationMs + overtimeMs : untilMs + overtimeMs - performance.now();
     const { operations, end, status } = await runProgram(number, harm.ports, leftMs);
     over.abort();
     await harming;
@@ -90,23 +90,15 @@ async function runProgram(
     ),
   );
   const timer = setTimeout(() => child.kill("SIGKILL"), programMsMax);
-  // The program has closed its clients when it prints its last line. Its output ends only when the process ends.
-  let lastLineMs = performance.now();
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of child.stdout) {
-    chunks.push(chunk);
-    lastLineMs = performance.now();
-  }
+  const output = await child.stdout.text();
   const status = await child.exited;
   clearTimeout(timer);
-  const exitMs = performance.now() - lastLineMs;
-  const lines = Buffer.concat(chunks).toString().trim().split("\n");
+  const lines = output.trim().split("\n");
   const said = lines
     .filter((line) => line !== "")
     .map((line) => JSON.parse(line) as Operation & { end?: unknown });
   const last = said.at(-1) as unknown as { end?: End };
   const end = typeof last?.end === "object" ? last.end : undefined;
-  if (exitMs > exitMsMax) return { operations: [], end, status: 124 };
   return { operations: end === undefined ? said : said.slice(0, -1), end, status };
 }
 

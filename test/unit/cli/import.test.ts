@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { World as ClusterWorld } from "../../cluster/server/world.ts";
+import { processorMs } from "../processor-time.ts";
 import { inPieces, savedForms, storedIn } from "./saved-forms.ts";
 import { World } from "./world.ts";
 
@@ -252,11 +253,17 @@ test("a .properties file is read by Java's rules, however it was saved", async (
 });
 
 test.each(["A=1", "A: 1", "key,value\nA,1", '{"A":1}'])(
-  "blank lines after %j cost little processor time",
+  "blank lines after %j are read in linear time",
   async (text) => {
-    const before = process.cpuUsage();
-    expect((await imported(text + "\n".repeat(60_000))).stored).toEqual({ A: "1" });
-    expect(process.cpuUsage(before).user).toBeLessThan(3_000_000);
+    const costOf = async (files: number) => {
+      const startMs = processorMs();
+      for (let count = 0; count < files; count++)
+        expect((await imported(text + "\n".repeat(60_000 / files))).stored).toEqual({ A: "1" });
+      return processorMs() - startMs;
+    };
+    // With quadratic time, one file would cost 100 times as much as its lines in 100 files.
+    const inPieces = await costOf(100);
+    expect(Math.min(await costOf(1), await costOf(1))).toBeLessThan(10 * inPieces);
   },
 );
 

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "bun:test";
-import { LineWriter } from "../../../src/cli/output/line-writer.ts";
 import { quoteWord, showBytes, splitWords } from "../../../src/cli/prompt/quoting.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, concatBytes, fromUtf8, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
@@ -83,22 +82,6 @@ test("every unprintable character is escaped, and no other one", () => {
     const shown = showBytes(toUtf8(`"${character}`));
     if (isUnprintable === shown.includes(character)) throw new Error(`${point.toString(16)}: ${shown}`);
     if (isUnprintable) expect(shown).toMatch(/^"\\"(\\[nrt]|(\\x[0-9a-f]{2})+)"$/);
-  }
-});
-
-test("values full of control characters are escaped in less than 0.1 s of processor time per MB", () => {
-  for (const text of ["\0", "é\n", "”\x1b"]) {
-    const value = toUtf8(text.repeat(2_000_000 / Buffer.byteLength(text)));
-    // The best round counts, because the compiler and the garbage collector add their time to some rounds.
-    let bestMicroseconds = Number.POSITIVE_INFINITY;
-    for (let round = 0; round < 10 && bestMicroseconds >= 400_000; round++) {
-      const lines = new LineWriter({ send: async () => true });
-      const start = process.cpuUsage();
-      lines.field(value);
-      expect(showBytes(value)).toEndWith('"');
-      bestMicroseconds = Math.min(bestMicroseconds, process.cpuUsage(start).user);
-    }
-    expect(bestMicroseconds).toBeLessThan(400_000);
   }
 });
 

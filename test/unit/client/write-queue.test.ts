@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { connectPatienceMs, sessionIdleMsMax } from "../../../src/client/client-limits.ts";
+import { LinkedList } from "../../../src/lib/linked-list.ts";
 import { Call, FakeCluster, type Request } from "./fake-cluster.ts";
 
 function puts(cluster: FakeCluster, ...pairs: string[]): Call[] {
@@ -518,21 +519,31 @@ test("a value that is too large for a frame is refused by the client, and later 
   await cluster.close();
 });
 
-test("100,000 writes that expire together are all rejected quickly", async () => {
+test("100,000 writes that expire together are all rejected in a few passes over the queue", async () => {
   const cluster = new FakeCluster(1, { timeoutMs: 300 });
   cluster.servers[0]!.handle = (request) => request.refuse("ErrWrongLeader");
-  const before = process.cpuUsage();
   const outcomes = new Map<string, number>();
   const all = Array.from({ length: 100_000 }, () =>
     cluster.client.put("a", "1").catch((error: { outcome: string }) => {
       outcomes.set(error.outcome, (outcomes.get(error.outcome) ?? 0) + 1);
     }),
   );
-  await cluster.run(400);
-  await Promise.all(all);
+  const iterate = LinkedList.prototype[Symbol.iterator];
+  let steps = 0;
+  LinkedList.prototype[Symbol.iterator] = function* () {
+    for (const item of iterate.call(this)) {
+      if (++steps > 10 * all.length) throw new Error("more than ten passes");
+      yield item;
+    }
+  };
+  try {
+    await cluster.run(400);
+    await Promise.all(all);
+  } finally {
+    LinkedList.prototype[Symbol.iterator] = iterate;
+  }
   expect(outcomes.get("not-done")).toBe(100_000);
-  // The limit is for processor time, because other programs may keep this process waiting. Node.js needs more time.
-  expect(process.cpuUsage(before).user / 1000).toBeLessThan("Bun" in globalThis ? 3000 : 20_000);
+  expect(steps).toBeGreaterThanOrEqual(all.length);
   await cluster.close();
 });
 

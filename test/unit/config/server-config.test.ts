@@ -1,4 +1,5 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
+import { Alias } from "yaml";
 import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/config.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
@@ -414,10 +415,10 @@ logLevel: loud
       (_, at) => `a${at + 1}: &a${at + 1} { <<: *a${at}, <<: *a${at} }\n`,
     );
     const aliases = "  - *s\n".repeat(5000);
-    const before = process.cpuUsage();
+    // If each merge doubled the time, the test would hang. To resolve an alias, the library searches the whole document.
+    using searches = spyOn(Alias.prototype, "resolve");
     problemsOf(`a0: &a0 { tick: 10ms }\n${merges.join("")}timings: *a30\n`);
     problemsOf(`s: &s { ip: a, port: 1 }\nservers:\n${aliases}`);
-    // An earlier version doubled the time with every merge: 18 merges took half a minute.
-    expect(process.cpuUsage(before).user / 1000).toBeLessThan(2000);
+    expect(searches).toHaveBeenCalledTimes(0);
   });
 });

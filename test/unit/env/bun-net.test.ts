@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import type { Acceptor, Socket, SocketHandler } from "../../../src/env/net/net.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { hangMs } from "../../e2e/wait.ts";
 
 const net = new BunNet();
 const acceptors: Acceptor[] = [];
@@ -74,7 +75,7 @@ class Side implements SocketHandler {
 async function until(condition: () => boolean, what: string): Promise<void> {
   const startedAt = performance.now();
   while (!condition()) {
-    if (performance.now() - startedAt > 3000) throw new Error(`still not so: ${what}`);
+    if (performance.now() - startedAt > hangMs) throw new Error(`still not so: ${what}`);
     await Bun.sleep(1);
   }
 }
@@ -295,7 +296,10 @@ test("a cancelled dial calls no handler and leaves no connection", async () => {
   net.connect("127.0.0.1", 1, () => note("opened"), note).cancel();
   net.connect("localhost", acceptor.port, () => note("opened"), note).cancel();
   await Bun.sleep(50);
-  expect(far.filter((side) => !side.told.some((what) => what.startsWith("closed")))).toEqual([]);
+  await until(
+    () => far.every((side) => side.told.some((what) => what.startsWith("closed"))),
+    "all are closed",
+  );
   expect(told).toEqual([]);
 });
 

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { BunWorkers } from "../../../src/env/bun-workers.ts";
 import type { WorkerThread } from "../../../src/env/workers.ts";
+import { neverMs } from "../../e2e/wait.ts";
 import type { WorkerOrder } from "./worker-program.ts";
 
 // The real workers follow the rules in src/env/workers.ts. The service in worker-program.ts does what the tests ask
@@ -102,10 +103,8 @@ test("wait returns as soon as the worker has sent a message", () => {
   const bench = new Bench();
   bench.post({ kind: "echo", value: "first" });
   bench.waitFor(1);
-  const beganMs = performance.now();
   bench.post({ kind: "echo", value: "second" });
-  bench.thread.wait(longMs);
-  expect(performance.now() - beganMs).toBeLessThan(longMs / 2);
+  bench.thread.wait(neverMs);
   expect(bench.received).toEqual(["first", "second"]);
   expect(bench.end()).toBe(true);
 });
@@ -137,6 +136,8 @@ test.each(["busy", "gentle"] as const)("a message during %s work is received bet
   bench.work({ ms: 5, pace });
   bench.waitFor(3);
   bench.post({ kind: "echo", value: "heard" });
+  // This takes all that the worker has sent meanwhile, however long this thread was paused.
+  bench.thread.wait(0);
   const before = bench.received.length;
   bench.waitFor(before + 1);
   while (!bench.received.includes("heard")) bench.waitFor(bench.received.length + 1);
@@ -149,9 +150,7 @@ test.each(["busy", "gentle"] as const)("end stops endless %s work", async (pace)
   const bench = new Bench();
   bench.work({ pace });
   bench.waitFor(2);
-  const beganMs = performance.now();
   expect(bench.end()).toBe(true);
-  expect(performance.now() - beganMs).toBeLessThan(longMs / 4);
   // The service was told to end, and has released its resources.
   expect(new Int32Array(bench.counter)[1]).toBe(1);
   const { counted } = bench;

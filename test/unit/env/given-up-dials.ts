@@ -4,6 +4,7 @@
  */
 import { readdirSync } from "node:fs";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
+import { afterRunning } from "../running-time.ts";
 
 const net = new BunNet();
 const handler = { data: () => {}, drain: () => {}, ended: () => {}, closed: () => {} };
@@ -14,10 +15,10 @@ net.connect("203.0.113.1", 5001, () => handler, console.log).cancel();
 await Bun.sleep(50);
 const before = descriptors();
 const dials = Array.from({ length: 30 }, () => net.connect("203.0.113.1", 5001, () => handler, console.log));
-await Bun.sleep(100);
+await new Promise((resolve) => afterRunning(200, resolve));
 const during = descriptors();
 for (const dial of dials) dial.cancel();
-await Bun.sleep(100);
+await new Promise((resolve) => afterRunning(200, resolve));
 console.log(
   `${during - before} more while they hang, ${descriptors() - before} more when they were given up`,
 );

@@ -1,6 +1,7 @@
 /**
  * bun-net.test.ts runs this program in its own network and with its own mounts. The program installs a resolver that
- * never answers, looks up names, and measures what the lookups delay. The argument is a folder for files.
+ * never answers, looks up names, and hangs if anything waits for a lookup, which takes 150 s.
+ * The argument is a folder for files.
  */
 import { spawnSync } from "node:child_process";
 import { fdatasync, openSync, write, writeFileSync } from "node:fs";
@@ -8,13 +9,8 @@ import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { lookupsMax } from "../../../src/env/net/host-names.ts";
 
 const [folder = ""] = process.argv.slice(2);
-/**
- * Lookups of the operating system end after ten seconds. This limit is much shorter, and long enough for a busy
- * machine.
- */
-const patienceMs = 3000;
 
-writeFileSync(`${folder}/resolv.conf`, "nameserver 127.0.0.77\n");
+writeFileSync(`${folder}/resolv.conf`, "nameserver 127.0.0.77\noptions timeout:30 attempts:5\n");
 spawnSync("mount", ["--bind", `${folder}/resolv.conf`, "/etc/resolv.conf"], { stdio: "inherit" });
 const received: number[] = [];
 await Bun.udpSocket({
@@ -41,33 +37,19 @@ const dial = (host: string, port: number) =>
       },
     );
   });
-const within = async (what: string, promise: Promise<unknown>) => {
-  const winner = await Promise.race([promise, Bun.sleep(patienceMs).then(() => "late")]);
-  if (winner === "late") problems.push(`${what} took over ${patienceMs} ms`);
-};
-const problems: string[] = [];
-
-let turnAtMs = performance.now();
-setInterval(() => {
-  const gapMs = performance.now() - turnAtMs;
-  if (gapMs > patienceMs) problems.push(`the loop stood still for ${gapMs} ms`);
-  turnAtMs = performance.now();
-}, 10);
 
 const acceptor = net.listen("127.0.0.1", 0, () => handler);
 const hanging = lookupsMax + 8;
 for (let number = 0; number < hanging; number++) void dial(`dead${number}.example`, 5001);
-await Bun.sleep(100);
+do await Bun.sleep(100);
+while (received.length < lookupsMax);
 const file = openSync(`${folder}/file`, "w");
 const stored = new Promise<void>((resolve) => write(file, "bytes", () => fdatasync(file, () => resolve())));
-await within("a write and its sync", stored);
-await within("a dial of an address", dial("127.0.0.1", acceptor.port));
-await within("a dial of localhost", dial("localhost", acceptor.port));
-if (received.length < lookupsMax) problems.push(`only ${received.length} questions came to the resolver`);
+await stored;
+await dial("127.0.0.1", acceptor.port);
+await dial("localhost", acceptor.port);
 const told = [...failures].map(([reason, count]) => `${count} dials failed with: ${reason}`).join("; ");
 console.log(
-  problems.length > 0
-    ? problems.join("; ")
-    : `${hanging} lookups hang: the loop goes on, files are written, an address and localhost are reached, ${told}`,
+  `${hanging} lookups hang: the loop goes on, files are written, an address and localhost are reached, ${told}`,
 );
 process.exit(0);

@@ -21,6 +21,7 @@ for (let dial = 0; dial < dials; dial++) {
   net.connect("127.0.0.1", peer.port, opened, () => told++);
   await Bun.sleep(2);
 }
-await Bun.sleep(100);
+do await Bun.sleep(100);
+while (told < dials);
 console.log(`${told} opened or failed, ${exceptions} exceptions`);
 process.exit(0);

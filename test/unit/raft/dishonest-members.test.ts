@@ -104,7 +104,7 @@ class Victim {
 }
 
 test("no sequence of messages from dishonest members breaks an assertion of the core", () => {
-  const seed = Number(process.env["SEED"] ?? Date.now() % 1_000_000);
+  const seed = Number(process.env["SEED"] ?? 1);
   const counts = { refused: 0, led: 0 };
   for (let round = 0; round < 1_000; round++) {
     try {

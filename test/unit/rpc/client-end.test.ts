@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { copyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import type { ByteWriter } from "../../../src/lib/codec.ts";
@@ -8,12 +8,17 @@ import { method } from "../../../src/rpc/method.ts";
 import type { CallResult } from "../../../src/rpc/pending-calls.ts";
 import { connectAll } from "../../../src/rpc/try-connect.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
+import { hangMs } from "../../e2e/wait.ts";
 import { chance, clientHello, EchoService, env, peerHello, until } from "./echo-service.ts";
-import { ManualClock, MemoryNet } from "./memory-net.ts";
+import { HeldClock, ManualClock, MemoryNet } from "./memory-net.ts";
 
 const services: EchoService[] = [];
 const ends: ClientEnd[] = [];
+let clock: HeldClock;
 
+beforeEach(() => {
+  clock = new HeldClock();
+});
 afterEach(async () => {
   await Promise.all(ends.splice(0).map((end) => end.close()));
   await Promise.all(services.splice(0).map((service) => service.listener.close()));
@@ -26,7 +31,7 @@ function serve(options: ConstructorParameters<typeof EchoService>[0] = {}): Echo
 }
 
 function endTo(address: { host: string; port: number }, options: ClientEndOptions = {}, hello = clientHello) {
-  const end = new ClientEnd(env, address, hello, options);
+  const end = new ClientEnd(options.keepConnected ? env : { ...env, clock }, address, hello, options);
   ends.push(end);
   return end;
 }
@@ -35,6 +40,14 @@ const text = (value: string) => (body: ByteWriter) => body.raw(toUtf8(value));
 
 function shown(result: CallResult): string {
   return result.ok ? fromUtf8(result.body) : `${result.reason} wasSent=${result.wasSent}: ${result.text}`;
+}
+
+/** Lets `ms` pass. Returns the result of a call that must end just then. */
+async function endsAfter(ms: number, call: Promise<CallResult>): Promise<CallResult> {
+  clock.run(ms - 1);
+  expect(await Promise.race([call, Bun.sleep(1)])).toBeUndefined();
+  clock.run(1);
+  return call;
 }
 
 /** A TCP server that accepts connections. It sends `answer` to each of them, or nothing. */
@@ -100,12 +113,9 @@ test("a call sends 8 MiB and gets 8 MiB back", async () => {
 
 test("a call without a reply ends at its deadline, and other calls continue", async () => {
   const end = endTo(serve().address);
-  const startedAt = performance.now();
-  const [silent, answered] = await Promise.all([
-    end.call(method.put, text("x"), 60),
-    end.call(method.get, text("y"), 60),
-  ]);
-  expect(performance.now() - startedAt).toBeWithin(59, 1000);
+  const waiting = end.call(method.put, text("x"), 60);
+  const answered = await end.call(method.get, text("y"), 60);
+  const silent = await endsAfter(60, waiting);
   expect(shown(silent)).toBe(
     `deadline wasSent=true: 127.0.0.1:${end.address.port} did not answer within 60 ms`,
   );
@@ -121,12 +131,11 @@ test("a port without a listener is unreachable, and the call says that nothing w
 });
 
 test("a server that does not answer the hello is unreachable after the connect timeout or the deadline of the call", async () => {
-  const { address, stop, sockets } = rawServer();
+  const { address, stop, sockets, received } = rawServer();
   const end = endTo(address, { connectTimeoutMs: 80 });
-  const [long, short] = await Promise.all([
-    end.call(method.get, text("x"), 2000),
-    end.call(method.get, text("x"), 20),
-  ]);
+  const calls = [20, 2000].map((ms) => end.call(method.get, text("x"), ms));
+  await until(() => received.length > 0, "the hello has arrived");
+  const [short, long] = [await endsAfter(20, calls[0]), await endsAfter(60, calls[1])];
   expect(shown(long)).toBe(
     `unreachable wasSent=false: Cannot reach 127.0.0.1:${address.port}: ` +
       "it accepted the connection and did not answer the hello within 80 ms",
@@ -139,10 +148,12 @@ test("a server that does not answer the hello is unreachable after the connect t
 });
 
 test("a call ends when it has no connection in its time, and the dial continues for the next call", async () => {
-  const { address, stop, sockets } = rawServer();
+  const { address, stop, sockets, received } = rawServer();
   const end = endTo(address, { connectTimeoutMs: 80 });
-  const first = await end.call(method.get, text("x"), 2000, 20);
-  const next = await end.call(method.get, text("x"), 2000);
+  const call = end.call(method.get, text("x"), 2000, 20);
+  await until(() => received.length > 0, "the hello has arrived");
+  const first = await endsAfter(20, call);
+  const next = await endsAfter(60, end.call(method.get, text("x"), 2000));
   expect(shown(first)).toBe(
     `dialling wasSent=false: 127.0.0.1:${address.port} has no connection within 20 ms`,
   );
@@ -156,9 +167,9 @@ test("a call ends when it has no connection in its time, and the dial continues 
 
 test("a call that was sent has its full timeout for the reply, also when its time for the connection was short", async () => {
   const end = endTo(serve().address);
-  const startedAt = performance.now();
-  const result = await end.call(method.put, text("x"), 700, 400);
-  expect(performance.now() - startedAt).toBeWithin(699, 2000);
+  const call = end.call(method.put, text("x"), 700, 400);
+  await until(() => end.isConnected, "the end is connected");
+  const result = await endsAfter(700, call);
   expect(shown(result)).toBe(
     `deadline wasSent=true: 127.0.0.1:${end.address.port} did not answer within 700 ms`,
   );
@@ -328,7 +339,10 @@ test("a failed dial says whether the cause was a missing listener, a closed conn
   closed.stop();
   await dialTo(closed.address);
   const silent = rawServer();
-  await dialTo(silent.address);
+  const unanswered = dialTo(silent.address);
+  await until(() => silent.received.length > 0, "the hello has arrived");
+  clock.run(60);
+  await unanswered;
   const rude = Bun.listen({
     hostname: "127.0.0.1",
     port: 0,
@@ -355,6 +369,7 @@ test("calls beyond the limits on waiting calls and bytes fail at once", async ()
   await end.call(method.get, text("x"), 2000);
   const waiting = [end.call(method.put, text("1"), 50), end.call(method.put, text("2"), 50)];
   expect(shown(await end.call(method.get, text("3"), 50))).toStartWith("full wasSent=false: 2 calls");
+  clock.run(50);
   for (const result of await Promise.all(waiting)) expect(shown(result)).toStartWith("deadline");
   expect(shown(await end.call(method.get, text("4"), 2000))).toBe("4");
 
@@ -502,14 +517,14 @@ test("close fails waiting calls, sends the queue, and makes later calls fail", a
 
 test("tryConnect resolves with a connected end or with the reason of the failure", async () => {
   const service = serve();
-  const result = await connectAll(env, service.address, clientHello, 1000);
+  const result = await connectAll(env, service.address, clientHello, hangMs);
   if (!result.ok) throw new Error(result.text);
   ends.push(result.end);
   expect(result.end.isConnected).toBe(true);
   expect(result.end.helloReply?.leader).toBe("127.0.0.1:5001");
   await result.end.close();
   await service.listener.close();
-  expect(await connectAll(env, service.address, clientHello, 1000)).toEqual({
+  expect(await connectAll(env, service.address, clientHello, hangMs)).toEqual({
     ok: false,
     reason: "unreachable",
     text: `Cannot reach 127.0.0.1:${service.address.port}: the connection was refused, nothing listens there`,

@@ -14,6 +14,7 @@ import {
   type ListenerOwner,
 } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
+import { hangMs } from "../../e2e/wait.ts";
 
 export const env = { net: new BunNet(), clock: new BunClock() };
 export const chance = new Prng(7);
@@ -100,7 +101,7 @@ export class EchoService implements ListenerOwner<{ name: string }> {
 export async function until(condition: () => boolean, what: string): Promise<void> {
   const startedAt = performance.now();
   while (!condition()) {
-    if (performance.now() - startedAt > 4000) throw new Error(`still not so: ${what}`);
+    if (performance.now() - startedAt > hangMs) throw new Error(`still not so: ${what}`);
     await Bun.sleep(1);
   }
 }

@@ -1,12 +1,11 @@
-import { heapStats } from "bun:jsc";
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, concatBytes, copyBytes, fromHex, toHex, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { beginFrame, endFrame, FrameParser, frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { frameBodyBytesMax } from "../../../src/rpc/wire-limits.ts";
-import { processorMs } from "../processor-time.ts";
+import { liveBytes } from "../live-bytes.ts";
 
 const seed = Number(process.env["SEED"] ?? 20260722);
 
@@ -156,28 +155,28 @@ test("memory for a large frame grows only while its bytes arrive", () => {
   const header = new ByteWriter();
   header.u32(frameBodyBytesMax);
   header.raw(new Uint8Array(12));
-  const before = heapStats().extraMemorySize;
+  const before = liveBytes();
   const parsers: FrameParser[] = [];
   for (let count = 0; count < 50; count++) {
     const parser = new FrameParser(frameBodyBytesMax);
     parse(parser, [header.copy(), new Uint8Array(1000)]);
     parsers.push(parser);
   }
+  expect(liveBytes() - before).toBeLessThan(frameBodyBytesMax);
   expect(parsers.every((parser) => parser.partialBytes === 1016)).toBe(true);
-  expect(heapStats().extraMemorySize - before).toBeLessThan(frameBodyBytesMax);
 });
 
 test("a large frame in small pieces is read in linear time", () => {
   const body = new Uint8Array(frameBodyBytesMax).fill(7);
   const frame = encode(frameKind.reply, 1, 1, body);
   const parser = new FrameParser(frameBodyBytesMax);
-  const startedAt = processorMs();
+  using copies = spyOn(Object.getPrototypeOf(Uint8Array.prototype), "set");
   let seen = 0;
   for (let offset = 0; offset < frame.length; offset += 1500) {
     parser.feed(frame.subarray(offset, offset + 1500));
     for (let next = parser.next(); next !== undefined; next = parser.next()) seen += next.limit - next.offset;
   }
   expect(seen).toBe(frameBodyBytesMax);
-  // To copy 24 MiB again for each of the 16,000 pieces would take minutes.
-  expect(processorMs() - startedAt).toBeLessThan(2000);
+  const copiedBytes = copies.mock.calls.reduce((sum, [source]) => sum + source.length, 0);
+  expect(copiedBytes / frameBodyBytesMax).toBeWithin(1, 3);
 });

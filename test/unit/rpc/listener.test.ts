@@ -6,8 +6,15 @@ import { beginFrame, endFrame, FrameParser, frameKind } from "../../../src/rpc/f
 import { decodeHelloReply, encodeHello, type Hello, makeHello } from "../../../src/rpc/hello.ts";
 import type { ListenerOptions } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { frameBodyBytesMax, memberBytesMax } from "../../../src/rpc/wire-limits.ts";
+import {
+  collectAfterMs,
+  collections,
+  frameBodyBytesMax,
+  memberBytesMax,
+} from "../../../src/rpc/wire-limits.ts";
+import { hangMs } from "../../e2e/wait.ts";
 import { clientHello, EchoService, env, peerHello, until } from "./echo-service.ts";
+import { HeldClock } from "./memory-net.ts";
 
 const services: EchoService[] = [];
 const ends: ClientEnd[] = [];
@@ -19,8 +26,8 @@ afterEach(async () => {
   await Promise.all(services.splice(0).map((service) => service.listener.close()));
 });
 
-function serve(options: Partial<ListenerOptions> = {}): EchoService {
-  const service = new EchoService(options);
+function serve(options: Partial<ListenerOptions> = {}, on = env): EchoService {
+  const service = new EchoService(options, on);
   services.push(service);
   return service;
 }
@@ -176,17 +183,28 @@ test("an end inside a frame is logged, and an end between frames is not", async 
 });
 
 test("a connection without a hello in time is cut off with one log line", async () => {
-  const service = serve({ helloTimeoutMs: 50 });
+  const clock = new HeldClock();
+  const service = serve({ helloTimeoutMs: 50 }, { ...env, clock });
   const { seen } = await rawConnection(service);
   const slow = await rawConnection(service);
   slow.socket.write(helloFrame(clientHello).subarray(0, 20));
   const inTime = client(service);
   await expectHealthy(inTime);
+  clock.run(50);
   await until(() => seen.isClosed && slow.seen.isClosed, "both are cut off");
   // Both connections were closed for the same reason, which is logged once.
   expect(service.lines).toEqual([expect.stringMatching(/: no hello came within 50 ms$/)]);
-  await Bun.sleep(60);
+  clock.run(60);
   await expectHealthy(inTime);
+});
+
+test("the garbage collector runs after a connection was cut off for its memory", async () => {
+  const clock = new HeldClock();
+  let count = 0;
+  const service = serve({ clientBytesMax: 100_000, collect: () => count++ }, { ...env, clock });
+  await client(service).call(method.put, (body) => body.skip(4_000_000), hangMs);
+  clock.run(10 * collectAfterMs);
+  expect(count).toBe(collections);
 });
 
 test("another version is refused with both version ranges, without a call of the owner", async () => {

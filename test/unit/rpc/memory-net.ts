@@ -47,11 +47,18 @@ export class ManualClock implements Clock {
       this.#nowMs = Math.max(this.#nowMs, first.at);
       first.run();
     }
-    this.#nowMs = until;
+    this.#nowMs = Math.max(this.#nowMs, until);
   }
 
   get pendingCount(): number {
     return this.#events.length;
+  }
+}
+
+/** A manual clock for real sockets: the event loop turns by itself, but no timeout passes until the test says so. */
+export class HeldClock extends ManualClock {
+  override soon(run: () => void): void {
+    setImmediate(run);
   }
 }
 
