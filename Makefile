@@ -14,7 +14,7 @@ TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 # These tests only compute, and no real clock limits them. So they can use the CPU time that other tests leave over.
 SEARCHES := test/faults/sim/ \
 	$(patsubst %,test/%.test.ts,faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
-# Only the searches run beside these: they measure memory or CPU time, or use the default ports.
+# Only the searches run beside these: they take much memory or CPU time, or use the default ports.
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,bursts client-memory dev large-inputs readme)
 # These install and run programs of others, so `make test` leaves them out.
 OUTSIDE := test/e2e/outside/
@@ -181,6 +181,8 @@ format: $(STAMP) ## Rewrite the sources in the house format
 #bench peers: kvraft in turns with dragonboat, etcd, NATS, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
 #bench etcd: Real workloads in turns with etcd, by both clients (needs Go): ONLY=page,queue,lock,compare,paced,overwrite,mixed,put,get, THROUGH=port,library, OTHERS=binary, ROUNDS=5, SECONDS=3, WARM_UP=3, CLIENTS=64
 #bench neighbours: A quiet client beside a loud one, on each port and on etcd (needs Go): ONLY=lists,large,watches, THROUGH=etcd,port,library,http, ROUNDS=3, SECONDS=2
+#bench bursts: How long a get waits while the leader is flooded with requests, false peers or connections
+#bench escaping: How fast the command line prints values that are full of control characters
 #bench kubernetes: Node leases, pods and lists through kube-apiserver, in turns with etcd (needs Go, micromamba): NODES=5000, ROUNDS=5, SECONDS=20, WARM_UP=30
 #bench large: Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
 #bench growth: Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
@@ -204,7 +206,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 #bench simulation: The speed of the simulator
 #bench linearizability: The speed of the checker of histories
 BENCHMARKS := $(shell sed -n 's/^\#bench \([a-z-]*\):.*/\1/p' Makefile)
-WITHOUT_BINARY := store compression simulation linearizability
+WITHOUT_BINARY := store compression escaping simulation linearizability
 # The other stores are built into this folder, outside of the project.
 export PEERS ?= ../kvraft-peers
 

@@ -45,7 +45,7 @@ async function start(mode: "plain" | "tls" | "users"): Promise<Subject> {
     const client = cluster.client({ timeoutMs });
     await client.users.add(operator.user, operator.password);
     await client.users.grant(operator.user, "admin");
-    await enableUsers(client, prefix);
+    await enableUsers(cluster, prefix);
   }
   const clients = Array.from({ length: clientCount }, () =>
     cluster.client({ timeoutMs, ...(mode === "users" && worker) }),

@@ -57,7 +57,7 @@ test("two members swap their ports, and the cluster still works when any one of 
     cluster.restart(index);
     await cluster.awaitLeader();
   }
-}, 60_000);
+});
 
 test("all members move to new ports at the same time, and find each other", async () => {
   await using cluster = await Cluster.start();
@@ -67,7 +67,7 @@ test("all members move to new ports at the same time, and find each other", asyn
   const client = cluster.client({ timeoutMs: 10_000 }, ports);
   expect(await client.get("a")).toBe("1");
   await client.put("a", "2");
-}, 60_000);
+});
 
 test("a member that moves to the port of a dead member keeps working, and so does the cluster", async () => {
   await using cluster = await Cluster.start();
@@ -98,7 +98,7 @@ test("a member that moves to the port of a dead member keeps working, and so doe
   const words = status.stdout.replaceAll(/\s+/g, " ");
   expect(words).toContain(" is expected at this address, but node ");
   expect(shared.filter((id) => words.includes(`node ${id} answers there`)).length).toBe(1);
-}, 60_000);
+});
 
 test("a server that lost its folder joins again at its old address, and replaces its old node", async () => {
   await using cluster = await Cluster.start();
@@ -132,4 +132,4 @@ test("a server that lost its folder joins again at its old address, and replaces
   const client = cluster.client({ timeoutMs: 20_000 });
   await client.put("a", "2");
   expect(await client.get("a")).toBe("2");
-}, 60_000);
+});

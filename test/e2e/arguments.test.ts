@@ -10,7 +10,7 @@ import { cleanUp } from "./processes.ts";
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({ nodes: 1 });
-}, 30_000);
+});
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();
@@ -60,7 +60,6 @@ linuxTest(
       expect(gone.text).toBe("1\ntwo\n");
     }
   },
-  40_000,
 );
 
 linuxTest(
@@ -74,7 +73,6 @@ linuxTest(
     expect(Buffer.from(run.stdout).toString("latin1")).toBe("OK\na\n\xff\nOK\nlong\n");
     expect(run.stderr).toBe("key not found\n");
   },
-  30_000,
 );
 
 test("names of files, flags and servers that are not UTF-8 are refused with status 2, in arguments and variables", async () => {
@@ -98,7 +96,7 @@ test("names of files, flags and servers that are not UTF-8 are refused with stat
     expect([line, run.code, run.text]).toEqual([line, 2, ""]);
     expect(run.stderr).toContain(problem!);
   }
-}, 30_000);
+});
 
 test("lines from a pipe and values on stdin keep their exact bytes", async () => {
   const run = shell(
@@ -106,4 +104,4 @@ test("lines from a pipe and values on stdin keep their exact bytes", async () =>
      printf '\\376\\377' | kvraft put v -; kvraft get --raw v`,
   );
   expect(Buffer.from(run.stdout).toString("latin1")).toBe("one\n\xff\nOK\n\xfe\xff");
-}, 30_000);
+});

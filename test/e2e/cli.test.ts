@@ -11,7 +11,7 @@ import { Terminal } from "./terminal.ts";
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start();
-}, 30_000);
+});
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();
@@ -114,7 +114,7 @@ describe("on pipes", () => {
     }
     expect(await kvraft(["--version"])).toMatchObject({ stderr: "", code: 0 });
     expect((await kvraft(["version"])).stdout).toMatch(/\d+\.\d+\.\d+/);
-  }, 20_000);
+  });
 
   test("the servers come from the flag, the environment or a file", async () => {
     await cluster.cli(["put", "where", "here"]);
@@ -139,7 +139,7 @@ describe("on pipes", () => {
     const nobody = await kvraft(["-e", "127.0.0.1:1", "--timeout", "200ms", "put", "a", "b"], { cwd });
     expect(nobody).toMatchObject({ stdout: "", code: 3 });
     expect(nobody.stderr).toContain("tried 127.0.0.1:1 (from --endpoints)");
-  }, 20_000);
+  });
 
   test("large values pass through pipes whole, and a reader that closes the pipe is not an error", async () => {
     const check = await shell(
@@ -155,7 +155,7 @@ describe("on pipes", () => {
     const full = await shell("kvraft get big > /dev/full");
     expect(full).toMatchObject({ stdout: "", code: 5 });
     expect(full.stderr).toContain("Cannot write to stdout");
-  }, 20_000);
+  });
 
   test("repl runs the lines of stdin, and prints only values to stdout", async () => {
     const stdin =
@@ -196,7 +196,7 @@ describe("on pipes", () => {
       await cluster.awaitLeader();
       await cluster.awaitEqual();
     }
-  }, 20_000);
+  });
 });
 
 describe("at a terminal", () => {
@@ -227,7 +227,7 @@ describe("at a terminal", () => {
     terminal.press("\x04");
     expect(await terminal.ended()).toBe(0);
     expect(await Bun.file(histfile).text()).toStartWith("#kvraft-history\nput t 'hello, world'\nget t\n");
-  }, 20_000);
+  });
 
   test("Tab completes keys, and a deletion of many keys asks first, in the prompt and in the shell", async () => {
     for (const key of ["tab/one", "tab/two", "tab/two words"]) await cluster.cli(["put", key, `of ${key}`]);
@@ -261,7 +261,7 @@ describe("at a terminal", () => {
       await shell.see(text);
       expect(await shell.ended()).toBe(code);
     }
-  }, 20_000);
+  });
 
   test("put without a value fails at once, because stdin is a terminal", async () => {
     const terminal = new Terminal(["-e", cluster.endpoints, "put", "t"], cluster.folder);

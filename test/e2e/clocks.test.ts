@@ -50,12 +50,12 @@ test("a client whose first server has a wrong clock can write at once", async ()
     ]);
     expect(put).toMatchObject({ code: 0, stderr: "" });
   }
-}, 60_000);
+});
 
 test("a leader with a clock in the year 2100 changes neither sessions nor the time of the cluster", async () => {
   await using cluster = await started();
   const startedAtMs = performance.now();
-  const wrong = await cluster.awaitLeader();
+  const wrong = await cluster.pinLeader();
   const client = cluster.client({ timeoutMs: 20_000 });
   await client.put("before", "1");
   setClock(cluster, wrong, year2100Ms - Date.now());
@@ -66,11 +66,12 @@ test("a leader with a clock in the year 2100 changes neither sessions nor the ti
   }
   expect(await cluster.leader()).toBe(wrong);
   await expectRightTimes(cluster, startedAtMs);
+  await client.transferLeadership((await cluster.status())[2].nodeId);
   await cluster.kill9(wrong);
   await client.put("after", "1");
   expect((await cluster.cli(["put", "new session", "1"])).code).toBe(0);
   await expectRightTimes(cluster, startedAtMs);
-}, 60_000);
+});
 
 async function expectRightTimes(cluster: Cluster, startedAtMs: number): Promise<void> {
   await until("a leader", () => cluster.leader(), 20_000);

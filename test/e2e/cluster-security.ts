@@ -1,6 +1,7 @@
-import type { KVClient } from "../../src/client/kv-client.ts";
 import { type CertificateFiles, TestCa } from "../cluster/tls/certificates.ts";
+import type { Cluster } from "./cluster.ts";
 import { temporaryFolder } from "./processes.ts";
+import { hangMs } from "./wait.ts";
 
 /** A user who may read and write all keys and is no administrator, so that its ranges are checked. */
 export const worker = { user: "worker", password: "the password of the worker" } as const;
@@ -11,8 +12,15 @@ export async function makeClusterCertificate(): Promise<CertificateFiles> {
 }
 
 /** Adds the administrator `root`, who has no password, and `worker`. Then turns users on. */
-export async function enableUsers(client: KVClient, prefix = ""): Promise<void> {
-  await client.users.add("root", null);
+export async function enableUsers(cluster: Cluster, prefix = ""): Promise<void> {
+  // Once `root` exists, each new connection is logged in by its certificate, and cannot continue a session from before. So
+  // an election can hide the outcome of this write, and the other writes need a new client. The grant proves the outcome.
+  await using anonymous = cluster.client({ timeoutMs: hangMs });
+  await anonymous.users.add("root", null).catch((error) => {
+    if (error.code !== "ErrSessionEnded") throw error;
+  });
+  await cluster.awaitEqual();
+  await using client = cluster.client({ timeoutMs: hangMs });
   await client.users.grant("root", "admin");
   await client.roles.add("work");
   await client.roles.grant("work", "readwrite", { prefix });

@@ -12,7 +12,7 @@ import { kvraft, type Outcome, type RunOptions } from "./binary.ts";
 import { freePorts } from "./ports.ts";
 import { temporaryFolder } from "./processes.ts";
 import { ServerProcess } from "./server-process.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 
 /** Settings in the configuration of a node, besides `me`, `servers` and `dataDir`. */
 export interface Overrides {
@@ -203,7 +203,7 @@ export class Cluster {
   async awaitStatus(
     what: string,
     holds: (nodes: NodeStatus[]) => boolean,
-    timeoutMs = 20_000,
+    timeoutMs = hangMs,
     seen: (nodes: NodeStatus[]) => string = JSON.stringify,
   ): Promise<NodeStatus[]> {
     const client = this.#statusClient();
@@ -230,13 +230,18 @@ export class Cluster {
     return highest < 0 ? undefined : terms.indexOf(highest);
   }
 
+  /** How many elections a server has won. Unlike `leader`, it does not depend on a later election. */
+  winsOf(index: number): number {
+    return this.logOf(index).split("candidate→leader").length - 1;
+  }
+
   /** The highest term of the servers that answer. */
   async term(): Promise<number> {
     return Math.max(...(await this.status()).map((node) => node.term ?? 0));
   }
 
   /** Waits until a leader answers reads, and returns its index. */
-  async awaitLeader(timeoutMs = 20_000): Promise<number> {
+  async awaitLeader(timeoutMs = hangMs): Promise<number> {
     const client = this.client({ timeoutMs });
     const logs = () => this.servers.map((server) => `\n${server.log.slice(-1500)}`).join("\n--");
     try {
@@ -249,8 +254,35 @@ export class Cluster {
     }
   }
 
+  /**
+   * Makes server 1 a leader that no pause of the machine can unseat, and returns its index. The election timeouts of servers
+   * 1 and 2 become longer than any test. Server 0 keeps its own, and is no majority.
+   */
+  async pinLeader(): Promise<number> {
+    await using client = this.client({ timeoutMs: hangMs });
+    const timings = { heartbeat: "50ms", electionMin: "9m", electionMax: "10m" };
+    const restart = (index: number, isPatient: boolean) => {
+      if (isPatient) this.configure(index, undefined, { ...this.#options, timings });
+      this.restart(index);
+      return this.awaitEqual();
+    };
+    const [, { nodeId }] = await this.awaitEqual();
+    await this.kill9(1);
+    await restart(1, true);
+    // Servers 0 and 2 can elect another leader until server 2 is down. Two patient followers would never replace that one.
+    await until("server 1 leads", async () => {
+      await client.transferLeadership(nodeId).catch(() => {});
+      await this.awaitEqual();
+      await this.kill9(2);
+      const leads = (await this.leader()) === 1;
+      await restart(2, leads);
+      return leads;
+    });
+    return 1;
+  }
+
   /** Waits until these nodes, by default all, have applied the same last entry. */
-  async awaitEqual(timeoutMs = 20_000, indexes = [...this.ports.keys()]): Promise<NodeStatus[]> {
+  async awaitEqual(timeoutMs = hangMs, indexes = [...this.ports.keys()]): Promise<NodeStatus[]> {
     const chosen = (all: NodeStatus[]) => indexes.map((index) => all[index]!);
     const areEqual = (all: NodeStatus[]) => {
       const nodes = chosen(all);
@@ -267,7 +299,7 @@ export class Cluster {
   }
 
   /** Waits until a node has applied all entries that are committed now. */
-  async awaitCaughtUp(index: number, timeoutMs = 20_000): Promise<void> {
+  async awaitCaughtUp(index: number, timeoutMs = hangMs): Promise<void> {
     const commits = (await this.status()).map((node) => node.commit ?? 0);
     const commit = Math.max(...commits);
     await this.awaitStatus(
@@ -288,7 +320,9 @@ export class Cluster {
 
   #statusClient(): KVClient {
     const addresses = this.ports.map((port) => ({ host: "127.0.0.1", port }));
-    return makeKVClient(clientEndsOf(addresses), { timeoutMs: 500, tls: this.tls });
+    // A server that is only slow must not count as unreachable.
+    const timeoutMs = this.servers.some((server) => server.isPaused) ? 500 : 10_000;
+    return makeKVClient(clientEndsOf(addresses), { timeoutMs, tls: this.tls });
   }
 
   #addAt(port: number): number {

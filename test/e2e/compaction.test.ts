@@ -62,7 +62,7 @@ test("many puts to few keys leave small folders, and every node restarts from it
     expect(doctor.stderr).toBe("");
     expect(doctor).toMatchObject({ code: 0 });
   }
-}, 120_000);
+});
 
 async function sizeBelow(folder: string, bytesMax: number): Promise<void> {
   const seen = () => `${sizeOf(folder)} in ${readdirSync(folder)}`;

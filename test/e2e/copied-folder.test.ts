@@ -10,7 +10,7 @@ import { freePorts } from "./ports.ts";
 import { cleanUp } from "./processes.ts";
 import { startProxied } from "./proxied-cluster.ts";
 import { ServerProcess } from "./server-process.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 
 // A server starts on a copy of a data folder, or on a folder that was set back to an earlier state. Such a folder has
 // forgotten votes and acknowledgements. Goal: no acknowledged write is lost, whatever the order of events.
@@ -78,11 +78,7 @@ test("a folder that is set back to an older copy is condemned, and no write is l
   // The other two are a majority again, and their leader condemns the folder.
   expect(await cluster.servers[2]!.ended(20_000)).toBe(2);
   expect(cluster.logOf(2)).toMatch(saysWhatToDo);
-  await until(
-    "the refusal in the log",
-    () => /Refused .*went back|Refused .*copy/.test(cluster.logOf(0)),
-    5000,
-  );
+  await until("the refusal in the log", () => /Refused .*went back|Refused .*copy/.test(cluster.logOf(0)));
   await expectAll(cluster, "key");
   cluster.restart(2);
   expect(await cluster.servers[2]!.ended()).toBe(2);
@@ -92,7 +88,7 @@ test("a folder that is set back to an older copy is condemned, and no write is l
   cluster.restart(2);
   await cluster.awaitCaughtUp(2);
   await expectAll(cluster, "key");
-}, 60_000);
+});
 
 test("a node that was set back forms no majority with a node that was away, and no write is lost", async () => {
   await using cluster = await Cluster.start({ timings });
@@ -112,7 +108,7 @@ test("a node that was set back forms no majority with a node that was away, and 
   await until("node 1 refuses the copy", () => /Refused .*copy/.test(cluster.logOf(1).slice(mark)));
   cluster.restart(0);
   await expectAll(cluster, "key");
-}, 60_000);
+});
 
 test("a copy of a folder waits while the original node answers, and is refused when it does not", async () => {
   await using cluster = await Cluster.start({ timings });
@@ -127,14 +123,14 @@ test("a copy of a folder waits while the original node answers, and is refused w
   await until(
     "the copy waits",
     () => second.log.includes("this process waits"),
-    10_000,
+    hangMs,
     () => second.log,
   );
   const two = /Two processes say that they are node/;
   await until(
     "a member reports both processes",
     () => [0, 1].some((index) => two.test(cluster.logOf(index))),
-    10_000,
+    hangMs,
     () => [0, 1].map((index) => cluster.logOf(index)).join("\n--\n") + second.log,
   );
   await cluster.stop(1);
@@ -148,7 +144,7 @@ test("a copy of a folder waits while the original node answers, and is refused w
   await cluster.awaitEqual();
   await expectAll(cluster, "before");
   await expectAll(cluster, "key");
-}, 60_000);
+});
 
 test("a complete copy does not take the place of a running original, whether leader or follower", async () => {
   // With the short timings, a busy machine could cause an election.
@@ -164,7 +160,7 @@ test("a complete copy does not take the place of a running original, whether lea
     await until(
       "the copy waits",
       () => second.log.includes("this process waits"),
-      10_000,
+      hangMs,
       () => second.log,
     );
     await Bun.sleep(4000);
@@ -180,7 +176,7 @@ test("a complete copy does not take the place of a running original, whether lea
   }
   await putAll(cluster, "more");
   await expectAll(cluster, "key");
-}, 60_000);
+});
 
 test("a complete copy waits at a member that has lost its link to the original, while the third member hears it", async () => {
   await using cluster = new Cluster();
@@ -199,7 +195,7 @@ test("a complete copy waits at a member that has lost its link to the original, 
   await putAll(cluster, "key");
   await second.kill9();
   await expectAll(cluster, "key");
-}, 60_000);
+});
 
 test("a copy of a running node is refused because its log is too old, although it knows all boots", async () => {
   // With the short timings, a busy machine could cause an election. The copy would then be refused for its term.
@@ -221,7 +217,7 @@ test("a copy of a running node is refused because its log is too old, although i
   expect(cluster.logOf(2)).toMatch(/had the log up to entry \d+ when it was started/);
   await expectAll(cluster, "key");
   expect(existsSync(join(cluster.dataDir(2), "condemned-boots"))).toBe(true);
-}, 60_000);
+});
 
 test("the true folder is accepted after a copy was refused because its log is too old", async () => {
   await using cluster = await Cluster.start();
@@ -248,7 +244,7 @@ test("the true folder is accepted after a copy was refused because its log is to
   renameSync(`${cluster.dataDir(node)} aside`, cluster.dataDir(node));
   cluster.restart(node);
   await cluster.awaitEqual();
-}, 60_000);
+});
 
 test("a node that was killed right after each of 50 starts is still accepted as itself", async () => {
   await using cluster = await Cluster.start({ timings });
@@ -258,14 +254,14 @@ test("a node that was killed right after each of 50 starts is still accepted as 
   const before = readFileSync(path).length;
   for (let starts = 1; starts <= 50; starts++) {
     cluster.restart(2);
-    await until("the next start", () => readFileSync(path).length >= before + 12 * starts, 10_000);
+    await until("the next start", () => readFileSync(path).length >= before + 12 * starts);
     await cluster.kill9(2);
   }
   cluster.restart(2);
   await cluster.awaitCaughtUp(2);
   await expectAll(cluster, "key");
   expect(cluster.logOf(2)).not.toMatch(/refuses this process/);
-}, 90_000);
+});
 
 test("new members refuse a folder that was set back, although they never met its last process", async () => {
   await using cluster = await Cluster.start({ timings });
@@ -309,4 +305,4 @@ test("new members refuse a folder that was set back, although they never met its
     [2, 3, 4].map((index) => cluster.logOf(index).slice(-2500)).join("\n== "),
   );
   await expectAll(cluster, "key");
-}, 90_000);
+});

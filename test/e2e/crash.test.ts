@@ -31,7 +31,7 @@ test("the leader is killed with -9 under load, 20 times", async () => {
   await workload.check(cluster.client());
   expect(median(terms)).toBe(1);
   expect(workload.unknownCount).toBe(0);
-}, 120_000);
+});
 
 test("all nodes are killed with -9 under load and restarted", async () => {
   await using cluster = await Cluster.start();
@@ -48,7 +48,7 @@ test("all nodes are killed with -9 under load and restarted", async () => {
     await workload.check(cluster.client());
     expect(workload.unknownCount).toBe(0);
   }
-}, 50_000);
+});
 
 test("a follower that missed 100,000 writes catches up", async () => {
   await using cluster = await Cluster.start();
@@ -82,7 +82,7 @@ test("a follower that missed 100,000 writes catches up", async () => {
   for (let number = 0; number < count; number += 997)
     expect(await client.get(`missed ${number}`)).toBe(valueAt(number));
   expect(await client.get(`missed ${count - 1}`)).toBe(valueAt(count - 1));
-}, 120_000);
+});
 
 /** Returns a value of 16 to 100 bytes. */
 function valueAt(number: number): string {

@@ -34,7 +34,7 @@ beforeAll(async () => {
   }
   pristine = `${temporaryFolder()}/data`;
   cpSync(cluster.dataDir(0), pristine, { recursive: true });
-}, 30_000);
+});
 
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -125,7 +125,7 @@ test("a server refuses to start when its log lacks entries that its store holds"
     /Cannot use the Raft log: ".*\/log" was set back .* or has lost its end.* replace this node: /,
   );
   expect(refusal).not.toContain("Cut a torn write");
-}, 20_000);
+});
 
 describe("a server refuses to start after a flipped bit before the last batch, and names the file and the offset", () => {
   const refuses = async (path: string, offset: number, bit: number, pattern: RegExp) => {
@@ -157,7 +157,7 @@ describe("a server refuses to start after a flipped bit before the last batch, a
     // The server checks the format before the checksum, because a later format may have its checksum at another place.
     const path = `${cluster.dataDir(0)}/log/${segments[1]!.name}`;
     for (const offset of [4, 6]) await refuses(path, offset, 2, /is of format \d+ of Raft group \d+, /);
-  }, 50_000);
+  });
 
   test("in the batches", async () => {
     const prng = new Prng(seed);
@@ -177,5 +177,5 @@ describe("a server refuses to start after a flipped bit before the last batch, a
       const pattern = new RegExp(`is damaged at byte ${batch.offset}: expected batch ${batch.number}`);
       await refuses(path, batch.offset + within, prng.int(0, 7), pattern);
     }
-  }, 50_000);
+  });
 });

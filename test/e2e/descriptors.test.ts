@@ -6,7 +6,7 @@ import { Cluster } from "./cluster.ts";
 import { startWithHttp } from "./http-cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { smallLimits } from "./small-limits.ts";
-import { hello, Stranger } from "./stranger.ts";
+import { Stranger } from "./stranger.ts";
 import { until } from "./wait.ts";
 
 // Real servers with few file descriptors. Strangers and clients take as many as they can. Goal: the log, the store and
@@ -31,10 +31,8 @@ test("a server with too few descriptors does not start, and tells how to raise t
 });
 
 test("with 200 descriptors, too many clients and silent strangers harm neither the leader, nor its log, nor idle clients", async () => {
-  // With short timings, other programs on a busy machine could cause an election.
-  const timings = { electionMin: "1500ms", electionMax: "2s" };
-  await using cluster = await Cluster.start({ wrapper: limitedTo(200), limits, timings });
-  const leader = await cluster.awaitLeader();
+  await using cluster = await Cluster.start({ wrapper: limitedTo(200), limits });
+  const leader = await cluster.pinLeader();
   const term = (await cluster.status())[leader]!.term;
   const port = cluster.ports[leader]!;
   const guest = cluster.client();
@@ -43,18 +41,16 @@ test("with 200 descriptors, too many clients and silent strangers harm neither t
   const accepted: Stranger[] = [];
   for (let count = 0; count < 200; count++) {
     const stranger = await Stranger.connect(port);
-    stranger.send(hello());
+    stranger.greet();
     accepted.push(stranger);
   }
-  await until(
-    "all are answered",
-    () => accepted.every(({ received, isClosed }) => isClosed || received > 0),
-    8_000,
+  await until("all are answered", () =>
+    accepted.every(({ reply, isClosed }) => isClosed || reply !== undefined),
   );
-  await until("some are refused", () => accepted.filter(({ isClosed }) => isClosed).length > 50, 8_000);
-  // The server closes a refused connection soon after its answer.
-  await Bun.sleep(500);
-  const idle = accepted.filter(({ isClosed }) => !isClosed);
+  await until("some are refused", () => accepted.filter(({ isClosed }) => isClosed).length > 50);
+  const idle = accepted.filter(({ isAccepted }) => isAccepted);
+  expect(idle).not.toEqual([]);
+  await until("all others are closed", () => accepted.every((each) => each.isAccepted || each.isClosed));
   const silent = await Stranger.flood(port, 1_500);
   expect(descriptorsOf(cluster.servers[leader]!.pid)).toBeLessThan(190);
   // The log opens and closes many files meanwhile.
@@ -63,11 +59,7 @@ test("with 200 descriptors, too many clients and silent strangers harm neither t
   const follower = (leader + 1) % 3;
   await cluster.kill9(follower);
   cluster.restart(follower);
-  await until(
-    "the follower is back",
-    () => / connected to /.test(cluster.logOf(follower).slice(-2_000)),
-    8_000,
-  );
+  await until("the follower is back", () => / connected to /.test(cluster.logOf(follower).slice(-2_000)));
   for (let count = 0; count < 10; count++) await guest.put(`l${count}`, "x".repeat(16_000));
   for (const index of cluster.ports.keys())
     expect(cluster.servers[index]!.isRunning, cluster.logOf(index)).toBe(true);
@@ -75,11 +67,11 @@ test("with 200 descriptors, too many clients and silent strangers harm neither t
   expect(cluster.logOf(leader).match(/more lines like this are left out/g)!.length).toBeLessThanOrEqual(4);
   for (const stranger of [...accepted, ...silent]) stranger.end();
   const client: KVClient = makeKVClient(clientEndsOf([{ host: "127.0.0.1", port }]), { timeoutMs: 5_000 });
-  await until("there is room again", async () => (await client.get("before")) === "1", 8_000);
+  await until("there is room again", async () => (await client.get("before")) === "1");
   await client.close();
   const now = (await cluster.status())[leader]!;
   expect([now.role, now.term]).toEqual(["leader", term]);
-}, 60_000);
+});
 
 test("with 200 descriptors, servers survive a store of many runs, a restart, a transfer, a backup and strangers", async () => {
   const small = { ...smallLimits, ...limits, memtableBytes: "16KiB" };
@@ -121,7 +113,7 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
   for (const index of cluster.ports.keys())
     expect(cluster.servers[index]!.isRunning, cluster.logOf(index)).toBe(true);
   for (const stranger of silent) stranger.end();
-}, 90_000);
+});
 
 function runsOf(dataDir: string): number {
   return readdirSync(dataDir, { recursive: true }).filter((name) => String(name).endsWith(".run")).length;
@@ -140,7 +132,7 @@ test("a backup that finds too few descriptors is refused, and the server goes on
     await limit(1000);
   }
   expect((await fetch(`${url}/v1/snapshot`)).status).toBe(200);
-}, 60_000);
+});
 
 test("a flush without a free descriptor waits, and goes on when there is one", async () => {
   await using cluster = await Cluster.start({ nodes: 1, limits: { ...limits, memtableBytes: "64KiB" } });

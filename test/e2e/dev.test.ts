@@ -67,7 +67,7 @@ describe("dev", () => {
     expect(third).toMatchObject({ stdout: "1\n", code: 0 });
     const wrong = await kvraft(["dev", "--data-dir", data, "--nodes", "5"], { cwd: folder });
     expect(wrong).toMatchObject({ stdout: "", code: 2 });
-  }, 60_000);
+  });
 
   test("does not start a formed cluster while another program uses one of its ports, and starts it later", async () => {
     const folder = temporaryFolder();
@@ -86,7 +86,7 @@ describe("dev", () => {
     other.stop(true);
     expect(configs()).toEqual(before);
     expect(await dev("get a\n")).toMatchObject({ code: 0, stdout: "1\n" });
-  }, 90_000);
+  });
 
   test("several dev that start at the same time in different folders choose different ports", async () => {
     const folder = temporaryFolder();
@@ -116,7 +116,7 @@ describe("dev", () => {
       (n) => /port: (\d+)/.exec(readFileSync(`${folder}/data${n}/server1.yml`, "utf8"))![1],
     );
     expect(new Set(ports).size).toBe(3);
-  }, 90_000);
+  });
 
   test("leaves no process behind after kill -9, or after a signal to stop", async () => {
     for (const [signal, code] of [
@@ -141,7 +141,7 @@ describe("dev", () => {
       expect(child.exitCode ?? (child.signalCode === "SIGKILL" ? 137 : -1)).toBe(code);
       await isLeftAlone(data);
     }
-  }, 40_000);
+  });
 
   test("at a terminal, Ctrl-C does not stop the servers, and Ctrl-D does", async () => {
     const data = `${temporaryFolder()}/data`;
@@ -159,7 +159,7 @@ describe("dev", () => {
     terminal.press("\x04");
     expect(await terminal.ended()).toBe(0);
     expect(serversOn(data)).toEqual([]);
-  }, 40_000);
+  });
 
   test("leaves no process behind when its terminal closes", async () => {
     const data = `${temporaryFolder()}/data`;
@@ -168,7 +168,7 @@ describe("dev", () => {
     terminal.kill("SIGHUP");
     expect(await terminal.ended()).toBe(129);
     await isLeftAlone(data);
-  }, 40_000);
+  });
 });
 
 describe("dev in the background", () => {
@@ -220,7 +220,7 @@ describe("dev in the background", () => {
     });
     expect(await dev(first, "--detach")).toMatchObject({ code: 0, stdout: `${endpoints}\n` });
     expect(await kvraft(["get", "a", "-e", url])).toMatchObject({ stdout: "1\n" });
-  }, 120_000);
+  });
 
   test.each(["--port 0", "--port http", "--port 65535", "--stop"])("--detach %s is refused", async (args) => {
     expect(await dev(temporaryFolder(), "--detach", ...args.split(" "))).toMatchObject({

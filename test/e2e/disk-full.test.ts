@@ -135,7 +135,7 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
     free.restart(0);
     await free.awaitLeader();
     await expectAll(free, acknowledged, 50_000);
-  }, 120_000);
+  });
 });
 
 describe.if(canMount)("over HTTP", () => {

@@ -34,7 +34,7 @@ beforeAll(async () => {
   expect(await cluster.stop(0)).toBe(0);
   stopped = join(temporaryFolder(), "stopped");
   cpSync(cluster.dataDir(0), stopped, { recursive: true });
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -76,7 +76,7 @@ test("the folder of a stopped or killed server is whole, and doctor does not cha
     expect(JSON.parse(json.stdout)).toMatchObject({ ok: true, findings: [], identity: { state: "formed" } });
     expect(JSON.parse(json.stdout).store.files).toBeGreaterThan(1);
   }
-}, 60_000);
+});
 
 test("a torn end of the log is only a note, and the next start cuts it off", async () => {
   const folder = copyOf(killed);
@@ -87,7 +87,7 @@ test("a torn end of the log is only a note, and the next start cuts it off", asy
   expect(stdout).toMatch(
     /\nnote: ".*\.log" has a torn tail of \d+ bytes at byte \d+: the next start cuts it off/,
   );
-}, 60_000);
+});
 
 test("doctor reports damage in the log, in a run and in MANIFEST for each file, with status 1", async () => {
   const folder = copyOf(stopped);
@@ -122,7 +122,7 @@ test("doctor reports damage in the log, in a run and in MANIFEST for each file, 
   expect(without.stdout).toContain(
     `wrong: "${manifest}"; found: its checksum does not match; wanted: a whole MANIFEST`,
   );
-}, 60_000);
+});
 
 test("doctor refuses a folder that a server uses, with status 2", async () => {
   cluster.restart(0);
@@ -138,4 +138,4 @@ test("doctor refuses a folder that a server uses, with status 2", async () => {
   const parent = await kvraft(["doctor", cluster.folder]);
   expect(parent.code).toBe(2);
   expect(parent.stderr).toContain("it is no node's data folder");
-}, 60_000);
+});

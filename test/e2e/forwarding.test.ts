@@ -49,7 +49,7 @@ test("a client that reaches only a follower writes, reads, backs up, and changes
   } finally {
     silent.stop(true);
   }
-}, 60_000);
+});
 
 test("without a majority, a stale read from a follower shows its age, and a linearizable read ends with status 3", async () => {
   await using cluster = await Cluster.start();
@@ -68,4 +68,4 @@ test("without a majority, a stale read from a follower shows its age, and a line
   expect(stale).toMatchObject({ stdout: "1\n", code: 0 });
   expect(stale.stderr).toMatch(/^this answer is at most \d+ ms old\n$/);
   expect(await run("get", "--stale=100ms", "a")).toMatchObject({ stdout: "", code: 1 });
-}, 60_000);
+});

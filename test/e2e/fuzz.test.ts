@@ -39,8 +39,8 @@ test("fuzz: 10 % loss, 10 % long delay, node crashes", async () => {
     sumOf("dropped", nodeProxies) > 100;
   const endMs = performance.now() + runMs;
   let crashes = 0;
-  // On a slow machine, the run continues until enough has happened, for at most twice its duration.
-  while (performance.now() < endMs + (isEnough() ? 0 : runMs)) {
+  // On a slow machine, the run continues until enough has happened.
+  while (performance.now() < endMs || !isEnough()) {
     await Bun.sleep(prng.int(300, 1500));
     const index = prng.int(0, 2);
     await cluster.kill9(index);
@@ -60,4 +60,4 @@ test("fuzz: 10 % loss, 10 % long delay, node crashes", async () => {
   expect(sumOf("dropped", clientProxies)).toBeGreaterThan(20);
   expect(sumOf("dropped", nodeProxies)).toBeGreaterThan(100);
   for (const index of cluster.ports.keys()) expect(cluster.logOf(index)).not.toContain("bug in kvraft");
-}, 120_000);
+});

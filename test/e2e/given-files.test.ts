@@ -42,7 +42,7 @@ for (const [what, command] of Object.entries(commands))
       what === "a value" || what === "a backup to write"
         ? ["-e", cluster.endpoints, "--timeout", "200ms"]
         : [];
-    const { code, stdout, stderr } = await kvraft([...servers, ...command(path)], { timeoutMs: 5_000 });
+    const { code, stdout, stderr } = await kvraft([...servers, ...command(path)]);
     expect([code, stdout]).toEqual([2, ""]);
     expect(stderr).toMatch(/^(kvraft:|\S+Z error) /);
     expect(stderr).not.toContain("bug");

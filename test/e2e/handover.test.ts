@@ -29,7 +29,7 @@ test("a leader that stops under load transfers its leadership", async () => {
   }
   await expectUnharmed(cluster, workload);
   expect(median(terms)).toBe(1);
-}, 40_000);
+});
 
 test("after kill -9 of the leader, writes succeed again", async () => {
   await using cluster = await Cluster.start();
@@ -47,7 +47,7 @@ test("after kill -9 of the leader, writes succeed again", async () => {
   }
   await expectUnharmed(cluster, workload);
   expect(median(terms)).toBe(1);
-}, 40_000);
+});
 
 test("kvraft leader transfer makes the named server the leader, and clients find it", async () => {
   await using cluster = await Cluster.start();
@@ -57,12 +57,13 @@ test("kvraft leader transfer makes the named server the leader, and clients find
   for (let round = 0; round < rounds; round++) {
     const next = (leader + 1) % 3;
     const before = await cluster.term();
+    const wins = cluster.winsOf(next);
     const moved = await cluster.cli(["leader", "transfer", cluster.address(next)]);
     await workload.gaps();
     terms.push((await cluster.term()) - before);
     expect(moved).toMatchObject({ code: 0, stderr: "", stdout: `${cluster.address(next)}\n` });
-    expect(await cluster.leader()).toBe(next);
-    leader = next;
+    await until("its election", () => cluster.winsOf(next) > wins);
+    leader = await cluster.awaitLeader();
   }
   const moved = await cluster.cli(["leader", "transfer"]);
   expect(moved.code).toBe(0);
@@ -71,7 +72,7 @@ test("kvraft leader transfer makes the named server the leader, and clients find
   expect(moved.stdout).toBe(`${cluster.address(any)}\n`);
   await expectUnharmed(cluster, workload);
   expect(median(terms)).toBe(1);
-}, 40_000);
+});
 
 async function loadOn(cluster: Cluster): Promise<Workload> {
   const clients = [0, 1, 2, 3].map(() => cluster.client({ timeoutMs: 20_000 }));

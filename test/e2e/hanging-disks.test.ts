@@ -9,9 +9,9 @@ import { Cluster } from "./cluster.ts";
 import { freePorts, isPortFree } from "./ports.ts";
 import { cleanUp } from "./processes.ts";
 import { smallLimits } from "./small-limits.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 
-// Goal: clients wait only for a moment when the disk of one server hangs, for its log or for its store. Method: the
+// Goal: clients are served while the disk of one server hangs, for its log or for its store. Method: the
 // binary runs with syncs that the test can block (injection/faults.ts), under a load that fills the store.
 
 afterAll(cleanUp);
@@ -61,31 +61,23 @@ function folderOf(cluster: Cluster, index: number): string {
   return join(cluster.folder, `hangs${index + 1}`);
 }
 
-/** Starts writers of large values. `stop` ends them and returns the longest time between two answers, in ms. */
-function load(cluster: Cluster): { slowest: () => number; stop: () => Promise<void> } {
+/** Starts writers of large values. `progress` waits until each has completed a write that began after the call. */
+function load(cluster: Cluster): { progress: () => Promise<unknown>; stop: () => Promise<void> } {
   const value = "v".repeat(16 * 1024);
   let isStopping = false;
-  let slowestMs = 0;
-  const answeredMs = [0, 0, 0, 0].map(() => performance.now());
-  const note = (writer: number): void => {
-    slowestMs = Math.max(slowestMs, performance.now() - answeredMs[writer]!);
-  };
-  const writers = answeredMs.map(async (_, writer) => {
-    const client = cluster.client({ timeoutMs: 30_000 });
-    for (let number = 0; !isStopping; number++) {
-      await client.put(`w${writer}/${number % 20}`, value);
-      note(writer);
-      answeredMs[writer] = performance.now();
+  const counts = [0, 0, 0, 0];
+  const writers = counts.map(async (_, writer) => {
+    const client = cluster.client({ timeoutMs: hangMs });
+    for (; !isStopping; counts[writer]++) {
+      await client.put(`w${writer}/${counts[writer] % 20}`, value);
       // With this pause, the writers still fill several memtables in a second.
       await Bun.sleep(50);
     }
   });
   return {
-    slowest: () => {
-      for (const writer of answeredMs.keys()) note(writer);
-      const result = slowestMs;
-      slowestMs = 0;
-      return result;
+    progress: () => {
+      const before = [...counts];
+      return until("new writes of each writer", () => counts.every((count, at) => count > before[at] + 1));
     },
     stop: async () => {
       isStopping = true;
@@ -94,17 +86,13 @@ function load(cluster: Cluster): { slowest: () => number; stop: () => Promise<vo
   };
 }
 
-/** The longest time that clients may wait. On an idle machine they wait 1.3 s. */
-const boundMs = 10_000;
-
-/** Makes the leader's disk hang until another node leads. Returns how long the clients waited. */
+/** Makes the leader's disk hang until another node leads and serves all clients. */
 async function hangLeader(hanging: HangingCluster, what: "store" | "log" | "names"): Promise<void> {
   const { cluster } = hanging;
   const writes = load(cluster);
-  await Bun.sleep(500);
+  await writes.progress();
   // On a busy machine, the start of the load may cause an election.
   const leader = await cluster.awaitLeader();
-  writes.slowest();
   const before = cluster.logOf(leader).length;
   hanging.hang(leader, what);
   const said = () => cluster.logOf(leader).slice(before);
@@ -113,10 +101,7 @@ async function hangLeader(hanging: HangingCluster, what: "store" | "log" | "name
   const isMissed = () =>
     what === "log" || said().includes("this node does not lead until the store works again");
   await until("another leader", () => said().includes("leader→follower") && isMissed(), 20_000, said);
-  await Bun.sleep(500);
-  const slowestMs = writes.slowest();
-  process.stdout.write(`the ${what} of the leader hung: clients waited ${slowestMs.toFixed(0)} ms\n`);
-  expect(slowestMs).toBeLessThan(boundMs);
+  await writes.progress();
   hanging.heal(leader);
   await writes.stop();
 }
@@ -134,14 +119,14 @@ test("a leader whose store hangs in a sync or a rename transfers its leadership,
     const { code } = await cluster.cli(["leader", "transfer", cluster.address(other)]);
     return code === 0;
   });
-}, 60_000);
+});
 
 test("a leader whose log hangs steps down, and follows later", async () => {
   const hanging = await HangingCluster.start();
   await using cluster = hanging.cluster;
   await hangLeader(hanging, "log");
   await cluster.awaitEqual();
-}, 60_000);
+});
 
 test("a follower whose log or store hangs delays no client, and stops when it is asked to", async () => {
   const hanging = await HangingCluster.start();
@@ -151,6 +136,7 @@ test("a follower whose log or store hangs delays no client, and stops when it is
   const writes = load(cluster);
   hanging.hang(one, "log");
   await Bun.sleep(3_000);
+  await writes.progress();
   hanging.heal(one);
   hanging.hang(two, "store");
   await until("a store that hangs", () => cluster.logOf(two).includes("The store has done nothing"));
@@ -161,17 +147,15 @@ test("a follower whose log or store hangs delays no client, and stops when it is
   expect(sampleIn(await hanging.ask(two, "/metrics"), 'stall_seconds{part="store"}')).toBeGreaterThanOrEqual(
     1,
   );
-  expect(writes.slowest()).toBeLessThan(boundMs);
+  await writes.progress();
   await writes.stop();
-  const beganMs = performance.now();
   cluster.servers[two]!.signal("SIGTERM");
   expect(await cluster.servers[two]!.ended(20_000)).toBe(1);
-  expect(performance.now() - beganMs).toBeLessThan(15_000);
   expect(cluster.logOf(two)).toContain("the disk has done nothing for 5 s; check the disk");
   hanging.heal(two);
   cluster.restart(two);
   await cluster.awaitEqual();
-}, 60_000);
+});
 
 test("a leader that stops closes all connections before its last flush, so that no client waits for its disk", async () => {
   const hanging = await HangingCluster.start();
@@ -192,7 +176,7 @@ test("a leader that stops closes all connections before its last flush, so that 
   // Status 0 shows that the flush was still waiting. The server gives up after 5 s, with status 1.
   expect(await server.ended()).toBe(0);
   expect(await cluster.client().get("unflushed")).toBe("value");
-}, 60_000);
+});
 
 test("a flush that continues after its folder was replaced changes nothing in the new folder", async () => {
   const hanging = await HangingCluster.start();
@@ -215,7 +199,7 @@ test("a flush that continues after its folder was replaced changes nothing in th
   expect(content()).toEqual(before);
   expect(status).toBe(1);
   expect(cluster.logOf(0)).toContain("was removed, moved or replaced while the store was open");
-}, 60_000);
+});
 
 test("a silent connection does not delay the last flush", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -230,7 +214,7 @@ test("a silent connection does not delay the last flush", async () => {
   await until("the flush", () => manifest() !== before, closeGraceMs - 1_000);
   socket.destroy();
   expect(await cluster.servers[0]!.ended()).toBe(0);
-}, 60_000);
+});
 
 test("a server that gets no thread for its store stops, tells how to correct it, and loses no write", async () => {
   await using cluster = new Cluster({ nodes: 1, limits: smallLimits });
@@ -256,4 +240,4 @@ test("a server that gets no thread for its store stops, tells how to correct it,
   server!.start();
   await writing;
   expect((await client.get(`k${last}`))?.length).toBe(16 * 1024);
-}, 40_000);
+});

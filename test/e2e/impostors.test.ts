@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "bun:test";
 import { BunClock } from "../../src/env/bun-clock.ts";
 import { BunNet } from "../../src/env/net/bun-net.ts";
 import { Prng } from "../../src/env/prng.ts";
@@ -16,7 +16,7 @@ import { method } from "../../src/rpc/method.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { frame, Stranger } from "./stranger.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 
 // An impostor connects as a member, and sends Raft messages with the present term and real ids. Members are not
 // authenticated, so an impostor can disturb the cluster. Goal: no message of an impostor ends a process, neither now nor
@@ -27,12 +27,14 @@ const seed = Number(process.env["SEED"] ?? 20_261_201);
 let cluster: Cluster;
 let ids: NodeId[];
 let clusterId: string;
-beforeAll(async () => {
+async function startAnew(): Promise<void> {
+  await cluster?.[Symbol.asyncDispose]();
   cluster = await Cluster.start();
   const nodes = await cluster.status();
   ids = nodes.map(({ nodeId }) => nodeId as NodeId);
   clusterId = nodes[0]!.clusterId!;
-}, 30_000);
+}
+beforeAll(startAnew);
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();
@@ -88,16 +90,18 @@ async function allServe(): Promise<void> {
 }
 
 test("a heartbeat that pretends to lead in the leader's term ends only its connection, with one log line", async () => {
-  const leader = await cluster.awaitLeader();
+  const leader = await cluster.pinLeader();
+  // The other tests need elections.
+  onTestFinished(startAnew);
   const { term } = (await cluster.status())[leader]!;
-  const from = ids[(leader + 1) % 3]!;
+  const from = ids[0]!;
   const message = { kind: "heartbeat", from, to: ids[leader]!, term: term!, commit: 1, context: 0 } as const;
   const stranger = await send(leader, message);
   await stranger.closedByServer();
   await until(
     "the line",
     () => cluster.logOf(leader).includes(`this node leads term ${term}`),
-    3_000,
+    hangMs,
     () => cluster.logOf(leader),
   );
   expect(cluster.logOf(leader)).toMatch(
@@ -143,7 +147,7 @@ test("entries that could not be applied are never written to a log", async () =>
   cluster.restart(to);
   await cluster.awaitEqual();
   expect(cluster.servers[other]!.isRunning).toBe(true);
-}, 20_000);
+});
 
 test("a majority of impostors cannot condemn a node by sending wrong hashes", async () => {
   const leader = await cluster.awaitLeader();
@@ -196,7 +200,7 @@ test("random messages with the present term, in the name of any member, end no p
       );
   }
   for (const index of cluster.ports.keys()) expect(cluster.logOf(index)).not.toContain("bug in kvraft");
-}, 120_000);
+});
 
 /**
  * Returns a random message that is well formed, with terms and indexes close to those of the node. It is never an

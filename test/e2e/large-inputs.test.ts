@@ -29,7 +29,8 @@ async function run(
       stdin: Bun.file(path),
       stdout: "ignore",
       stderr: "pipe",
-      env: cleanEnvironment({ KVRAFT_ENDPOINTS: endpoints }),
+      // By default, freed memory goes back to the system after a delay, so the peak would depend on the speed.
+      env: cleanEnvironment({ MIMALLOC_PURGE_DELAY: "0", KVRAFT_ENDPOINTS: endpoints }),
     }),
   );
   // The peak that `wait` reports would include the memory of this process, from before the `exec`.

@@ -18,7 +18,7 @@ beforeAll(async () => {
   await client.leases.grant({ id, ttlMs: 3_600_000 });
   await client.put("held", "1", { lease: id });
   await client.put("timed", "2", { expires });
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -35,7 +35,7 @@ test("the command line of 0.3.0 reads keys that have a lease or a time to live",
     '{"key":"held","value":"1","created":2,"modified":2,"count":1}\n' +
       '{"key":"timed","value":"2","created":3,"modified":3,"count":1}\n',
   );
-}, 60_000);
+});
 
 test("the backups of a running and of a killed server contain leases and times to live", async () => {
   const [online, offline] = [join(temporaryFolder(), "online"), join(temporaryFolder(), "offline")];
@@ -59,4 +59,4 @@ test("the backups of a running and of a killed server contain leases and times t
     await client.leases.revoke(id);
     expect(await client.get("held")).toBeUndefined();
   }
-}, 120_000);
+});

@@ -16,7 +16,7 @@ const rounds = 3;
 test("reads stay linearizable when the leader is suspended (SIGSTOP), a new one takes writes, and the old one continues (SIGCONT)", async () => {
   await using cluster = await Cluster.start();
   await sleepThroughWrites(cluster, () => {});
-}, 40_000);
+});
 
 test("reads stay linearizable when the old leader continues and cannot reach the others", async () => {
   await using cluster = new Cluster();
@@ -24,7 +24,7 @@ test("reads stay linearizable when the old leader continues and cannot reach the
   // Without this cut, the old leader would read the messages of its peers in the same turn as the first reads, and step
   // down in time.
   await sleepThroughWrites(cluster, (leader, isCut) => proxies.setCut(leader, isCut));
-}, 40_000);
+});
 
 /** `setCut` separates the leader from its peers, and connects them again. */
 async function sleepThroughWrites(
@@ -78,4 +78,4 @@ test("reads stay linearizable when a leader can reach its client but not its pee
   await cluster.awaitLeader();
   expect(await client.get("register")).toBe("old");
   await direct.close();
-}, 30_000);
+});

@@ -112,7 +112,7 @@ test("SIGTERM is passed on, and the lock is held until the command has ended", a
 });
 
 /** Writes its process id into a file, and then works for a minute whatever signal it gets. */
-const worker = `sh -c 'trap "" INT TERM HUP; echo $$ >$0; echo running; exec sleep 60 >/dev/null 2>&1'`;
+const worker = `sh -c 'trap "" INT TERM HUP; echo $$ >$0; echo running; exec sleep 600 >/dev/null 2>&1'`;
 
 /** Whether the worker that wrote this file runs. It is killed at the end in any case. */
 function workerOf(file: string): () => boolean {
@@ -125,9 +125,9 @@ function workerOf(file: string): () => boolean {
 
 const places = [
   ["in its group", "WORKER; echo done"],
-  ["under timeout", "timeout 100 WORKER; echo done"],
-  ["in another group, orphaned and without environment", "(env -i timeout 100 WORKER &); sleep 60"],
-  ["as a daemon", "(setsid WORKER &); sleep 60"],
+  ["under timeout", "timeout 1000 WORKER; echo done"],
+  ["in another group, orphaned and without environment", "(env -i timeout 1000 WORKER &); sleep 600"],
+  ["as a daemon", "(setsid WORKER &); sleep 600"],
   ["in another session without environment", "env -i setsid WORKER; echo done"],
 ] as const;
 
@@ -169,7 +169,7 @@ test.each(places.slice(0, 4))("after kill -9 of kvraft, a worker %s is killed", 
   holder.child.kill("SIGWINCH");
   await holder.printed("ready");
   holder.child.kill("SIGKILL");
-  await until("the worker has ended", () => !runs(), 10_000);
+  await until("the worker has ended", () => !runs());
 });
 
 test("a worker finishes its clean-up under the lock, after Ctrl-C or a signal from elsewhere", async () => {

@@ -68,7 +68,6 @@ describe.if(isRoot)("a lock file that this user may not write", () => {
       chmodSync(join(folder, name), 0o644);
       expect(run(...asNobody, binary, "doctor", folder)).toMatchObject({ code: 0 });
     },
-    30_000,
   );
 
   test("on a read-only disk, the message tells the user to copy the folder", async () => {
@@ -82,7 +81,7 @@ describe.if(isRoot)("a lock file that this user may not write", () => {
     expect(run(binary, "server", elsewhere.servers[0]!.configPath).text).toMatch(
       /read-only .* ReadWritePaths/,
     );
-  }, 30_000);
+  });
 });
 
 test.if(isRoot)(
@@ -93,7 +92,6 @@ test.if(isRoot)(
     chmodSync(cluster.dataDir(0), 0o700);
     expectRefused(cluster, asNobody, /permission denied.*; give this user the right to read and write there/);
   },
-  30_000,
 );
 
 test.if(isRoot)(
@@ -121,7 +119,6 @@ test.if(isRoot)(
     chmodSync(cluster.servers[0]!.configPath, 0o600);
     expect(start()).toEqual(refusalOf(cluster.servers[0]!.configPath));
   },
-  60_000,
 );
 
 test("a lock file that is a link or has content is named in the message, with a way to correct it", async () => {
@@ -136,7 +133,7 @@ test("a lock file that is a link or has content is named in the message, with a 
   rmSync(lock);
   cluster.restart(0);
   await cluster.awaitLeader();
-}, 30_000);
+});
 
 test("after the lock file of a running server was removed, no other server uses its log or store", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -152,7 +149,7 @@ test("after the lock file of a running server was removed, no other server uses 
   expect(second.text).toContain("is locked by another process");
   expect(listing()).toBe(before);
   await cluster.client().put("b", "2");
-}, 30_000);
+});
 
 test("a server whose folder was removed stops by itself, and writes nothing into a new folder of that name", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -177,4 +174,4 @@ test("a server whose folder was removed stops by itself, and writes nothing into
   for (let at = 0; at < 20; at++) expect(await other.client().get(`new ${at}`)).toBe("1");
   expect(await other.client().get("old 0")).toBeUndefined();
   await other.stop(0);
-}, 60_000);
+});

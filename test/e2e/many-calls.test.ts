@@ -11,7 +11,7 @@ afterAll(cleanUp);
 const program = join(import.meta.dir, "programs/many-calls.ts");
 const count = 200_000;
 
-test("one client completes 200,000 gets or puts that start at once, with less than 300 MB of memory", async () => {
+test("one client completes 200,000 gets or puts that start at once, with less than 1 kB of memory for each", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
   for (const what of ["get", "put"]) {
     const child = track(
@@ -22,8 +22,9 @@ test("one client completes 200,000 gets or puts that start at once, with less th
     );
     const { done, failures, bytes } = JSON.parse(await new Response(child.stdout).text());
     expect([what, done, failures]).toEqual([what, count, []]);
-    expect(bytes).toBeLessThan(300e6);
+    process.stdout.write(`a ${what} that waits takes ${Math.round(bytes / count)} bytes\n`);
+    expect(bytes / count).toBeLessThan(1000);
     // The program ends by itself when its client is closed.
     expect(await child.exited).toBe(0);
   }
-}, 110_000);
+});

@@ -5,7 +5,7 @@ import { Cluster } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 import { ServerProcess } from "./server-process.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 
 // Servers join, become voters, replace others, and leave, with the commands of an operator.
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
   cluster = await Cluster.start({ limits: { memtableBytes: "256KiB" } });
   const client = cluster.client();
   await Promise.all(keys.map((key) => client.put(key, value)));
-}, 60_000);
+});
 
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -61,10 +61,11 @@ test("member list shows three voters", async () => {
 
 test("leader transfer makes the named server the leader", async () => {
   const to = ((await cluster.awaitLeader()) + 1) % 3;
+  const wins = cluster.winsOf(to);
   const { stdout, code } = await cluster.cli(["leader", "transfer", cluster.address(to)]);
   expect({ stdout, code }).toEqual({ stdout: `${cluster.address(to)}\n`, code: 0 });
-  expect(await cluster.leader()).toBe(to);
-}, 30_000);
+  await until("its election", () => cluster.winsOf(to) > wins);
+});
 
 test("a server joins as a learner, becomes a voter, and is removed; each command may be run again", async () => {
   const { address, server } = startJoining();
@@ -87,7 +88,7 @@ test("a server joins as a learner, becomes a voter, and is removed; each command
     20_000,
     () => server.log,
   );
-}, 120_000);
+});
 
 test("a server that was first started without --join refuses the flag later, and joins with an empty folder", async () => {
   const folder = temporaryFolder();
@@ -103,7 +104,7 @@ test("a server that was first started without --join refuses the flag later, and
     until(
       text,
       () => server.log.includes(text),
-      10_000,
+      hangMs,
       () => server.log,
     );
   server.start();
@@ -117,7 +118,7 @@ test("a server that was first started without --join refuses the flag later, and
   server.start(join0);
   expect(await cluster.cli(["member", "add", address], { timeoutMs: 60_000 })).toMatchObject({ code: 0 });
   expect((await cluster.cli(["member", "remove", address])).code).toBe(0);
-}, 90_000);
+});
 
 test("member replace puts a new server in the place of a dead one, in one change, and nothing is lost", async () => {
   const old = ((await cluster.awaitLeader()) + 1) % 3;
@@ -136,7 +137,7 @@ test("member replace puts a new server in the place of a dead one, in one change
   await client.put("after", "1");
   cluster.restart(third);
   expect(server.isRunning).toBe(true);
-}, 120_000);
+});
 
 /** Runs a command that must be refused with these words. The members must stay the same. */
 async function expectRefused(args: readonly string[], ...words: string[]): Promise<void> {
@@ -214,4 +215,4 @@ test("a member command that is mistyped or in the wrong order changes nothing, a
   expect((await cluster.cli(["member", "remove", three.address])).code).toBe(0);
   expect((await members()).filter(({ role }) => role === "voter").length).toBe(3);
   expect(server.isRunning).toBe(true);
-}, 60_000);
+});

@@ -31,7 +31,7 @@ test("three servers are replaced one by one under load", async () => {
     await expectRemoved(cluster, old);
   }
   await expectUnharmed(cluster, workload, [3, 4, 5], slowest);
-}, 60_000);
+});
 
 test("three servers are replaced at the same time under load", async () => {
   await using cluster = await Cluster.start();
@@ -44,7 +44,7 @@ test("three servers are replaced at the same time under load", async () => {
   expect(replaced.code).toBe(0);
   for (const old of [0, 1, 2]) await expectRemoved(cluster, old);
   await expectUnharmed(cluster, workload, news, slowest);
-}, 60_000);
+});
 
 test("a client that only watched while all servers were replaced twice still finds the cluster", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -61,7 +61,7 @@ test("a client that only watched while all servers were replaced twice still fin
     await updates.next();
   }
   expect(await client.get("a")).toBe("2");
-}, 60_000);
+});
 
 test("a learner receives all data and does not vote until it is promoted", async () => {
   await using cluster = await Cluster.start();
@@ -99,7 +99,7 @@ test("a learner receives all data and does not vote until it is promoted", async
   await cluster.kill9(followers[0]!);
   await client.put("after", "it votes");
   expect(await client.get("after")).toBe("it votes");
-}, 60_000);
+});
 
 test("a dead server is replaced by a new one, and stops when it starts again", async () => {
   await using cluster = await Cluster.start();
@@ -124,7 +124,7 @@ test("a dead server is replaced by a new one, and stops when it starts again", a
     [0, 1, 2, place].filter((index) => index !== down),
     slowest,
   );
-}, 60_000);
+});
 
 /** Starts a slow workload. */
 async function loadOn(cluster: Cluster): Promise<Workload> {

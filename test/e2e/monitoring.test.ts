@@ -39,7 +39,7 @@ test("a suspended server shows in the metrics of its peer, and afterwards in its
     .map((line) => JSON.parse(line));
   expect(entries.filter(({ level }) => level !== "warn")).toEqual([]);
   expect(entries.some(({ message }) => /^The event loop stood still for \d+ ms/.test(message))).toBe(true);
-}, 60_000);
+});
 
 test("an error in a file that asks for JSON logs is JSON", async () => {
   const path = `${temporaryFolder()}/server.yml`;

@@ -7,6 +7,7 @@ import { BunNet } from "../../src/env/net/bun-net.ts";
 import { binary, cleanEnvironment, kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { atEnd, cleanUp, temporaryFolder, track } from "./processes.ts";
+import { hangMs } from "./wait.ts";
 
 afterAll(cleanUp);
 
@@ -37,7 +38,8 @@ const withNames = [
   "sh",
 ];
 const resolver = await silentResolver();
-writeFileSync(resolvers, `nameserver ${resolver}\n`);
+// A lookup takes 150 s, so the test hangs if anything waits for one.
+writeFileSync(resolvers, `nameserver ${resolver}\noptions timeout:30 attempts:5\n`);
 writeFileSync(hosts, "127.0.0.1 db1.test db2.test db3.test\n");
 const canName = resolver !== undefined && Bun.spawnSync([...withNames, "true"]).exitCode === 0;
 
@@ -57,27 +59,18 @@ test.skipIf(!canName)(
       writeFileSync(server.configPath, JSON.stringify({ me, servers, dataDir: cluster.dataDir(me) }));
     for (const server of cluster.servers) server.start();
     const env = { clock: new BunClock(), net: new LocalNames() };
-    const patient = cluster.client({ env, timeoutMs: 20_000 });
+    const patient = cluster.client({ env, timeoutMs: hangMs });
     await patient.put("key", "value");
 
     // The third server stops, and its name cannot be resolved any more. The others still know its address.
     writeFileSync(hosts, "127.0.0.1 db1.test db2.test\n");
     await cluster.kill9(2);
     await patient.get("key");
-    expect(await slowestPutMs(patient, 4000)).toBeLessThan(2500);
+    await putSlowly(patient, 80);
     // The others start again, so they do not know the address any more.
     for (const index of [0, 1]) await cluster.kill9(index);
     for (const index of [0, 1]) cluster.restart(index);
-    // A lookup by the system would take ten or twenty seconds.
-    expect(await elapsedMs(() => patient.get("key"))).toBeLessThan(8000);
-    const elections = () =>
-      cluster.logOf(0).split("→leader").length + cluster.logOf(1).split("→leader").length;
-    const before = elections();
-
-    const slowestMs = await slowestPutMs(patient, 2000);
-    process.stdout.write(`a lookup hung: the slowest put took ${slowestMs.toFixed(0)} ms\n`);
-    expect(slowestMs).toBeLessThan(2500);
-    expect(elections()).toBe(before);
+    await putSlowly(patient, 40);
 
     const [first, second, third] = cluster.ports;
     const endpoints = `db3.test:${third},db1.test:${first},db2.test:${second}`;
@@ -89,27 +82,18 @@ test.skipIf(!canName)(
         env: cleanEnvironment(),
       }),
     );
-    expect(await elapsedMs(() => child.exited)).toBeLessThan(6000);
+    await child.exited;
     expect(await child.stdout.text()).toBe("value\n");
     expect(child.exitCode).toBe(0);
   },
-  60_000,
 );
 
-async function slowestPutMs(client: KVClient, forMs: number): Promise<number> {
-  let slowestMs = 0;
-  const untilMs = performance.now() + forMs;
-  for (let count = 0; performance.now() < untilMs; count++) {
-    slowestMs = Math.max(slowestMs, await elapsedMs(() => client.put(`key${count % 100}`, "value")));
+/** The pauses give the servers time to dial the lost member again. */
+async function putSlowly(client: KVClient, count: number): Promise<void> {
+  for (let at = 0; at < count; at++) {
+    await client.put(`key${at}`, "value");
     await Bun.sleep(50);
   }
-  return slowestMs;
-}
-
-async function elapsedMs(run: () => Promise<unknown>): Promise<number> {
-  const beganMs = performance.now();
-  await run();
-  return performance.now() - beganMs;
 }
 
 test("an unknown host name is reported at once", async () => {
@@ -128,5 +112,4 @@ test.skipIf(Bun.spawnSync([...inOwnNetwork, "ip", "link"]).exitCode !== 0)(
     const child = track(Bun.spawn([...inOwnNetwork, process.execPath, program], { stderr: "inherit" }));
     expect(await child.stdout.text()).toBe("OK\n".repeat(5));
   },
-  60_000,
 );

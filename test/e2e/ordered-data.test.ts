@@ -23,7 +23,7 @@ beforeAll(async () => {
     stderr: "",
     code: 0,
   });
-}, 60_000);
+});
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();
@@ -54,7 +54,7 @@ describe("list", () => {
     const names = lines.map((_, at) => `${nameOf(at)}\n`).toReversed();
     expect(reverse.stdout === names.slice(0, 10_001).join("")).toBe(true);
     expect((await cluster.cli(["list", "--count", "many/01"])).stdout).toBe("10000\n");
-  }, 30_000);
+  });
 
   test("ends at once without an error when its reader has enough", async () => {
     expect(await shell("kvraft list many/ | head -n 1")).toEqual({
@@ -64,7 +64,7 @@ describe("list", () => {
     });
     const full = await shell("kvraft list many/ > /dev/full");
     expect([full.code, full.stderr]).toEqual([5, expect.stringContaining("Cannot write to stdout")]);
-  }, 20_000);
+  });
 });
 
 test("an export is imported again as it was, also through pipes", async () => {
@@ -79,7 +79,7 @@ test("an export is imported again as it was, also through pipes", async () => {
   expect(lines.slice(1, -1)).toEqual([`exported ${keys} keys`, `${keys}`, "0", `imported ${keys} keys`]);
   expect(lines.at(-1)).toBe(lines[0]!);
   expect(readFileSync(join(cluster.folder, "all.jsonl"), "utf8").split("\n")).toHaveLength(keys + 1);
-}, 60_000);
+});
 
 test("counters, conditional writes and transactions change what they say, or nothing", async () => {
   const run = async (...args: string[]) => {
@@ -128,7 +128,7 @@ test("old values can be read until they are compacted", async () => {
   expect(await cluster.cli(["compact", first!])).toMatchObject({ stdout: "", code: 1 });
   expect(await cluster.cli(["compact"])).toMatchObject({ stdout: `${newest}\n`, code: 0 });
   expect(await cluster.cli(["history", "old"])).toMatchObject({ stdout: `${newest}\tput\t3\n` });
-}, 20_000);
+});
 
 describe("bad input", () => {
   const txn = (stdin: string) => cluster.cli(["txn"], { stdin });
@@ -164,7 +164,7 @@ describe("bad input", () => {
       code: 0,
     });
     expect(await cluster.cli(["list", "--count", "many/"])).toMatchObject({ stdout: "0\n" });
-  }, 40_000);
+  });
 
   test("a mistake in line 7 of a transaction is named, and nothing is sent", async () => {
     const { stdout, stderr, code } = await txn("put done no\n\n\n\n\n\npt a 1\n");

@@ -77,7 +77,6 @@ test.each([
       }
     });
   },
-  60_000,
 );
 
 test("a server refuses a log without its newest segment, and no write is lost", async () => {
@@ -91,7 +90,7 @@ test("a server refuses a log without its newest segment, and no write is lost", 
     .at(-1)!;
   renameSync(join(folder, newest), join(cluster.folder, newest));
   await expectRefused(cluster, () => renameSync(join(cluster.folder, newest), join(folder, newest)));
-}, 60_000);
+});
 
 test("a server that stops in an orderly way remembers the end of its log", async () => {
   await using cluster = await Cluster.start({ timings });
@@ -106,4 +105,4 @@ test("a server that stops in an orderly way remembers the end of its log", async
   cluster.restart(1);
   expect(await cluster.servers[1]!.ended()).not.toBe(0);
   expect(cluster.logOf(1)).toMatch(setBackText);
-}, 60_000);
+});

@@ -40,7 +40,7 @@ test("a typed password gets neither onto the screen, nor into the history or a l
   expect(await single.ended()).toBe(0);
   for (const text of [terminal.shown, single.shown, readFileSync(history, "utf8"), cluster.servers[0]!.log])
     expect(text).not.toContain("hidden");
-}, 60_000);
+});
 
 test("a watch and an election read the file of the password again, and go on", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -69,4 +69,4 @@ test("a watch and an election read the file of the password again, and go on", a
   await watch!.see("after");
   expect(await client.count({ prefix: "chief/" })).toBe(1);
   for (const terminal of [watch!, elect!]) terminal.press("\x03");
-}, 60_000);
+});

@@ -113,7 +113,7 @@ describe("a wiped follower and a damaged leader are repaired", () => {
 
   test("with mutual TLS and users", async () => {
     await using cluster = await formed(settings, { tls: await makeClusterCertificate() });
-    await enableUsers(cluster.client({ timeoutMs: 20_000 }));
+    await enableUsers(cluster);
     await loseBoth(cluster);
     expect(await cluster.client({ timeoutMs: 20_000, ...worker }).put("after", "all")).toBeGreaterThan(0);
   });
@@ -170,7 +170,7 @@ test("scrub says which server is damaged, and without rejoin changes nothing", a
   expect(found.code, found.stdout).toBe(1);
   expect(found.stdout).toMatch(new RegExp(`${cluster.address(damaged)} +damaged .*\\.log`));
   expect(existsSync(join(cluster.dataDir(damaged), "set-aside"))).toBe(false);
-}, 120_000);
+});
 
 test("init --rejoin makes a key, which the next server takes", async () => {
   const [cwd, other] = [temporaryFolder(), temporaryFolder()];

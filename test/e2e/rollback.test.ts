@@ -6,7 +6,7 @@ import { Terminal } from "./terminal.ts";
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({ nodes: 1 });
-}, 60_000);
+});
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();

@@ -35,6 +35,14 @@ export class RoutedNetwork {
     return ["ip", "netns", "exec", this.#host(machine)];
   }
 
+  /** On new connections, TCP repeats lost bytes only after two minutes, as it does after a long silence. */
+  delayRetransmissions(): void {
+    for (let machine = 0; machine < this.#count; machine++) {
+      const route = ["default", "via", `${this.#net}.${machine}.1`, "rto_min", "120s"];
+      ip("-n", this.#host(machine), "route", "change", ...route);
+    }
+  }
+
   /** Drops all packets between the two machines of each pair, in both directions. */
   silence(pairs: readonly (readonly [number, number])[]): void {
     for (const [one, other] of pairs)

@@ -2,7 +2,7 @@ import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { binary, cleanEnvironment, codeOf } from "./binary.ts";
 import { withFaults } from "./injection/faults.ts";
 import { track } from "./processes.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 
 /** Runs `kvraft server` with one configuration, at most one process at a time. Its stderr is appended to a log file. */
 export class ServerProcess {
@@ -12,6 +12,7 @@ export class ServerProcess {
   binary = binary;
   /** More environment variables for the next start. */
   environment: Readonly<Record<string, string>> = {};
+  isPaused = false;
   readonly #wrapper: readonly string[];
   #child: ReturnType<typeof spawnServer> | undefined;
 
@@ -47,11 +48,13 @@ export class ServerProcess {
   }
 
   signal(name: "SIGKILL" | "SIGTERM" | "SIGINT" | "SIGHUP" | "SIGSTOP" | "SIGCONT"): void {
+    if (name === "SIGSTOP") this.isPaused = true;
+    if (name === "SIGCONT" || name === "SIGKILL") this.isPaused = false;
     this.#child!.kill(name);
   }
 
   /** Waits until the server has ended, and returns its exit status. Sends no signal. */
-  async ended(timeoutMs = 10_000): Promise<number> {
+  async ended(timeoutMs = hangMs): Promise<number> {
     const child = this.#child!;
     await until(
       `the end of ${this.configPath}`,

@@ -4,7 +4,7 @@ import { binary, cleanEnvironment } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp, track } from "./processes.ts";
 import { Terminal } from "./terminal.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 
 // Signals to a server, and the end of its terminal or of its log pipe.
 
@@ -18,7 +18,7 @@ test("SIGHUP makes a server without a terminal read its configuration again, and
     await until(
       told,
       () => cluster.logOf(0).includes(told),
-      10_000,
+      hangMs,
       () => cluster.logOf(0),
     );
   };
@@ -28,7 +28,7 @@ test("SIGHUP makes a server without a terminal read its configuration again, and
   });
   await hangUp("these settings take effect at the next start: limits.memtableBytes");
   expect(cluster.logOf(0)).toContain("limits.requestsInFlight: 65536 → 3, logLevel: info → debug");
-  const client = cluster.client({ timeoutMs: 1000 });
+  const client = cluster.client({ timeoutMs: hangMs });
   await client.put("a", "1");
   // The server logs the end of this connection as a debug line.
   await cluster.cli(["get", "a"]);
@@ -39,7 +39,7 @@ test("SIGHUP makes a server without a terminal read its configuration again, and
   expect(cluster.logOf(0)).toContain('logLevel: found "loud"');
   expect(await client.get("a")).toBe("1");
   expect(await server!.stop()).toBe(0);
-}, 30_000);
+});
 
 test("a limit that SIGHUP has lowered applies at once, and the next client is refused", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -51,7 +51,7 @@ test("a limit that SIGHUP has lowered applies at once, and the next client is re
   const refused = await cluster.cli(["--timeout", "1s", "get", "a"]);
   expect(refused.code).toBe(3);
   expect(await held.get("a")).toBe("1");
-}, 30_000);
+});
 
 test("a server whose terminal closes stops in an orderly way", async () => {
   const cluster = new Cluster({ nodes: 1 });
@@ -68,7 +68,7 @@ test("a server whose terminal closes stops in an orderly way", async () => {
   await gone.see("follower→pre-candidate");
   gone.hangUp();
   await until("its end", () => !isAlive(gone.pid));
-}, 30_000);
+});
 
 test("no process is left after the terminal of dev or of a prompt closes", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -84,7 +84,7 @@ test("no process is left after the terminal of dev or of a prompt closes", async
   dev.hangUp();
   await until("the end of dev", () => !isAlive(dev.pid));
   await until("the end of its servers", () => !servers.some(isAlive));
-}, 60_000);
+});
 
 test("a server whose log pipe is closed continues, and can be stopped", async () => {
   await using cluster = new Cluster({ nodes: 1 });
@@ -110,7 +110,7 @@ test("a server whose log pipe is closed continues, and can be stopped", async ()
   expect(await client.get("a")).toBe("1");
   child.kill("SIGTERM");
   expect(await child.exited).toBe(0);
-}, 30_000);
+});
 
 test("SIGTERM ends a server at once while it waits for the other servers, or to join", async () => {
   await using cluster = new Cluster({ nodes: 3 });
@@ -123,7 +123,7 @@ test("SIGTERM ends a server at once while it waits for the other servers, or to 
   cluster.join(alone, 1);
   await until("it listens", () => cluster.logOf(alone).includes("listens on"));
   expect(await cluster.servers[alone]!.stop()).toBe(0);
-}, 30_000);
+});
 
 test("a second SIGINT ends a server at once", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -133,7 +133,7 @@ test("a second SIGINT ends a server at once", async () => {
   const status = await server!.ended();
   // The server may have stopped before the second signal.
   expect([0, 130]).toContain(status);
-}, 30_000);
+});
 
 function isAlive(pid: number): boolean {
   try {

@@ -34,4 +34,4 @@ test("on slow disks a leader is elected, and stays while its log gets new files 
     await Promise.all(Array.from({ length: 400 }, (_, at) => client.put(`key${at}`, "v".repeat(1000))));
   }
   expect([await cluster.leader(), await termOf()]).toEqual([leader, term]);
-}, 120_000);
+});

@@ -20,7 +20,7 @@ beforeAll(async () => {
   await cluster.client().put("key", "value");
   await single.client().put("key", "value");
   await single.stop(0);
-}, 30_000);
+});
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await single?.[Symbol.asyncDispose]();
@@ -78,7 +78,7 @@ describe("a server that cannot start says why, with status 2", () => {
     rmSync(join(dataDir, "log"), { recursive: true });
     cpSync(join(other.dataDir(0), "log"), join(dataDir, "log"), { recursive: true });
     expect(await refused(singleServer(dataDir))).toMatch(/belongs to cluster [0-9a-f]{16}, this cluster is/);
-  }, 20_000);
+  });
 
   test("its identity is of a newer format", async () => {
     const dataDir = copyOf(single.dataDir(0));
@@ -138,7 +138,7 @@ test("a missing store is built again from the log", async () => {
   await single.awaitLeader();
   expect(await single.client().get("key")).toBe("value");
   await single.stop(0);
-}, 20_000);
+});
 
 test("a node whose configuration lists servers of another cluster logs that, and stays in its own cluster", async () => {
   const other = await Cluster.start({ nodes: 3 });
@@ -146,12 +146,12 @@ test("a node whose configuration lists servers of another cluster logs that, and
   expect(await other.stop(0)).toBe(0);
   other.configure(0, [other.ports[0]!, cluster.ports[1]!, cluster.ports[2]!]);
   other.restart(0);
-  await until("it says so", () => other.logOf(0).includes("this server uses the members"), 10_000);
+  await until("it says so", () => other.logOf(0).includes("this server uses the members"));
   await other.awaitEqual();
   expect(await other.client().get("other")).toBe("value");
   expect(await cluster.client().get("other")).toBeUndefined();
   await other[Symbol.asyncDispose]();
-}, 30_000);
+});
 
 test("a node that moves to another port is found there by the others, also when it is the only member", async () => {
   const moved = await Cluster.start({ nodes: 3 });
@@ -161,10 +161,8 @@ test("a node that moves to another port is found there by the others, also when 
   const [port] = freePorts(1);
   moved.configure(follower, moved.ports.with(follower, port!));
   moved.restart(follower);
-  await until(
-    "it is found",
-    () => moved.logOf(follower).includes(`looks for this node at 127.0.0.1:${port} now`),
-    10_000,
+  await until("it is found", () =>
+    moved.logOf(follower).includes(`looks for this node at 127.0.0.1:${port} now`),
   );
   const client = moved.client();
   await until(
@@ -184,7 +182,7 @@ test("a node that moves to another port is found there by the others, also when 
     "its address",
     async () => (await alone.client().members()).members[0]?.address === alone.address(0),
   );
-}, 30_000);
+});
 
 test("a node whose folder was emptied never votes again, and tells how to replace it", async () => {
   await cluster.client().put("before", "the loss");
@@ -218,7 +216,7 @@ test("a node whose folder was emptied never votes again, and tells how to replac
   expect(await cluster.client().get("before")).toBe("the loss");
   cluster.restart(other);
   await cluster.awaitEqual();
-}, 40_000);
+});
 
 describe("problems of a configuration come together, with file, line and what is wanted", () => {
   const server = async (text: string) => {

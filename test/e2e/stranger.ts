@@ -13,12 +13,14 @@ import {
 import { method } from "../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../src/rpc/request.ts";
 import { frameBodyBytesMax } from "../../src/rpc/wire-limits.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 
 /** A connection to a server that can send any bytes. It reads the answers unless the test forbids it. */
 export class Stranger {
   isClosed = false;
   received = 0;
+  /** The answer to `greet`. */
+  reply: HelloReply | undefined;
   #socket: Socket | undefined;
   #onData: ((bytes: Uint8Array) => void) | undefined;
 
@@ -55,20 +57,27 @@ export class Stranger {
   /** Connects and says hello. Throws when the server refuses the hello, because it would ignore all later bytes. */
   static async accepted(port: number, fields: Partial<Hello> = {}): Promise<Stranger> {
     const stranger = await Stranger.connect(port);
+    stranger.greet(fields);
+    await until("the answer to a hello", () => stranger.reply !== undefined || stranger.isClosed);
+    if (!stranger.isAccepted)
+      throw new Error(`The server refused the hello: ${stranger.reply?.text ?? "no answer"}`);
+    return stranger;
+  }
+
+  get isAccepted(): boolean {
+    return this.reply?.code === "accepted";
+  }
+
+  greet(fields: Partial<Hello> = {}): void {
     const parser = new FrameParser(frameBodyBytesMax);
-    let reply: HelloReply | undefined;
-    stranger.#onData = (bytes) => {
+    this.#onData = (bytes) => {
       parser.feed(new Uint8Array(bytes));
       const first = parser.next();
       if (first === undefined) return;
-      reply = decodeHelloReply(first.reader());
-      stranger.#onData = undefined;
+      this.reply = decodeHelloReply(first.reader());
+      this.#onData = undefined;
     };
-    stranger.send(hello(fields));
-    await until("the answer to a hello", () => reply !== undefined || stranger.isClosed);
-    if (reply?.code !== "accepted")
-      throw new Error(`The server refused the hello: ${reply?.text ?? "no answer"}`);
-    return stranger;
+    this.send(hello(fields));
   }
 
   /** Sends bytes, and returns how many of them the socket has taken. */
@@ -88,8 +97,25 @@ export class Stranger {
     this.#socket!.end();
   }
 
-  async closedByServer(timeoutMs = 3_000): Promise<void> {
-    await until("the server closed the connection", () => this.isClosed, timeoutMs);
+  /** Unlike `end`, drops the bytes that the server has not read yet. */
+  reset(): void {
+    this.#socket!.terminate();
+  }
+
+  /** Sends a request, and returns the first bytes that arrive after it. */
+  async ask(request: Uint8Array): Promise<Buffer> {
+    let answer: Buffer | undefined;
+    this.#onData = (bytes) => {
+      answer ??= Buffer.from(bytes);
+    };
+    this.send(request);
+    while (answer === undefined && !this.isClosed) await Bun.sleep(1);
+    if (answer === undefined) throw new Error("The server has closed the connection");
+    return answer;
+  }
+
+  async closedByServer(): Promise<void> {
+    await until("the server closed the connection", () => this.isClosed);
   }
 }
 
@@ -118,7 +144,7 @@ export const getOf = (key: string, requestId: number) =>
     frameKind.request,
     method.get,
     (writer) => {
-      encodeRequestHead(writer, 5_000);
+      encodeRequestHead(writer, hangMs);
       writer.u8(0);
       writer.text(key);
     },

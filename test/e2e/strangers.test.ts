@@ -7,7 +7,7 @@ import { method } from "../../src/rpc/method.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { frame, getOf, hello, Stranger } from "./stranger.ts";
-import { until } from "./wait.ts";
+import { hangMs, until } from "./wait.ts";
 import { Workload } from "./workload.ts";
 
 // Strangers send wrong data to a running server. Goal: the server closes their connections with one log line each, and
@@ -24,10 +24,10 @@ let leader: number;
 let silent: Stranger;
 beforeAll(async () => {
   cluster = await Cluster.start({ limits });
+  leader = await cluster.pinLeader();
   workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
-  leader = await cluster.awaitLeader();
   silent = await Stranger.connect(cluster.ports[leader]!);
-}, 30_000);
+});
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();
@@ -38,7 +38,7 @@ async function says(pattern: RegExp, mark: number): Promise<void> {
   await until(
     `a line with ${pattern}`,
     () => pattern.test(cluster.logOf(leader).slice(mark)),
-    3_000,
+    hangMs,
     () => cluster.logOf(leader).slice(mark),
   );
 }
@@ -62,7 +62,7 @@ describe("what is no frame of ours closes the connection with one line", () => {
       await isCutOff(/Closed the connection from 127\.0\.0\.1:\d+: /, hello(), garbage());
     }
     await isCutOff(/Closed the connection/, Buffer.from("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"));
-  }, 20_000);
+  });
 
   test("oversized frames", async () => {
     const oversized = (bytes: number) => {
@@ -153,7 +153,7 @@ describe("foreigners are refused", () => {
       stranger.send(
         frame(frameKind.request, number, (writer) => writer.raw(new Uint8Array([255, 255, 255]))),
       );
-      await until("a refusal", () => stranger.received > before, 3_000);
+      await until("a refusal", () => stranger.received > before);
     }
     expect(stranger.isClosed).toBe(false);
     stranger.end();
@@ -174,22 +174,22 @@ test("a client that does not read delays no other client, and gets its answers w
     expect(Buffer.from((await client.getBytes("large"))!).length).toBe(1024 * 1024);
   expect(stranger.received).toBeLessThan(60 * 1024 * 1024);
   stranger.readAgain();
-  await until("all answers", () => stranger.received > 100 * 1024 * 1024, 10_000);
+  await until("all answers", () => stranger.received > 100 * 1024 * 1024);
   expect(stranger.isClosed).toBe(false);
   stranger.end();
-}, 20_000);
+});
 
 test("a connection without a hello is closed after a while", async () => {
-  await silent.closedByServer(8_000);
+  await silent.closedByServer();
   await says(/no hello came within 5000 ms/, 0);
-}, 12_000);
+});
 
 test("the clients that worked meanwhile had no error", async () => {
+  await until("100 writes", () => workload.acknowledgedCount > 100);
   await workload.stop();
   await workload.check(cluster.client());
   expect(workload.unknownCount).toBe(0);
-  expect(workload.acknowledgedCount).toBeGreaterThan(100);
   expect(await cluster.leader()).toBe(leader);
   await cluster.awaitEqual();
   for (const index of cluster.ports.keys()) expect(cluster.servers[index]!.isRunning).toBe(true);
-}, 20_000);
+});

@@ -40,7 +40,7 @@ test("requests and events of the HTTP port and of the etcd port count once, with
   expect(JSON.parse(await http("usage?prefix=etcd/"))).toMatchObject({ keys: 2, liveBytes: 200_012 });
   stop.abort();
   await watcher.cancel();
-}, 60_000);
+});
 
 test("odd keys cannot control a terminal or forge a line, and the live view outlasts a restart", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
@@ -71,7 +71,7 @@ test("odd keys cannot control a terminal or forge a line, and the live view outl
   await top.see("again/k");
   top.press("\x03");
   expect(await top.ended()).toBe(0);
-}, 60_000);
+});
 
 test("a member of 0.6.0 is named as too old, and the others are counted", async () => {
   await using cluster = new Cluster({ nodes: 1 });
@@ -93,7 +93,7 @@ test("a member of 0.6.0 is named as too old, and the others are counted", async 
   });
   expect(stdout).toContain("new/k");
   expect((await fresh.usage()).keys).toBe(1);
-}, 60_000);
+});
 
 test("a large list that its client takes slowly is not blamed on the quorum", async () => {
   await using cluster = await Cluster.start({ nodes: 1, etcd: {} });
@@ -106,4 +106,4 @@ test("a large list that its client takes slowly is not blamed on the quorum", as
     () => cluster.logOf(0).match(/slow range .* read and reply (\d+)/) ?? undefined,
   );
   expect(Number(readMs)).toBeGreaterThanOrEqual(900);
-}, 60_000);
+});

@@ -13,7 +13,7 @@ let client: KVClient;
 beforeAll(async () => {
   cluster = await Cluster.start({ nodes: 1, limits });
   client = cluster.client();
-}, 30_000);
+});
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();
@@ -85,7 +85,7 @@ describe("binary keys and values round-trip", () => {
       valueBase64: Buffer.from(notUtf8).toString("base64"),
       count: 1,
     });
-  }, 20_000);
+  });
 });
 
 describe("what is over a limit is refused with status 4", () => {
@@ -95,7 +95,7 @@ describe("what is over a limit is refused with status 4", () => {
   beforeAll(async () => {
     cluster = await Cluster.start({ limits });
     client = cluster.client();
-  }, 30_000);
+  });
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
   test("by the library, and the other writes succeed", async () => {
@@ -139,7 +139,7 @@ describe("what is over a limit is refused with status 4", () => {
     const longest = await cluster.cli(["put", "c"], { stdin: new Uint8Array(1024 * 1024).fill(0x61) });
     expect(longest).toMatchObject({ stdout: "OK\n", code: 0 });
     expect((await cluster.cli(["get", "--raw", "c"])).stdoutBytes.length).toBe(1024 * 1024);
-  }, 20_000);
+  });
 });
 
 test("a key that does not exist ends with status 1", async () => {

@@ -16,7 +16,7 @@ let client: KVClient;
 beforeAll(async () => {
   cluster = await Cluster.start();
   client = cluster.client({ timeoutMs: 30_000 });
-}, 60_000);
+});
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();

@@ -76,13 +76,13 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     page = await browser.newPage();
     page.on("pageerror", (error) => surprises.push(`${error.stack}`));
     page.on("request", (request) => request.url().includes(url) || surprises.push(request.url()));
-  }, 120_000);
+  });
   afterEach(() => expect(surprises.splice(0)).toEqual([]));
   afterAll(async () => {
     await browser?.close();
     await cluster?.[Symbol.asyncDispose]();
     await cleanUp();
-  }, 120_000);
+  });
 
   test("shows members with role, lag and health, and charts of the requests", async () => {
     await page.goto(url + consolePages.cluster[0]);

@@ -86,14 +86,14 @@ beforeAll(async () => {
   page = await browser?.newPage();
   page?.on("pageerror", (error) => pageErrors.push(error));
   await page?.goto(`${urls[0]}/#activity`);
-}, 90_000);
+});
 
 afterAll(async () => {
   await background?.[Symbol.asyncDispose]();
   await browser?.close();
   await cluster[Symbol.asyncDispose]();
   await cleanUp();
-}, 60_000);
+});
 
 test("a flooded prefix is named, with the client that floods it", async () => {
   using etcd = etcd3Of(cluster, ((await cluster.awaitLeader()) + 1) % 3);
@@ -105,7 +105,7 @@ test("a flooded prefix is named, with the client that floods it", async () => {
   await firstOf("Load by prefix", "/registry/events/")?.click();
   await page?.waitForURL(/#keys\?prefix=%2Fregistry%2Fevents%2F$/);
   await page?.goBack();
-}, 90_000);
+});
 
 test("a hot key is named, although its reads go to all members", async () => {
   await client.put("config/flags", "dark-mode");
@@ -116,7 +116,7 @@ test("a hot key is named, although its reads go to all members", async () => {
   await firstOf("Load by key", "config/flags")?.click();
   await page?.getByText("dark-mode").first().waitFor();
   await page?.goBack();
-}, 90_000);
+});
 
 test("a slow disk on a follower is named", async () => {
   const follower = ((await cluster.awaitLeader()) + 1) % 3;
@@ -136,7 +136,7 @@ test("a slow disk on a follower is named", async () => {
   } finally {
     for (const index of urls.keys()) rmSync(slowFlag(index), { force: true });
   }
-}, 120_000);
+});
 
 test("a prefix that fills the quota is named by the command that the refusal points to", async () => {
   for (let count = 0; count < 10; count++) await client.put("config/catalog", "v".repeat(100_000));
@@ -160,7 +160,7 @@ test("a prefix that fills the quota is named by the command that the refusal poi
     await page?.locator(".treemap a:first-child", { hasText: name }).click();
   await page?.locator(".treemap [data-kind=key]").first().click();
   await page?.waitForURL(/#keys\?key=uploads%2Fvideos%2F\d+$/);
-}, 90_000);
+});
 
 test.skipIf(chromiumPath === null)(
   "the page Activity is accessible in both themes, and fits a narrow screen",
@@ -181,7 +181,6 @@ test.skipIf(chromiumPath === null)(
     }
     expect(pageErrors).toEqual([]);
   },
-  90_000,
 );
 
 test.skipIf(chromiumPath === null)(
@@ -206,5 +205,4 @@ test.skipIf(chromiumPath === null)(
     expect(await page.locator(".treemap b").allTextContents()).toEqual(["orders/"]);
     expect(await page.textContent("main")).not.toMatch(/uploads|config\//);
   },
-  90_000,
 );

@@ -46,4 +46,4 @@ test("status, health, the log and the console name the slow disk of a follower",
   const row = page.locator("tr").filter({ hasText: new RegExp(`Slow${sentence}`) });
   expect(await row.textContent()).toContain(cluster.address(sick));
   expect(await flawsOf(page)).toEqual([]);
-}, 120_000);
+});

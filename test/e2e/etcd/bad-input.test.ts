@@ -42,7 +42,7 @@ afterEach(async () => {
   expect(cluster.logOf(leader), `seed ${seed}`).not.toContain("Cannot answer");
   expect(await cluster.term(), `seed ${seed}\n${cluster.logOf(leader).slice(-1500)}`).toBe(term);
   await until("no watch is left", async () => (await watchCount()) === 0);
-}, 60_000);
+});
 afterAll(async () => {
   await cluster[Symbol.asyncDispose]();
   await cleanUp();
@@ -193,7 +193,7 @@ test("a client that asks for much and never reads is cut off", async () => {
   for (let count = 0; count < 500; count++) link.open(range).end(framed(encode("RangeRequest", { key })));
   await until("the connection is closed", () => link.raw.destroyed, 60_000);
   // The server closes the socket before it writes the line.
-  await until("the log says why", () => cluster.logOf(leader).includes("does not read its responses"), 2000);
+  await until("the log says why", () => cluster.logOf(leader).includes("does not read its responses"));
 });
 
 test("connections that never finish their greeting are closed", async () => {

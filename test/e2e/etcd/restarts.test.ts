@@ -134,8 +134,8 @@ test("a request with an expired token does not end the open watches of a member 
 });
 
 test("a Campaign whose join commits after its time leaves no key", async () => {
-  await using cluster = await Cluster.start({ etcd: {}, timings: { electionMin: "5s", electionMax: "6s" } });
-  const leader = await cluster.awaitLeader();
+  await using cluster = await Cluster.start({ etcd: {} });
+  const leader = await cluster.pinLeader();
   const followers = [0, 1, 2].filter((index) => index !== leader);
   using etcd = new GrpcClient(cluster.etcdAddress(leader));
   using raw = new RawConnection(cluster.etcdAddress(leader));

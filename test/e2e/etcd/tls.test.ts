@@ -15,7 +15,7 @@ test("with TLS, the name in a certificate is the user, and other clients are ref
     etcd: {},
     tls: await ca.server(["root", "localhost", "127.0.0.1"]),
   });
-  await enableUsers(cluster.client(), "work/");
+  await enableUsers(cluster, "work/");
   // TLS names no server by its IP address.
   const hosts = cluster.etcdUrls[0]!.replace("127.0.0.1", "localhost");
   const clientWith = (files) => {

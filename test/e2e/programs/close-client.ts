@@ -4,6 +4,7 @@
 //     bun close-client.ts PORTS CALL before|after        closes before or after the call is made
 
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
+import { neverMs } from "../wait.ts";
 
 const calls: Record<string, (client: KVClient) => Promise<unknown>> = {
   get: (client) => client.get("k"),
@@ -15,10 +16,17 @@ const calls: Record<string, (client: KVClient) => Promise<unknown>> = {
   transfer: (client) => client.transferLeadership(),
 };
 
+// From here on no timer fires, but each keeps the process alive. So nothing can end by a timeout.
+function stopTime() {
+  const { setTimeout } = globalThis;
+  globalThis.setTimeout = (run) => setTimeout(run, neverMs);
+}
+
 const [ports, call, when] = process.argv.slice(2) as [string, string, string];
 const addresses = ports.split(",").map((port) => ({ host: "127.0.0.1", port: Number(port) }));
-const client = makeKVClient(clientEndsOf(addresses), { timeoutMs: 30_000 });
+const client = makeKVClient(clientEndsOf(addresses), { timeoutMs: neverMs });
 if (when === "after") await client.get("k").catch(() => {});
+stopTime();
 if (when === "before") await client.close();
 const result = calls[call]!(client);
 if (when !== "before") void client.close();

@@ -1,5 +1,6 @@
-/** bursts.test.ts runs this program with PORT and MILLISECONDS. It opens connections as fast as it can. */
-const [port, durationMs] = process.argv.slice(2).map(Number) as [number, number];
+/** Opens connections to PORT as fast as it can, until its stdin closes. Prints a line when the flood is under way. */
+const port = Number(process.argv[2]);
+process.stdin.on("end", () => process.exit(0)).resume();
 
 const openMax = 300;
 const open: Bun.Socket[] = [];
@@ -11,9 +12,9 @@ const socket = {
 };
 
 // An attempt hangs for a second when the server's queue is full. So the program does not wait for its attempts.
-for (const untilMs = performance.now() + durationMs; performance.now() < untilMs; ) {
+for (let round = 0; ; round++) {
+  if (round === 50) console.log("flooding");
   for (let count = 0; count < 20; count++)
     Bun.connect({ hostname: "127.0.0.1", port, socket }).catch(() => {});
   await new Promise(setImmediate);
 }
-process.exit(0);

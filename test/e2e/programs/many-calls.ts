@@ -4,21 +4,22 @@
 //     bun many-calls.ts PORTS get|put COUNT
 
 import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
+import { liveBytes } from "../../unit/live-bytes.ts";
+import { neverMs } from "../wait.ts";
 
 const [ports, what, countText] = process.argv.slice(2) as [string, string, string];
 const count = Number(countText);
 const addresses = ports.split(",").map((port) => ({ host: "127.0.0.1", port: Number(port) }));
-const client = makeKVClient(clientEndsOf(addresses), { timeoutMs: 60_000 });
+const client = makeKVClient(clientEndsOf(addresses), { timeoutMs: neverMs });
 await client.batch(
   Array.from({ length: 1000 }, (_, at) => ({ type: "put", key: `k${at}`, value: "0123456789" })),
 );
 
-Bun.gc(true);
-const before = process.memoryUsage().rss;
+const before = liveBytes();
 let peak = before;
-const timer = setInterval(() => {
-  peak = Math.max(peak, process.memoryUsage().rss);
-}, 10);
+function measure() {
+  peak = Math.max(peak, liveBytes());
+}
 let done = 0;
 const failures = new Set<string>();
 const one = (at: number): Promise<unknown> =>
@@ -27,11 +28,13 @@ const calls: Promise<void>[] = [];
 for (let at = 0; at < count; at++)
   calls.push(
     one(at).then(
-      () => void done++,
+      () => {
+        if (++done % (count / 4) === 0) measure();
+      },
       (error: unknown) => void failures.add(String(error)),
     ),
   );
+measure();
 await Promise.all(calls);
-clearInterval(timer);
 console.log(JSON.stringify({ done, failures: [...failures].slice(0, 3), bytes: peak - before }));
 await client.close();

@@ -11,6 +11,7 @@ import { atEnd, keepFolder } from "../../e2e/processes.ts";
 import { type Proxies, startProxied } from "../../e2e/proxied-cluster.ts";
 import { FrameProxy, RoutedNet } from "../../e2e/proxy.ts";
 import { putMany } from "../../e2e/put-many.ts";
+import { hangMs } from "../../e2e/wait.ts";
 import { checkLinearizable } from "../history/linearizability.ts";
 import { toJsonLine } from "../history/operation.ts";
 import type { WatchCounts } from "../history/watcher.ts";
@@ -48,7 +49,7 @@ import { type ClientPlan, describeWorld, drawWorld, keyBytesMax, type World } fr
 export interface ChaosOptions {
   readonly seed: number;
   readonly durationMs: number;
-  /** On a slow machine, the run continues until this returns true, for at most twice its duration. */
+  /** On a slow machine, the run continues until this returns true, for at most `hangMs` more. */
   readonly isEnough?: (soFar: Pick<ChaosReport, "recorder" | "faults" | "events">) => boolean;
   readonly nodes: number;
   /** Whether all connections use mutual TLS, and users are on. */
@@ -187,7 +188,7 @@ class ChaosRun {
     const client = cluster.client({ timeoutMs: 20_000 });
     await putMany([client], ballast);
     if (tls !== undefined) {
-      await enableUsers(client);
+      await enableUsers(cluster);
       options.print("mutual TLS and users are on");
     }
     await client.close();
@@ -231,7 +232,7 @@ class ChaosRun {
       const lateMs = performance.now() - endMs;
       if (lateMs < 0 || over.signal.aborted) return;
       const soFar = { recorder: this.#recorder, faults: this.#faults, events: this.#events() };
-      if (lateMs >= durationMs || isEnough(soFar)) over.abort();
+      if (lateMs >= hangMs || isEnough(soFar)) over.abort();
     }, lookEveryMs);
     const { signal } = over;
     this.#signal = signal;

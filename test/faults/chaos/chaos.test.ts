@@ -20,6 +20,8 @@ test("20 s of faults: what the clients saw is linearizable, and nothing was lost
       events.replacementsBegun >= 1 &&
       events.programOperations > 20 &&
       events.pastReads > 2 &&
+      events.watchedEvents > 20 &&
+      events.etcdRevisions > 100 &&
       events.framesLost > 0,
     nodes: 3,
     print: (line) => lines.push(line),
