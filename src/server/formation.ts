@@ -507,7 +507,7 @@ export class Formation {
     if (replies.size < this.#ends.size) for (const text of this.#whyAllAreNeeded(replies)) reasons.add(text);
     const { members, clusterId } = this.#identity;
     const proposer = this.#isProposer ? undefined : members.list[0];
-    if (proposer !== undefined && !replies.values().some(({ nodeId }) => nodeId === proposer.nodeId)) {
+    if (proposer !== undefined && ![...replies.values()].some(({ nodeId }) => nodeId === proposer.nodeId)) {
       if (names.length === 0) names.push(proposer.address);
       reasons.add(
         `node ${proposer.nodeId} at ${proposer.address} has proposed cluster ${clusterId}, and must tell the outcome. ` +
