@@ -103,6 +103,8 @@ servers:
 
 # The port for etcd's API (docs/etcd.md). It uses the setting tls. By default there is none. Its keys:
 # - listen: 127.0.0.1:2379        or a list of URLs with http, https, unix or unixs; only https and unixs use tls then
+# - httpListen: URLS              further URLs that serve only the gateway, the probes and the metrics
+# - hosts: [db1, localhost]       an HTTP request without TLS must name one of these hosts; by default any
 # - nativeClients: false          true: kvraft's own clients use these URLs too, and the ports in servers are for members
 #                                 only. Names in servers may be any text. It needs membership.peerUrls
 # - gateway: true                 false: no JSON gateway
@@ -111,7 +113,8 @@ servers:
 # - requestBytes: 1536KiB         the largest write; limits.valueBytes grows with it, unless that is set
 # - transactionOperations: 128
 # - connections: 4096
-# - tokenTtl: 1h                  a token ends so long after its last use
+# - tokenTtl: 1h                  a token ends so long after its last use; with nativeClients, those of kvraft's own
+#                                 protocols end so long after the login
 # - tokenRenewal: true            false: a token ends tokenTtl after the login
 # - snapshotFormat: kvraft        or etcd: what "etcdctl snapshot save" gets
 # - importDataDir: false          keep the data in dataDir/member, and import what "etcdutl snapshot restore" has made there

@@ -1,8 +1,8 @@
 import { type Address, isServerUrl } from "../lib/address.ts";
-import type { ListenUrl } from "../lib/listen-url.ts";
+import { type ListenUrl, tcpUrlsOf } from "../lib/listen-url.ts";
 import { httpConnectionsMin } from "./http-settings.ts";
 import { readListenUrls } from "./listen-settings.ts";
-import { readBoolean, readDuration, readPath, readSize, readWhole, readWord } from "./scalars.ts";
+import { readBoolean, readDuration, readItems, readPath, readSize, readWhole, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
 /** The port on which a server speaks etcd's API. */
@@ -19,6 +19,10 @@ export interface EtcdSettings {
   /** A quiet watch that asks for notices of progress gets one at this interval. */
   readonly progressIntervalMs: number;
   /** The size of the largest request that writes. */
+  /** Further URLs, which serve only the gateway, the probes and the metrics. */
+  readonly httpListen?: readonly ListenUrl[];
+  /** If present, an HTTP request without TLS must name one of these hosts. They are in lower case. */
+  readonly hosts?: readonly string[];
   readonly requestBytes: number;
   readonly transactionOperations: number;
   readonly connections: number;
@@ -60,6 +64,8 @@ export function readEtcd(
   const from = file.mapping("etcd");
   const keys = [
     "listen",
+    "httpListen",
+    "hosts",
     "advertise",
     "progressInterval",
     "requestBytes",
@@ -78,6 +84,14 @@ export function readEtcd(
   const listen = readListenUrls(from, "127.0.0.1:2379", taken, hasTls);
   if (!from.has("listen") && keys.some((key) => from.has(key)))
     from.problems.add(from.lineOf("listen"), "etcd.listen", "nothing", "HOST:PORT, such as 127.0.0.1:2379");
+  const httpListen = readListenUrls(
+    from,
+    "127.0.0.1:2382",
+    [...taken, ...tcpUrlsOf(listen)],
+    hasTls,
+    "httpListen",
+  );
+  const hosts = readItems(from, "hosts", "a list of host names", (text) => text.toLowerCase() || undefined);
   const advertise = from.has("advertise") ? readUrl(from) : undefined;
   const progressIntervalMs = readDuration(
     from,
@@ -110,6 +124,8 @@ export function readEtcd(
   if (transactionOperations === undefined || connections === undefined) return undefined;
   return {
     listen,
+    ...(httpListen && { httpListen }),
+    ...(hosts && { hosts }),
     ...(advertise && { advertise }),
     progressIntervalMs,
     requestBytes,

@@ -18,16 +18,17 @@ export function readListenUrls(
   example: string,
   taken: readonly Address[],
   hasTls: boolean,
+  key = "listen",
 ): ListenUrl[] | undefined {
   const wanted = `HOST:PORT, such as ${example}, or URLs with http, https, unix or unixs`;
   const urls = readItems<ListenUrl>(
     from,
-    "listen",
+    key,
     wanted,
     (text) => parseListenUrl(text) ?? parseListenAddress(text),
   );
   const refuse = (url: ListenUrl, instead: string): void =>
-    from.problems.add(from.lineOf("listen"), from.pathOf("listen"), formatListenUrl(url), instead);
+    from.problems.add(from.lineOf(key), from.pathOf(key), formatListenUrl(url), instead);
   for (const url of urls ?? []) if (url.isTls && !hasTls) refuse(url, "the setting tls beside it");
   for (const [at, url] of tcpUrlsOf(urls).entries()) {
     // One address may have both schemes.

@@ -182,7 +182,11 @@ function readListens(
   const http = readHttp(file, taken);
   if (http !== undefined) taken.push(http.listen);
   const etcd = readEtcd(file, taken, hasTls);
-  const metrics = readMetrics(file, [...taken, ...tcpUrlsOf(etcd?.listen)], hasTls);
+  const metrics = readMetrics(
+    file,
+    [...taken, ...tcpUrlsOf(etcd?.listen), ...tcpUrlsOf(etcd?.httpListen)],
+    hasTls,
+  );
   return {
     ...(http && { http }),
     ...(etcd && { etcd }),

@@ -29,6 +29,7 @@ export class EtcdPort {
     this.#listener = new HttpListener({
       env,
       urls: settings.listen,
+      httpOnlyUrls: settings.httpListen,
       tls,
       turns: calls.turns,
       connectionsMax: services.connectionsMaxOf("etcd"),

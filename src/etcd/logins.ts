@@ -11,7 +11,7 @@ import { code, errors, ownError } from "./errors.ts";
 /** So many tokens are remembered. A forgotten one stays valid for the life that it was signed with. */
 const tokensMax = 32_768;
 
-export type ClientIdentity = Pick<Socket, "remote" | "certificate">;
+export type ClientIdentity = Pick<Socket, "remote" | "certificate" | "isEncrypted">;
 
 interface SeenToken {
   /** Without an expiry, so that a call outlives the token with which it began. */

@@ -51,6 +51,9 @@ export const reservationLevel = 6;
 /** A client of this level or a later one gets the events of the last revision with a snapshot. */
 export const lastEventsLevel = 7;
 
+/** From this feature level on, turning users off ends all tokens. */
+export const tokensEndLevel = 7;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

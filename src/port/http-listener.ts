@@ -19,6 +19,8 @@ export interface HttpListenerOptions {
   readonly env: Pick<Env, "clock" | "net" | "collect">;
   /** An address without a scheme uses `tls`, if there is one. One that is listed with both schemes takes both. */
   readonly urls: readonly ListenUrl[];
+  /** Further URLs, which speak only HTTP/1.1. */
+  readonly httpOnlyUrls?: readonly ListenUrl[] | undefined;
   readonly tls: ReloadableTls | undefined;
   readonly turns: TurnBudget;
   readonly connectionsMax: number;
@@ -35,6 +37,8 @@ export interface HttpListenerOptions {
   readonly protocols?: () => readonly string[];
   readonly log: (level: "error" | "warn", line: string) => void;
 }
+
+type OtherProtocols = Pick<HttpListenerOptions, "serveHttp2" | "acceptNative" | "protocols">;
 
 const http2Start = "PRI ";
 
@@ -72,7 +76,8 @@ export class HttpListener implements StreamOwner {
     this.#warnings = new RateLimitedLog(env.clock, (line) => log("warn", line));
     this.#bugs = new RateLimitedLog(env.clock, (line) => log("error", line));
     try {
-      this.#listen();
+      this.#listen(options.urls, options);
+      this.#listen(options.httpOnlyUrls ?? [], {});
     } catch (error) {
       this.stopAccepting();
       throw error;
@@ -116,13 +121,13 @@ export class HttpListener implements StreamOwner {
       this.#warnings.tell(`Closed the HTTP connection from ${stream.socket.remote}: ${problem}`, problem);
   }
 
-  #listen(): void {
-    const { env, urls, tls } = this.#options;
+  #listen(urls: readonly ListenUrl[], others: OtherProtocols): void {
+    const { env, tls } = this.#options;
     const isTls = (url: ListenUrl): boolean => url.isTls ?? tls !== undefined;
     for (const same of Map.groupBy(urls, (url) => ("path" in url ? `/${url.path}` : placeOf(url))).values()) {
       const accept = (socket: Socket): SocketStream => {
         if (same.every(isTls)) this.#needsTls.add(socket);
-        return this.#accept(socket, same.some(isTls) ? tls : undefined);
+        return this.#accept(socket, same.some(isTls) ? tls : undefined, others);
       };
       const url = same[0]!;
       this.#acceptors.push(
@@ -131,17 +136,17 @@ export class HttpListener implements StreamOwner {
     }
   }
 
-  #accept(socket: Socket, tls: ReloadableTls | undefined): SocketStream {
+  #accept(socket: Socket, tls: ReloadableTls | undefined, others: OtherProtocols): SocketStream {
     const stream = new SocketStream(socket, this);
     this.#streams.add(stream);
     if (tls !== undefined)
       socket.acceptTls?.(
         tls.context,
         (problem) => stream.refuse(this.#refusal(socket, 403, problem)),
-        this.#options.protocols?.(),
+        others.protocols?.(),
       );
     // A reset could take the last response from the client, and many clients report it as a failure.
-    this.#serve(stream)
+    this.#serve(stream, others)
       .catch((error: unknown) => error instanceof ClientGone || this.#logBug(error))
       .then(() => stream.finish())
       .catch(() => stream.terminate());
@@ -159,8 +164,7 @@ export class HttpListener implements StreamOwner {
     quietest.terminate({ text: `${this.#options.connectionsMax} connections are open, which is the most` });
   }
 
-  async #serve(stream: SocketStream): Promise<void> {
-    const { serveHttp2, acceptNative } = this.#options;
+  async #serve(stream: SocketStream, { serveHttp2, acceptNative }: OtherProtocols): Promise<void> {
     if (serveHttp2 !== undefined && (await this.#isHttp2(stream))) return serveHttp2(stream);
     // A hello begins with its length, in four bytes of which the upper two are 0. No request of HTTP has such bytes.
     if (acceptNative !== undefined && stream.input.view[2] === 0 && stream.input.view[3] === 0) {

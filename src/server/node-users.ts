@@ -65,6 +65,7 @@ export class NodeUsers {
       audit,
       warn: (line) => options.log("warn", line),
       checksPeers,
+      tokenLifeMs: config.etcd?.nativeClients && config.etcd.tokenTtlMs,
     });
     this.#mark = options.resetMark;
     if (audit !== undefined) machine.listenToUsers(audit.listenerFor(machine.users));

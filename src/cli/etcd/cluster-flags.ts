@@ -15,6 +15,7 @@ const states = { new: "new", existing: "existing" };
 
 export interface EtcdListeners {
   readonly clients: readonly ListenUrl[];
+  readonly http: readonly ListenUrl[];
   /** Empty if the peer URLs are Unix sockets. */
   readonly peers: readonly PeerUrl[];
   readonly metrics: readonly ListenUrl[];
@@ -28,10 +29,8 @@ export function memberNameOf(flags: GivenFlags): string {
 
 export function listenersOf(flags: GivenFlags): EtcdListeners {
   return {
-    clients: [
-      ...(flags.urls("listen-client-urls") ?? [{ host: "localhost", port: 2379, isTls: false }]),
-      ...(flags.urls("listen-client-http-urls") ?? []),
-    ],
+    clients: flags.urls("listen-client-urls") ?? [{ host: "localhost", port: 2379, isTls: false }],
+    http: flags.urls("listen-client-http-urls") ?? [],
     peers:
       peerSocketOf(flags) !== undefined
         ? []

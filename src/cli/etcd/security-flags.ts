@@ -12,7 +12,7 @@ const versions = { "TLS1.2": "1.2", "TLS1.3": "1.3" };
 
 export function tlsSettings(
   flags: GivenFlags,
-  { clients, peers, metrics }: EtcdListeners,
+  { clients, http, peers, metrics }: EtcdListeners,
   dataDir: string,
   warn: Warn,
 ): object {
@@ -26,7 +26,7 @@ export function tlsSettings(
       allowedHosts: flags.list(`${side}-cert-allowed-hostname`),
     };
     const needsCa = isAsked("client-cert-auth") || Object.values(limits).some(Boolean);
-    const urls: readonly ListenUrl[] = side === "peer" ? peers : clients;
+    const urls: readonly ListenUrl[] = side === "peer" ? peers : [...clients, ...http];
     const plain = urls.filter(({ isTls }) => !isTls);
     const hasIdleCertificate = !isUsed && (flags.text(`${prefix}cert-file`) || isAsked("auto-tls"));
     if (plain.length === urls.length && (ca || needsCa || hasIdleCertificate))
@@ -54,7 +54,7 @@ export function tlsSettings(
   };
   const tls = sectionOf(
     "client",
-    [...clients, ...metrics].some(({ isTls }) => isTls),
+    [...clients, ...http, ...metrics].some(({ isTls }) => isTls),
   );
   const peerTls = sectionOf("peer", peers[0]?.isTls === true);
   const isInsecure =

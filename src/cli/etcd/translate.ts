@@ -31,10 +31,16 @@ export function translateFlags(flags: GivenFlags, hasData: boolean, warn: Warn):
   const dataDir = dataDirOfFlags(flags);
   const listeners = listenersOf(flags);
   const quotaBytes = Math.max(0, flags.whole("quota-backend-bytes", Number.NEGATIVE_INFINITY) ?? 0);
+  const listen = listenTexts(listeners.clients);
+  const httpListen = listenTexts(listeners.http).filter((url) => !listen.includes(url));
   const settings = {
     dataDir,
     ...clusterSettings(flags, listeners, hasData),
-    etcd: { listen: listenTexts(listeners.clients), ...portSettings(flags, warn) },
+    etcd: {
+      listen,
+      httpListen: httpListen.length === 0 ? undefined : httpListen,
+      ...portSettings(flags, warn),
+    },
     metrics: listeners.metrics.length === 0 ? undefined : { listen: listenTexts(listeners.metrics) },
     ...tlsSettings(flags, listeners, dataDir, warn),
     forceNewCluster: flags.boolean("force-new-cluster") || undefined,
@@ -84,6 +90,7 @@ function portSettings(flags: GivenFlags, warn: Warn): object {
     return format(used);
   };
   const { ttlMs, isFixed } = tokenRules(flags, warn);
+  const hosts = flags.list("host-whitelist");
   const progress = "watch-progress-notify-interval";
   return {
     nativeClients: true,
@@ -91,6 +98,7 @@ function portSettings(flags: GivenFlags, warn: Warn): object {
     importDataDir: true,
     keepRevision: true,
     walDir: flags.text("wal-dir"),
+    hosts: hosts?.includes("*") ? undefined : hosts,
     gateway: flags.boolean("enable-grpc-gateway"),
     requestBytes: within(
       "max-request-bytes",

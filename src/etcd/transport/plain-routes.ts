@@ -10,6 +10,10 @@ import { probePages } from "./probe-pages.ts";
 /** Answers what is not gRPC: the JSON gateway, the version, the metrics and the health checks. */
 export async function answerPlain(calls: Calls, request: PlainRequest): Promise<HttpResponse> {
   const { path, method: verb } = request;
+  if (!isForOwnHost(request, calls.host.settings.hosts)) {
+    const text = "the request names an unknown host; add it to --host-whitelist (etcd.hosts), or use TLS";
+    return { ...errorResponse(ownError(code.permissionDenied, text)), status: 421 };
+  }
   const method = methodsByRoute.get(/^\/v3(?:beta)?\/(.*)$/s.exec(path)?.[1] ?? "");
   if (method !== undefined && calls.host.settings.gateway === false)
     return errorResponse(ownError(code.notFound, "the JSON gateway is turned off (etcd.gateway); use gRPC"));
@@ -36,6 +40,18 @@ export async function answerPlain(calls: Calls, request: PlainRequest): Promise<
       ownError(error.status === 413 ? code.resourceExhausted : code.invalidArgument, error.message),
     );
   }
+}
+
+/** A web page can point its own name at this server. With TLS, the certificate stops that. */
+function isForOwnHost(request: PlainRequest, hosts: readonly string[] | undefined): boolean {
+  if (hosts === undefined || request.client.isEncrypted === true) return true;
+  const authority = request.header(":authority") ?? request.header("host") ?? "";
+  return hosts.includes(
+    authority
+      .replace(/:\d*$/, "")
+      .replace(/^\[(.*)\]$/, "$1")
+      .toLowerCase(),
+  );
 }
 
 type Page = (

@@ -1,5 +1,6 @@
 import { unreachable } from "../../lib/assert.ts";
 import { compareBytes, equalBytes } from "../../lib/bytes.ts";
+import { tokensEndLevel } from "../feature-level.ts";
 import type { KeyRange } from "../key-range.ts";
 import type { State } from "../state.ts";
 import {
@@ -33,6 +34,8 @@ export function changeUsers(state: State, change: UserChange): Reason {
     case "enable":
     case "disable":
       if (change.type === "enable" && holdersOf(users, adminRole).length === 0) return "noAdmin";
+      if (change.type === "disable" && users.meta.isEnabled && state.featureLevel >= tokensEndLevel)
+        endTokens(state);
       return void users.put({ ...users.meta, isEnabled: change.type === "enable" }, revision);
     case "add-root":
       return users.meta.hasRoot === true
@@ -58,6 +61,21 @@ export function changeUsers(state: State, change: UserChange): Reason {
     default:
       return unreachable(change);
   }
+}
+
+/**
+ * Replaces the signing keys by one whose secret is the next higher number. HMAC is safe with related keys, and logins need
+ * not wait for a leader to draw one.
+ */
+function endTokens({ users, revision, clockMs }: State): void {
+  const [newest] = users.signingKeys;
+  if (newest === undefined) return;
+  const secret = Uint8Array.from(newest.secret);
+  for (const [at, byte] of secret.entries()) {
+    secret[at] = byte + 1;
+    if (byte < 255) break;
+  }
+  users.put({ kind: "keys", keys: [{ madeAtMs: Math.max(clockMs, newest.madeAtMs + 1), secret }] }, revision);
 }
 
 const growing: readonly UserChange["type"][] = [

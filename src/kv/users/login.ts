@@ -8,6 +8,8 @@ export interface Login {
   readonly userGeneration: number;
   /** Only for a login by token: when the login ends, in ms on the cluster's wall clock. */
   readonly expiresMs?: number | undefined;
+  /** With `expiresMs`: when the key was made that has signed the token. The login ends with that key. */
+  readonly keyMadeAtMs?: number | undefined;
 }
 
 /**

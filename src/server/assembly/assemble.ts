@@ -85,7 +85,9 @@ async function signOwnCertificates(
   { disk }: Env,
   { tls, peerTls, dataDir, servers, me, etcd }: ServerConfig,
 ): Promise<void> {
-  const hosts = [servers[me]!, ...tcpUrlsOf(etcd?.listen)].map(({ host }) => host);
+  const hosts = [servers[me]!, ...tcpUrlsOf(etcd?.listen), ...tcpUrlsOf(etcd?.httpListen)].map(
+    ({ host }) => host,
+  );
   for (const files of [tls, peerTls]) {
     if (files?.selfSignedMs === undefined) continue;
     // The files may be in the data folder.

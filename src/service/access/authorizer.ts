@@ -90,7 +90,9 @@ export class Authorizer {
   }
 
   #hasExpired(login: Login | undefined): boolean {
-    return login?.expiresMs !== undefined && login.expiresMs <= this.wallMs;
+    if (login?.expiresMs === undefined) return false;
+    const oldestKeyMs = this.#users.signingKeys.at(-1)?.madeAtMs ?? Number.POSITIVE_INFINITY;
+    return login.expiresMs <= this.wallMs || (login.keyMadeAtMs ?? oldestKeyMs) < oldestKeyMs;
   }
 
   #nameOf(login: Login | undefined): string | undefined {

@@ -24,6 +24,8 @@ export interface LoginsOptions {
   readonly warn: (line: string) => void;
   /** Whether servers must prove that they are members, by a cluster key or by certificates. */
   readonly checksPeers: boolean;
+  /** The life of a new token on the ports that have no setting for it. */
+  readonly tokenLifeMs?: number | undefined;
 }
 
 /** Where a login comes from. `certificateName` is the name in the client's certificate, if that was verified. */
@@ -141,7 +143,7 @@ export class Logins {
    * Called after a password check. Returns a new token, or a refusal. `user` is undefined if the name or password was wrong.
    * The check takes time: if the user was deleted or got a new password meanwhile, the login is refused too.
    */
-  #byPassword(user: StoredUser | undefined, lifeMs = tokenLifeMs): Verdict {
+  #byPassword(user: StoredUser | undefined, lifeMs = this.#options.tokenLifeMs ?? tokenLifeMs): Verdict {
     const { users, time } = this.#options;
     if (user === undefined || users.userOf(loginOf(user)) === undefined)
       return refusal("The name or the password is wrong");

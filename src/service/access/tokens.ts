@@ -32,7 +32,13 @@ export function claimsOf(
   if (!/^[\w-]{64}$/.test(token)) return undefined;
   const bytes = Buffer.from(token, "base64url");
   const [claims, signature] = [bytes.subarray(0, claimsBytes), bytes.subarray(claimsBytes)];
-  if (!keys.some(({ secret }) => new HmacKey(secret).hasSigned(claims, signature))) return undefined;
+  const key = keys.find(({ secret }) => new HmacKey(secret).hasSigned(claims, signature));
+  if (key === undefined) return undefined;
   const reader = new ByteReader(claims);
-  return { principal: reader.u32(), userGeneration: reader.u32(), expiresMs: reader.u53() };
+  return {
+    principal: reader.u32(),
+    userGeneration: reader.u32(),
+    expiresMs: reader.u53(),
+    keyMadeAtMs: key.madeAtMs,
+  };
 }
