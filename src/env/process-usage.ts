@@ -1,7 +1,8 @@
 import { readdirSync, statfs, statfsSync, statSync } from "node:fs";
-import { availableParallelism, totalmem } from "node:os";
+import { availableParallelism } from "node:os";
 import { softLimit } from "./descriptor-limit.ts";
 import { codeOf } from "./error-code.ts";
+import { memoryLimit } from "./memory-limit.ts";
 
 /** The resource usage and limits of this process. A field is undefined if the operating system does not report it. */
 export interface ProcessUsage {
@@ -28,7 +29,7 @@ export function processUsage(): ProcessUsage {
     startedMs: Math.floor(performance.timeOrigin),
     residentBytes: memory?.rss,
     heapBytes: memory?.heapUsed,
-    memoryBytesMax: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
+    memoryBytesMax: memoryLimit(),
     descriptors: unlessItFails(openDescriptors),
   };
 }
