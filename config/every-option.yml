@@ -148,6 +148,7 @@ servers:
 
 # More keys of both tls and peerTls:
 # - allowedNames, allowedHosts   the other side's certificate needs one of these common names, and one of these hosts
+# - crlCheck: strict             entries: as in etcd, the date and the signature of a revocation list do not matter
 # - minVersion, maxVersion       1.2 or 1.3
 # - ciphers                      fewer suites for TLS 1.2, such as [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]
 # - selfSigned: 365d             at its start the server makes cert and key for so long, if cert is missing or has expired

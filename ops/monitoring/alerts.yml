@@ -214,6 +214,15 @@ groups:
           description: "kvraft status says why the attempts fail."
           runbook: "docs/backup.md#automatic-backups"
 
+      - alert: KvraftRevocationListExpires
+        expr: kvraft_crl_expiry_timestamp_seconds - time() < 2 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The revocation list of {{ $labels.use }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          description: "Replace the file crl. With crlCheck: strict, an expired list refuses every certificate of its CA."
+          runbook: "docs/troubleshooting.md#logins-are-refused"
+
       - alert: KvraftCertificateExpires
         expr: kvraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m

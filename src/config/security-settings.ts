@@ -8,7 +8,15 @@ import type { Mapping } from "./yaml-mapping.ts";
  * HMAC each) before it can refuse a connection with a wrong key.
  */
 const clusterKeysMax = 4;
-const sharedKeys = ["allowedNames", "allowedHosts", "minVersion", "maxVersion", "ciphers", "selfSigned"];
+const sharedKeys = [
+  "allowedNames",
+  "allowedHosts",
+  "minVersion",
+  "maxVersion",
+  "ciphers",
+  "selfSigned",
+  "crlCheck",
+];
 const selfSignedMsMax = 1000 * 366 * 86_400_000;
 
 /** Reads `tls`, `peerTls` and `clusterKey`. Refuses unsafe combinations, such as client TLS with unauthenticated peers. */
@@ -102,9 +110,12 @@ function readShared(from: Mapping, clientAuth: TlsConfig["clientAuth"], own: Tls
   if (minVersion === "1.3" && maxVersion === "1.2") refuse(from, "maxVersion", "1.2", "at least minVersion");
   const wanted = `some of ${[...cipherSuites.keys()].join(", ")}`;
   const ciphers = readItems(from, "ciphers", wanted, (text) => (cipherSuites.has(text) ? text : undefined));
+  const crlCheck = readWord(from, "crlCheck", ["strict", "entries"], "strict");
+  if (from.has("crlCheck") && !from.has("crl")) refuse(from, "crlCheck", "it", "it only with crl");
   const selfSignedMs = readDuration(from, "selfSigned", { min: 0, max: selfSignedMsMax }, 0);
   const rules: TlsRules = {
     ...own,
+    ...(crlCheck === "entries" && { crlCheck }),
     ...(allowedNames && { allowedNames }),
     ...(allowedHosts && { allowedHosts }),
     ...(minVersion === "1.3" && { minVersion }),

@@ -7,6 +7,7 @@ import { Calls } from "./calls.ts";
 import { Http2Connection } from "./transport/http2-connection.ts";
 import type { PlainRequest } from "./transport/plain-request.ts";
 import { answerPlain } from "./transport/plain-routes.ts";
+import { RefusedConnections } from "./transport/refused-connections.ts";
 
 /** At a stop, the calls under way get this many ms. */
 const drainMsMax = 2_000;
@@ -26,6 +27,7 @@ export class EtcdPort {
     services.atChange(() => this.#goAway());
     const calls = new Calls(host);
     this.#calls = calls;
+    const refused = new RefusedConnections(env.clock);
     this.#listener = new HttpListener({
       env,
       urls: settings.listen,
@@ -36,7 +38,8 @@ export class EtcdPort {
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
       answered: () => {},
-      serveHttp2: (stream) => this.#serve(stream),
+      serveHttp2: (stream, refusal) =>
+        refusal === undefined ? this.#serve(stream) : refused.tell(stream, refusal),
       acceptNative: settings.nativeClients && ((socket, problem) => services.acceptRemote(socket, problem)),
       // Probes offer both protocols, and must get an answer while HTTP/2 waits.
       protocols: () => (calls.readiness.isReady ? ["h2", "http/1.1"] : ["http/1.1", "h2"]),

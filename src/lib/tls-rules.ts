@@ -3,6 +3,8 @@ export interface TlsRules {
   /** The other side's certificate must have one of these common names, and be for one of these hosts. */
   readonly allowedNames?: readonly string[];
   readonly allowedHosts?: readonly string[];
+  /** Only the entries of the revocation lists count, as in etcd. By default each CA needs a current list of its own. */
+  readonly crlCheck?: "entries";
   readonly minVersion?: "1.3";
   readonly maxVersion?: "1.2";
   /** Some of `cipherSuites`. */

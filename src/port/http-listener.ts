@@ -29,8 +29,11 @@ export interface HttpListenerOptions {
   readonly answer: (head: HttpRequestHead, exchange: Exchange) => Promise<HttpResponse>;
   /** Called with the HTTP status of every response, including responses to malformed requests. */
   readonly answered: (status: number) => void;
-  /** Serves a connection that chooses HTTP/2, by ALPN or by its preface. Without it, the port speaks only HTTP/1.1. */
-  readonly serveHttp2?: (stream: SocketStream) => Promise<void>;
+  /**
+   * Serves a connection that chooses HTTP/2, by ALPN or by its preface. Without it, the port speaks only HTTP/1.1.
+   * With `refusal`, it must only tell that.
+   */
+  readonly serveHttp2?: (stream: SocketStream, refusal: HttpError | undefined) => Promise<void>;
   /** Takes a connection of kvraft's own protocol. With `problem`, it must refuse it. */
   readonly acceptNative?: ((socket: Socket, problem?: string) => SocketHandler) | undefined;
   /** The protocols to offer in a TLS handshake, the preferred one first. */
@@ -52,6 +55,8 @@ export class HttpListener implements StreamOwner {
   readonly #options: HttpListenerOptions;
   readonly #acceptors: Acceptor[] = [];
   readonly #needsTls = new WeakSet<Socket>();
+  /** The clients of HTTP/2 whose certificate has failed, with the cause. */
+  readonly #rejected = new WeakMap<Socket, string>();
   readonly #streams = new Set<SocketStream>();
   /** The connections that wait for their next request. */
   readonly #idle = new Set<SocketStream>();
@@ -142,7 +147,11 @@ export class HttpListener implements StreamOwner {
     if (tls !== undefined)
       socket.acceptTls?.(
         tls.context,
-        (problem) => stream.refuse(this.#refusal(socket, 403, problem)),
+        (problem) => {
+          if (socket.protocol !== "h2") return stream.refuse(this.#refusal(socket, 403, problem));
+          this.#rejected.set(socket, problem);
+          socket.hearRejected?.();
+        },
         others.protocols?.(),
       );
     // A reset could take the last response from the client, and many clients report it as a failure.
@@ -165,7 +174,8 @@ export class HttpListener implements StreamOwner {
   }
 
   async #serve(stream: SocketStream, { serveHttp2, acceptNative }: OtherProtocols): Promise<void> {
-    if (serveHttp2 !== undefined && (await this.#isHttp2(stream))) return serveHttp2(stream);
+    if (serveHttp2 !== undefined && (await this.#isHttp2(stream)))
+      return serveHttp2(stream, this.#refusalOf(stream.socket));
     // A hello begins with its length, in four bytes of which the upper two are 0. No request of HTTP has such bytes.
     if (acceptNative !== undefined && stream.input.view[2] === 0 && stream.input.view[3] === 0) {
       const problem =
@@ -179,7 +189,6 @@ export class HttpListener implements StreamOwner {
     }
   }
 
-  /** A connection that must be refused counts as HTTP/1.1, whose answer says why. */
   async #isHttp2(stream: SocketStream): Promise<boolean> {
     const { input, socket } = stream;
     const deadlineMs = this.clock.monotonicMs() + receiveMsMax;
@@ -189,11 +198,7 @@ export class HttpListener implements StreamOwner {
       if (error instanceof HttpError) return false;
       throw error;
     }
-    const isAllowed = !this.#lacksTls(socket) && this.#problemOfTrust(socket) === undefined;
-    return (
-      isAllowed &&
-      (socket.protocol === "h2" || input.view.toString("latin1", 0, http2Start.length) === http2Start)
-    );
+    return socket.protocol === "h2" || input.view.toString("latin1", 0, http2Start.length) === http2Start;
   }
 
   /** Answers one request. Returns whether another one may follow. */
@@ -208,16 +213,8 @@ export class HttpListener implements StreamOwner {
   async #responseOf(exchange: Exchange): Promise<HttpResponse> {
     try {
       const head = await exchange.readHead();
-      const { socket } = exchange;
-      if (this.#lacksTls(socket))
-        throw this.#refusal(
-          socket,
-          400,
-          "this port uses TLS, and the client does not; begin the URL with https://",
-        );
-      // Check the client's certificate again: the CAs or revocation lists may have been reloaded during the TLS handshake.
-      const problem = this.#problemOfTrust(socket);
-      if (problem !== undefined) throw this.#refusal(socket, 403, problem);
+      const refusal = this.#refusalOf(exchange.socket);
+      if (refusal !== undefined) throw refusal;
       return await this.#options.answer(head, exchange);
     } catch (error) {
       if (error instanceof HttpError) return error.response;
@@ -227,6 +224,18 @@ export class HttpListener implements StreamOwner {
       return new HttpError(500, "Bug", "kvraft has a bug; the log of the server has the details", "unknown")
         .response;
     }
+  }
+
+  /** Also checks the certificate again: the CAs or revocation lists may have been reloaded during the handshake. */
+  #refusalOf(socket: Socket): HttpError | undefined {
+    const problem = this.#rejected.get(socket) ?? this.#problemOfTrust(socket);
+    if (problem !== undefined) return this.#refusal(socket, 403, problem);
+    if (!this.#lacksTls(socket)) return undefined;
+    return this.#refusal(
+      socket,
+      400,
+      "this port uses TLS, and the client does not; begin the URL with https://",
+    );
   }
 
   #refusal({ remote }: Socket, status: number, problem: string): HttpError {

@@ -154,6 +154,7 @@ export class KVServer {
         node: () => this.#node,
         rejoinProblem: () => this.#lifecycle.problem,
         isStopping: () => this.#isStopping,
+        revocationListEnds: () => security.revocationListEnds(),
         certificates: () => security.expiries(),
       });
       security.start({
@@ -256,6 +257,7 @@ export class KVServer {
       ...(join && { join }),
       prng: new Prng(this.#env.random32()),
       audit: this.#audit,
+      securityWarnings: () => this.security.warnings,
       backupStatus: () => this.monitor.backups?.status,
       resetMark: readResetMark(this.#env, this.#config.dataDir),
       eachClient: (visit) => this.#ports.each("client", visit),

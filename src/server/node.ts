@@ -42,6 +42,7 @@ const restingJobsMsMax = 200;
 export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUsersOptions {
   readonly eachClient: EachClient;
   readonly backupStatus?: () => BackupStatus | undefined;
+  readonly securityWarnings: () => readonly string[];
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
   /** Says how far a rejoin has got, if one is under way. */
@@ -302,7 +303,7 @@ export class Node implements Answerer {
       damage?.message ?? "",
       this.#options.rejoinProblem() ?? "",
     ].filter((text) => text !== "");
-    const { warnings } = this.services.snapshots;
+    const warnings = [...this.services.snapshots.warnings, ...this.#options.securityWarnings()];
     const behind = ageProblemOf(replica, config.timings);
     return {
       ...statusReportOf(ownProfile(config, level), replica),

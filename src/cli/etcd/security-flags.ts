@@ -47,6 +47,7 @@ export function tlsSettings(
         ? peerRules(flags, ca)
         : { clientCa: ca, certificateLogin: isAsked("client-cert-auth") }),
       ...limits,
+      crlCheck: limits.crl && "entries",
       minVersion: flags.word("tls-min-version", versions),
       maxVersion: flags.word("tls-max-version", versions),
       ciphers: ciphersOf(flags, warn),

@@ -4,6 +4,7 @@ import { cipherSuites, type TlsRules } from "../../lib/tls-rules.ts";
 import { readGivenFile } from "../disk/read-given-file.ts";
 import { nodeCrypto, nodeTls } from "../node-modules.ts";
 import { ParsedCertificate, pemBlocks } from "./parsed-certificate.ts";
+import { isRevoked, RevocationList } from "./revocation-list.ts";
 import type { Certificate, ClientAuth, ReloadableTls, TlsContext } from "./tls.ts";
 
 const nouns = { cert: "certificate", key: "private key", ca: "CA", crl: "revocation list" } as const;
@@ -32,8 +33,6 @@ export class TlsFiles implements ReloadableTls {
   readonly #problemOf: CheckOfOwn;
   readonly #listeners: (() => void)[] = [];
   #texts: Texts;
-  /** A cache for `isWithdrawn`: the certificate revocation lists, decoded from PEM and concatenated. Filled on first use. */
-  #revoked: Buffer | undefined;
 
   /**
    * Loads the PEM files. Throws a KvraftError (CONFIG) if one is unusable. `problemOf` is an extra check of this side's own
@@ -58,7 +57,6 @@ export class TlsFiles implements ReloadableTls {
     if (isSameRule && parts.every((part) => texts[part] === this.#texts[part])) return false;
     this.context = this.#contextOf(texts);
     this.#texts = texts;
-    this.#revoked = undefined;
     for (const run of this.#listeners) run();
     return true;
   }
@@ -72,24 +70,18 @@ export class TlsFiles implements ReloadableTls {
     const { verifiedBy } = leaf;
     if (verifiedBy === this.context) return false;
     if (verifiedBy?.rules.certificateLogin !== this.context.rules.certificateLogin) return true;
-    const { ca = [], crl = [] } = this.context.options;
+    const { ca = [] } = this.context.options;
+    const lists = this.context.revocationLists as readonly RevocationList[];
     const before = verifiedBy?.options;
     const hasAllCas = before?.ca?.every((block) => ca.includes(block)) === true;
-    if (hasAllCas && crl.every((block) => before?.crl?.includes(block))) return false;
+    if (hasAllCas && lists.every(({ pem }) => verifiedBy?.revocationLists.some((list) => list.pem === pem)))
+      return false;
     const authorities = this.context.authorities as readonly ParsedCertificate[];
-    // The runtime does not tell which CAs the other side has presented. So if the trusted CAs do not complete the chain,
+    // The CAs that the other side has presented are not kept. So if the trusted CAs do not complete the chain,
     // only a new handshake can check it.
     const chain = [leaf, ...leaf.issuersAmong(authorities)];
     if (chain.length === 1 || !chain.at(-1)!.isRoot) return true;
-    // Check whether a certificate below the root is revoked. Instead of parsing the revocation lists, search their bytes for
-    // its serial number. A false match is harmless: it only forces a reconnect.
-    this.#revoked ??= Buffer.concat(crl.map((block) => Buffer.from(block.split("-----")[2]!, "base64")));
-    const revoked = this.#revoked;
-    return chain
-      .slice(0, -1)
-      .some(({ x509: { serialNumber: digits } }) =>
-        revoked.includes(Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex")),
-      );
+    return chain.slice(0, -1).some((each) => isRevoked(each, lists));
   }
 
   #read(): Texts {
@@ -115,17 +107,20 @@ export class TlsFiles implements ReloadableTls {
       own?.issuersAmong([...presented, ...authorities]).filter((each) => presented.includes(each)) ?? [];
     const problem = own && this.#problemOf(own, ownIssuers);
     if (problem !== undefined) throw this.#unusable("cert", problem);
+    const isStrict = crl !== undefined && rules.crlCheck === undefined;
     // Any CA can be the anchor of trust (RFC 5280, section 6.1.1), but by default the runtime accepts only a root.
     // With revocation lists it needs the root anyway: it refuses an anchor whose own revocation it cannot check.
     const isPartial =
-      crl === undefined &&
-      authorities.some((each) => !(each.issuersAmong(authorities).at(-1) ?? each).isRoot);
+      !isStrict && authorities.some((each) => !(each.issuersAmong(authorities).at(-1) ?? each).isRoot);
     const lists = crl === undefined ? undefined : this.#blocksOf("crl", crl, "X509 CRL");
     if (lists !== undefined) this.#attempt("crl", () => nodeTls().createSecureContext({ crl: lists }));
+    const revocationLists = this.#attempt("crl", () =>
+      (lists ?? []).map((block) => new RevocationList(block)),
+    );
     const options: TlsContext["options"] = {
       ...(cert !== undefined && key !== undefined && { cert, key }),
       ...(ca !== undefined && { ca: pemBlocks(ca, "CERTIFICATE") }),
-      ...(lists && { crl: lists }),
+      ...(isStrict && lists && { crl: lists }),
       ...(isPartial && { allowPartialTrustChain: true }),
       requestCert: clientAuth !== "none",
       minVersion: `TLSv${rules.minVersion ?? "1.2"}`,
@@ -135,7 +130,17 @@ export class TlsFiles implements ReloadableTls {
       secureOptions: nodeCrypto().constants.SSL_OP_NO_TICKET,
     };
     const secureContext = this.#attempt("cert", () => nodeTls().createSecureContext(options));
-    return { options, secureContext, clientAuth, rules, insecureSkipVerify, own, ownIssuers, authorities };
+    return {
+      options,
+      secureContext,
+      clientAuth,
+      rules,
+      insecureSkipVerify,
+      own,
+      ownIssuers,
+      authorities,
+      revocationLists,
+    };
   }
 
   /** Returns this side's certificate, and after it the other certificates of its file. */

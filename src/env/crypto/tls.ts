@@ -56,6 +56,11 @@ export interface TlsContext {
   /** The CAs that are presented with `own`: its issuer, the issuer of that, and so on. */
   readonly ownIssuers: readonly Certificate[];
   readonly authorities: readonly Certificate[];
+  readonly revocationLists: readonly {
+    readonly pem: string;
+    readonly thisUpdateMs: number;
+    readonly nextUpdateMs: number | undefined;
+  }[];
 }
 
 /** Holds the current `TlsContext`, and replaces it when the TLS files on disk change. */

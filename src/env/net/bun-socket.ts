@@ -2,6 +2,7 @@ import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
 import { isIp, withoutFinalDot } from "../../lib/address.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
+import { revocationProblemOf } from "../crypto/presented-chain.ts";
 import {
   beginsTls,
   type Certificate,
@@ -131,11 +132,17 @@ export class BunSocket implements Socket {
       const x509 = this.#raw.getPeerX509Certificate();
       if (rejectUnauthorized && !(x509 && new ParsedCertificate(x509).covers(host)))
         return done(otherHostFailure(host));
+      const problem = rejectUnauthorized ? revocationProblemOf(this.#raw, context) : undefined;
+      if (problem !== undefined) return done({ text: `its certificate ${problem}`, isRefusal: true });
       this.#secured(context);
       done();
     };
     // The server name must not be an IP address (RFC 6066, section 3). Without "", Bun would send the dialled address.
     this.#upgrade(context, { serverName: isIp(host) ? "" : withoutFinalDot(host), rejectUnauthorized }, {});
+  }
+
+  hearRejected(): void {
+    this.#intercept = undefined;
   }
 
   acceptTls(context: TlsContext, rejected: (text: string) => void, protocols?: readonly string[]): void {
@@ -146,6 +153,7 @@ export class BunSocket implements Socket {
       this.#intercept = undefined;
       if (!beginsTls(first)) return this.onData(first);
       this.#handshakeEnded = (isComplete, error) => {
+        if (isComplete) this.protocol = this.#raw.alpnProtocol || undefined;
         const problem = isComplete ? this.#problemOfDialler(context, error) : protocolProblemOf(error);
         if (problem !== undefined) rejected(problem);
         else if (context.rules.verify === "address") this.#checkAddress(context, rejected);
@@ -194,12 +202,15 @@ export class BunSocket implements Socket {
     this.#isInside = false;
   }
 
-  #problemOfDialler({ clientAuth }: TlsContext, error: unknown): string | undefined {
+  #problemOfDialler(context: TlsContext, error: unknown): string | undefined {
+    const { clientAuth } = context;
     if (clientAuth === "none") return undefined;
-    if (this.#raw.getPeerX509Certificate())
-      return this.#raw.authorized
-        ? undefined
-        : `the certificate of the dialling side ${certificateProblemOf(error)}`;
+    if (this.#raw.getPeerX509Certificate()) {
+      const problem = this.#raw.authorized
+        ? revocationProblemOf(this.#raw, context)
+        : certificateProblemOf(error);
+      return problem && `the certificate of the dialling side ${problem}`;
+    }
     if (clientAuth === "optional") return undefined;
     return "this port requires a certificate, and none was shown; give the client --cert and --key";
   }
@@ -232,7 +243,6 @@ export class BunSocket implements Socket {
     const x509 = this.#raw.authorized ? this.#raw.getPeerX509Certificate() : undefined;
     this.certificate = x509 ? new ParsedCertificate(x509, context) : undefined;
     this.isEncrypted = true;
-    this.protocol = this.#raw.alpnProtocol || undefined;
     this.#intercept = undefined;
   }
 

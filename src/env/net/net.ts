@@ -49,6 +49,8 @@ export interface Socket {
    * - `protocols` are offered by ALPN, the preferred one first.
    */
   acceptTls?(context: TlsContext, rejected: (text: string) => void, protocols?: readonly string[]): void;
+  /** Delivers the data of a rejected client after all, for a protocol in which only a request can get an error. */
+  hearRejected?(): void;
   /**
    * True for an in-memory connection from this process's HTTP server. The client certificate is not checked on such a
    * connection, because the HTTP server does that check itself.

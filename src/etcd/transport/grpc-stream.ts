@@ -143,8 +143,7 @@ export class GrpcStream implements StreamHandler, Transport {
     if (error === undefined) return this.#stream.end(successBlock);
     // Only a read fails inside its response. A client takes this code for Unavailable, and reads again.
     if (this.#missingBytes > 0) return this.#stream.reset(errorCode.refusedStream);
-    const status = { "grpc-status": error.code, "grpc-message": percentEncoded(error.message) };
-    this.#stream.end(encodeHeaders(state === "new" ? { ...responseHeaders, ...status } : status));
+    this.#stream.end(errorBlockOf(error, state === "new"));
   }
 
   throttle(isThrottled: boolean): void {
@@ -216,4 +215,10 @@ function percentEncoded(text: string): string {
     .slice(0, 2000)
     .toWellFormed()
     .replace(/[^ -$&-~]+/g, encodeURIComponent);
+}
+
+/** Returns the trailers of a call that fails. If they are its whole response, they include the headers. */
+export function errorBlockOf(error: EtcdError, isWholeResponse: boolean): Bytes {
+  const status = { "grpc-status": error.code, "grpc-message": percentEncoded(error.message) };
+  return encodeHeaders(isWholeResponse ? { ...responseHeaders, ...status } : status);
 }

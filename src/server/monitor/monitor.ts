@@ -22,6 +22,7 @@ export interface MonitorOptions {
   readonly isStopping: () => boolean;
   /** Says how far a rejoin has got, if one is under way. */
   readonly rejoinProblem: () => string | undefined;
+  readonly revocationListEnds: () => Record<string, number>;
   /** Returns the certificates in use, each with its expiry time in ms since 1970. */
   readonly certificates: () => readonly { readonly use: string; readonly notAfterMs: number }[];
 }
@@ -166,6 +167,12 @@ export class Monitor {
     for (const { use, notAfterMs } of certificates())
       ends[use] = Math.min(ends[use] ?? Number.POSITIVE_INFINITY, notAfterMs / 1000);
     out.gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", by("use", ends));
+    const listEnds = by("use", this.#options.revocationListEnds());
+    out.gauge(
+      "crl_expiry_timestamp_seconds",
+      "The date of the next update of the revocation list.",
+      listEnds,
+    );
   }
 
   #writeBackups(out: Exposition): void {

@@ -19,16 +19,14 @@ import { type DialCredentials, withCredentials } from "../../rpc/dial-credential
 import type { Hello, HelloRole } from "../../rpc/hello.ts";
 import type { PortSecurity } from "../../rpc/port-guard.ts";
 import { ClusterKeyFiles, type ReadFile } from "./cluster-key-files.ts";
+import { type CertificateExpiry, certificateWarnings, revocationListWarnings } from "./expiry-warnings.ts";
 import { problemOfName } from "./member-names.ts";
-import { formatValidityTime, problemAsPeer, problemOfOwn, warningsOfHosts } from "./own-certificate.ts";
+import { problemAsPeer, problemOfOwn, warningsOfHosts } from "./own-certificate.ts";
 
 /** How often the certificate and key files are checked for changes, in ms. */
 const reloadEveryMs = 1000;
-/** A server warns at its start about a certificate that expires within this many milliseconds: 30 days. */
-const expiresSoonMs = 30 * 24 * 3_600_000;
 
 type Link = Pick<Connection, "socket" | "key" | "isOpen" | "remote" | "terminate">;
-type Use = "tls" | "peerTls" | "clientCa" | "peerCa";
 
 /** Gives `ServerSecurity` access to the running server's member list and incoming connections. */
 export interface Guarded {
@@ -64,6 +62,7 @@ export class ServerSecurity {
   /** For each setting whose files fail to reload: the error message, and how many consecutive reloads gave that error. */
   readonly #problems = new Map<string, { readonly text: string; readonly count: number }>();
   #server: Guarded | undefined;
+  #warned: readonly string[] = [];
   #timer: Timer | undefined;
 
   /** Loads the configured certificates and keys. Throws a KvraftError (CONFIG) if a file cannot be used. */
@@ -167,9 +166,9 @@ export class ServerSecurity {
   }
 
   /** Returns the expiry times of the certificates in use. For a file with several, returns the earliest time. */
-  expiries(): { readonly use: Use; readonly notAfterMs: number }[] {
+  expiries(): CertificateExpiry[] {
     const [clients, peers] = [this.tls?.context, this.#peerTls?.context];
-    const of = (use: Use, certificates: readonly (Certificate | undefined)[] = []) => {
+    const of = (use: CertificateExpiry["use"], certificates: readonly (Certificate | undefined)[] = []) => {
       const times = certificates.flatMap((certificate) => certificate?.notAfterMs ?? []);
       return times.length === 0 ? [] : [{ use, notAfterMs: Math.min(...times) }];
     };
@@ -179,6 +178,30 @@ export class ServerSecurity {
       ...of("peerTls", [peers?.own, this.#dialTls?.context.own, ...(peers?.ownIssuers ?? [])]),
       ...of("peerCa", peers?.authorities),
     ];
+  }
+
+  /** For each setting with revocation lists, when the first of them expires, in seconds since 1970. */
+  revocationListEnds(): Record<string, number> {
+    const ends = this.#contexts.map(([use, { revocationLists }]) => {
+      const times = revocationLists.flatMap(({ nextUpdateMs }) => nextUpdateMs ?? []);
+      return [use, Math.min(...times) / 1000] as const;
+    });
+    return Object.fromEntries(ends.filter(([, end]) => Number.isFinite(end)));
+  }
+
+  /** What has expired, or will soon. */
+  get warnings(): string[] {
+    const wallMs = this.env.clock.wallMs();
+    return [
+      ...certificateWarnings(this.expiries(), wallMs),
+      ...this.#contexts.flatMap(([use, context]) => revocationListWarnings(use, context, wallMs)),
+    ];
+  }
+
+  get #contexts(): (readonly [use: string, TlsFiles["context"]])[] {
+    return Object.entries({ tls: this.tls, peerTls: this.#peerTls }).flatMap(([use, files]) =>
+      files === undefined ? [] : [[use, files.context] as const],
+    );
   }
 
   #problemOfPeer(link: Link, nodeId: string): string | undefined {
@@ -204,6 +227,7 @@ export class ServerSecurity {
       this.#reloadLater();
       for (const link of this.#dialled.keys()) if (!link.isOpen) this.#dialled.delete(link);
       this.#reload(false);
+      this.#warnOfExpiry();
     });
   }
 
@@ -255,12 +279,13 @@ export class ServerSecurity {
         "warn",
         "Clients use TLS, but the members send all data to each other unencrypted; set peerTls",
       );
-    for (const { use, notAfterMs } of this.expiries())
-      if (notAfterMs - this.env.clock.wallMs() < expiresSoonMs)
-        this.#log(
-          "warn",
-          `A certificate of ${use} is valid only until ${formatValidityTime(notAfterMs)}; issue a new one`,
-        );
+    this.#warnOfExpiry();
+  }
+
+  #warnOfExpiry(): void {
+    const { warnings } = this;
+    for (const line of warnings) if (!this.#warned.includes(line)) this.#log("warn", line);
+    this.#warned = warnings;
   }
 }
 

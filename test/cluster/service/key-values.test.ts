@@ -255,7 +255,6 @@ describe("beside large writes", () => {
     async (_, machine) => {
       const [db, loud] = [dbOf(machine()), other()];
       await world.wait(dbOf(world.leader).get(other(), toUtf8("a")));
-      for (const each of world.machines) each.syncMs = 100;
       const cancelled = { ...loud };
       const writes = Array.from({ length: 6 }, () => db.put(cancelled, toUtf8("a"), large));
       cancelled.isGone = true;

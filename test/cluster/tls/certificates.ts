@@ -102,6 +102,18 @@ export class TestCa {
     writeFileSync(this.crl, await revoke(this.#pair, this.#revoked));
   }
 
+  /** Lets openssl write the file `crl` anew, with these dates. */
+  async revokeDuring({ notBefore, notAfter }: Validity, ...files: readonly Pick<CertificateFiles, "cert">[]) {
+    const path = `${this.#folder}/${++this.#count}`;
+    writeFileSync(`${path}.ca-key`, this.#pair.key);
+    writeFileSync(`${path}.index`, "");
+    writeFileSync(`${path}.conf`, `[ca]\ndefault_ca=own\n[own]\ndatabase=${path}.index\ndefault_md=sha256\n`);
+    const ca = ["ca", "-config", `${path}.conf`, "-cert", this.ca, "-keyfile", `${path}.ca-key`];
+    for (const { cert } of files) await Bun.$`openssl ${ca} -revoke ${cert}`.quiet();
+    const [from, to] = [notBefore, notAfter].map((date) => date.toISOString().replace(/[-:T]|\.\d+/g, ""));
+    await Bun.$`openssl ${ca} -gencrl -crl_lastupdate ${from} -crl_nextupdate ${to} -out ${this.crl}`.quiet();
+  }
+
   async #issue(name: string, hosts: readonly string[], validity = days(-50, 500)): Promise<CertificateFiles> {
     const { cert, key } = await issue(this.#pair, name, hosts, validity);
     const path = `${this.#folder}/${++this.#count}`;

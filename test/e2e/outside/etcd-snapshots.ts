@@ -70,7 +70,7 @@ export async function startEtcdByMistake(dataDir, flags = [], version = undefine
     `--listen-peer-urls=${peerUrl}`,
     ...flags,
   ]);
-  expect(stderr).toContain("not a directory");
+  expect(stderr).toContain("db: is a directory");
   expect(status).not.toBe(0);
   expect(filesOf(dataDir)).toEqual(before);
 }

@@ -1,0 +1,39 @@
+import type { DetailedPeerCertificate } from "node:tls";
+import { nodeCrypto } from "../node-modules.ts";
+import { ParsedCertificate } from "./parsed-certificate.ts";
+import { isRevoked, type RevocationList } from "./revocation-list.ts";
+import type { TlsContext } from "./tls.ts";
+import { certificateProblemOf } from "./tls-problems.ts";
+
+/** Finding the issuers checks signatures, and the other side chooses how many certificates it sends. */
+const presentedMax = 10;
+
+/**
+ * With `crlCheck: entries`, looks the verified certificate of a socket and its CAs up in the revocation lists. The result
+ * completes a sentence that begins with "the certificate".
+ */
+export function revocationProblemOf(
+  socket: Pick<Bun.Socket, "getPeerCertificate">,
+  context: TlsContext,
+): string | undefined {
+  if (context.rules.crlCheck !== "entries") return undefined;
+  const presented: ParsedCertificate[] = [];
+  // Bun takes an argument that its types lack: whether to leave the issuers out.
+  let each: DetailedPeerCertificate | undefined = Reflect.apply(socket.getPeerCertificate, socket, [false]);
+  for (; each?.raw !== undefined && presented.length < presentedMax; each = each.issuerCertificate)
+    presented.push(new ParsedCertificate(new (nodeCrypto().X509Certificate)(each.raw)));
+  const authorities = context.authorities as readonly ParsedCertificate[];
+  const chain = presented
+    .slice(0, 1)
+    .flatMap((leaf) => [leaf, ...leaf.issuersAmong([...authorities, ...presented])]);
+  // Otherwise further certificates could hide a revoked CA.
+  if (
+    !chain.some((link) => authorities.some((ca) => link.isIssuedBy(ca) || link.x509.raw.equals(ca.x509.raw)))
+  )
+    return certificateProblemOf({ code: "UNABLE_TO_GET_ISSUER_CERT_LOCALLY" });
+  const lists = context.revocationLists as readonly RevocationList[];
+  const named = [...chain, ...presented].filter((link, at) => at === 0 || !link.isRoot);
+  return named.some((link) => isRevoked(link, lists))
+    ? certificateProblemOf({ code: "CERT_REVOKED" })
+    : undefined;
+}
