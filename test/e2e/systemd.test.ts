@@ -67,13 +67,37 @@ test.skipIf(lacks("systemd-notify", "python3"))(
   },
 );
 
+/** Fills its own queue, and reads it when its stdin ends. */
+const busyReceiver = `
+import socket, sys
+new = lambda: socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+notify = new()
+notify.bind("notify")
+try:
+    while True: new().sendto(b"STATUS=", socket.MSG_DONTWAIT, "notify")
+except BlockingIOError: open("full", "w")
+sys.stdin.read()
+while notify.recv(4096) != b"READY=1": pass`;
+
+test.skipIf(lacks("python3"))("READY=1 arrives although the queue of systemd was full", async () => {
+  const [folder, ports] = [temporaryFolder(), freePorts(3)];
+  const systemd = track(Bun.spawn(["python3", "-c", busyReceiver], { cwd: folder, stdin: "pipe" }));
+  await until("the queue is full", () => existsSync(`${folder}/full`));
+  const log = startLoneServer(folder, ports);
+  await until("the server answers", () => isReachable(ports[0]));
+  expect(log()).not.toContain("Cannot tell systemd");
+  systemd.stdin.end();
+  expect(await systemd.exited).toBe(0);
+});
+
+const isReachable = async (port) =>
+  (await kvraft(["status", "-o", "json", "-e", `127.0.0.1:${port}`])).stdout.includes('"reachable":true');
+
 test("a server that cannot reach systemd warns and keeps running", async () => {
   const ports = freePorts(3);
   const log = startLoneServer(temporaryFolder(), ports);
   await until("the warning", () => log().includes("Cannot tell systemd"), undefined, log);
-  expect((await kvraft(["status", "-o", "json", "-e", `127.0.0.1:${ports[0]}`])).stdout).toContain(
-    '"reachable":true',
-  );
+  expect(await isReachable(ports[0])).toBe(true);
 });
 
 describe("a start that may succeed later ends with status 3, after which systemd tries again", () => {

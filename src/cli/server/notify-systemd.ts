@@ -34,11 +34,14 @@ export async function notifySystemd(
     () => {},
   );
   const isReady = (): boolean => server?.monitor.checks("ready").every(({ isOk }) => isOk) === true;
+  const send = senderTo(path);
   try {
-    const send = senderTo(path);
     for (let waitedMs = 0; notifyWhen === "ready" && !isReady(); waitedMs += checkEveryMs) {
       if (server?.gateway.member === undefined && waitedMs % extendEveryMs === 0)
-        await send(`EXTEND_TIMEOUT_USEC=${(server === undefined ? importMsMax : extendByMs) * 1000}`);
+        // READY=1 may still arrive in time, and its own failure is reported.
+        await send(`EXTEND_TIMEOUT_USEC=${(server === undefined ? importMsMax : extendByMs) * 1000}`).catch(
+          () => {},
+        );
       await sleep(checkEveryMs, undefined, { ref: false });
     }
     await started;
@@ -53,23 +56,25 @@ export async function notifySystemd(
 /** By default systemd hears only the main process. Bun has no datagrams on Unix sockets, so the C library sends them. */
 function senderTo(path: string): (message: string) => Promise<void> {
   try {
-    const { socket, sendto } = (require("bun:ffi") as typeof import("bun:ffi")).dlopen("libc.so.6", {
+    const { socket, connect, send } = (require("bun:ffi") as typeof import("bun:ffi")).dlopen("libc.so.6", {
       socket: { args: ["i32", "i32", "i32"], returns: "i32" },
-      sendto: { args: ["i32", "ptr", "u64", "i32", "ptr", "u32"], returns: "i64" },
+      connect: { args: ["i32", "ptr", "u32"], returns: "i32" },
+      send: { args: ["i32", "ptr", "u64", "i32"], returns: "i64" },
     }).symbols;
     const address = Buffer.concat([Uint8Array.of(unixFamily, 0), Buffer.from(path.replace(/^@/, "\0"))]);
-    return async (message) => {
+    const isTaken = (message: string): boolean => {
       const descriptor = socket(unixFamily, datagramType, 0);
-      const count = sendto(
-        descriptor,
-        Buffer.from(message),
-        message.length,
-        dontWait,
-        address,
-        address.length,
-      );
-      if (descriptor >= 0) closeSync(descriptor);
-      if (count < 0) throw new Error(`the socket ${path} takes no message`);
+      try {
+        if (connect(descriptor, address, address.length) < 0)
+          throw new Error(`the socket ${path} takes no message`);
+        return send(descriptor, Buffer.from(message), message.length, dontWait) >= 0;
+      } finally {
+        if (descriptor >= 0) closeSync(descriptor);
+      }
+    };
+    return async (message) => {
+      // All units share systemd's queue, which is often full while a machine boots.
+      while (!isTaken(message)) await sleep(checkEveryMs, undefined, { ref: false });
     };
   } catch {
     return sendByProgram;
