@@ -17,6 +17,8 @@ data:
     clusterKey: [/etc/kvraft-secret/cluster.key]
     # A folder below the mount point, because the root of a volume may contain lost+found.
     dataDir: /var/lib/kvraft/data
+    # Merges and a copy from the leader need room beside the data. Raise this together with the volume.
+    limits: {quotaBytes: 4GiB}
     logFormat: json
 ---
 # Gives each pod its name in DNS.

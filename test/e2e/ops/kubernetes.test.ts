@@ -58,3 +58,10 @@ test("two pods never share a node, also while another node is drained", () => {
     { topologyKey: "kubernetes.io/hostname", labelSelector: { matchLabels: metadata.labels } },
   ]);
 });
+
+test("the volume holds the quota twice", () => {
+  const given = new GivenSettings({}, new Map(), "kvraft-0");
+  const { limits } = parseServerConfig(firstOf("ConfigMap").data["kvraft.yml"], "kvraft.yml", given).config;
+  const { storage } = firstOf("StatefulSet").spec.volumeClaimTemplates[0].spec.resources.requests;
+  expect(limits.quotaBytes).toBeWithin(1, (storage.replace("Gi", "") * 2 ** 30) / 2);
+});
