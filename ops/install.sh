@@ -92,6 +92,10 @@ main() {
   # systemd needs an absolute path, and gives some characters a meaning of their own.
   case $prefix in /*) ;; *) prefix=$PWD/$prefix ;; esac
   case $prefix in *[\"\'\\\$%\&\|]*) fail "the prefix $prefix has one of \" ' \\ \$ % & |; choose another folder" 2 ;; esac
+  case $(sed -n '/^flags/{p;q;}' /proc/cpuinfo 2> /dev/null) in
+    '' | *sse4_2*) ;;
+    *) fail 'the processor lacks SSE4.2; give a virtual machine the CPU type host or x86-64-v2' ;;
+  esac
   # The user kvraft must be able to reach the binary.
   umask 022
 

@@ -67,6 +67,7 @@ case ${1:-} in
   *) fail "$1 is not console, notices, library, program or prepare" ;;
 esac
 
+check_processor 'Cannot build kvraft' || exit 1
 { mkdir -p "$root/dist" && built=$(mktemp -d "$root/dist/.new.XXXXXX"); } ||
   fail "$root cannot be written; run the command once as the owner of that folder"
 copy=''

@@ -1,4 +1,12 @@
-# Functions for the scripts of this folder. Their argument is the absolute path of the package.
+# Functions for the scripts of this folder. The argument of least_bun and find_bun is the absolute path of the package.
+
+# Bun would end with "Illegal instruction". The argument begins the message.
+check_processor() {
+  case $(sed -n '/^flags/{p;q;}' /proc/cpuinfo 2> /dev/null) in
+    '' | *sse4_2*) ;;
+    *) echo "$1: the processor lacks SSE4.2; give a virtual machine the CPU type host or x86-64-v2" >&2 && return 1 ;;
+  esac
+}
 
 least_bun() {
   sed -n 's/.*"bun": ">=\([0-9.]*\)".*/\1/p' "$1/package.json"
