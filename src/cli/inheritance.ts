@@ -1,6 +1,7 @@
 /** Starts a program of the user with what the caller has given to kvraft, and not with what the runtime has made of that. */
 import { readFileSync } from "node:fs";
 import { fromUtf8Strict } from "../lib/bytes.ts";
+import { smallReservation } from "./overcommit.ts";
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -26,7 +27,7 @@ export function withCallersEnvironment(
 /** Returns undefined if it is not UTF-8. `process.env` leaves out some variables, such as an empty TZ. */
 function environment(): Record<string, string | undefined> | undefined {
   try {
-    const text = fromUtf8Strict(readFileSync("/proc/self/environ"));
+    const text = fromUtf8Strict(readFileSync("/proc/self/environ"))?.replace(smallReservation, "");
     if (text === undefined) return undefined;
     return Object.fromEntries(text.matchAll(/([^\0=]+)=([^\0]*)/g).map(([, name, value]) => [name, value]));
   } catch {

@@ -17,6 +17,8 @@ export async function runProgram(): Promise<void> {
   const args = /(^|\/)etcd$/.test(process.argv0) ? ["etcd", ...given] : given;
   const shortCall = await shortCallIn(args);
   if (shortCall !== undefined) return run(shortCall, true);
+  // A short call ends about as soon as it could start again.
+  (await import("./overcommit.ts")).fitStrictOvercommit();
   const { runCommandLine } = await import("./commands.ts");
   return run((context) => runCommandLine(context, args), false);
 }

@@ -48,6 +48,8 @@ export class GivenSettings {
   readonly hostName: string;
   /** The home folder, for paths such as `~/data`. Empty if it is not known. */
   readonly homeDir: string;
+  /** The memory that the server may use, from which some defaults follow. */
+  readonly memoryBytes: number;
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
   readonly #flags: ReadonlyMap<string, string>;
   readonly #variables = new Map<string, string>();
@@ -60,7 +62,9 @@ export class GivenSettings {
     flags: ReadonlyMap<string, string> = new Map(),
     hostName = "",
     homeDir = "",
+    memoryBytes = Infinity,
   ) {
+    this.memoryBytes = memoryBytes;
     this.hostName = hostName;
     this.homeDir = homeDir;
     this.#flags = flags;

@@ -26,6 +26,7 @@ import { GivenSettings } from "./given-settings.ts";
 import { readHttp } from "./http-settings.ts";
 import { readMetrics } from "./listen-settings.ts";
 import { readMembership } from "./membership-settings.ts";
+import { defaultLimitsFor } from "./memory-defaults.ts";
 import { readOwnPlace } from "./own-place.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { readForce, readRejoin, readScrub } from "./repair-settings.ts";
@@ -72,7 +73,7 @@ export function parseServerConfig(
   const auditLog = readPath(file, "auditLog", "none");
   const backup = readBackup(file);
   const timings = readTimings(file.mapping("timings"));
-  const limits = readLimits(file.mapping("limits"), listens.etcd?.requestBytes ?? 0);
+  const limits = readLimits(file.mapping("limits"), listens.etcd?.requestBytes ?? 0, given.memoryBytes);
   const history = readHistory(file.mapping("history"));
   const logLevel = readWord<LogLevel>(file, "logLevel", ["error", "warn", "info", "debug"], defaultLogLevel, {
     warning: "warn",
@@ -326,18 +327,25 @@ function readHistory(from: Mapping): History | undefined {
 }
 
 /** Unless `valueBytes` is given, it grows with `requestBytes` of the etcd port, as far as the other limits hold a put. */
-function readLimits(from: Mapping, requestBytes: number): Limits | undefined {
+function readLimits(from: Mapping, requestBytes: number, memoryBytes: number): Limits | undefined {
   from.allowOnly(Object.keys(defaultLimits));
-  const size = (key: keyof Limits) => readSize(from, key, sizeRanges[key]!, defaultLimits[key]);
+  const sizeOr = (defaults: Limits, key: keyof Limits) =>
+    readSize(from, key, sizeRanges[key]!, defaults[key]);
+  const put = {
+    keyBytes: sizeOr(defaultLimits, "keyBytes"),
+    valueBytes: sizeOr(defaultLimits, "valueBytes"),
+  };
+  const putBytes = (put.keyBytes ?? 0) + Math.max(put.valueBytes ?? 0, requestBytes) + putOverheadBytes;
+  const defaults = defaultLimitsFor(memoryBytes, putBytes);
+  const size = (key: keyof Limits) => sizeOr(defaults, key);
   const limits = {
-    keyBytes: size("keyBytes"),
-    valueBytes: size("valueBytes"),
+    ...put,
     connections: readWhole(from, "connections", { min: 1, max: 1_000_000 }, defaultLimits.connections),
     requestsInFlight: readWhole(
       from,
       "requestsInFlight",
       { min: 1, max: 1_000_000 },
-      defaultLimits.requestsInFlight,
+      defaults.requestsInFlight,
     ),
     clientOutputBytes: size("clientOutputBytes"),
     clientBytes: size("clientBytes"),

@@ -5,7 +5,6 @@
  * until one arrives. Another counter shows whether the worker makes progress.
  */
 import { edenGC } from "bun:jsc";
-import { getPriority, setPriority } from "node:os";
 import {
   MessageChannel,
   type MessagePort,
@@ -17,6 +16,7 @@ import { assert } from "../lib/assert.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
 import { Collector } from "./collector.ts";
 import { BunDisk } from "./disk/bun-disk.ts";
+import { lowerPriority } from "./priority.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 import type { MakeWorkerService, WorkerPace, WorkerService, Workers, WorkerThread } from "./workers.ts";
 
@@ -178,20 +178,9 @@ function startWorker(program: string, start: WorkerStart): Worker {
 /** The entry point of a thread that `BunWorkers` has started: creates the service with `make` and runs it. */
 export function serveWorker(make: MakeWorkerService): void {
   const { port, counters } = workerStart();
-  lowerPriority();
+  // Elsewhere it would affect the whole process.
+  if (process.platform === "linux") lowerPriority(workerNice);
   new Server(port, new Int32Array(counters), make);
-}
-
-/**
- * Lowers this worker thread's priority, so that a busy machine serves clients first. Does so only on Linux: on other
- * systems, `setPriority` would affect the whole process.
- */
-function lowerPriority(): void {
-  if (process.platform !== "linux") return;
-  // Ignore a failure: the worker simply keeps its normal priority.
-  try {
-    setPriority(Math.max(getPriority(), workerNice));
-  } catch {}
 }
 
 /** Returns whether this thread is a worker that BunWorkers has started. */

@@ -1,4 +1,6 @@
-/** A smaller process leaves full collections to the runtime. */
+import { memoryLimit } from "./memory-limit.ts";
+
+/** A smaller process leaves full collections to the runtime, unless it has used half of its memory. */
 const residentBytesMin = 512 * 1024 * 1024;
 /** After a full collection, the process may grow by this part of its size before the next one. */
 const growth = 1 / 4;
@@ -12,6 +14,7 @@ export class Collector {
   readonly #collectYoung: () => void;
   /** The smallest size of the process since the last full collection. Freed memory goes back to the system with a delay. */
   #leastBytes = 0;
+  readonly #limitBytes = memoryLimit();
 
   constructor(collectYoung: () => void) {
     this.#collectYoung = collectYoung;
@@ -20,9 +23,16 @@ export class Collector {
   collect(): void {
     const bytes = residentBytes();
     this.#leastBytes = Math.min(this.#leastBytes, bytes || Infinity);
-    if (bytes < Math.max(residentBytesMin, this.#leastBytes * (1 + growth))) return this.#collectYoung();
+    if (bytes < this.#dueBytes()) return this.#collectYoung();
     Bun.gc(true);
     this.#leastBytes = residentBytes();
+  }
+
+  /** Near the limit, garbage may take half of the memory that is left. */
+  #dueBytes(): number {
+    const [least, limit] = [this.#leastBytes, this.#limitBytes];
+    const garbageBytes = Math.min(least * growth, Math.max((limit - least) / 2, limit / 64));
+    return Math.max(Math.min(residentBytesMin, limit / 2), least + garbageBytes);
   }
 }
 

@@ -3,9 +3,9 @@
  * threads with the server, and it can be killed while it waits for a disk or the network.
  */
 import { existsSync } from "node:fs";
-import { getPriority, setPriority } from "node:os";
 import { messageOf } from "../lib/error.ts";
 import { isBuilt, runtimeArguments } from "./own-program.ts";
+import { lowerPriority } from "./priority.ts";
 
 /** A helper that is told to end has this long to remove its temporary files. */
 const endMsMax = 1_000;
@@ -98,11 +98,7 @@ export async function serveHelper(work: (parent: HelperParent) => Promise<unknow
   for (const event of ["disconnect", "SIGTERM", "SIGINT"]) process.on(event, () => process.exit(1));
   // A reload may signal all processes of the service.
   process.on("SIGHUP", () => {});
-  try {
-    setPriority(Math.max(getPriority(), 10));
-  } catch {
-    // A sandbox may forbid it. The work is only less polite then.
-  }
+  lowerPriority(10);
   const ask = (question: unknown) =>
     new Promise((resolve) => {
       answered = resolve;

@@ -12,6 +12,7 @@ import { GivenSettings } from "../config/given-settings.ts";
 import { parseServerConfig } from "../config/server-config.ts";
 import { envOf } from "../embedded/open-options.ts";
 import { homeFolder, readConfigFile } from "../env/disk/read-config-file.ts";
+import { memoryLimit } from "../env/memory-limit.ts";
 import { realEnv } from "../env/real-env.ts";
 import { warn } from "../env/warn.ts";
 import { assembleServer } from "./assembly/assemble.ts";
@@ -36,7 +37,7 @@ export async function startKVServer(
     readonly [Part in (typeof optionalParts)[number]]?: boolean;
   } = {},
 ): Promise<KVServer> {
-  const given = new GivenSettings({}, new Map(), "", homeFolder());
+  const given = new GivenSettings({}, new Map(), "", homeFolder(), memoryLimit());
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path, given);
   const obeyed = { ...config };
   for (const part of optionalParts) {

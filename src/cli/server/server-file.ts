@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import { configBytesMax, type ServerConfig } from "../../config/config.ts";
 import { GivenSettings, type UsedSetting } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
+import { memoryLimit } from "../../env/memory-limit.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
@@ -79,7 +80,13 @@ async function readSource(
   warn: (text: string) => void = (text) => context.stderr.write(`kvraft: warning: ${text}\n`),
 ): Promise<{ config: ServerConfig; given: GivenSettings }> {
   const text = path === undefined ? undefined : await (generate?.(warn) ?? readServerFile(context, path));
-  const given = new GivenSettings({ ...context.environment }, flags, hostname(), context.homeDir);
+  const given = new GivenSettings(
+    { ...context.environment },
+    flags,
+    hostname(),
+    context.homeDir,
+    memoryLimit(),
+  );
   const { config, warnings } = parseServerConfig(text, path ?? "the environment", given);
   for (const warning of warnings) warn(warning);
   return { config, given };

@@ -13,6 +13,7 @@ const numbers = {
   rename: [82],
   unlink: [87],
   ptrace: [101, 117],
+  setpriority: [141, 140],
   prctl: [157, 167],
   futex: [202, 98],
   clockGettime: [228, 113],

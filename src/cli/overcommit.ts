@@ -1,0 +1,61 @@
+/**
+ * With `vm.overcommit_memory=2`, Linux counts memory that is only reserved. The runtime reserves up to 4 GiB for the shapes
+ * of objects, which other programs then lack. It takes another size only from its environment, when it starts.
+ */
+import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+
+const heapVariable = "BUN_JSC_structureHeapSizeInKB";
+/** The entry that the environment gets. A server needs little: its shapes come from its code, and not from its data. */
+export const smallReservation = `${heapVariable}=65536\0`;
+/** F_SETFD of fcntl(2). */
+const setDescriptorFlags = 2;
+
+/** Under strict overcommit, starts this program anew in the same process, with a small reservation. Otherwise returns. */
+export function fitStrictOvercommit(): void {
+  if (process.env[heapVariable] !== undefined) return;
+  try {
+    if (readFileSync("/proc/sys/vm/overcommit_memory", "latin1").trim() === "2") executeAgain();
+  } catch {
+    // Without /proc or the C library, the program runs as it is.
+  }
+}
+
+/** `process.execve` would close inherited descriptors, and change bytes that are not UTF-8. */
+function executeAgain(): void {
+  const { dlopen, ptr } = require("bun:ffi") as typeof import("bun:ffi");
+  const { execve, fcntl } = dlopen("libc.so.6", {
+    execve: { args: ["ptr", "ptr", "ptr"], returns: "i32" },
+    fcntl: { args: ["i32", "i32", "i32"], returns: "i32" },
+  }).symbols;
+  /** The strings lie behind their pointers in one buffer, so that the collector cannot free them before the call. */
+  const vectorOf = (strings: string): Buffer => {
+    const starts = Array.from(strings.matchAll(/[^\0]*\0/g), ({ index }) => index);
+    const tableBytes = 8 * (starts.length + 1);
+    const vector = Buffer.from(new ArrayBuffer(tableBytes + strings.length));
+    vector.write(strings, tableBytes, "latin1");
+    for (const [at, start] of starts.entries())
+      vector.writeBigUInt64LE(BigInt(ptr(vector) + tableBytes + start), 8 * at);
+    return vector;
+  };
+  const args = vectorOf(readFileSync("/proc/self/cmdline", "latin1"));
+  const variables = vectorOf(smallReservation + readFileSync("/proc/self/environ", "latin1"));
+  // The runtime has marked them all as close-on-exec. One may be the configuration, or the lock of flock(1).
+  for (const name of readdirSync("/proc/self/fd").filter(mayBeInherited))
+    fcntl(Number(name), setDescriptorFlags, 0);
+  execve(Buffer.from(`${calledPath()}\0`), args, variables);
+}
+
+function mayBeInherited(descriptor: string): boolean {
+  try {
+    return !readlinkSync(`/proc/self/fd/${descriptor}`).startsWith("anon_inode:");
+  } catch {
+    // It was that of the listing.
+    return false;
+  }
+}
+
+/** The process is named after this path, and `pgrep etcd` must still find it. */
+function calledPath(): string {
+  const path = Bun.which(process.argv0);
+  return path !== null && realpathSync(path) === process.execPath ? path : process.execPath;
+}

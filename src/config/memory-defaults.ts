@@ -1,0 +1,25 @@
+import { defaultLimits, type Limits } from "./config.ts";
+
+const mebibyte = 1024 * 1024;
+
+/**
+ * Returns the default limits of a process that may use `memoryBytes`. From 2 GiB on, they are `defaultLimits`. A limit
+ * that must hold a put does not shrink below `putBytes`, so a configuration that is valid on one machine is valid on all.
+ */
+export function defaultLimitsFor(memoryBytes: number, putBytes: number): Limits {
+  const share = (key: keyof Limits, divisor: number, leastBytes: number): number =>
+    Math.min(
+      defaultLimits[key],
+      Math.ceil(Math.max(memoryBytes / divisor, leastBytes) / mebibyte) * mebibyte,
+    );
+  return {
+    ...defaultLimits,
+    // A store has up to three memtables, each with an index.
+    memtableBytes: share("memtableBytes", 32, 0),
+    uncommittedBytes: share("uncommittedBytes", 32, putBytes),
+    clientOutputBytes: share("clientOutputBytes", 32, putBytes),
+    // An event of a watch can have two values, and may take half of this limit.
+    clientBytes: share("clientBytes", 4, 4 * putBytes),
+    requestsInFlight: Math.min(defaultLimits.requestsInFlight, Math.ceil(memoryBytes / (16 * 1024))),
+  };
+}
