@@ -80,7 +80,7 @@ servers:
 # limits:
 #   keyBytes: 64KiB           # the longest key
 #   valueBytes: 8MiB          # the longest value, at most 16MiB
-#   connections: 10000        # client connections at one time; a further one is refused. Fewer where "ulimit -n" is low
+#   connections: 1000000      # client connections at one time; a further one is refused. By default, "ulimit -n" and memory decide
 #   requestsInFlight: 65536   # requests that wait for an answer; a further one is refused
 #   clientOutputBytes: 32MiB  # a client that lets more replies pile up unread is cut off
 #   clientBytes: 256MiB       # memory for all clients together; when they hold more, those that hold the most are cut off
@@ -98,7 +98,7 @@ servers:
 # - listen: 127.0.0.1:8001
 # - allowWrites: false   whether anybody may write while users are off, even if other machines can reach the port
 # - hosts: []            further host names that URLs of the API may have while users and TLS are off
-# - connections: 2048    the most connections; a quarter of them may be event streams
+# - connections: 1000000    the most connections. By default, "ulimit -n" and memory decide
 # http: {}
 
 # The port for etcd's API (docs/etcd.md). It uses the setting tls. By default there is none. Its keys:
@@ -112,7 +112,7 @@ servers:
 # - progressInterval: 10m         for watches that ask for notices of progress
 # - requestBytes: 1536KiB         the largest write; limits.valueBytes grows with it, unless that is set
 # - transactionOperations: 128
-# - connections: 4096
+# - connections: 1000000
 # - tokenTtl: 1h                  a token ends so long after its last use; with nativeClients, those of kvraft's own
 #                                 protocols end so long after the login
 # - tokenRenewal: true            false: a token ends tokenTtl after the login

@@ -1,6 +1,7 @@
 import type { Address } from "../lib/address.ts";
 import type { TlsRules } from "../lib/tls-rules.ts";
 import type { BackupSettings } from "./backup-settings.ts";
+import { unlimitedConnections } from "./connections.ts";
 import type { EtcdSettings } from "./etcd-settings.ts";
 import type { HttpSettings } from "./http-settings.ts";
 import type { MetricsSettings } from "./listen-settings.ts";
@@ -254,7 +255,7 @@ export const shortTimings: Timings = {
 export const defaultLimits: Limits = {
   keyBytes: 64 * 1024,
   valueBytes: 8 * 1024 * 1024,
-  connections: 10_000,
+  connections: unlimitedConnections,
   requestsInFlight: 65_536,
   clientOutputBytes: 32 * 1024 * 1024,
   clientBytes: 256 * 1024 * 1024,

@@ -1,5 +1,6 @@
 import { type Address, isServerUrl } from "../lib/address.ts";
 import { type ListenUrl, tcpUrlsOf } from "../lib/listen-url.ts";
+import { unlimitedConnections } from "./connections.ts";
 import { httpConnectionsMin } from "./http-settings.ts";
 import { readListenUrls } from "./listen-settings.ts";
 import { readBoolean, readDuration, readItems, readPath, readSize, readWhole, readWord } from "./scalars.ts";
@@ -52,7 +53,7 @@ export const defaultEtcd: Omit<EtcdSettings, "listen"> = {
   progressIntervalMs: 600_000,
   requestBytes: 1.5 * mebibyte,
   transactionOperations: 128,
-  connections: 4096,
+  connections: unlimitedConnections,
 };
 
 /** Reads the section `etcd`, as `readHttp` reads its own. `taken` lists the other addresses of the server. */
@@ -109,7 +110,7 @@ export function readEtcd(
   const connections = readWhole(
     from,
     "connections",
-    { min: httpConnectionsMin, max: 65_536 },
+    { min: httpConnectionsMin, max: unlimitedConnections },
     defaultEtcd.connections,
   );
   const tokenTtlMs = readDuration(from, "tokenTtl", etcdRanges.tokenTtl, defaultTokenTtlMs);

@@ -1,4 +1,5 @@
 import { type Address, canonicalHost, formatAddress, isAnyHost, isHost, placeOf } from "../lib/address.ts";
+import { unlimitedConnections } from "./connections.ts";
 import { readBoolean, readListen, readWhole } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
@@ -38,7 +39,12 @@ export function readHttp(file: Mapping, taken: readonly Address[]): HttpSettings
   }
   const allowWrites = readBoolean(from, "allowWrites", false);
   const hosts = from.has("hosts") ? readHosts(from) : [];
-  const connections = readWhole(from, "connections", { min: httpConnectionsMin, max: 16_384 }, 2048);
+  const connections = readWhole(
+    from,
+    "connections",
+    { min: httpConnectionsMin, max: unlimitedConnections },
+    unlimitedConnections,
+  );
   if (!from.has("listen") && keys.some((key) => from.has(key)))
     from.problems.add(from.lineOf("listen"), "http.listen", "nothing", "HOST:PORT, such as 127.0.0.1:8001");
   if (listen === undefined || allowWrites === undefined || connections === undefined) return undefined;

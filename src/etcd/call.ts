@@ -1,6 +1,7 @@
 import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { ConnectionUse } from "../port/connection-table.ts";
 import type { MeteredRequest } from "../service/activity/metered-request.ts";
 import type { Requester } from "../service/attempts.ts";
 import type { KeyValues } from "../service/key-values.ts";
@@ -65,6 +66,8 @@ interface Described<Input, Output> {
   readonly checksToken?: boolean;
   /** Whether its single answer may take any time, as that of a lock does. */
   readonly mayWait?: boolean;
+  /** How a full port treats its calls. By default, a long-lived one is a "stream", and any other a "call". */
+  readonly use?: ConnectionUse;
 }
 
 type Handler<Input extends MessageName, Output extends MessageName> =

@@ -68,6 +68,8 @@ export class Calls implements CallOwner {
     if (member === undefined || (this.#isStopping && isLongLived(method)))
       return this.#refuse(method, transport, errors.stopped);
     if (needsLeader && this.isLeaderless(1)) return this.#refuse(method, transport, errors.noLeader);
+    const problem = transport.use(method.use ?? (isLongLived(method) ? "stream" : "call"));
+    if (problem !== undefined) return this.#refuse(method, transport, ownError(code.unavailable, problem));
     if (this.#nodeId !== member.nodeId) {
       this.#nodeId = member.nodeId;
       this.traffic = member.etcdTraffic;

@@ -34,7 +34,7 @@ export class EtcdPort {
       httpOnlyUrls: settings.httpListen,
       tls,
       turns: calls.turns,
-      connectionsMax: services.connectionsMaxOf("etcd"),
+      share: services.shareOf("etcd"),
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
       answered: () => {},
@@ -100,6 +100,7 @@ function plainRequestOf({ method, path, query, headers }: HttpRequestHead, excha
     signal: exchange.signal,
     header: (name) => headers.get(name),
     readBody: (bytesMax) => exchange.readBody(bytesMax),
+    use: (use) => exchange.use(use),
     hold: (bytes) => {
       heldBytes += bytes;
       exchange.count(heldBytes);

@@ -12,6 +12,7 @@ export const healthMethods: readonly GrpcMethod[] = [
     input: "HealthCheckRequest",
     output: "HealthCheckResponse",
     isPublic: true,
+    use: "request",
     async answer(call, { service }) {
       if (service !== "") throw new EtcdError(code.notFound, "unknown service");
       return { status: statusOf(call) };

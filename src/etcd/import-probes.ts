@@ -21,7 +21,7 @@ export function openImportProbes(
     urls: listen.filter(({ isTls }) => !isTls),
     tls: undefined,
     turns: new TurnBudget(env.clock),
-    connectionsMax: connections,
+    share: { max: () => connections },
     bytesMax: heldBytesMax,
     answer,
     answered: () => {},

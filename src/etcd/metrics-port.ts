@@ -24,7 +24,7 @@ export function openMetricsPort(
       return jsonResponse({ message: "Method Not Allowed" }, 405, { Allow: "GET, HEAD" });
     return page({ host, readiness, turns }, new URLSearchParams(query), headers.get("accept"));
   };
-  const limits = { connectionsMax: services.connectionsMaxOf("metrics"), bytesMax: heldBytesMax };
+  const limits = { share: services.shareOf("metrics"), bytesMax: heldBytesMax };
   return new HttpListener({
     env,
     urls: settings.listen,

@@ -4,6 +4,7 @@ import { isDecided } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
+import type { ConnectionUse } from "../port/connection-table.ts";
 import type { Traffic } from "../rpc/traffic.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
@@ -25,6 +26,8 @@ export interface Transport {
   readonly metadata: Metadata;
   /** Whether this call should send nothing more. `RunningCall.drained` follows when that may have changed. */
   isBacklogged(): boolean;
+  /** Keeps the connection from giving way to new ones. Returns the problem if the port has no room for that. */
+  use(use: ConnectionUse): string | undefined;
   /** Begins a response of this size. */
   begin(bytes: number): void;
   write(part: Bytes): void;

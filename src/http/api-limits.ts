@@ -8,19 +8,27 @@ export const jsonPieceLength = 128 * 1024;
 /** The time limit of a call to the cluster, in ms. It is long enough for several elections. */
 export const callMsMax = 5_000;
 /**
- * The fraction of the HTTP connection limit that each kind of work may use. The remaining connections stay free for health
- * checks.
+ * The fraction of the HTTP connection limit that each kind of work may use. The listener keeps room for health checks.
  *
  * Every kind gets at least one connection, even with the fraction 0. So backups run one at a time, which is intended: each
  * needs a thread and much disk space.
  */
 export const connectionShares = {
   requests: 1 / 2,
-  "event streams": 1 / 4,
+  "event streams": 1,
   "checks of passwords": 1 / 8,
   "requests for locks": 1 / 10,
   backups: 0,
 };
+/** How a full port treats each kind of work. */
+export const connectionUses = {
+  nothing: "request",
+  "checks of passwords": "request",
+  requests: "call",
+  backups: "call",
+  "event streams": "stream",
+  "requests for locks": "stream",
+} as const;
 /**
  * The fraction of the memory limit for clients (`limits.clientBytes`) that the bodies of all pending requests may use
  * together. The fraction is low, because the server copies each body a few times.

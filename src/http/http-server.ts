@@ -10,8 +10,8 @@ import type { HttpHost } from "../service/port-host.ts";
 import { type GivenParameters, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
-import { httpErrorOf, refusedStatusOf } from "./api-errors.ts";
-import { jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
+import { busy, httpErrorOf, refusedStatusOf } from "./api-errors.ts";
+import { connectionUses, jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
 import { meteredOf, withCountedBody } from "./http-meter.ts";
@@ -38,7 +38,7 @@ export class HttpServer {
       tls,
       urls: [settings.listen],
       turns: this.#turns,
-      connectionsMax: host.services.connectionsMax,
+      share: host.services.shareOf("http"),
       answered: (status) => host.monitor.portAnswered("http", status),
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => this.#answer(head, exchange),
@@ -86,7 +86,10 @@ export class HttpServer {
     checkNoCondition(route, head.headers);
     const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
-    const release = guard.reserve(route.counts ?? "requests", body.length);
+    const counts = route.counts ?? "requests";
+    const problem = exchange.use(connectionUses[counts]);
+    if (problem !== undefined) throw busy(problem);
+    const release = guard.reserve(counts, body.length);
     const metered = meteredOf({ host, given, body, exchange }, route, login);
     const ageMs = given.stale ? host.services.ageMs : undefined;
     const age = ageMs === undefined ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };

@@ -1,5 +1,6 @@
 import { clientEndsOf, KVClient } from "../client/kv-client.ts";
 import type { Timer } from "../env/clock.ts";
+import { clientWatchesMax } from "../kv/history/watch-messages.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Exchange } from "../port/exchange.ts";
 import { localDialer } from "../port/local-dialer.ts";
@@ -39,8 +40,9 @@ export class LocalClients {
     const { login, readsStale } = access;
     const { remote } = exchange.socket;
     // Include the remote host in the pool key, so that the audit log attributes each request to the right machine.
-    const name =
-      login === undefined ? `${readsStale}` : JSON.stringify([access, remote.replace(/:\d+$/, "")]);
+    let name = login === undefined ? `${readsStale}` : JSON.stringify([access, remote.replace(/:\d+$/, "")]);
+    // Each request may be a watch, so a full client gets a sibling.
+    while (this.#kept.get(name)?.requests === clientWatchesMax) name += "+";
     const kept = this.#kept.get(name) ?? this.#open(name, access, remote);
     kept.requests++;
     exchange.defer(() => {

@@ -2,6 +2,7 @@ import type { Clock } from "../env/clock.ts";
 import type { Socket } from "../env/net/net.ts";
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
 import { ByteQueue } from "./byte-queue.ts";
+import type { ConnectionUse } from "./connection-table.ts";
 import { badRequest, HttpError } from "./http-error.ts";
 import { bufferedBytesMax, headBytesMax, headersMax, progressBytesMin, receiveMsMax } from "./http-limits.ts";
 import { type HttpRequestHead, parseChunkSize, parseHeaders, parseRequestHead } from "./request-head.ts";
@@ -45,6 +46,11 @@ export class Exchange {
     return !this.#isRead || this.#head!.isLast;
   }
 
+  /** Keeps the connection from giving way to new ones. Returns the problem if the port has no room for that. */
+  use(use: ConnectionUse): string | undefined {
+    return this.#stream.use(use);
+  }
+
   /** Runs `cleanup` when the response is sent or the client is gone. */
   defer(cleanup: () => void): void {
     this.#cleanups.defer(cleanup);
@@ -61,6 +67,7 @@ export class Exchange {
   }
 
   [Symbol.dispose](): void {
+    this.#stream.rest();
     this.#cleanups.dispose();
   }
 
@@ -76,6 +83,7 @@ export class Exchange {
       const hasFirstLine = this.#stream.input.view.subarray(2, headBytesMax).includes(lineEnd[0]!);
       throw hasFirstLine ? tooLong(431, "head") : tooLong(414, "URL");
     }
+    this.use("request");
     this.#head = await this.#turns.run(() => parseRequestHead(text), text.length);
     this.#isRead = this.#head.bodyBytes === 0;
     return this.#head;

@@ -48,3 +48,10 @@ export const turnMsMax = 2;
  * tasks wait behind long ones. Typical request headers are below this size.
  */
 export const shortStepBytesMax = 2048;
+
+/** Calls leave one in so many of a port's connections to probes, and streams as many again to short calls. */
+export const reserveEvery = 16;
+/** Neither reserve is larger than this. */
+export const reservedConnectionsMax = 64;
+/** A port admits one connection with streams for this many bytes of its memory. A quiet watch holds about half of that. */
+export const streamBytes = 8 * 1024;

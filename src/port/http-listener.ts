@@ -5,8 +5,10 @@ import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
 import { placeOf } from "../lib/address.ts";
 import type { ListenUrl } from "../lib/listen-url.ts";
 import { HeldBytes } from "../rpc/held-bytes.ts";
+import type { BudgetedPort, PortShare } from "../rpc/port-share.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
 import { collections } from "../rpc/wire-limits.ts";
+import { ConnectionTable, type ConnectionUse } from "./connection-table.ts";
 import { Exchange } from "./exchange.ts";
 import { HttpError } from "./http-error.ts";
 import { idleMsMax, receiveMsMax, stopMsMax, sweepEveryMs } from "./http-limits.ts";
@@ -23,7 +25,7 @@ export interface HttpListenerOptions {
   readonly httpOnlyUrls?: readonly ListenUrl[] | undefined;
   readonly tls: ReloadableTls | undefined;
   readonly turns: TurnBudget;
-  readonly connectionsMax: number;
+  readonly share: PortShare;
   /** The memory limit, in bytes, for the requests and responses of all connections together. */
   readonly bytesMax: number;
   readonly answer: (head: HttpRequestHead, exchange: Exchange) => Promise<HttpResponse>;
@@ -49,15 +51,16 @@ const http2Start = "PRI ";
  * Serves HTTP/1.1 on a port. Each connection runs one request at a time. The constructor throws the same errors as
  * `Net.listen`.
  */
-export class HttpListener implements StreamOwner {
+export class HttpListener implements StreamOwner, BudgetedPort {
   readonly clock: Clock;
   readonly held: HeldBytes;
+  limitHits = 0;
   readonly #options: HttpListenerOptions;
   readonly #acceptors: Acceptor[] = [];
   readonly #needsTls = new WeakSet<Socket>();
   /** The clients of HTTP/2 whose certificate has failed, with the cause. */
   readonly #rejected = new WeakMap<Socket, string>();
-  readonly #streams = new Set<SocketStream>();
+  readonly #streams: ConnectionTable<SocketStream>;
   /** The connections that wait for their next request. */
   readonly #idle = new Set<SocketStream>();
   readonly #warnings: RateLimitedLog;
@@ -72,7 +75,8 @@ export class HttpListener implements StreamOwner {
   #sweep: Timer | undefined;
 
   constructor(options: HttpListenerOptions) {
-    const { env, bytesMax, log } = options;
+    const { env, bytesMax, share, log } = options;
+    this.#streams = new ConnectionTable(() => share.max(), bytesMax);
     this.#options = options;
     this.clock = env.clock;
     this.held = new HeldBytes("HTTP connections", bytesMax, () => {
@@ -87,6 +91,7 @@ export class HttpListener implements StreamOwner {
       this.stopAccepting();
       throw error;
     }
+    share.join?.(this);
     options.tls?.onChange(() => this.#closeUntrusted());
     this.#closeOverdue();
   }
@@ -97,6 +102,34 @@ export class HttpListener implements StreamOwner {
 
   get connectionCount(): number {
     return this.#streams.size;
+  }
+
+  get neededCount(): number {
+    return this.#streams.neededCount;
+  }
+
+  makeRoom(): void {
+    const { spare, size } = this.#streams;
+    if (spare === undefined) return;
+    this.limitHits++;
+    spare.terminate();
+    const problem = `it has no open call, and ${size - 1} connections are open, which is the most`;
+    this.#warnings.tell(
+      `Closed the HTTP connection from ${spare.socket.remote}: ${problem}`,
+      "no room for a connection",
+    );
+  }
+
+  use(stream: SocketStream, use: ConnectionUse): string | undefined {
+    const problem = this.#streams.use(stream, use);
+    if (problem === undefined) return undefined;
+    this.limitHits++;
+    this.#warnings.tell(`Refused a call from ${stream.socket.remote}: ${problem}`, "no room for a call");
+    return problem;
+  }
+
+  rest(stream: SocketStream): void {
+    this.#streams.rest(stream);
   }
 
   /** Each connection of HTTP/1.1 ends after its present request. */
@@ -159,18 +192,10 @@ export class HttpListener implements StreamOwner {
       .catch((error: unknown) => error instanceof ClientGone || this.#logBug(error))
       .then(() => stream.finish())
       .catch(() => stream.terminate());
-    if (this.#streams.size > this.#options.connectionsMax) this.#makeRoom(stream);
+    const { share } = this.#options;
+    if (this.#streams.size > share.max()) this.makeRoom();
+    share.accepted?.();
     return stream;
-  }
-
-  /**
-   * Called when the connection limit is reached. Closes the connection that has waited longest for its client to send or
-   * read data, so that idle connections cannot keep new clients out.
-   */
-  #makeRoom(newest: SocketStream): void {
-    let quietest = newest;
-    for (const stream of this.#streams) if (stream.waitsSinceMs < quietest.waitsSinceMs) quietest = stream;
-    quietest.terminate({ text: `${this.#options.connectionsMax} connections are open, which is the most` });
   }
 
   async #serve(stream: SocketStream, { serveHttp2, acceptNative }: OtherProtocols): Promise<void> {

@@ -3,6 +3,7 @@ import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { HeldBytes, Holder } from "../rpc/held-bytes.ts";
 import { ByteQueue } from "./byte-queue.ts";
+import type { ConnectionUse } from "./connection-table.ts";
 import { bufferedBytesMax, lingerMsMax, progressBytesMin, sendMsMax } from "./http-limits.ts";
 
 /** So much output leaves before the end of the turn. Collecting more would cost fresh memory, and copies as it grows. */
@@ -14,6 +15,8 @@ export class ClientGone extends Error {}
 export interface StreamOwner {
   readonly clock: Clock;
   readonly held: HeldBytes;
+  use(stream: SocketStream, use: ConnectionUse): string | undefined;
+  rest(stream: SocketStream): void;
   /** Called once, when the connection is closed. `problem` says why this server has closed it. */
   gone(stream: SocketStream, problem: string | undefined): void;
 }
@@ -28,8 +31,6 @@ export class SocketStream implements SocketHandler, Holder {
    * enforces this deadline.
    */
   deadlineMs = Number.POSITIVE_INFINITY;
-  /** When this stream began to wait for the client to send or read data. Infinity while it is not waiting. */
-  waitsSinceMs = Number.POSITIVE_INFINITY;
   /** What the client has done wrong, if the connection is closed in order because of that. */
   problem: string | undefined;
   /** Called when the socket has taken bytes. */
@@ -43,6 +44,7 @@ export class SocketStream implements SocketHandler, Holder {
   #requestBytes = 0;
   #isClosed = false;
   #isPaused = false;
+  #waitsForEver = false;
   /**
    * Whether a call of `drain` is pending: either `write` has scheduled it, or the socket will call it once it is writable.
    */
@@ -59,6 +61,15 @@ export class SocketStream implements SocketHandler, Holder {
   /** Aborted when the client has ended its side of the connection, or the connection is closed. */
   get signal(): AbortSignal {
     return this.#inputEnd.signal;
+  }
+
+  /** Tells what the connection is used for, until `rest`. Returns the problem if the port has no room for that. */
+  use(use: ConnectionUse): string | undefined {
+    return this.#owner.use(this, use);
+  }
+
+  rest(): void {
+    this.#owner.rest(this);
   }
 
   /** Waits until more bytes arrive in `input`. Rejects with ClientGone if the client disconnects or the deadline passes. */
@@ -169,8 +180,7 @@ export class SocketStream implements SocketHandler, Holder {
     if (this.#successor !== undefined) return this.#successor.data(bytes);
     let taken = 0;
     if (this.onData !== undefined && this.input.length === 0 && this.#waitsForEver) {
-      this.waitsSinceMs = this.#owner.clock.monotonicMs();
-      taken = this.onData(bytes, this.waitsSinceMs);
+      taken = this.onData(bytes, this.#owner.clock.monotonicMs());
       if (taken === bytes.length) return;
     }
     this.input.push(taken === 0 ? bytes : bytes.subarray(taken));
@@ -206,10 +216,6 @@ export class SocketStream implements SocketHandler, Holder {
     if (!this.#isClosed) this.#close(undefined);
   }
 
-  get #waitsForEver(): boolean {
-    return this.deadlineMs === Number.POSITIVE_INFINITY && this.waitsSinceMs !== Number.POSITIVE_INFINITY;
-  }
-
   #close(problem: string | undefined): void {
     this.#isClosed = true;
     this.input.take();
@@ -222,11 +228,13 @@ export class SocketStream implements SocketHandler, Holder {
 
   async #wait(deadlineMs: number): Promise<void> {
     this.#count();
-    [this.deadlineMs, this.waitsSinceMs] = [deadlineMs, this.#owner.clock.monotonicMs()];
+    this.deadlineMs = deadlineMs;
+    this.#waitsForEver = deadlineMs === Number.POSITIVE_INFINITY;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#wake = resolve;
     if (!this.#isClosed) await promise;
-    this.deadlineMs = this.waitsSinceMs = Number.POSITIVE_INFINITY;
+    this.deadlineMs = Number.POSITIVE_INFINITY;
+    this.#waitsForEver = false;
     if (this.#isClosed) throw new ClientGone();
   }
 

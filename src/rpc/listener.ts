@@ -85,6 +85,8 @@ export interface ListenerOptions {
    * (the hello) was not accepted yet.
    */
   readonly connectionsMax?: () => number;
+  /** Called after each new connection. */
+  readonly accepted?: () => void;
   readonly outputBytesMax?: number;
   /** Limits how much input from clients is processed per turn of the event loop. Default: no limit. */
   readonly clientTurn?: ReadTurnOptions;
@@ -106,6 +108,8 @@ export interface ListenerOptions {
  * errors of `Net.listen`.
  */
 export class Listener<Context = unknown> {
+  /** How many connections were dropped or refused for lack of room. */
+  limitHits = 0;
   readonly #env: { readonly net: Net; readonly clock: Clock };
   readonly #options: ListenerOptions;
   readonly #linkOptions: LinkOptions;
@@ -181,6 +185,10 @@ export class Listener<Context = unknown> {
     return this.#connections.size;
   }
 
+  get unacceptedCount(): number {
+    return this.#unaccepted.size;
+  }
+
   /** The numbers of accepted clients and peers, and the bytes of memory that their connections hold. */
   get usage(): Record<HelloRole | "heldBytes", number> {
     const { client, peer } = this.#accepted;
@@ -231,7 +239,8 @@ export class Listener<Context = unknown> {
     if (problem === undefined) this.#guard.accept(socket, reject);
     else reject(problem);
     if (this.#closing !== undefined) connection.terminate({ cause: "refused", text: "the node is stopping" });
-    else if (this.#connections.size > this.#connectionsMax) this.#makeRoom();
+    else if (this.#connections.size > this.#connectionsMax) this.makeRoom();
+    this.#options.accepted?.();
     return connection.link;
   }
 
@@ -244,18 +253,20 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Called when a new connection exceeds `connectionsMax`. Drops the oldest connection that has not completed its handshake,
+   * Called when a new connection exceeds a limit. Drops the oldest connection that has not completed its handshake,
    * so that silent connections cannot lock out a member. Never drops an established connection, even an idle one.
    */
-  #makeRoom(): void {
+  makeRoom(): void {
     const [oldest] = this.#unaccepted;
+    if (oldest === undefined) return;
     const text = `${this.#connectionsMax} connections are open, which is the most`;
-    this.#unaccepted.delete(oldest!);
-    oldest!.terminate({ cause: "refused", text });
-    this.#logLimit("all", `Dropped ${oldest!.remote}, which had not said hello: ${text}`);
+    this.#unaccepted.delete(oldest);
+    oldest.terminate({ cause: "refused", text });
+    this.#logLimit("all", `Dropped ${oldest.remote}, which had not said hello: ${text}`);
   }
 
   #logLimit(limit: "all" | "clients", line: string): void {
+    this.limitHits++;
     if (!this.#loggedLimits.has(limit)) this.#owner.log(`${line}; more lines like this are left out`);
     else this.#lines.leaveOut(line, limit);
     this.#loggedLimits.add(limit);

@@ -14,6 +14,7 @@ import { type Frame, frameKind } from "../rpc/frame.ts";
 import { firstServers, type Hello, noId } from "../rpc/hello.ts";
 import { type Greeting, refuse } from "../rpc/listener.ts";
 import { clientMethodMax, method } from "../rpc/method.ts";
+import type { PortShare } from "../rpc/port-share.ts";
 import { openRequestsMax } from "../service/service-limits.ts";
 import type { MemberServices, Router } from "../service/services.ts";
 import { AcceptedPeers } from "./accepted-peers.ts";
@@ -63,8 +64,8 @@ export class ConnectionRouter implements Router {
     return this.#options.lifecycle.servingNode?.services;
   }
 
-  connectionsMaxOf(port: string): number {
-    return this.ports.sidePorts.find(({ name }) => name === port)?.connections ?? 0;
+  shareOf(port: string): PortShare {
+    return this.ports.budget.shareOf(port);
   }
 
   acceptRemote(socket: Socket, problem: string | undefined): SocketHandler {

@@ -38,6 +38,8 @@ const newConnectionsMin = 24;
  */
 const dialledPerMember = 4;
 const acceptedPerMember = 2 * (connectionsOfOneKindMax + unadmittedConnectionsMax);
+/** A port owns at most this many descriptors for clients. It borrows further ones (connection-budget.ts). */
+const ownMax = 128;
 
 export interface Descriptors {
   /** The process's file descriptor limit. If it is unknown (undefined), only the configured connection limits apply. */
@@ -49,23 +51,27 @@ export interface Descriptors {
 }
 
 /**
- * Decides at startup how many connections each side port gets within the file descriptor `limit`. The side ports and the
- * native clients get equal shares, but a side port never fewer than `httpConnectionsMin`.
+ * Decides at startup how many descriptors each side port owns, and how many are `common` to all ports. The native ports own
+ * the rest. If there are few, all get equal shares, but a side port never fewer than `httpConnectionsMin`.
  */
 export function descriptorsOf(
   limit: number | undefined,
   config: Pick<ServerConfig, "servers" | SidePort["name"]>,
-): Required<Descriptors> & { readonly sidePorts: readonly SidePort[] } {
+): Required<Descriptors> & {
+  readonly sidePorts: readonly (SidePort & { readonly own: number })[];
+  readonly common: number;
+} {
   const others = config.servers.length - 1;
   const wanted = sidePortsOf(config);
-  const reserved = reservedOf({ others: Math.max(others, othersMin) }) + unknownPeerConnectionsMin;
+  const reserved = besideClientsOf({ others: Math.max(others, othersMin) });
   const spare = limit === undefined ? Number.POSITIVE_INFINITY : roomOf({ limit, others }) - reserved;
   const share = Math.floor(spare / (wanted.length + 1));
   const sidePorts = wanted.map((port) => ({
     ...port,
-    connections: Math.max(httpConnectionsMin, Math.min(port.connections, share)),
+    own: Math.max(httpConnectionsMin, Math.min(port.connections, share, ownMax)),
   }));
-  return { limit, others, sidePorts, side: sidePorts.reduce((sum, { connections }) => sum + connections, 0) };
+  const side = sidePorts.reduce((sum, { own }) => sum + own, 0);
+  return { limit, others, sidePorts, side, common: Math.max(0, spare - side - ownMax) };
 }
 
 /** Returns the limit on incoming connections: `wanted`, or less if the process has too few file descriptors. */
@@ -87,7 +93,7 @@ function roomOf({ limit, others }: { readonly limit: number; readonly others: nu
  * peers and unfinished handshakes. Clients get the rest, but at most `wanted`.
  */
 export function clientsMaxOf(descriptors: Descriptors, connections: number, wanted: number): number {
-  return Math.max(0, Math.min(wanted, connections - unknownPeerConnectionsMin - reservedOf(descriptors)));
+  return Math.max(0, Math.min(wanted, connections - besideClientsOf(descriptors)));
 }
 
 /**
@@ -104,6 +110,11 @@ export function unknownPeersMaxOf(descriptors: Descriptors, connections: number,
   return Math.max(unknownPeerConnectionsMin, Math.min(unknownPeerConnectionsMax, room));
 }
 
+/** Returns how many connections of the native ports are kept for peers and unfinished handshakes. */
+export function besideClientsOf(descriptors: Pick<Descriptors, "others">): number {
+  return reservedOf(descriptors) + unknownPeerConnectionsMin;
+}
+
 function reservedOf({ others }: Pick<Descriptors, "others">): number {
   return acceptedPerMember * others + formConnectionsMax + newConnectionsMin;
 }
@@ -113,7 +124,7 @@ function reservedOf({ others }: Pick<Descriptors, "others">): number {
  * `others` is the number of other members, and `side` is the number of connections of side ports.
  */
 export function descriptorsMin(others: number, side = 0): number {
-  const connections = reservedOf({ others }) + unknownPeerConnectionsMin + clientsMin + side;
+  const connections = besideClientsOf({ others }) + clientsMin + side;
   let limit = connections;
   while (roomOf({ limit, others }) < connections) limit++;
   return limit;

@@ -1,4 +1,5 @@
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
+import { unlimitedConnections } from "../config/connections.ts";
 import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
@@ -9,8 +10,11 @@ import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";
 import { Listener, type ListenerOptions, type ListenerOwner } from "../rpc/listener.ts";
+import type { BudgetedPort, PortShare } from "../rpc/port-share.ts";
 import { otherConnectionsMax } from "../rpc/wire-limits.ts";
+import { ConnectionBudget } from "./connection-budget.ts";
 import {
+  besideClientsOf,
   clientPortConnectionsMaxOf,
   clientsMaxOf,
   connectionsMaxOf,
@@ -21,7 +25,10 @@ import {
 } from "./descriptors.ts";
 import type { ServerSecurity } from "./security/server-security.ts";
 import { clientTurnBytesMax, clientTurnMs, peerTurnBytesMax, peerTurnMs } from "./server-limits.ts";
-import { type SidePort, sidePortsOf } from "./side-ports.ts";
+import { sidePortsOf } from "./side-ports.ts";
+
+/** Without a setting, a port takes one connection for this many bytes of the memory that the process may use. */
+const connectionBytes = 64 * 1024;
 
 export interface ServerPortsOptions {
   readonly env: Env;
@@ -37,9 +44,10 @@ export interface ServerPortsOptions {
  * The ports on which a server listens: one port for all connections, or one for clients and one for peers. The limit on
  * connections depends on how many file descriptors the process may have (descriptors.ts).
  */
-export class ServerPorts {
-  /** The other ports of the server, each with the number of connections that it may have. */
-  readonly sidePorts: readonly SidePort[];
+export class ServerPorts implements BudgetedPort {
+  readonly budget: ConnectionBudget;
+  readonly #nativeShare: Required<PortShare>;
+  readonly #memoryBytes: number;
   readonly #sideConnections: number;
   readonly #options: ServerPortsOptions;
   readonly #owner: ListenerOwner<ConnectionInfo>;
@@ -52,15 +60,39 @@ export class ServerPorts {
   constructor(options: ServerPortsOptions, owner: ListenerOwner<ConnectionInfo>) {
     this.#options = options;
     this.#owner = owner;
-    const { sidePorts, side } = descriptorsOf(options.env.descriptorsMax, options.config);
-    this.sidePorts = sidePorts;
+    const { sidePorts, side, common, ...descriptors } = descriptorsOf(
+      options.env.descriptorsMax,
+      options.config,
+    );
     this.#sideConnections = side;
+    this.#memoryBytes = options.env.usage?.().memoryBytesMax ?? Infinity;
+    this.budget = new ConnectionBudget(common);
+    const own = connectionsMaxOf({ ...descriptors, side: side + common }, Infinity);
+    this.#nativeShare = this.budget.open("native", own, Infinity);
+    this.#nativeShare.join(this);
+    for (const port of sidePorts) this.budget.open(port.name, port.own, this.#wantedOf(port.connections));
     try {
       this.#listen();
     } catch (error) {
       void this.close();
       throw error;
     }
+  }
+
+  get connectionCount(): number {
+    return this.#sum(({ usage, unacceptedCount }) => usage.client + usage.peer + unacceptedCount);
+  }
+
+  get neededCount(): number {
+    return this.#sum(({ usage }) => usage.client) + besideClientsOf({ others: this.#others });
+  }
+
+  get limitHits(): number {
+    return this.#sum(({ limitHits }) => limitHits);
+  }
+
+  makeRoom(): void {
+    this.#listeners.reduce((a, b) => (b.unacceptedCount > a.unacceptedCount ? b : a)).makeRoom();
   }
 
   /** Accepts a socket as if it had connected to the client port. With `problem`, refuses it. */
@@ -84,8 +116,7 @@ export class ServerPorts {
 
   /** The numbers of connections and their memory use, summed over all ports. `clientsMax` is the limit on clients. */
   get usage(): Record<HelloRole | "heldBytes" | "clientsMax", number> {
-    const sum = (field: HelloRole | "heldBytes") =>
-      this.#listeners.reduce((total, { usage }) => total + usage[field], 0);
+    const sum = (field: HelloRole | "heldBytes") => this.#sum(({ usage }) => usage[field]);
     return {
       client: sum("client"),
       peer: sum("peer"),
@@ -123,22 +154,37 @@ export class ServerPorts {
     this.#owner.log(`There may be no room for clients: ${problem}`);
   }
 
+  #sum(countOf: (listener: Listener<ConnectionInfo>) => number): number {
+    return this.#listeners.reduce((total, listener) => total + countOf(listener), 0);
+  }
+
+  #wantedOf(setting: number): number {
+    return setting === unlimitedConnections
+      ? Math.min(setting, Math.floor(this.#memoryBytes / connectionBytes))
+      : setting;
+  }
+
+  get #others(): number {
+    const { config, memberCount } = this.#options;
+    return Math.max(config.servers.length, memberCount()) - 1;
+  }
+
   get #descriptors(): Descriptors {
-    const { env, config, memberCount } = this.#options;
-    return {
-      limit: env.descriptorsMax,
-      others: Math.max(config.servers.length, memberCount()) - 1,
-      side: this.#sideConnections,
-    };
+    const side = this.#sideConnections + this.budget.keptFrom("native");
+    return { limit: this.#options.env.descriptorsMax, others: this.#others, side };
   }
 
   get #connectionsMax(): number {
     const { connections } = this.#options.config.limits;
-    return connectionsMaxOf(this.#descriptors, connections + otherConnectionsMax);
+    return connectionsMaxOf(this.#descriptors, this.#wantedOf(connections) + otherConnectionsMax);
   }
 
   get #clientsMax(): number {
-    return clientsMaxOf(this.#descriptors, this.#connectionsMax, this.#options.config.limits.connections);
+    return clientsMaxOf(
+      this.#descriptors,
+      this.#connectionsMax,
+      this.#wantedOf(this.#options.config.limits.connections),
+    );
   }
 
   #listen(): void {
@@ -182,6 +228,7 @@ export class ServerPorts {
       ...address,
       ...roles,
       connectionsMax,
+      accepted: this.#nativeShare.accepted,
       security: {
         ...(address && this.#options.security.ofPort(roles.roles)),
         address: formatAddress(peerAddressOf(config.servers[config.me]!)),

@@ -3,6 +3,7 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Quota } from "../replica/quota.ts";
 import type { Scrub } from "../replica/scrub.ts";
+import type { PortShare } from "../rpc/port-share.ts";
 import type { Traffic } from "../rpc/traffic.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import type { Authorizer } from "./access/authorizer.ts";
@@ -46,7 +47,7 @@ export interface MemberServices {
 export interface Router {
   /** Undefined while the server belongs to no cluster, or is being repaired. */
   readonly member: MemberServices | undefined;
-  connectionsMaxOf(port: string): number;
+  shareOf(port: string): PortShare;
   acceptRemote(socket: Socket, problem: string | undefined): SocketHandler;
   acceptLocal(socket: Socket, login: Login | undefined, readsStale: boolean): SocketHandler;
 }
@@ -60,9 +61,13 @@ export class Services {
     this.#router = router;
   }
 
-  /** The maximum number of connections of a side port. A file descriptor is reserved for each. */
+  shareOf(port: string): PortShare {
+    return this.#router.shareOf(port);
+  }
+
+  /** How many connections a side port may have now. */
   connectionsMaxOf(port: string): number {
-    return this.#router.connectionsMaxOf(port);
+    return this.shareOf(port).max();
   }
 
   /** The maximum number of HTTP connections. */

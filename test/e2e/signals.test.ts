@@ -47,7 +47,7 @@ test("a limit that SIGHUP has lowered applies at once, and the next client is re
   await held.put("a", "1");
   cluster.configure(0, undefined, { limits: { connections: 1 } });
   cluster.servers[0]!.signal("SIGHUP");
-  await until("the reload", () => cluster.logOf(0).includes("limits.connections: 10000 → 1"));
+  await until("the reload", () => cluster.logOf(0).includes("limits.connections: 1000000 → 1"));
   const refused = await cluster.cli(["--timeout", "1s", "get", "a"]);
   expect(refused.code).toBe(3);
   expect(await held.get("a")).toBe("1");

@@ -35,6 +35,7 @@ export const kvMethods: readonly GrpcMethod[] = [
     input: "RangeRequest",
     output: "RangeStreamResponse",
     kind: "range",
+    use: "call",
     async stream(call, request) {
       noteRead(call, request);
       const query = queryOfRange(request);

@@ -6,6 +6,7 @@ import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
+import type { ConnectionUse } from "../../port/connection-table.ts";
 import type { Source } from "../../service/caller.ts";
 import type { Calls } from "../calls.ts";
 import { code, EtcdError, ownError } from "../errors.ts";
@@ -23,6 +24,7 @@ import { fieldsMaxOf, messageBytesMax, tooManyFields } from "./request-limits.ts
 export interface GrpcConnection extends Source {
   readonly calls: Calls;
   readonly client: ClientIdentity;
+  use(use: ConnectionUse): string | undefined;
   lacksMemory(): boolean;
   queue(bytes: number, isAnswer: boolean): void;
 }
@@ -144,6 +146,10 @@ export class GrpcStream implements StreamHandler, Transport {
     // Only a read fails inside its response. A client takes this code for Unavailable, and reads again.
     if (this.#missingBytes > 0) return this.#stream.reset(errorCode.refusedStream);
     this.#stream.end(errorBlockOf(error, state === "new"));
+  }
+
+  use(use: ConnectionUse): string | undefined {
+    return this.source.use(use);
   }
 
   throttle(isThrottled: boolean): void {

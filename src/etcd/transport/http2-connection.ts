@@ -4,6 +4,7 @@ import { Http2Session, type SessionHandler } from "../../http2/session.ts";
 import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
+import type { ConnectionUse } from "../../port/connection-table.ts";
 import { receiveMsMax } from "../../port/http-limits.ts";
 import type { SocketStream } from "../../port/socket-stream.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
@@ -61,6 +62,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
         if (socket.input.length === 0)
           await socket.more(session.isGreeted ? Number.POSITIVE_INFINITY : greetingMs);
         await turns.run(receive);
+        this.#restIfDone();
         if (session.controlBytes < controlBytesMax) continue;
         await socket.sent(0);
         this.#write();
@@ -75,6 +77,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     try {
       const taken = this.session.receive(bytes, nowMs);
       if (this.session.isOver) this.close();
+      this.#restIfDone();
       return taken;
     } catch (error) {
       this.#socket.refuse(error as Error);
@@ -96,11 +99,16 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   }
 
   opened(stream: Http2Stream, headers: RequestHeaders): StreamHandler | undefined {
+    this.use("request");
     if (!headers.get("content-type")?.startsWith("application/grpc"))
       return new PlainStream(this, stream, headers);
     if (this.calls.readiness.isReady) return new GrpcStream(this, stream, headers);
     // The member has begun a repair. gRPC repeats a refused call elsewhere, also a write.
     return void stream.reset(errorCode.refusedStream);
+  }
+
+  use(use: ConnectionUse): string | undefined {
+    return this.#socket.use(use);
   }
 
   hasOutput(): void {
@@ -158,9 +166,16 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   readonly #flush = (): void => {
     for (let count = 0; count < writesMax && this.#canWrite; count++) this.#write();
     this.#isFlushDue = false;
+    this.#restIfDone();
     if (this.#canWrite) this.hasOutput();
     else if (this.session.isOver) this.close();
   };
+
+  #restIfDone(): void {
+    const { session } = this;
+    if (session.streamCount === 0 && !session.hasOutput && this.#socket.unsentBytes === 0)
+      this.#socket.rest();
+  }
 
   get #canWrite(): boolean {
     return this.isOpen && this.session.hasOutput && this.#socket.unsentBytes === 0;

@@ -1,5 +1,6 @@
 import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { Queue } from "../../lib/queue.ts";
+import type { ConnectionUse } from "../../port/connection-table.ts";
 import { ClientGone } from "../../port/socket-stream.ts";
 import type { Source } from "../../service/caller.ts";
 import type { GrpcMethod } from "../call.ts";
@@ -98,6 +99,11 @@ export class JsonTransport implements Transport, Source, Consumer {
 
   cutOffStalled(): void {
     if (this.#backlog.isStalled(this.#calls.budget, "open" in this.#method)) this.close();
+  }
+
+  /** Renewals end with their requests, and the gateway has all of those already. */
+  use(use: ConnectionUse): string | undefined {
+    return this.#request.use(this.#method.input === "LeaseKeepAliveRequest" ? "call" : use);
   }
 
   hold(bytes: number): void {

@@ -1,4 +1,5 @@
 import type { Bytes } from "../../lib/bytes.ts";
+import type { ConnectionUse } from "../../port/connection-table.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { EtcdError } from "../errors.ts";
 import type { ClientIdentity } from "../logins.ts";
@@ -14,6 +15,8 @@ export interface PlainRequest {
   header(name: string): string | undefined;
   /** Rejects with an HttpError or with ClientGone. */
   readBody(bytesMax: number): Promise<Bytes>;
+  /** Keeps the connection from giving way to new ones. Returns the problem if the port has no room for that. */
+  use(use: ConnectionUse): string | undefined;
   /** Adds to the memory that the request holds. */
   hold(bytes: number): void;
 }

@@ -4,6 +4,7 @@ import { encodeHeaders } from "../../http2/hpack.ts";
 import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { ByteQueue } from "../../port/byte-queue.ts";
+import type { ConnectionUse } from "../../port/connection-table.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { ClientGone } from "../../port/socket-stream.ts";
 import type { ClientIdentity } from "../logins.ts";
@@ -63,6 +64,10 @@ export class PlainStream implements StreamHandler, PlainRequest {
       "ErrTooLarge",
       `Cannot read the request: its body has more than ${bytesMax} bytes`,
     );
+  }
+
+  use(use: ConnectionUse): string | undefined {
+    return this.#connection.use(use);
   }
 
   hold(bytes: number): void {

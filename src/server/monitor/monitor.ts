@@ -16,7 +16,7 @@ export interface MonitorOptions {
   readonly env: Env;
   readonly config: ServerConfig;
   readonly version: string;
-  readonly ports: Pick<ServerPorts, "usage" | "sidePorts">;
+  readonly ports: Pick<ServerPorts, "usage" | "budget">;
   /** Returns the running `Node`, or undefined while the server belongs to no cluster. */
   readonly node: () => Node | undefined;
   readonly isStopping: () => boolean;
@@ -144,8 +144,13 @@ export class Monitor {
     const { client, peer, clientsMax } = ports.usage;
     out.gauge("connections", "Accepted connections of the native protocol.", by("side", { client, peer }));
     out.gauge("client_connections_max", "The most clients that this server accepts.", clientsMax);
+    out.counter(
+      "connection_limit_hits_total",
+      "Connections and calls that a full port has closed or refused.",
+      by("port", ports.budget.limitHits),
+    );
     for (const [name, title] of Object.entries(sidePortTitles) as [SidePortName, string][]) {
-      const connectionsMax = ports.sidePorts.find((port) => port.name === name)?.connections ?? 0;
+      const connectionsMax = ports.budget.shareOf(name).max();
       out.gauge(
         `${name}_connections`,
         `Open connections of the ${title} port.`,

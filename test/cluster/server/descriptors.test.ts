@@ -7,6 +7,8 @@ import {
   descriptorsMin,
   unknownPeersMaxOf,
 } from "../../../src/server/descriptors.ts";
+import { ServerPorts } from "../../../src/server/server-ports.ts";
+import { World } from "./world.ts";
 
 const three = { limit: 200, others: 2 };
 
@@ -63,4 +65,14 @@ test("below the minimum, which grows with the cluster, the message names the lim
   for (const others of [0, 1, 2]) check(160, others);
   check(188, 4);
   check(undefined, 100);
+});
+
+test.each([
+  [{}, 4096],
+  [{ connections: 9000 }, 9000],
+])("memory limits the connections unless a limit is set: %j", (limits, most) => {
+  const { clock, net, machines } = new World(1, 1, limits);
+  const env = { clock, net, descriptorsMax: 65_536, usage: () => ({ memoryBytesMax: 256 * 2 ** 20 }) };
+  const options = { env, config: machines[0].config, security: { ofPort: () => ({}) }, memberCount: () => 1 };
+  expect(new ServerPorts(options, {}).usage.clientsMax).toBe(most);
 });

@@ -40,7 +40,7 @@ test("a flag overrides a variable, and a variable overrides the file", () => {
 });
 
 test("every setting of a server can be a variable, and then no file is needed", () => {
-  const someLimits = { ...defaultLimits, quotaBytes: 1024 ** 3 };
+  const someLimits = { ...defaultLimits, connections: 10, quotaBytes: 1024 ** 3 };
   const limits = Object.entries(someLimits).map(([key, value]) => [
     variableOf(`limits.${key}`),
     `${value + 1}`,

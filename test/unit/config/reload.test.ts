@@ -15,7 +15,7 @@ test("a reload changes the log level and the limits that can change, and names t
   expect(reloadConfig(running, file)).toEqual({
     config: file,
     changed: [
-      "limits.connections: 10000 → 7",
+      "limits.connections: 1000000 → 7",
       "limits.requestsInFlight: 65536 → 8",
       "limits.logTailEntries: 100000 → 9",
       "limits.logTailBytes: 64MiB → 1MiB",

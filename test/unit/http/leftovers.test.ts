@@ -21,7 +21,7 @@ async function exchangeWith(roomBytes: number) {
     return count;
   };
   const socket = { remote: "client", write, shutdown() {}, terminate() {} };
-  const stream = new SocketStream(socket, { clock, held, gone() {} });
+  const stream = new SocketStream(socket, { clock, held, use() {}, rest() {}, gone() {} });
   const exchange = new Exchange(stream, clock, new TurnBudget(clock));
   stream.data(toUtf8("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
   await exchange.readHead();

@@ -78,9 +78,9 @@ test("clients that trickle, idle or do not read are closed, but a steady upload 
 });
 
 test("many silent connections and many streams leave room for a request", async () => {
-  const streams = Array.from({ length: 6 }, () => world.send("GET /v1/watch"));
+  const streams = Array.from({ length: 16 }, () => world.send("GET /v1/watch"));
   for (const stream of streams) await stream.has("\r\n");
-  expect(streams.map(({ status }) => status).sort()).toEqual([200, 200, 200, 200, 503, 503]);
+  expect(streams.map(({ status }) => status).sort()).toEqual([...Array(14).fill(200), 503, 503]);
   const all = [...streams, ...Array.from({ length: 100 }, () => world.connect("GET"))];
   await world.run(50);
   expect(all.filter(({ isEnded }) => !isEnded)).toHaveLength(16);
