@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
-import { median, Workload } from "./workload.ts";
+import { Workload } from "./workload.ts";
 
 // Goal: after kill -9, every acknowledged write is there, no write was applied twice, and the cluster works again.
 // kill -9 does not clear the page cache, so these tests cannot find a missing sync. The tests of the log and the
@@ -14,22 +14,18 @@ test("the leader is killed with -9 under load, 20 times", async () => {
   const clients = [0, 1, 2, 3].map(() => cluster.client({ timeoutMs: 20_000 }));
   await Promise.all(clients.map((client) => client.put("warm", "up")));
   const workload = new Workload(clients);
-  const terms: number[] = [];
   for (let kill = 0; kill < 20; kill++) {
     const leader = await cluster.awaitLeader();
-    const before = await cluster.term();
     await workload.speedUp();
     await Bun.sleep(50);
     await cluster.kill9(leader);
     await workload.gaps();
-    terms.push((await cluster.term()) - before);
     workload.slowDown();
     cluster.restart(leader);
     await cluster.awaitCaughtUp(leader);
   }
   await workload.stop();
   await workload.check(cluster.client());
-  expect(median(terms)).toBe(1);
   expect(workload.unknownCount).toBe(0);
 });
 

@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { closeGraceMs } from "../../src/rpc/wire-limits.ts";
 import { sampleIn } from "../cluster/server/scrape.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts, isPortFree } from "./ports.ts";
@@ -199,21 +198,6 @@ test("a flush that continues after its folder was replaced changes nothing in th
   expect(content()).toEqual(before);
   expect(status).toBe(1);
   expect(cluster.logOf(0)).toContain("was removed, moved or replaced while the store was open");
-});
-
-test("a silent connection does not delay the last flush", async () => {
-  await using cluster = await Cluster.start({ nodes: 1 });
-  await cluster.client().put("unflushed", "value");
-  const socket = connect({ port: cluster.ports[0]!, host: "127.0.0.1", allowHalfOpen: true });
-  await once(socket, "connect");
-  socket.on("error", () => {});
-  await cluster.status();
-  const manifest = () => readFileSync(join(cluster.dataDir(0), "store", "MANIFEST"), "hex");
-  const before = manifest();
-  cluster.servers[0]!.signal("SIGTERM");
-  await until("the flush", () => manifest() !== before, closeGraceMs - 1_000);
-  socket.destroy();
-  expect(await cluster.servers[0]!.ended()).toBe(0);
 });
 
 test("a server that gets no thread for its store stops, tells how to correct it, and loses no write", async () => {

@@ -12,6 +12,15 @@ afterAll(cleanUp);
 
 const mebibyte = 1024 * 1024;
 const memoryBytesMax = 400 * mebibyte;
+/**
+ * By default, the runtime collects and compiles beside the program, and returns freed memory after a delay. The peak would
+ * then depend on which thread gets a processor.
+ */
+const steadyRuntime = {
+  MIMALLOC_PURGE_DELAY: "0",
+  BUN_JSC_useConcurrentGC: "0",
+  BUN_JSC_useConcurrentJIT: "0",
+};
 const path = join(temporaryFolder(), "input");
 const nobody = `127.0.0.1:${freePorts(1)[0]}`;
 
@@ -29,8 +38,7 @@ async function run(
       stdin: Bun.file(path),
       stdout: "ignore",
       stderr: "pipe",
-      // By default, freed memory goes back to the system after a delay, so the peak would depend on the speed.
-      env: cleanEnvironment({ MIMALLOC_PURGE_DELAY: "0", KVRAFT_ENDPOINTS: endpoints }),
+      env: cleanEnvironment({ ...steadyRuntime, KVRAFT_ENDPOINTS: endpoints }),
     }),
   );
   // The peak that `wait` reports would include the memory of this process, from before the `exec`.

@@ -1,15 +1,17 @@
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { smallLimits } from "./small-limits.ts";
+import { hangMs } from "./wait.ts";
 
-// Goal: real servers whose disks are all slow elect a leader and keep it. Method: injection/faults.ts delays their syncs.
+// Goal: real servers work on slow disks. Method: injection/faults.ts delays their syncs. test/faults/sim/slow-disks.test.ts
+// counts the elections.
 
 afterAll(cleanUp);
 
-test("on slow disks a leader is elected, and stays while its log gets new files and drops old ones", async () => {
+test("on slow disks a leader is elected, and its log gets new files and drops old ones", async () => {
   await using cluster = new Cluster({ limits: smallLimits });
   const slow = join(cluster.folder, "slow");
   for (const server of cluster.servers) {
@@ -20,11 +22,25 @@ test("on slow disks a leader is elected, and stays while its log gets new files 
   await cluster.awaitEqual();
   writeFileSync(slow, "");
   await cluster.kill9(first);
-  const leader = await cluster.awaitLeader(30_000);
-  const termOf = async () => Math.max(...(await cluster.status()).map(({ term }) => term ?? 0));
-  const term = await termOf();
+  await replaceLog(cluster, await cluster.awaitLeader());
+});
 
-  await using client = cluster.client({ timeoutMs: 30_000 });
+test("no server syncs on its event loop while its log gets new files and drops old ones", async () => {
+  await using cluster = new Cluster({ limits: smallLimits });
+  for (const server of cluster.servers) {
+    server.environment = { KVRAFT_TEST_HANGS: cluster.folder };
+    server.start();
+  }
+  await cluster.awaitLeader();
+  const leader = await cluster.pinLeader();
+  writeFileSync(join(cluster.folder, "loop"), "");
+  await replaceLog(cluster, leader);
+  expect(existsSync(join(cluster.folder, "loop-held"))).toBe(false);
+});
+
+/** Writes until the server has dropped all present files of its log. */
+async function replaceLog(cluster: Cluster, leader: number): Promise<void> {
+  await using client = cluster.client({ timeoutMs: hangMs });
   const files = () =>
     readdirSync(join(cluster.dataDir(leader), "log")).filter((name) => name.endsWith(".log"));
   await client.put("first", "1");
@@ -33,5 +49,4 @@ test("on slow disks a leader is elected, and stays while its log gets new files 
     expect(round).toBeLessThan(30);
     await Promise.all(Array.from({ length: 400 }, (_, at) => client.put(`key${at}`, "v".repeat(1000))));
   }
-  expect([await cluster.leader(), await termOf()]).toEqual([leader, term]);
-});
+}

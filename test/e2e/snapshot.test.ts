@@ -130,27 +130,16 @@ test("when the source of a transfer freezes, the transfer starts again from the 
   for (const proxy of proxies.rows[away]!) if (proxy !== undefined) proxy.weather = undefined;
   await until(
     "a transfer from the new leader begins",
-    () => countOf(cluster, away, fetchBegins) === 2,
-    20_000,
+    () => countOf(cluster, away, fetchBegins) >= 2,
+    undefined,
     () => cluster.logOf(away).slice(-1500),
   );
-  const electedMs = lastMoment(cluster.logOf(other), /candidate→leader/);
-  const begunMs = lastMoment(cluster.logOf(away), /Fetching the state after entry/);
-  process.stdout.write(
-    `the source froze: the transfer began anew ${begunMs - electedMs} ms after the election\n`,
-  );
-  // An election timeout takes 300 to 600 ms. The rest is for a busy machine.
-  expect(begunMs - electedMs).toBeLessThan(5_000);
+  // test/unit/replica/snapshot-fetch.test.ts limits the wait, in virtual time.
+  expect(cluster.logOf(away)).toMatch(new RegExp(`Fetching the state after entry .* from ${ids[other]}`));
   await awaitFetched(cluster, away, 1);
   cluster.resume(source);
   await expectEqualStates(cluster, [0, 1, 2]);
-}, 60_000);
-
-/** Returns the time of the last log line that matches, in ms since 1970. */
-function lastMoment(log: string, pattern: RegExp): number {
-  const line = log.split("\n").findLast((each) => pattern.test(each));
-  return Date.parse(line!.split(" ")[0]!);
-}
+});
 
 /** Writes so much data that no log holds the entries from before. */
 async function putOverTheTail(cluster: Cluster, puts: Puts): Promise<void> {

@@ -202,10 +202,6 @@ function numberOf(value: string | undefined): number {
   return value === undefined ? 0 : Number(value.split("-").at(-1));
 }
 
-export function median(numbers: readonly number[]): number {
-  return numbers.toSorted((a, b) => a - b)[numbers.length >> 1]!;
-}
-
 function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, number) => total + number, 0);
 }

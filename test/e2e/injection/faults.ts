@@ -17,6 +17,7 @@ const faults = {
   /**
    * While the folder has the file `store`, the syncs of the store's worker hang. With `log`, the durable writes of the log
    * do. With `names`, the worker cannot rename or remove files. `store-held` and so on appear when a call hangs.
+   * With `loop`, the syncs on the event loop hang.
    */
   KVRAFT_TEST_HANGS(folder) {
     const hang = (name, isMeant) => (call) => {
@@ -25,10 +26,12 @@ const faults = {
       return "wait";
     };
     const [store, names] = [hang("store", isWorker), hang("names", isWorker)];
+    const loop = hang("loop", (call) => !isWorker(call) && !isPool(call));
+    const sync = (call) => store(call) ?? loop(call);
     return {
       pwrite: hang("log", isPool),
-      fsync: store,
-      fdatasync: store,
+      fsync: sync,
+      fdatasync: sync,
       rename: names,
       renameat: names,
       unlink: names,

@@ -35,13 +35,15 @@ describe("the fuzzer itself", () => {
     expect(again).toBe(failure);
   });
 
-  test("fails a case that takes longer than a second", async () => {
+  test("fails a case that takes longer than its limit", async () => {
     const slow = bytesTarget(
       "slow",
       () => new Uint8Array(1),
-      () => Bun.sleepSync(1100),
+      () => Bun.sleepSync(50),
     );
-    expect(await fuzz(slow, 1, { casesMax: 1 }).catch(String)).toContain("a case takes at most 1000 ms");
+    expect(await fuzz(slow, 1, { casesMax: 1, caseMsMax: 10 }).catch(String)).toContain(
+      "a case takes at most 10 ms",
+    );
   });
 
   test("notices an allocation from a length field, also when the memory is garbage at once", () => {

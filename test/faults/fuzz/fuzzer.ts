@@ -70,6 +70,8 @@ export function withinMemory(inputBytes: number, run: () => void): void {
 export interface FuzzBounds {
   readonly casesMax?: number;
   readonly secondsMax?: number;
+  /** A case that takes longer fails. Tests leave it out, because it depends on the machine. */
+  readonly caseMsMax?: number;
 }
 
 /** The number of cases in a run of a target. */
@@ -79,16 +81,14 @@ export interface FuzzRun {
   readonly slowestMs: number;
 }
 
-/** The time limit of a case, in ms. A slower input could be used to stop a node. */
-const caseMsMax = 1000;
 /** A message shows at most this many bytes of an input. */
 const shownBytesMax = 8192;
 /** A run with a time limit looks at the clock, and gives the event loop a turn, after this time, in ms. */
 const sliceMs = 50;
 
 /**
- * Runs cases with the seeds `seed`, `seed + 1` and so on. Stops at the first case that throws or takes longer than a
- * second. The error shows the seed, the input, and the command that repeats this case.
+ * Runs cases with the seeds `seed`, `seed + 1` and so on. Stops at the first case that throws or takes longer than
+ * `caseMsMax`. The error shows the seed, the input, and the command that repeats this case.
  */
 export async function fuzz(
   target: FuzzTarget,
@@ -110,13 +110,13 @@ export async function fuzz(
       pausedAt = performance.now();
     }
     begins(seed + cases);
-    slowestMs = Math.max(slowestMs, await runCase(target, seed + cases));
+    slowestMs = Math.max(slowestMs, await runCase(target, seed + cases, bounds.caseMsMax));
   }
   return { cases, seconds: (performance.now() - startedAt) / 1000, slowestMs };
 }
 
 /** Runs one case and returns how long it took, in ms. */
-async function runCase(target: FuzzTarget, seed: number): Promise<number> {
+async function runCase(target: FuzzTarget, seed: number, caseMsMax = Infinity): Promise<number> {
   let input: Bytes | undefined;
   const timed = async (): Promise<number> => {
     const startedAt = performance.now();

@@ -12,6 +12,8 @@ import { removeScratch } from "./scratch.ts";
 import { targets } from "./targets.ts";
 import { type Watchdog, watch } from "./watchdog.ts";
 
+/** The time limit of a case, in ms. A slower input could be used to stop a node. */
+const caseMsMax = 1000;
 interface Memory {
   readonly rss: number;
   readonly heapUsed: number;
@@ -53,16 +55,16 @@ for (const target of chosen) {
 removeScratch();
 
 async function runCases(target: FuzzTarget, casesMax: number, watchdog: Watchdog): Promise<void> {
-  const { cases, seconds } = await fuzz(target, seed, { casesMax }, watchdog.begins);
+  const { cases, seconds } = await fuzz(target, seed, { casesMax, caseMsMax }, watchdog.begins);
   console.log(`${target.name}: SEED=${seed}, ${cases} cases in ${seconds.toFixed(1)} s`);
 }
 
 /** Runs a target for a time. The first measurement of the memory is after a warm-up, when the code is compiled. */
 async function runFor(target: FuzzTarget, seconds: number, watchdog: Watchdog): Promise<void> {
   const warmUpSeconds = Math.min(warmUpSecondsMax, seconds / 3);
-  const warmUp = await fuzz(target, seed, { secondsMax: warmUpSeconds }, watchdog.begins);
+  const warmUp = await fuzz(target, seed, { secondsMax: warmUpSeconds, caseMsMax }, watchdog.begins);
   const before = memoryNow();
-  const bounds = { secondsMax: seconds - warmUpSeconds };
+  const bounds = { secondsMax: seconds - warmUpSeconds, caseMsMax };
   const run = await fuzz(target, seed + warmUp.cases, bounds, watchdog.begins);
   const after = memoryNow();
   const slowestMs = Math.max(warmUp.slowestMs, run.slowestMs);

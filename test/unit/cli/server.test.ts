@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { until } from "../../e2e/wait.ts";
 
 const main = join(import.meta.dir, "../../../src/main.ts");
 
@@ -17,9 +18,10 @@ function freePort(): number {
 async function startServer(text: string) {
   const folder = mkdtempSync(join(tmpdir(), "kvraft-server-"));
   const configPath = join(folder, "n.yml");
+  const port = freePort();
   writeFileSync(
     configPath,
-    `me: 0\nservers: [{ip: 127.0.0.1, port: ${freePort()}}]\ndataDir: ${JSON.stringify(join(folder, "d"))}\n`,
+    `me: 0\nservers: [{ip: 127.0.0.1, port: ${port}}]\ndataDir: ${JSON.stringify(join(folder, "d"))}\n`,
   );
   const child = Bun.spawn([process.execPath, main, "server", configPath], {
     stdin: "ignore",
@@ -29,17 +31,19 @@ async function startServer(text: string) {
   const reading = (async () => {
     for await (const chunk of child.stderr) log.text += Buffer.from(chunk).toString();
   })();
-  for (let round = 0; !log.text.includes(text); round++) {
-    if (round === 1000) throw new Error(`wanted ${JSON.stringify(text)}, found ${JSON.stringify(log.text)}`);
-    await Bun.sleep(10);
-  }
+  await until(
+    text,
+    () => log.text.includes(text),
+    undefined,
+    () => log.text,
+  );
   const ended = async () => {
     const status = await child.exited;
     await reading;
     rmSync(folder, { recursive: true, force: true });
     return { status, log: log.text };
   };
-  return { child, folder, ended };
+  return { child, folder, port, ended };
 }
 
 test("a server that gets a signal to stop ends with status 0, and logs the reason", async () => {
@@ -50,17 +54,19 @@ test("a server that gets a signal to stop ends with status 0, and logs the reaso
     expect(status).toBe(0);
     expect(log).toMatch(new RegExp(`^\\d{4}-\\d\\d-\\d\\dT[\\d:.]+Z info {2}stopping: ${signal}$`, "m"));
   }
-}, 20_000);
+});
 
 test("a server whose folder was removed ends with status 1 at its stop, and prints the reason", async () => {
-  const { child, folder, ended } = await startServer("→leader");
-  await Bun.sleep(300); // Until the first entry is applied, so that the server has something to store.
+  const { child, folder, port, ended } = await startServer("→leader");
+  // So the server has something to store.
+  const put = [process.execPath, main, "put", "a", "1", "-e", `127.0.0.1:${port}`, "--timeout", "1m"];
+  expect(await Bun.spawn(put).exited).toBe(0);
   rmSync(join(folder, "d"), { recursive: true });
   child.kill("SIGTERM");
   const { status, log } = await ended();
   expect(log).toMatch(/^\S+Z error Cannot go on with .*: it was removed/m);
   expect(status).toBe(1);
-}, 20_000);
+});
 
 test.each(["server --check-config", "snapshot restore backup"])(
   "%s does not ignore a configuration that is given with -c",

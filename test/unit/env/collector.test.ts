@@ -5,5 +5,5 @@ test("old garbage adds at most a quarter to the memory of a large process", asyn
   const child = Bun.spawn([process.execPath, join(import.meta.dir, "collector-main.ts")]);
   const peakMebibytes = Number(await child.stdout.text());
   expect(peakMebibytes).toBeGreaterThan(400);
-  expect(peakMebibytes).toBeLessThan(625);
+  expect(peakMebibytes).toBeLessThan(530);
 });

@@ -64,7 +64,7 @@ function measured(code: string): number {
     script,
     `import { SqliteTables } from ${JSON.stringify(join(sources, "env/tables/sqlite-tables.ts"))};
 const [tables, path] = [new SqliteTables(), ${JSON.stringify(path)}];
-const mebibytes = () => process.memoryUsage().rss / 1024 / 1024;
+const mebibytes = () => (Bun.gc(true), require("bun:jsc").heapStats().heapSize / 1024 / 1024);
 ${code}`,
   );
   return Number(execFileSync(process.execPath, [script], { encoding: "utf8" }));
@@ -252,26 +252,19 @@ open().close();
 const before = mebibytes();
 const kept = Array.from({ length: 200 }, open);
 console.log(kept.length === 200 ? mebibytes() - before : NaN);`);
-    // Measured: 23 MiB, which is 77 KiB for each file and the memory of the process itself. With SQLite's default
-    // cache it is 38 MiB.
-    expect(grown).toBeLessThan(30);
+    // Measured: 3.3 MiB of live bytes.
+    expect(grown).toBeLessThan(5);
   });
 
-  test("a loop with turns frees the memory of old reads soon, also beside a large heap", () => {
-    const grown = measured(`
-const memtables = Array.from({ length: 192 }, () => new Uint8Array(new SharedArrayBuffer(1024 * 1024)).fill(1));
+  test("each 32 MiB of reads ask for a collection, which beside a large heap would come late", () => {
+    const collections = measured(`
 const table = tables.open(path);
-const before = mebibytes();
-let most = 0;
-for (let reads = 0; reads < 100_000; reads++) {
-  table.block((reads * 7919) % 2000);
-  if (reads % 100 !== 0) continue;
-  await new Promise((resolve) => setImmediate(resolve));
-  most = Math.max(most, mebibytes() - before);
-}
-console.log(memtables.length === 192 ? most : NaN);`);
-    // Measured: 39 MiB. Without the calls of the collector it is 110 to 140 MiB.
-    expect(grown).toBeLessThan(80);
+const collect = Bun.gc;
+let count = 0;
+Bun.gc = (isSync) => (count++, collect(isSync));
+for (let reads = 0, bytes = 0; bytes < 100 * 2 ** 20; reads++) bytes += table.block((reads * 7919) % 2000).length;
+console.log(String(count));`);
+    expect(collections).toBe(3);
   });
 });
 
