@@ -120,6 +120,8 @@ servers:
 # - importDataDir: false          keep the data in dataDir/member, and import what "etcdutl snapshot restore" has made there
 # - walDir: FOLDER                where that import finds etcd's WAL, if not in dataDir
 # - keepRevision: false           true: forceNewCluster keeps the revision, as etcd does
+# - keepHistory: false            true: an exceeded quota does not shorten the history
+# - dialect: false                true: the log, its advice and the probes use etcd's words, and a learner is not ready
 # etcd: {}
 
 # A listener with only /metrics, /health, /livez and /readyz, which need no login there. By default there is none. Its key:

@@ -37,6 +37,10 @@ export interface EtcdSettings {
   readonly walDir?: string;
   /** Whether `forceNewCluster` keeps the revision, as etcd does. By default it rises as after a restore. */
   readonly keepRevision?: boolean;
+  /** Whether the history stays while the quota is exceeded, as in etcd. By default it is discarded early. */
+  readonly keepHistory?: boolean;
+  /** Whether advice names etcd's flags and commands, and the log and the probes have what etcd's tools look for. */
+  readonly dialect?: boolean;
 }
 
 const mebibyte = 1024 * 1024;
@@ -79,6 +83,8 @@ export function readEtcd(
     "snapshotFormat",
     "importDataDir",
     "keepRevision",
+    "keepHistory",
+    "dialect",
     "walDir",
   ];
   from.allowOnly(keys, { port: "listen" });
@@ -118,6 +124,8 @@ export function readEtcd(
     ...(readBoolean(from, "tokenRenewal", true) === false && { tokenRenewal: false }),
     ...(readBoolean(from, "gateway", true) === false && { gateway: false }),
     ...(readBoolean(from, "nativeClients", false) && { nativeClients: true }),
+    ...(readBoolean(from, "keepHistory", false) && { keepHistory: true }),
+    ...(readBoolean(from, "dialect", false) && { dialect: true }),
   };
   const migration = readMigration(from);
   if (listen === undefined || progressIntervalMs === undefined || requestBytes === undefined)

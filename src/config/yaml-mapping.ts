@@ -33,11 +33,14 @@ const listedMax = 100;
 /** Collects the mistakes found in a configuration, so that one error can list them all. */
 export class Problems {
   readonly fileName: string;
+  /** Whether a repeated key only causes a warning. */
+  readonly lastKeyCounts: boolean;
   /** What is valid, but probably a mistake. */
   readonly warnings = new Set<string>();
   readonly #found = new Map<string, { line: SettingSource; text: string }>();
 
-  constructor(fileName: string) {
+  constructor(fileName: string, { lastKeyCounts = false } = {}) {
+    this.lastKeyCounts = lastKeyCounts;
     this.fileName = fileName;
   }
 
@@ -305,7 +308,11 @@ export class Mapping {
       const line = lineOf(this.#source, keyNode as Node, this.line);
       const located = locate(this.#source, value as Node | null, this.pathOf(key), line);
       const first = this.#values.get(key);
-      if (first === undefined) this.#values.set(key, { ...located, line });
+      const { lastKeyCounts } = this.problems;
+      if (first === undefined || lastKeyCounts) this.#values.set(key, { ...located, line });
+      if (first === undefined) continue;
+      if (lastKeyCounts)
+        this.problems.warn(line, `${this.pathOf(key)} is repeated, so line ${first.line} is ignored`);
       else
         this.problems.add(
           line,

@@ -30,7 +30,7 @@ export function openImportProbes(
 }
 
 async function answer({ path, query }: HttpRequestHead): Promise<HttpResponse> {
-  if (path === "/livez")
+  if (path === "/livez" || path === "/livez/serializable_read")
     return { status: 200, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: "ok\n" };
   if (path === "/health" && new URLSearchParams(query).get("serializable") === "true")
     return jsonResponse({ health: "true", reason: "" });

@@ -321,6 +321,11 @@ export class StateMachine {
     return expiries.findOutdated(from ?? expiries.walkFrom, mayGoOn);
   }
 
+  /** How many keys this process has put and deleted. */
+  get eventCounts(): { readonly puts: number; readonly deletions: number } {
+    return this.#state.events.counts;
+  }
+
   /** Grows whenever rows are deleted that no compaction of the history accounts for. Not replicated. */
   get freedCount(): number {
     return this.#state.expiries.removedCount + this.#state.leases.counts.ended;

@@ -23,10 +23,11 @@ export type SegmentStart = Pick<SegmentHeader, "firstIndex" | "previousTerm" | "
  * Says when a write to the log starts a new segment file:
  *
  * - `when-full`: only if the write does not fit into the current segment
+ * - `early`: as if the current segment were full
  * - `now`: always
  * - `anew`: always, and the new segment replaces the entire old log
  */
-export type SegmentRotation = "when-full" | "now" | "anew";
+export type SegmentRotation = "when-full" | "early" | "now" | "anew";
 
 /** Where a batch was written: bytes [offset, limit) of `segment`. `begins` is true for the segment's first batch. */
 export interface BatchPlace {
@@ -108,8 +109,8 @@ export class LogWriter {
   append(start: SegmentStart, beginning: SegmentRotation, done: BatchDone): void {
     assert(this.#appender !== undefined && this.#segment !== undefined, "a log begins with a segment");
     const bytes = this.#writer.length - segmentHeaderBytes;
-    const isFull = this.#appender.position + bytes > this.#options.segmentBytesMax;
-    const mayStay = beginning === "when-full";
+    const isFull = beginning === "early" || this.#appender.position + bytes > this.#options.segmentBytesMax;
+    const mayStay = beginning === "when-full" || beginning === "early";
     if (mayStay && !isFull) return this.#appendBatch(this.#segment, this.#appender, done);
     const isAnew = beginning === "anew";
     const header = this.#nextHeader(start, isAnew ? 0 : this.#number, isAnew ? 0 : this.#link);

@@ -35,6 +35,7 @@ export interface SavedState {
    * and vote stay the same unless `hardState` changes them.
    */
   readonly start?: EntryId | undefined;
+  readonly endsSegment?: boolean | undefined;
 }
 
 type Done = (error?: Error) => void;
@@ -231,10 +232,19 @@ export class Persister implements LogView {
       done(this.#failure);
       return;
     }
-    const { entries, start } = state;
+    const { entries, start, endsSegment } = state;
     const hardState = start === undefined ? state.hardState : this.#stateAnew(start, state.hardState);
-    this.#save = { hardState, entries, start, done, parts: [], written: 0 };
+    this.#save = { hardState, entries, start, endsSegment, done, parts: [], written: 0 };
     this.#writePart(this.#save);
+  }
+
+  get isSaving(): boolean {
+    return this.#save !== undefined;
+  }
+
+  /** A save that changes nothing, but begins a new segment, so that `compact` can delete the present one. */
+  endSegment(done: Done): void {
+    this.saveRaftState({ hardState: this.#hardState, entries: [], endsSegment: true }, done);
   }
 
   /**
@@ -380,7 +390,8 @@ export class Persister implements LogView {
     );
   }
 
-  #beginningOf({ start, entries, written }: Save): SegmentRotation {
+  #beginningOf({ start, entries, written, endsSegment }: Save): SegmentRotation {
+    if (endsSegment) return "early";
     if (written > 0) return "when-full";
     if (start !== undefined) return "anew";
     const isReplacement = entries.length > 0 && entries[0]!.index <= this.lastIndex;

@@ -33,6 +33,7 @@
  *     01 00 00 00 00 00 00 00   00 00 00 00 00 00 00 00   00 00 00 00                   batch 1 after 0, link 0
  *     01 00 00 00 00 00 00 00   00 00 00 00 00 00 00 00   then zeros                    firstIndex 1, previousTerm 0
  */
+import { advice } from "../lib/advice.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError, readU32 } from "../lib/codec.ts";
@@ -200,7 +201,7 @@ function checkOwner(path: string, what: string, found: string, wanted: string): 
   throw new LogError(
     "IDENTITY",
     `Cannot use the Raft log: "${path}" belongs to ${what} ${found}, this ${what} is ${wanted}; nothing was changed; ` +
-      `give each node its own dataDir`,
+      advice.ownFolder,
     { path, offset: 0, wanted: `a segment of ${what} ${wanted}`, found: `one of ${what} ${found}` },
   );
 }

@@ -144,6 +144,7 @@ export class Driver {
   #announcement: Timer | undefined;
   #isScheduled = false;
   #isStopped = false;
+  #mustEndSegment = false;
   #isRetired = false;
   /** For how long a retired node has known no leader. */
   #leaderlessMs = 0;
@@ -551,7 +552,20 @@ export class Driver {
     this.schedule();
   };
 
+  /** Lets the log begin a new segment before its next write. */
+  endSegment(): void {
+    this.#mustEndSegment = true;
+    this.schedule();
+  }
+
   #startWrite(): void {
+    const { persister } = this.#options;
+    if (persister.isSaving) return;
+    if (this.#mustEndSegment) {
+      this.#mustEndSegment = false;
+      this.meter.writeBegins([]);
+      return persister.endSegment((error) => this.#wrote(undefined, error));
+    }
     const write = this.#raft.takeWrite();
     if (write === undefined) return;
     this.meter.writeBegins(write.entries);
@@ -562,11 +576,11 @@ export class Driver {
    * Called when a write to the Raft log has finished. A failed write leaves the file in an unknown state, so the node
    * stops.
    */
-  #wrote(write: Write, error: Error | undefined): void {
+  #wrote(write: Write | undefined, error: Error | undefined): void {
     if (this.#isStopped) return;
     if (error !== undefined) return this.#fail(error);
     this.meter.writeEnded();
-    this.#guard(() => this.#raft.wrote(write.id));
+    if (write !== undefined) this.#guard(() => this.#raft.wrote(write.id));
     this.schedule();
   }
 

@@ -19,6 +19,8 @@ export interface LogCompactionOptions {
   readonly heldIndex: () => Index;
   /** Whether disk usage is near or over the quota. If so, old log entries are no longer kept for lagging followers. */
   readonly isShortOfSpace?: () => boolean;
+  /** The entries up to this index are not kept for lagging followers: they were defragmented, and no follower lacks them. */
+  readonly unwantedIndex?: () => Index;
 }
 
 /**
@@ -45,11 +47,18 @@ export class LogCompaction {
     // `store.applied` is the last entry whose changes the store has synced to disk. Later entries must stay in the log,
     // even if they are applied: they are replayed after a crash.
     const upTo = Math.min(store.applied.index, heldIndex());
-    const isMore = persister.compact({
-      upTo,
-      tailEntries: this.#options.isShortOfSpace?.() ? 0 : limits.logTailEntries,
-      tailBytes: limits.logTailBytes,
-    });
+    const unwanted = {
+      upTo: Math.min(upTo, this.#options.unwantedIndex?.() ?? 0),
+      tailEntries: 0,
+      tailBytes: 0,
+    };
+    const isMore =
+      persister.compact({
+        upTo,
+        tailEntries: this.#options.isShortOfSpace?.() ? 0 : limits.logTailEntries,
+        tailBytes: limits.logTailBytes,
+      }) ||
+      (unwanted.upTo > 0 && persister.compact(unwanted));
     assert(persister.firstIndex <= store.applied.index + 1, "the log has every entry that the store lacks");
     this.#ticks = isMore ? lookEveryTicks : 0;
   }

@@ -4,6 +4,7 @@ import type { Clock } from "../env/clock.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { fileBytesOf } from "../leveldb/properties.ts";
 import type { Store } from "../leveldb/store.ts";
+import { advice } from "../lib/advice.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import { Defragmentation } from "./defragmentation.ts";
 import type { Driver } from "./driver.ts";
@@ -15,8 +16,8 @@ export interface QuotaOptions {
   readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
   readonly store: Store;
   readonly machine: Pick<StateMachine, "freedCount">;
-  readonly persister: Pick<Persister, "bytes">;
-  readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
+  readonly persister: Pick<Persister, "bytes" | "firstIndex">;
+  readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling" | "endSegment">;
   readonly retiredLogs: Pick<RetiredLogs, "problem">;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
@@ -44,8 +45,8 @@ export class Quota {
   problem = "";
   /** The same, as far as this node's own disk usage is the cause. */
   #ownProblem = "";
+  readonly defragmentation: Defragmentation;
   readonly #options: QuotaOptions;
-  readonly #defragmentation: Defragmentation;
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
@@ -69,7 +70,7 @@ export class Quota {
 
   constructor(options: QuotaOptions) {
     this.#options = options;
-    this.#defragmentation = new Defragmentation(options.store, options.persister, options.driver);
+    this.defragmentation = new Defragmentation(options.store, options.persister, options.driver);
   }
 
   get isExceeded(): boolean {
@@ -97,12 +98,12 @@ export class Quota {
     if (this.isExceeded && !wasExceeded)
       log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
     if (wasExceeded && !this.isExceeded) log("info", "The data folder is within its quota again");
-    this.#defragmentation.check(this.isTight);
+    this.defragmentation.check();
   }
 
   /** Frees all space that can be freed. Calls `done` when `isExceeded` shows the effect. */
   reclaim(done: () => void): void {
-    this.#defragmentation.request(done);
+    this.defragmentation.request(done);
   }
 
   #checkOwn(): void {
@@ -118,7 +119,7 @@ export class Quota {
     this.staysExceeded = isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
     this.#ownProblem = isExceeded
       ? `The data folder holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
-        `${formatSize(bytesMax)}; delete keys, or raise limits.quotaBytes on the servers; ` +
+        `${formatSize(bytesMax)}; ${advice.freeSpace}; ` +
         "kvraft du shows what takes the space"
       : "";
     if (this.isTight) this.#freeSpace();

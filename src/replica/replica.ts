@@ -6,6 +6,7 @@ import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { parseFindableAddress } from "../lib/address.ts";
+import { advice, etcdLines } from "../lib/advice.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";
 import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../lib/error.ts";
@@ -434,7 +435,14 @@ export class Replica {
   #makeHistory(): HistoryCompaction {
     const { env, config, log } = this.#options;
     const { quota, machine, raft, driver, time } = this;
-    const parts = { quota, machine, raft, driver, time, clock: env.clock };
+    const parts = {
+      machine,
+      raft,
+      driver,
+      time,
+      clock: env.clock,
+      ...(!config.etcd?.keepHistory && { quota }),
+    };
     return new HistoryCompaction({ ...parts, history: config.history, log: (line) => log("error", line) });
   }
 
@@ -550,6 +558,11 @@ export class Replica {
       store: this.store,
       limits: this.#options.config.limits,
       isShortOfSpace: () => this.quota.isTight,
+      unwantedIndex: () =>
+        Math.min(
+          this.quota.defragmentation.index,
+          ...[...this.raft.progress.values()].map(({ match }) => match),
+        ),
       heldIndex: this.#options.heldIndex,
     });
   }
@@ -629,6 +642,7 @@ export class Replica {
       chance: prng.fork(),
       peers: this.members.others,
       start: this.boots.start,
+      ...(config.etcd?.dialect && { connectedText: etcdLines.connected }),
       log: (line) => log("info", line),
       message: (from, bootId, frame) => this.message(from, bootId, frame, "dialled"),
       met: (nodeId, { start }) => this.boots.answered(nodeId, start),
@@ -677,10 +691,11 @@ export class Replica {
   #wasRemoved(why: string): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
-    const { env, config, failed } = this.#options;
+    const { env, config, failed, log } = this.#options;
+    if (config.etcd?.dialect) log("warn", etcdLines.removed);
     const text =
       `Node ${this.identity.nodeId} was removed from the cluster ${this.identity.clusterId} (${why}): it stops. To use ` +
-      `this server again, empty "${config.dataDir}" and start it with --join`;
+      `this server again, ${advice.joinAgain(config.dataDir)}`;
     env.clock.after(removedLingerMs, () => failed(new LostFolder(text)));
   }
 }

@@ -1,5 +1,6 @@
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Socket } from "../env/net/net.ts";
+import { advice } from "../lib/advice.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { Connection } from "./connection.ts";
@@ -51,7 +52,7 @@ export class PortGuard<Context> {
     if (tls?.role === role && socket.isEncrypted !== true)
       return role === "client"
         ? "this port uses TLS, and the client does not; give the client --cacert or the setting tls"
-        : "this port uses TLS, and the dialling server does not; give all members the setting peerTls";
+        : `this port uses TLS, and the dialling server does not; ${advice.samePeerTls}`;
     if (role === "client") return undefined;
     if (
       tls?.role === role &&

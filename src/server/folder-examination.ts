@@ -5,13 +5,14 @@
 
 import type { DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import { findDataFolder } from "../env/disk/member-layout.ts";
+import { findDataFolder, isFlat } from "../env/disk/member-layout.ts";
 import {
   type CheckEnv,
   checkStore,
   type StoreCheck,
   type StoreSummary,
 } from "../leveldb/check/check-store.ts";
+import { inEtcdDialect } from "../lib/advice.ts";
 import { equalBytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 import { type ExaminationProgress, type Finding, problemOf } from "../lib/examination.ts";
@@ -65,10 +66,21 @@ export function* examineDataFolder(env: CheckEnv, directory: string): Generator<
     examination.checkBoots();
     for (const progress of examination.checkLog()) yield { part: "log", ...progress };
     for (const progress of examination.checkStore()) yield { part: "store", ...progress };
-    return examination.conclude();
+    const diagnosis = examination.conclude();
+    return isFlat(folder) ? diagnosis : withEtcdAdvice(diagnosis);
   } finally {
     lock.release();
   }
+}
+
+function withEtcdAdvice(diagnosis: Diagnosis): Diagnosis {
+  const reword = inEtcdDialect(false);
+  const findings = diagnosis.findings.map((each) => ({
+    ...each,
+    found: reword(each.found),
+    advice: reword(each.advice),
+  }));
+  return { ...diagnosis, findings, notes: diagnosis.notes.map(reword) };
 }
 
 /** Throws if `folder` is not a data folder. Call before locking, so that no LOCK file is created in an unrelated folder. */

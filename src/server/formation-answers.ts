@@ -1,7 +1,9 @@
 /** What servers compare before they form a cluster, and the words for a difference. */
+
 import type { ListedServer } from "../config/config.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { formatAddress } from "../lib/address.ts";
+import { advice } from "../lib/advice.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Identity } from "../replica/folder/identity.ts";
 import type { Members } from "../replica/members/members.ts";
@@ -97,7 +99,7 @@ export function differenceOfFolders(
     .map(([place, backup]) => `${formatServer(servers[place]!)} has ${describeBackup(backup)}`);
   const wayOut =
     identity.origin?.founders === undefined
-      ? "run kvraft snapshot restore with the same backup for every server, or empty the folders of all servers"
+      ? `${advice.restoreAll}, or ${advice.emptyAll}`
       : "run etcdutl snapshot restore on each machine with the same snapshot, members, token and --bump-revision";
   return `the data folders differ: ${told.join(", ")}; ${wayOut}`;
 }
@@ -111,12 +113,12 @@ export function disagreementWith(
   // Name each server in the error texts, instead of saying "this server". The sender of the request may log these texts too,
   // and in its log "this server" would mean the wrong one.
   const address = servers[identity.place];
-  const here = address === undefined ? `the server with "me" ${identity.place}` : formatServer(address);
-  const there = `the server with "me" ${request.place}`;
+  const here = address === undefined ? advice.serverAt(identity.place) : formatServer(address);
+  const there = advice.serverAt(request.place);
   if (request.servers !== own)
-    return `The server lists differ: ${here} has ${own}, ${there} has ${request.servers}; give all servers the same list`;
+    return `The server lists differ: ${here} has ${own}, ${there} has ${request.servers}; ${advice.sameList}`;
   if (request.place === identity.place || request.place >= servers.length)
-    return `Two servers claim place ${identity.place} of the list; give each its own "me"`;
+    return `Two servers claim place ${identity.place} of the list; give each ${advice.ownPlace}`;
   const backup = originChecksum(identity);
   if (request.backup !== backup)
     return `The data folders differ: ${here} has ${describeBackup(backup)}, ${there} has ${describeBackup(request.backup)}`;

@@ -4,6 +4,7 @@ import type { Clock, Timer } from "../env/clock.ts";
 import type { Net } from "../env/net/net.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { formatAddress } from "../lib/address.ts";
+import { advice } from "../lib/advice.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import { addAgainAdvice, KvraftError } from "../lib/error.ts";
 import { shellWord } from "../lib/text.ts";
@@ -201,7 +202,7 @@ export class Formation {
     if (!this.#takesMajority && (request.place !== 0 || members.list.length !== this.#options.servers.length))
       return "It forms a cluster only with all servers of the list";
     if (!members.incoming.includes(nodeId))
-      return "Its folder was emptied while the cluster was formed; empty the folders of all servers and start again";
+      return `Its folder was emptied while the cluster was formed; ${advice.emptyAll} and start again`;
     this.#become({ ...this.#identity, state: "forming", clusterId, members });
     return undefined;
   }
@@ -251,7 +252,7 @@ export class Formation {
       const reply = decodeFormReply(new ByteReader(result.body));
       if (!reply.accepted || reply.place === place) return reply;
       const server = formatServer(this.#options.servers[place]!);
-      const text = `${server} says that its place is ${reply.place}; give each server its own "me"`;
+      const text = `${server} says that its place is ${reply.place}; give each server ${advice.ownPlace}`;
       return { ...reply, accepted: false, text };
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -417,7 +418,7 @@ export class Formation {
       "IDENTITY",
       `Cannot join: the data folder "${folder}" ${this.#whatFolderIs()}, but ${member} belongs to the formed cluster ` +
         `${reply.clusterId}; a server that lost its folder must not vote again, also not with a folder that was restored. ` +
-        `Bring this server back as a new member: empty the folder, ${way}. ` +
+        `Bring this server back ${advice.comeBackEmpty}, ${way}. ` +
         "If another cluster is to take the place of that one, stop all its servers, and empty or " +
         "restore the folders of all of them",
     );

@@ -2,6 +2,7 @@ import type { Clock, Timer } from "../env/clock.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
+import { etcdLines } from "../lib/advice.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import { KvraftError, LostFolder } from "../lib/error.ts";
@@ -148,7 +149,7 @@ export class Joining {
     // A server of 0.5.0 does not know the request for a permit.
     if (!retryable && !(this.#options.asksPermit === true && status === "NoKeyValue")) {
       const message = `Cannot join the cluster: ${text}`;
-      if (reason === "removed") throw new LostFolder(message);
+      if (reason === "removed") throw new LostFolder(`${message} (${etcdLines.removed})`);
       throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", message);
     }
     this.#tell(text);

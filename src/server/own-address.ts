@@ -4,6 +4,7 @@ import type { Net } from "../env/net/net.ts";
 import { type FeatureLevel, wideLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
+import { advice } from "../lib/advice.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -59,6 +60,8 @@ export class OwnAddress {
    * warning from being logged twice.
    */
   #loggedMembers = "";
+  /** If the list has had this process's peer URL, then another one there is newer than the settings. */
+  #wasListed = false;
   #publishAtMs = 0;
   #publishCount = 0;
 
@@ -80,7 +83,7 @@ export class OwnAddress {
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     if (this.#own.peerUrls === undefined) this.#compareLists(members);
-    else if (known?.peerUrls !== undefined && !sharesPeerUrl(known, this.#own)) this.#warnOfUrls(known);
+    else if (known?.peerUrls !== undefined) this.#compareUrls(known);
   }
 
   /**
@@ -116,11 +119,19 @@ export class OwnAddress {
     return peerAddressIn(known) !== peerAddressIn(updatedProfile(known, this.#own));
   }
 
-  #warnOfUrls(known: Member): void {
+  #compareUrls(known: Member): void {
+    if (sharesPeerUrl(known, this.#own)) {
+      this.#wasListed = true;
+      return;
+    }
     const [listed, own] = [`${known.peerUrls}`, `${this.#own.peerUrls}`];
     if (listed === this.#loggedMembers) return;
     this.#loggedMembers = listed;
-    const way = `if it has moved, run "etcdctl member update ${known.nodeId} --peer-urls ${own}"`;
+    const follow = `at its next start, change ${advice.peerSettings} to match`;
+    const update = `"etcdctl member update ${known.nodeId} --peer-urls ${own}"`;
+    const way = this.#wasListed
+      ? follow
+      : `${follow}. Only if the cluster's URL is the old one, run ${update}`;
     this.#options.log(
       "warn",
       `The cluster lists this member at ${listed}, so its peer URL ${own} is ignored; ${way}`,

@@ -14,6 +14,8 @@ export interface PortHost<Settings> {
   readonly env: Pick<Env, "clock" | "net" | "collect" | "random32">;
   readonly tls: ReloadableTls | undefined;
   readonly dataDir: string;
+  /** Set with `etcd.dialect`. */
+  readonly inEtcdDialect?: (message: string) => string;
   readonly limits: Limits;
   readonly timings: Timings;
   readonly log: (level: LogLevel, line: string) => void;

@@ -1,7 +1,7 @@
 /** Translates the flags that say who the members are, and where they listen. */
 
 import { hasDualStack } from "../../env/net/bun-acceptor.ts";
-import { type Address, formatAddress, isAnyHost, placeOf } from "../../lib/address.ts";
+import { type Address, formatAddress, isAnyHost, isIp, placeOf } from "../../lib/address.ts";
 import { formatListenUrl, type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
 import { isSocketUrl, peerlessAddress } from "../../lib/member-url.ts";
 import { isMemberName } from "../../lib/server-name.ts";
@@ -40,7 +40,7 @@ export function listenersOf(flags: GivenFlags): EtcdListeners {
 }
 
 /** Go listens on 127.0.0.1 for `localhost`, where Bun may choose ::1, and on both families for 0.0.0.0 and `::`. */
-function boundHost(host: string): string {
+export function boundHost(host: string): string {
   if (isAnyHost(host)) return hasDualStack() ? "::" : "0.0.0.0";
   return host === "localhost" ? "127.0.0.1" : host;
 }
@@ -107,7 +107,8 @@ function peersOf(flags: GivenFlags, listeners: EtcdListeners, hasData: boolean):
       "initial-cluster",
       `a list that has this member, ${name}=${formatListenUrl(advertised[0]!)}`,
     );
-  const ownUrls = isListed && listed !== undefined ? listedOwn : advertised;
+  const hasMoved = hasData && !listedOwn.some((peer) => advertised.some((url) => mayBeSame(peer, url)));
+  const ownUrls = listed === undefined || hasMoved ? advertised : listedOwn;
   const own = { ...ownUrls[0]!, name };
   const { isTls } = listeners.peers[0]!;
   if (!hasData && [own, ...(listed ?? [])].some((peer) => peer.isTls !== isTls))
@@ -117,7 +118,7 @@ function peersOf(flags: GivenFlags, listeners: EtcdListeners, hasData: boolean):
     );
   const others = [...Map.groupBy(listed ?? [], (peer) => peer.name).values()]
     .map((urls) => urls[0]!)
-    .filter((peer) => peer.name !== name && (isListed || placeOf(peer) !== placeOf(own)));
+    .filter((peer) => peer.name !== name && (!hasMoved || placeOf(peer) !== placeOf(own)));
   // The servers must agree on the order, and etcd's members need not.
   const servers = [own, ...others].sort((a, b) => (formatAddress(a) < formatAddress(b) ? -1 : 1));
   const state = flags.word("initial-cluster-state", states) ?? "new";
@@ -140,6 +141,12 @@ function peersOf(flags: GivenFlags, listeners: EtcdListeners, hasData: boolean):
       ...(token && { token }),
     },
   };
+}
+
+/** Without DNS, a name may stand for any address, and for a longer name that begins with it. */
+function mayBeSame(a: Address, b: Address): boolean {
+  const [short, long] = [`${a.host}.`, `${b.host}.`].sort();
+  return a.port === b.port && (isIp(a.host) !== isIp(b.host) || long!.startsWith(short!));
 }
 
 /** Who dials 0.0.0.0 reaches the own machine. Containers with a single member often advertise it. */

@@ -46,7 +46,7 @@ export function flagsOfFile(
   path: string,
   warn: (line: string) => void,
 ): Map<string, FlagValue> {
-  const problems = new Problems(path);
+  const problems = new Problems(path, { lastKeyCounts: true });
   const values = new Map<string, FlagValue>();
   const read = (from: Mapping, flagOfKey: ReadonlyMap<string, string>): void => {
     for (const key of from.keys) {

@@ -120,7 +120,7 @@ export function flagsOfArguments(args: readonly string[]): Map<string, FlagValue
       if (name === "join")
         throw new KvraftError(
           "USAGE",
-          `Cannot start: etcd has no --join; empty the folder, ${addAgainAdvice}`,
+          `Cannot start: etcd has no --join; remove the folder "member" from --data-dir, ${addAgainAdvice}`,
         );
       const near = suggest(name, [...etcdFlags.keys(), ...actions]);
       const advice = near === undefined ? "remove it" : `did you mean --${near}?`;

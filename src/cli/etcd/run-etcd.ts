@@ -6,6 +6,7 @@ import { exitStatus } from "../exit-status.ts";
 import { runWithLog } from "../server/server.ts";
 import { readServerConfig, readServerFile, type ServerSource } from "../server/server-file.ts";
 import { printVersion } from "../version.ts";
+import { ChosenPorts } from "./chosen-ports.ts";
 import { flagsOfFile } from "./config-file.ts";
 import { type FlagValue, flagsOfArguments, flagsOfVariables, GivenFlags } from "./given-flags.ts";
 import { dataDirOfFlags, translateFlags } from "./translate.ts";
@@ -27,10 +28,11 @@ export async function runAsEtcd(
     return printVersion(context, "plain");
   }
   let yaml = "";
+  const ports = new ChosenPorts();
   const source: ServerSource = {
     path: "etcd --print-config",
     generate: async (warn) => {
-      const flags = await gather(context, ofArguments, warn);
+      const flags = ports.fillIn(await gather(context, ofArguments, warn));
       const dataDir = context.environment["KVRAFT_DATADIR"] || dataDirOfFlags(flags);
       yaml = translateFlags(flags, hasData(dataDir), warn);
       return yaml;

@@ -97,6 +97,8 @@ function portSettings(flags: GivenFlags, warn: Warn): object {
     snapshotFormat: "etcd",
     importDataDir: true,
     keepRevision: true,
+    keepHistory: true,
+    dialect: true,
     walDir: flags.text("wal-dir"),
     hosts: hosts?.includes("*") ? undefined : hosts,
     gateway: flags.boolean("enable-grpc-gateway"),

@@ -1,6 +1,8 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
+import { nodeFs } from "../../env/node-modules.ts";
 import { type Address, parseFindableAddress } from "../../lib/address.ts";
+import { inEtcdDialect } from "../../lib/advice.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
@@ -135,6 +137,10 @@ export async function runWithLog(
       serverLog = new ServerLog(logOutputOf(context, config.logTo), new BunClock());
     serverLog.logLevel = config.logLevel;
     serverLog.logFormat = config.logFormat ?? "text";
+    if (config.etcd?.dialect)
+      serverLog.inEtcdDialect = inEtcdDialect(
+        !config.etcd.importDataDir || nodeFs().existsSync(`${config.dataDir}/identity`),
+      );
     for (const text of warnings) serverLog.log("warn", text);
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {

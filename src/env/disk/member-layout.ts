@@ -42,6 +42,10 @@ export function memberLayoutOf(directory: string): MemberLayout {
   };
 }
 
+export function isFlat(dataFolder: string): boolean {
+  return !dataFolder.endsWith(dbPath);
+}
+
 export function isFolder(disk: Disk, path: string): boolean {
   // A path that ends with a dot exists only for a folder.
   return disk.exists(`${path}/.`);

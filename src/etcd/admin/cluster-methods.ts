@@ -1,6 +1,7 @@
 import { arePeerUrls } from "../../lib/member-url.ts";
 import type { Member } from "../../replica/members/members.ts";
 import type { RefusalReason } from "../../rpc/reply.ts";
+import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { Membership } from "../../service/members/membership.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
@@ -100,11 +101,6 @@ export function memberIdOf(nodeId: string): bigint {
 
 export function findMember(call: GrpcCall, id: bigint): Member | undefined {
   return listedMembers(call).find(({ nodeId }) => memberIdOf(nodeId) === id);
-}
-
-/** A member that was added as a voter is listed as one from the start. */
-export function isListedAsLearner(member: Member | undefined): boolean {
-  return member?.role === "learner" && !member.wantsVote;
 }
 
 function peerUrlsOf(given: readonly string[]): string[] {

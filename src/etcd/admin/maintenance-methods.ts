@@ -1,8 +1,10 @@
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { queryOf } from "../../kv/query.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
+import { advice } from "../../lib/advice.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter } from "../../lib/codec.ts";
+import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
@@ -12,10 +14,12 @@ import { sendSnapshot } from "../snapshot/snapshot-method.ts";
 import { apiVersion, clusterVersion } from "../version.ts";
 import type { Draft, Message } from "../wire/messages.ts";
 import { awaitApplied, permit } from "./access.ts";
-import { findMember, isListedAsLearner, memberIdOf } from "./cluster-methods.ts";
+import { findMember, memberIdOf } from "./cluster-methods.ts";
 
 const [anyAlarm, noSpace] = [0, 1];
 const [getAlarms, deactivate] = [0, 2];
+/** etcd's hash of an empty store. An answer would leave out a 0. */
+const emptyHash = 1_084_519_789;
 
 export const maintenanceMethods: readonly GrpcMethod[] = [
   grpcMethod({
@@ -130,16 +134,15 @@ async function alarm(
   if (action !== getAlarms && action !== deactivate)
     throw ownError(
       code.unimplemented,
-      "an alarm cannot be raised by hand; to stop writes, lower limits.quotaBytes",
+      `an alarm cannot be raised by hand; to stop writes, ${advice.lowerQuota}`,
     );
   const full = kind === anyAlarm || kind === noSpace ? await membersOverQuota(call.host) : [];
   const header = call.header(call.db.appliedRevision);
   if (action === getAlarms) return { header, alarms: full.map((id) => ({ memberID: id, alarm: noSpace })) };
   if (kind !== noSpace || !full.includes(memberID)) return { header };
-  const way = "delete keys and compact, or raise limits.quotaBytes";
   throw ownError(
     code.failedPrecondition,
-    `the alarm ends by itself when the member is within its quota; ${way}`,
+    `the alarm ends by itself when the member is within its quota; ${advice.raiseQuota}`,
   );
 }
 
@@ -177,7 +180,7 @@ async function hashKeys(call: GrpcCall, wanted: number): Promise<Draft<"HashKVRe
   const { compactRevision } = call.host.services.parts.status;
   return {
     header: call.header(call.db.appliedRevision),
-    hash,
+    hash: hash || emptyHash,
     hashRevision: BigInt(revision),
     compactRevision: compactRevision > 1 ? BigInt(compactRevision) : -1n,
   };

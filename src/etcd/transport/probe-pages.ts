@@ -1,5 +1,6 @@
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
+import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { PortHost, PortMonitor } from "../../service/port-host.ts";
 import { membersOverQuota } from "../admin/maintenance-methods.ts";
 
@@ -15,12 +16,22 @@ type ProbePage = (
   accept: string | undefined,
 ) => HttpResponse | Promise<HttpResponse>;
 
+type Kind = "live" | "ready";
+type Check = ReturnType<PortMonitor["checks"]>[number];
+
+/** Of kvraft's checks of /readyz, only these concern a serializable read. */
+const localChecks = ["running", "member", "loop", "store"];
+const etcdChecks: Readonly<Record<Kind, readonly string[]>> = {
+  live: ["serializable_read"],
+  ready: ["data_corruption", "serializable_read", "linearizable_read", "non_learner"],
+};
+
 /** etcd's metrics and health checks, by their paths. */
 export const probePages: ReadonlyMap<string, ProbePage> = new Map<string, ProbePage>([
   ["/metrics", metrics],
   ["/health", health],
-  ["/livez", (probed, query) => checksPage(probed, "live", query)],
-  ["/readyz", (probed, query) => checksPage(probed, "ready", query)],
+  ...pagesOf("live"),
+  ...pagesOf("ready"),
 ]);
 
 /** A probe waits at most this many ms for the other members. */
@@ -40,7 +51,8 @@ async function health({ host, readiness }: Probed, query: URLSearchParams): Prom
     .checks(query.get("serializable") === "true" ? "live" : "ready")
     .find(({ isOk }) => !isOk);
   const hasAlarm = !query.getAll("exclude").includes("NOSPACE") && (await isFull(host));
-  const reason = hasAlarm ? "ALARM NOSPACE" : (failed?.reason ?? "");
+  const lacksLeader = host.inEtcdDialect !== undefined && failed?.name === "leader";
+  const reason = hasAlarm ? "ALARM NOSPACE" : lacksLeader ? "RAFT NO LEADER" : (failed?.reason ?? "");
   return jsonResponse({ health: `${reason === ""}`, reason }, reason === "" ? 200 : 503);
 }
 
@@ -53,8 +65,49 @@ async function isFull(host: Probed["host"]): Promise<boolean> {
   return (await Promise.race([membersOverQuota(host).catch(() => []), late])).length > 0;
 }
 
-function checksPage({ readiness }: Probed, kind: "live" | "ready", query: URLSearchParams): HttpResponse {
-  const checks = readiness.checks(kind).filter(({ name }) => !query.getAll("exclude").includes(name));
+function pagesOf(kind: Kind): [string, ProbePage][] {
+  return [
+    [`/${kind}z`, (probed, query) => checksPage(allChecks(probed, kind, query.getAll("exclude")), query)],
+    ...etcdChecks[kind].map((name): [string, ProbePage] => [
+      `/${kind}z/${name}`,
+      ({ host, readiness }, query) =>
+        checksPage([etcdCheck(host, kind, name, readiness.checks(kind))], query),
+    ]),
+  ];
+}
+
+/** One of kvraft's checks is also excluded with all of etcd's that it is a part of. */
+function allChecks({ host, readiness }: Probed, kind: Kind, excluded: readonly string[]): Check[] {
+  const names = etcdChecks[kind].filter((name) => !excluded.includes(name));
+  const own = readiness
+    .checks(kind)
+    .filter((check) => !excluded.includes(check.name) && names.some((name) => isPartOf(check, kind, name)));
+  if (host.inEtcdDialect === undefined) return own;
+  return [...own, ...names.map((name) => etcdCheck(host, kind, name, own))];
+}
+
+/** `data_corruption` has no part: it stands for a state that differs from the others', with which a member stops. */
+function isPartOf(check: Check, kind: Kind, etcdName: string): boolean {
+  if (etcdName === "serializable_read") return kind === "live" || localChecks.includes(check.name);
+  return etcdName === "linearizable_read";
+}
+
+function etcdCheck(host: Probed["host"], kind: Kind, name: string, own: readonly Check[]): Check {
+  if (name === "non_learner" && isLearner(host))
+    return { name, isOk: false, reason: "not supported for learner" };
+  const failed = own.find((check) => !check.isOk && isPartOf(check, kind, name));
+  return { name, isOk: failed === undefined, reason: failed?.reason ?? "" };
+}
+
+function isLearner({ services }: Probed["host"]): boolean {
+  const ownId = services.member?.nodeId;
+  return (
+    ownId !== undefined &&
+    isListedAsLearner(services.parts.membership.list.find(({ nodeId }) => nodeId === ownId))
+  );
+}
+
+function checksPage(checks: readonly Check[], query: URLSearchParams): HttpResponse {
   const isOk = checks.every((check) => check.isOk);
   const lines = checks.map(({ name, isOk, reason }) =>
     isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`,

@@ -74,6 +74,8 @@ export interface HistoryListener {
  */
 export class EventLog {
   listener: HistoryListener | undefined = undefined;
+  /** The events that this process has recorded. Not replicated. */
+  readonly counts = { puts: 0, deletions: 0 };
   readonly #store: StateStore;
   readonly #clocks: Clocks & { readonly featureLevel: number };
   /**
@@ -140,11 +142,14 @@ export class EventLog {
 
   /** Records the event of a revision that consists of a single put. */
   put(revision: number, key: Bytes, valueBytes: number): void {
+    this.counts.puts++;
     this.#add(revision, put | lastFlag, key, valueBytes);
   }
 
   /** Records one event. `isLast` marks the last event of its revision. `valueBytes` is 0 for a deletion. */
   add(revision: number, kind: EventKind, key: Bytes, valueBytes: number, isLast: boolean): void {
+    if (kind === "put") this.counts.puts++;
+    else this.counts.deletions++;
     this.#add(revision, eventKinds.indexOf(kind) | (isLast ? lastFlag : 0), key, valueBytes);
   }
 

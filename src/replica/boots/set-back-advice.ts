@@ -1,4 +1,5 @@
 /** What to tell a person when members refuse each other, because their data folders were set back. */
+import { advice } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { ProcessStart } from "../../rpc/hello.ts";
 
@@ -12,8 +13,8 @@ export function folderAdvice(nodeId: NodeId, dataDir: string | undefined): strin
   const folder = dataDir === undefined ? "the folder that was refused, on its own machine" : `"${dataDir}"`;
   return (
     "It must not vote, or acknowledged writes would be lost. If the folder that ran last still exists, start the server " +
-    `with that one. Else, when the other members have a leader, empty ${folder}, start the server with --join HOST:PORT ` +
-    `of a member, and run "kvraft member replace ${nodeId}=NEWID"; while they have none, keep every folder`
+    `with that one. Else, when the other members have a leader, ${advice.replaceSetBack(folder, nodeId)}; ` +
+    "while they have none, keep every folder"
   );
 }
 

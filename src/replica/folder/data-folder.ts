@@ -10,6 +10,7 @@ import { type Applied, readManifest } from "../../leveldb/manifest.ts";
 import { removeStoreLeftovers } from "../../leveldb/run/run-folder.ts";
 import type { Store } from "../../leveldb/store.ts";
 import { formatAddresses } from "../../lib/address.ts";
+import { advice } from "../../lib/advice.ts";
 import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
@@ -440,8 +441,8 @@ function checkIdentity(config: ServerConfig, identity: FolderIdentity): void {
   if (identity.state !== "joined" && identity.origin?.founders === undefined && identity.place !== me)
     throw new KvraftError(
       "IDENTITY",
-      `Cannot use "${dataDir}": it belongs to the server in place ${identity.place} of the list, and "me" is ${me}; ` +
-        `choose another dataDir, or set "me" to ${identity.place}; if the folder is a copy of that server's, empty it`,
+      `Cannot use "${dataDir}": it belongs to the server in place ${identity.place} of the list, and ` +
+        advice.otherPlace(me, identity.place),
     );
 }
 

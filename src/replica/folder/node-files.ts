@@ -1,7 +1,9 @@
 /** The files of a data folder that make up its node. Others, such as an audit log or a key, are not the node's. */
+
 import type { Disk, DiskLock } from "../../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
 import { createDataFolder } from "../../env/disk/member-layout.ts";
+import { advice } from "../../lib/advice.ts";
 import { KvraftError } from "../../lib/error.ts";
 
 const parts = ["/store", "/log", ""];
@@ -22,7 +24,7 @@ export function takeFolderLock(disk: Disk, folder: string): DiskLock {
   if (lock !== undefined) return lock;
   throw new KvraftError(
     "LOCKED",
-    `Cannot open "${folder}": the folder is locked by another process; stop it, or choose another dataDir`,
+    `Cannot open "${folder}": the folder is locked by another process; stop it, or ${advice.otherFolder}`,
   );
 }
 

@@ -36,6 +36,8 @@ export interface PeerOptions {
   readonly level?: FeatureLevel;
   readonly chance: Randomness;
   readonly log: (line: string) => void;
+  /** How the log line about a new connection begins. */
+  readonly connectedText?: string;
   /**
    * Called for each message that the peer sends on a connection that this node has dialled. The callback throws a
    * DecodeError if the message is invalid.
@@ -241,7 +243,8 @@ export class Peer {
       this.#boots[purpose] = reply.bootId;
       this.#isVerified[purpose] = this.#options.met?.(this.#nodeId, reply) ?? true;
       if (!this.#isVerified[purpose]) this.#ends[purpose].disconnect("its process is refused");
-      else if (this.#isVerified.control && this.#isVerified.bulk) this.#tell(`connected to ${this.#name}`);
+      else if (this.#isVerified.control && this.#isVerified.bulk)
+        this.#tell(`${this.#options.connectedText ?? "connected to"} ${this.#name}`);
     } else {
       this.#tell(
         `Cannot use ${this.#name}: node ${reply.nodeId} answers there, ${this.#nodeId} was expected`,

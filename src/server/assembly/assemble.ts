@@ -1,8 +1,10 @@
 /** The one place that puts a server together. It loads the code of a port, or of backups, only if the setting is there. */
+
 import type { ServerConfig } from "../../config/config.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
+import { advice } from "../../lib/advice.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { tcpUrlsOf } from "../../lib/listen-url.ts";
@@ -108,6 +110,6 @@ function opening<Port>(setting: string, open: () => Port): Port {
     return open();
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
-    throw new KvraftError(error.code, `${error.message} (the setting ${setting})`);
+    throw new KvraftError(error.code, `${error.message} ${advice.setting(setting)}`);
   }
 }

@@ -13,7 +13,7 @@ export function openEtcdPort(
   log: EtcdHost["log"],
   env: EtcdHost["env"],
 ): EtcdPort {
-  const port = new EtcdPort({ ...portHostOf(server, config), settings: etcd, env, log });
+  const port = new EtcdPort({ ...portHostOf(server, { ...config, etcd }), settings: etcd, env, log });
   server.closeAtStop(
     () => port.close(),
     () => port.drain(),

@@ -1,12 +1,14 @@
 import type { ServerConfig } from "../../config/config.ts";
+import { isFlat } from "../../env/disk/member-layout.ts";
 import { buildOfProgram } from "../../env/program-version.ts";
+import { inEtcdDialect } from "../../lib/advice.ts";
 import type { PortHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
 
 /** Returns what every port gets from a running server. */
 export function portHostOf(
   { gateway, monitor, address, security, dataDir }: KVServer,
-  { limits, timings }: Pick<ServerConfig, "limits" | "timings">,
+  { limits, timings, etcd }: Pick<ServerConfig, "etcd" | "limits" | "timings">,
 ): Omit<PortHost<never>, "settings" | "env" | "log"> {
   return {
     services: gateway,
@@ -14,6 +16,7 @@ export function portHostOf(
     address,
     tls: security.tls,
     dataDir,
+    ...(etcd?.dialect && { inEtcdDialect: inEtcdDialect(isFlat(dataDir)) }),
     limits,
     timings,
     build: buildOfProgram(),

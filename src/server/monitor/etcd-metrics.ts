@@ -1,7 +1,10 @@
-/** The metrics that etcd's alert rules and dashboard use, under etcd's names. docs/monitoring.md has the differences. */
+/** The metrics that alerts, dashboards and operators use, under etcd's names. docs/monitoring.md has the differences. */
+
 import type { ProcessUsage } from "../../env/process-usage.ts";
+import { apiVersion, clusterVersion } from "../../etcd/version.ts";
 import type { Replica } from "../../replica/replica.ts";
 import { type CallCounts, grpcCodeNames } from "../../service/call-counts.ts";
+import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { Node } from "../node.ts";
 import type { Exposition } from "./exposition.ts";
 
@@ -16,6 +19,7 @@ export function writeEtcdMetrics(
   node: Node | undefined,
   calls: readonly CallCounts[],
   usage: ProcessUsage | undefined,
+  descriptorsMax: number | undefined,
 ): void {
   out.beginEtcdNames();
   const raft = node?.replica.raft;
@@ -27,11 +31,79 @@ export function writeEtcdMetrics(
     "Processor time of all threads.",
     usage && usage.processorMs / 1000,
   );
+  out.gauge("process_start_time_seconds", "When the process began.", usage && usage.startedMs / 1000);
+  out.gauge("process_open_fds", "Open file descriptors.", usage?.descriptors);
+  out.gauge("process_max_fds", "The limit of open file descriptors.", descriptorsMax);
+  out.gauge("etcd_server_version", "The version of etcd's API.", [[{ server_version: apiVersion }, 1]]);
   writeCalls(out, calls);
   if (node === undefined) return;
+  writeMember(out, node.replica);
+  writeState(out, node, calls);
   writeProposals(out, node, calls);
   writeDisk(out, node.replica);
   writeTraffic(out, node);
+}
+
+function labelOf(nodeId: string): string {
+  return nodeId.replace(/^0+/, "");
+}
+
+function writeMember(out: Exposition, { identity, members, peers, driver, quota }: Replica): void {
+  const { list } = members.inForce;
+  const own = list.find(({ nodeId }) => nodeId === identity.nodeId);
+  const pairWith = (nodeId: string) => ({ Local: labelOf(identity.nodeId), Remote: labelOf(nodeId) });
+  const minorVersion = clusterVersion.replace(/\.\d+$/, "");
+  out.gauge("etcd_cluster_version", "The version of etcd's API.", [[{ cluster_version: minorVersion }, 1]]);
+  out.gauge("etcd_server_id", "The id of this member.", [[{ server_id: labelOf(identity.nodeId) }, 1]]);
+  out.gauge("etcd_server_is_learner", "1 if this member is a learner.", Number(isListedAsLearner(own)));
+  out.gauge(
+    "etcd_network_known_peers",
+    "The members.",
+    list.map(({ nodeId }) => [pairWith(nodeId), 1]),
+  );
+  out.gauge(
+    "etcd_network_active_peers",
+    "1 if the member is connected.",
+    [...peers.all].map(([nodeId, peer]) => [pairWith(nodeId), Number(peer.isReachable)]),
+  );
+  out.gauge(
+    "etcd_server_snapshot_apply_in_progress_total",
+    "1 during an install.",
+    Number(driver.isInstalling),
+  );
+  out.gauge(
+    "etcd_disk_defrag_inflight",
+    "1 during a defragmentation.",
+    Number(quota.defragmentation.isRunning),
+  );
+}
+
+function writeState(
+  out: Exposition,
+  { replica, service: { watches } }: Node,
+  calls: readonly CallCounts[],
+): void {
+  const { eventCounts, revision, compactRevision, leases } = replica.machine;
+  const { granted, extended, ended } = leases.counts;
+  const [ranges, streams] = ["KV/Range", "Watch/Watch"].map((end) =>
+    calls.find(({ name }) => name.endsWith(end)),
+  );
+  out.counter("etcd_mvcc_put_total", "Keys that this member has put.", eventCounts.puts);
+  out.counter("etcd_mvcc_delete_total", "Keys that this member has deleted.", eventCounts.deletions);
+  out.counter("etcd_mvcc_range_total", "Range calls that this member has answered.", ranges?.handled[0]);
+  out.gauge("etcd_debugging_mvcc_keys_total", "Live keys.", replica.keyCount.ask());
+  out.gauge("etcd_debugging_mvcc_current_revision", "The revision of the database.", revision);
+  out.gauge("etcd_debugging_mvcc_compact_revision", "History before this revision is gone.", compactRevision);
+  out.gauge("etcd_debugging_mvcc_watch_stream_total", "Open Watch calls.", streams && openCountOf(streams));
+  out.gauge("etcd_debugging_mvcc_watcher_total", "Open watches.", watches.count);
+  out.gauge("etcd_debugging_mvcc_slow_watcher_total", "Watches that are behind.", watches.behindCount);
+  out.counter("etcd_debugging_lease_granted_total", "Leases that were granted.", granted);
+  out.counter("etcd_debugging_lease_renewed_total", "Renewals of leases.", extended - granted);
+  out.counter("etcd_debugging_lease_revoked_total", "Leases that expired or were revoked.", ended);
+}
+
+function openCountOf({ started, handled }: Pick<CallCounts, "started" | "handled">): number {
+  return handled.reduce((rest, count) => rest - count, started);
 }
 
 function writeCalls(out: Exposition, calls: readonly CallCounts[]): void {
@@ -65,7 +137,7 @@ function writeProposals(out: Exposition, { cluster, services }: Node, calls: rea
   const { commit, applied } = services.status.indexes;
   let [pending, failed] = [0, 0];
   for (const { started, handled } of calls.filter(({ name }) => writingMethod.test(name))) {
-    pending += handled.reduce((rest, count) => rest - count, started);
+    pending += openCountOf({ started, handled });
     for (const code of undecidedCodes) failed += handled[code]!;
   }
   out.counter(
@@ -119,7 +191,7 @@ function writeTraffic(out: Exposition, { replica, services: { etcdTraffic } }: N
     etcdTraffic.receivedBytes,
   );
   const peers = [...replica.peers.all].map(([nodeId, peer]) => ({
-    id: nodeId.replace(/^0+/, ""),
+    id: labelOf(nodeId),
     peer,
     traffic: replica.peers.trafficOf(nodeId),
   }));

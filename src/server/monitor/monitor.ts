@@ -71,7 +71,8 @@ export class Monitor {
     this.#writeBackups(out);
     this.#writeMemory(out, serving, usage);
     this.#writeProcess(out, usage);
-    if (withEtcdNames) writeEtcdMetrics(out, serving, this.etcdCalls, usage);
+    if (withEtcdNames)
+      writeEtcdMetrics(out, serving, this.etcdCalls, usage, this.#options.env.descriptorsMax);
     return { contentType: out.contentType, body: out.body };
   }
 

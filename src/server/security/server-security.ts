@@ -10,6 +10,7 @@ import { type Certificate, problemOfTrust } from "../../env/crypto/tls.ts";
 import { TlsFiles, type TlsSources } from "../../env/crypto/tls-files.ts";
 import { readGivenFile } from "../../env/disk/read-given-file.ts";
 import type { Env } from "../../env/env.ts";
+import { advice } from "../../lib/advice.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ConnectionInfo } from "../../native/connection-info.ts";
 import type { Member } from "../../replica/members/members.ts";
@@ -277,7 +278,7 @@ export class ServerSecurity {
     if (this.tls !== undefined && this.#peerTls === undefined && serverCount > 1)
       this.#log(
         "warn",
-        "Clients use TLS, but the members send all data to each other unencrypted; set peerTls",
+        `Clients use TLS, but the members send all data to each other ${advice.encryptPeers}`,
       );
     this.#warnOfExpiry();
   }

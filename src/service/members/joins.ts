@@ -1,4 +1,5 @@
 import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/address.ts";
+import { advice } from "../../lib/advice.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { isMemberName, isServerName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -117,7 +118,7 @@ export class Joins {
   #whyNotLetIn(nodeId: NodeId, profile: Profile): MemberRefusal | undefined {
     const { members, raft } = this.#context.replica;
     if (wasRemoved(members.inForce, nodeId)) {
-      const text = `Node ${nodeId} was removed from the cluster; start with an empty folder`;
+      const text = `Node ${nodeId} was removed from the cluster; ${advice.startEmpty}`;
       return { status: raft.isSettled ? "ErrMembers" : "ErrBusy", text, reason: "removed" };
     }
     const [level, supported] = [this.#context.replica.levelRaiser.inLog, profile.level ?? 1];
@@ -134,9 +135,7 @@ export class Joins {
     const member = progress.find((each) => each.nodeId === nodeId);
     if (member !== undefined) return this.#whyNotMoved(member, profile);
     if (progress.length >= membersMax) {
-      const text =
-        `The cluster has ${progress.length} members already; remove those that are gone with ` +
-        '"kvraft member remove"';
+      const text = `The cluster has ${progress.length} members already; ${advice.removeGone}`;
       return { status: "ErrMembers", text };
     }
     const taken = progress.flatMap((member) => (member.active ? (inCommon(member, profile) ?? []) : []))[0];
@@ -163,7 +162,7 @@ export class Joins {
     if (isSameProfile(member, profile) || announced === undefined || announced === address) return undefined;
     const text =
       `The admitted process of node ${member.nodeId} announces the address ${announced}, not ${address}; if the data ` +
-      "folder of this server is a copy, stop this server and empty the folder";
+      `folder of this server is a copy, ${advice.emptyCopy}`;
     return { status: "ErrBusy", text };
   }
 }

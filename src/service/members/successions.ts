@@ -1,4 +1,5 @@
 import { permitLevel } from "../../kv/feature-level.ts";
+import { advice } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { encodeMembers, type Member, type Members } from "../../replica/members/members.ts";
 import { withLearner } from "../../replica/members/membership.ts";
@@ -164,19 +165,14 @@ export class Successions {
     if (this.#configurations.isChanging) return busy("another change of the members is under way");
     if (members.inForce.removed.some((gone) => gone.nodeId === oldId && gone.wasReplaced === undefined))
       return final(
-        `node ${oldId} was removed from the cluster by a command; to use this server again, empty its data folder ` +
-          "and start it with --join",
+        `node ${oldId} was removed from the cluster by a command; to use this server again, ${advice.joinEmpty}`,
       );
     const places = placesOf(members.inForce, oldId, profile);
     const place = places[0];
     if (place === undefined)
-      return busy(
-        'no member has the name or the address of this server; to add it, start it with --join and run "kvraft member add"',
-      );
+      return busy(`no member has the name or the address of this server; to add it, ${advice.joinNew}`);
     if (places.length > 1)
-      return busy(
-        `this server could be ${places.map(nameOf).join(" or ")}; remove those that are gone with "kvraft member remove"`,
-      );
+      return busy(`this server could be ${places.map(nameOf).join(" or ")}; ${advice.removeGone}`);
     const living = [place, ...successorsOf(members.inForce, place)].find(
       (member) => member.nodeId !== nodeId && this.#isHeard(member.nodeId),
     );

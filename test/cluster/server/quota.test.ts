@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { defaultHistory } from "../../../src/config/config.ts";
+import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
@@ -13,9 +14,9 @@ const history = { ...defaultHistory, leastMs: 600 };
 const refusal = { outcome: "refused", code: "ErrQuota" };
 
 /** Returns a cluster that has got its quota after the keys k0 to k29, with 300 kB of values. */
-async function fullCluster(count: number, firstQuotaBytes = limits.quotaBytes) {
+async function fullCluster(count: number, firstQuotaBytes = limits.quotaBytes, settings = {}) {
   const world = new World(count, 1, { ...limits, quotaBytes: 0 });
-  for (const machine of world.machines) machine.start({ history });
+  for (const machine of world.machines) machine.start({ history, ...settings });
   const client = world.client();
   for (let at = 0; at < 30; at++)
     await world.wait(
@@ -133,4 +134,41 @@ test("a node keeps its log for absent members while its quota has room for many 
   machine.server!.reload({ history: defaultHistory, limits: { ...machine.config.limits, quotaBytes } });
   await world.run(3000);
   expect(metric(machine, "log_entries")).toBe(entries);
+});
+
+test("with etcd.keepHistory, an exceeded quota costs no history", async () => {
+  const etcd = { ...defaultEtcd, listen: [{ host: "sim", port: 2379 }], keepHistory: true };
+  const { world, client, errorOf } = await fullCluster(1, limits.quotaBytes, { etcd });
+  await world.run(10_000);
+  expect(await errorOf(client.put("new", "v"))).toMatchObject(refusal);
+  expect(await world.wait(client.getRecord("k0", { revision: 2 }))).toBeDefined();
+});
+
+const defragment = ({ server }) => new Promise((done) => server.gateway.parts.quota.reclaim(done));
+
+test("a defragmentation shortens the log, but keeps what a follower lacks", async () => {
+  const { world, client } = await fullCluster(3, 0);
+  const leader = world.leader!;
+  const absent = world.machines.find((machine) => machine !== leader)!;
+  await absent.stop();
+  await world.wait(client.put("new", "v"));
+  await world.wait(defragment(leader));
+  absent.start();
+  await world.run(3000);
+  expect([isReady(absent), metric(absent, "snapshots_installed_total")]).toEqual([true, 0]);
+  expect(metric(leader, "log_entries")).toBeLessThan(5);
+});
+
+test("crashes during defragmentations lose no write", async () => {
+  const { world, client } = await fullCluster(1, 0);
+  const [machine] = world.machines;
+  for (let round = 0; round < 40; round++) {
+    await world.wait(client.put("before", `${round}`));
+    void defragment(machine);
+    await world.run(round ** 2 / 4);
+    if (round % 2 === 1) await world.wait(client.put("during", `${round}`));
+    machine.crash();
+    machine.start();
+    expect(await world.wait(client.get(round % 2 === 1 ? "during" : "before"))).toBe(`${round}`);
+  }
 });

@@ -154,9 +154,7 @@ test("an updated peer URL outlives the member's own setting, and the others look
   const answers = await world.wait(leader.server!.gateway.askPeersForStatus());
   expect(answers.map(({ result }) => result.ok)).toEqual([true, true]);
   expect(recordOf(id)?.peerUrls).toEqual(["https://SIM:9000"]);
-  expect(follower.lines.join("\n")).toContain(
-    `is ignored; if it has moved, run "etcdctl member update ${id}`,
-  );
+  expect(follower.lines.join("\n")).toContain("is ignored; at its next start, change membership.peerUrls");
 });
 
 test("a reservation needs level 6, outlives a restart, and does not hold the next level back", async () => {

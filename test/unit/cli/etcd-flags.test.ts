@@ -224,3 +224,23 @@ test.if(hasIpv6)("0.0.0.0 stands for the addresses of both families, as in Go", 
     metrics: { listen: [{ host: "::", port: 3 }] },
   });
 });
+
+test("the last of a repeated key counts, with a warning", () => {
+  expect(ofFile("name: a\nname: b\n")).toMatchObject({
+    dataDir: "b.etcd",
+    warnings: ["etcd.yml:2: name is repeated, so line 1 is ignored"],
+  });
+});
+
+test("a member that has moved takes its advertised peer URL, and not the old one of --initial-cluster", () => {
+  const urlsOf = (listed, own) =>
+    of(`--name=a --initial-cluster=a=http://${listed}:1 --initial-advertise-peer-urls=http://${own}:1`, true)
+      .membership.peerUrls;
+  expect(urlsOf("10.0.0.1", "10.0.0.12")).toEqual(["http://10.0.0.12:1"]);
+  expect(urlsOf("old", "new")).toEqual(["http://new:1"]);
+  for (const alias of ["10.0.0.1", "db.example"]) expect(urlsOf("db", alias)).toEqual(["http://db:1"]);
+});
+
+test("the quota never shortens the history", () => {
+  for (const flags of ["", "--auto-compaction-retention=1"]) expect(of(flags).etcd.keepHistory).toBe(true);
+});

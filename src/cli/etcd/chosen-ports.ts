@@ -1,0 +1,52 @@
+import { BunNet } from "../../env/net/bun-net.ts";
+import { parseListenUrl } from "../../lib/listen-url.ts";
+import { boundHost } from "./cluster-flags.ts";
+import { GivenFlags } from "./given-flags.ts";
+
+/** For each flag of listeners, the flags that advertise them. */
+const advertisers: Readonly<Record<string, readonly string[]>> = {
+  "listen-client-urls": ["advertise-client-urls"],
+  "listen-client-http-urls": [],
+  "listen-metrics-urls": [],
+  "listen-peer-urls": ["initial-advertise-peer-urls", "initial-cluster"],
+};
+const portZero = /(?<=(?:^|=)https?:.*):0\/?$/i;
+
+/** Replaces port 0 by free ports before the server starts, because a member must know the addresses that it advertises. */
+export class ChosenPorts {
+  /** By flag and URL. A reload must find the same ports. */
+  readonly #ports = new Map<string, number>();
+
+  fillIn(flags: GivenFlags): GivenFlags {
+    using held = new DisposableStack();
+    const values = new Map(flags.values);
+    const replace = (name: string, portOf: (url: string) => number): void => {
+      const urls = flags.list(name);
+      if (!urls?.some((url) => portZero.test(url))) return;
+      const text = urls.map((url) => url.replace(portZero, () => `:${portOf(url)}`)).join(",");
+      values.set(name, { ...values.get(name)!, text });
+    };
+    for (const [name, others] of Object.entries(advertisers)) {
+      let first = 0;
+      replace(name, (url) => {
+        const port = this.#ports.get(name + url) ?? choose(url, held);
+        this.#ports.set(name + url, port);
+        first ||= port;
+        return port;
+      });
+      for (const other of others) replace(other, () => first);
+    }
+    return new GivenFlags(values);
+  }
+}
+
+/** Returns 0 for a wrong URL, which its flag then refuses. */
+function choose(text: string, held: DisposableStack): number {
+  const url = parseListenUrl(text.replace(portZero, ":1"));
+  if (url === undefined || !("host" in url)) return 0;
+  const acceptor = new BunNet().listen(boundHost(url.host), 0, () => {
+    throw new Error("a port that is closed within its turn accepts nothing");
+  });
+  held.defer(() => acceptor.close());
+  return acceptor.port;
+}
