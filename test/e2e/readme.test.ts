@@ -62,6 +62,20 @@ test("every link between the pages leads to a file", () => {
   expect(broken).toEqual([]);
 });
 
+test("every source file that a page for contributors names exists", () => {
+  const files = ["src", "test", "web", "ops"].flatMap((folder) => [
+    ...new Glob(`${folder}/**/*.{ts,tsx}`).scanSync(root),
+  ]);
+  const all = ["CONTRIBUTING.md", "{src,test,web}/**/*.md"].flatMap((place) => [
+    ...new Glob(place).scanSync(root),
+  ]);
+  const named = all.flatMap((page) =>
+    [...textOf(page).matchAll(/`(?:\.\.\/)*(\w[\w./-]*\.tsx?)`/g)].map(([, name]) => ({ page, name })),
+  );
+  expect(named.length).toBeGreaterThan(100);
+  expect(named.filter(({ name }) => !files.some((file) => `/${file}`.endsWith(`/${name}`)))).toEqual([]);
+});
+
 describe("console blocks", () => {
   const blockOf = (text: string) => consoleBlocks(`\`\`\`console\n${text}\n\`\`\`\n`);
 

@@ -68,6 +68,16 @@ test("three servers whose member was removed become one cluster", async () => {
   });
 });
 
+test("with rejoin, a member that is wiped while it runs comes back by itself, and starts again", async () => {
+  const [members, rejoin] = [planMembers(["a", "b", "c"]), { KVRAFT_REJOIN: "true" }];
+  await whileServing(members, put);
+  await using servers = await serve(members, {}, rejoin);
+  renameSync(`${directoryOf(members[0])}/member`, `${members[0].cwd}/gone`);
+  await servers[0].logs("this server is a learner");
+  await servers[0].kill();
+  expect(await whileServing([members[0]], get, {}, rejoin)).toBe("yes");
+});
+
 test("a member that is half removed or half restored is refused, and its data stays", async () => {
   const { member, data } = await stoppedMember();
   const snapshot = Bun.gunzipSync(
