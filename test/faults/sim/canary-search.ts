@@ -35,6 +35,7 @@ export async function search(
     hasReservations,
     hasLateFounders,
     hasForce,
+    hasEtcdClients,
     hasLongCommands,
     losses,
   } = canary;
@@ -56,6 +57,7 @@ export async function search(
         hasReservations,
         hasLateFounders,
         hasForce,
+        hasEtcdClients,
         hasLongCommands,
         losses,
       }),

@@ -41,6 +41,8 @@ export interface Canary {
   readonly hasLateFounders?: boolean;
   /** Search only worlds in which some commands take long. */
   readonly hasLongCommands?: boolean;
+  /** Search only worlds with clients of the etcd port. */
+  readonly hasEtcdClients?: boolean;
   /** Search only runs with a forced cluster. */
   readonly hasForce?: boolean;
   /** Search only worlds with `rejoin` and these kinds of loss. */

@@ -42,6 +42,8 @@ export interface DrawOptions {
   readonly hasReservations?: boolean | undefined;
   /** Whether some commands take long. Default: in a third of the worlds with leases, if no other option is given. */
   readonly hasLongCommands?: boolean | undefined;
+  /** Whether clients use the etcd port. Default: in a sixth of the worlds, if no other option is given. */
+  readonly hasEtcdClients?: boolean | undefined;
   /** Whether a forced cluster follows. Default: in an eighth of the runs, if no other option is given. */
   readonly hasForce?: boolean | undefined;
   /** Whether a majority may form the cluster. Default: in some worlds, if no other option is given. */
@@ -83,7 +85,11 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
   const plan = drawFirstWorld(seed, options);
   const { hasLongCommands = Object.keys(options).length === 0 && seed > 1000 && seed % 3 === 0 } = options;
   const long = hasLongCommands && plan.holders !== undefined && { longCommandMs: 200 + (seed % 7) * 200 };
-  return { ...plan, ...long, ...(hasForce && { hasForce }) };
+  const { hasEtcdClients = Object.keys(options).length === 0 && seed > 1000 && seed % 5 === 0 } = options;
+  // They have no login, and could not tell another cluster from their own.
+  const mayUseEtcd = !plan.guests && !plan.incidents.some(({ kind }) => kind === "foreign");
+  const etcd = hasEtcdClients && mayUseEtcd && { etcdClients: 1 + (seed % 2) };
+  return { ...plan, ...long, ...etcd, ...(hasForce && { hasForce }) };
 }
 
 function drawFirstWorld(seed: number, options: DrawOptions): Plan {

@@ -320,6 +320,8 @@ export interface Plan {
   readonly startsMs?: readonly number[];
   /** During the faults, every fortieth entry takes so long to apply. */
   readonly longCommandMs?: number;
+  /** The number of clients of the etcd port. Without them, the port is closed. */
+  readonly etcdClients?: number;
   /** A second world follows, in which a survivor forces a new cluster. */
   readonly hasForce?: boolean;
   /** The port for the other servers. Undefined when the servers use the port for clients. */

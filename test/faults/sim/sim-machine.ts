@@ -1,10 +1,13 @@
 import { defaultLimits, type ServerConfig } from "../../../src/config/config.ts";
+import { defaultEtcd } from "../../../src/config/etcd-settings.ts";
 import type { Env } from "../../../src/env/env.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { type Address, formatAddresses } from "../../../src/lib/address.ts";
+import { assert } from "../../../src/lib/assert.ts";
 import type { Bytes } from "../../../src/lib/bytes.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { openEtcdPort } from "../../../src/server/assembly/etcd-port.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { quickPasswords } from "../../cluster/server/quick-passwords.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
@@ -12,6 +15,7 @@ import { updatePeerUrls } from "./peer-url-updates.ts";
 import type { Fate, MachinePlan, Plan } from "./plan.ts";
 import { preparedFiles } from "./restored-founders.ts";
 import { PowerCut, SimDisk } from "./sim-disk.ts";
+import { etcdPort } from "./sim-etcd-client.ts";
 import type { SimNet } from "./sim-net.ts";
 import { SimProcess } from "./sim-process.ts";
 import { noStoreWork, SimWorkers } from "./sim-workers.ts";
@@ -225,6 +229,8 @@ export class SimMachine {
       const log = (level: string, line: string) => {
         trace.add(`${this.name} ${level}: ${line}`);
         if (line.startsWith("Two processes say that they are node")) this.twinsSeen++;
+        if (line.startsWith("Cannot answer"))
+          timeline.after(0, undefined, () => assert(false, `${this.name} logs no bug: ${line}`));
         if (line.startsWith("Setting the files")) this.onSetAside(this);
         if (line.startsWith("The scrub has found") && !this.isDamaged)
           throw new Error(`${this.name} is sound: ${line}`);
@@ -240,6 +246,9 @@ export class SimMachine {
           ...(startsMs && { formation: "majority" }),
         },
         ...(this.#world.plan.guests ? { clusterKey: ["cluster.key"] } : {}),
+        ...(this.#world.plan.etcdClients && {
+          etcd: { ...defaultEtcd, listen: [{ host: this.host, port: etcdPort }] },
+        }),
       };
       const server = KVServer.start(config, {
         env,
@@ -249,6 +258,7 @@ export class SimMachine {
         ...(join && { join }),
       });
       this.server = server;
+      if (config.etcd) openEtcdPort(server, config, log, env);
       if (isByUrl) void updatePeerUrls(this, env.clock, this.#world.machines);
       void server.stopped.then((failure) => this.#stopped(server, failure));
     } catch (error) {

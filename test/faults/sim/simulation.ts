@@ -50,6 +50,7 @@ import type { IncidentKind, Plan } from "./plan.ts";
 import { RaftChecker } from "./raft-checker.ts";
 import { restoredBase } from "./restored-founders.ts";
 import { SimClient } from "./sim-client.ts";
+import { countsOf, SimEtcdClient } from "./sim-etcd-client.ts";
 import { SimLockHolder } from "./sim-lock-holder.ts";
 import { root, worker } from "./sim-logins.ts";
 import { type Ended, SimMachine } from "./sim-machine.ts";
@@ -97,6 +98,7 @@ export class Simulation implements Observer {
   readonly #locks = new LockHistory();
   readonly #lockHolders: readonly SimLockHolder[];
   readonly #holders: readonly LeaseHolder[];
+  readonly #etcdClients: readonly SimEtcdClient[];
   readonly #watchers: SimWatchers;
   /** Undefined in a world without users. */
   readonly #users: SimUsers | undefined;
@@ -208,6 +210,17 @@ export class Simulation implements Observer {
     this.#lockHolders = (plan.lockHolders ?? []).map(
       (holder, place) => new SimLockHolder(world, this.#locks, `lock${place + 1}`, holder, prng.fork()),
     );
+    const served = {
+      ...held,
+      machines,
+      state: this.#state,
+      loop: this.#loop,
+      hasLeases: this.#holders.length > 0,
+    };
+    this.#etcdClients = Array.from(
+      { length: plan.etcdClients ?? 0 },
+      (_, place) => new SimEtcdClient(served, place, prng.fork()),
+    );
     const visited = { ...world, checker: this.#state.permissions };
     if (plan.guests) this.#users = new SimUsers(visited, this.#loop, plan.guests, prng.fork());
   }
@@ -259,6 +272,7 @@ export class Simulation implements Observer {
       ...{ ...counts, addressChanges, sharedAddresses, claims, claimedVoters },
       ...this.#state.lifetimes.counts,
       ...this.#watchers.counts,
+      ...countsOf(this.#etcdClients),
       ...this.#state.permissions.counts,
       dropped: this.#logs.dropped,
       hangingLeaders: this.#stores.hangingLeaders,
@@ -406,7 +420,14 @@ export class Simulation implements Observer {
   /** All programs that send requests during the faults. */
   get #actors(): readonly { readonly active: number; start(): void; stop(): void }[] {
     const users = this.#users === undefined ? [] : [this.#users];
-    return [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders, ...users];
+    return [
+      ...this.clients,
+      ...this.#programs,
+      ...this.#holders,
+      ...this.#lockHolders,
+      ...this.#etcdClients,
+      ...users,
+    ];
   }
 
   /** Whether users are on before the clients begin. In other worlds with users, they are turned on during the faults. */
@@ -600,7 +621,12 @@ export class Simulation implements Observer {
       ),
     );
     this.#checkLastSilence(core);
-    if (this.#levels.level >= historyLevel) this.#watchers.catchUp(calmMsMax);
+    if (this.#levels.level < historyLevel) return;
+    this.#watchers.catchUp(calmMsMax);
+    const { revision } = this.#state.versions;
+    this.#loop.until(`every watch of etcd's clients reaches revision ${revision}`, calmMsMax, () =>
+      this.#etcdClients.every(({ watcher }) => watcher.hasReached(revision)),
+    );
   }
 
   /** In a sound and idle cluster, a lease and a key are gone within a second after their time. */
