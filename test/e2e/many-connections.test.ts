@@ -144,6 +144,7 @@ test.each(Object.keys(watches))(
     expect((await client.call("/etcdserverpb.KV/Range", [encode("RangeRequest", { key })])).code).toBe(
       status.OK,
     );
+    expect((await client.call("/etcdserverpb.Maintenance/Snapshot", [Buffer.of()])).code).toBe(status.OK);
     expect(await metric("watches")).toBe(links.length);
     for (const port of [watches[protocol][0], "native"])
       expect(await metric(`connection_limit_hits_total{port="${port}"}`)).toBeGreaterThan(0);

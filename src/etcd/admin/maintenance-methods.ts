@@ -68,6 +68,7 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     routes: ["maintenance/snapshot"],
     input: "Nothing",
     output: "SnapshotResponse",
+    use: "call",
     stream: sendSnapshot,
   }),
   grpcMethod({
