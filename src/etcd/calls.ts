@@ -10,6 +10,7 @@ import type { KeyValues } from "../service/key-values.ts";
 import type { EtcdHost } from "../service/port-host.ts";
 import { type GrpcMethod, isLongLived } from "./call.ts";
 import { code, type EtcdError, errors, ownError } from "./errors.ts";
+import { InputBudget } from "./input-budget.ts";
 import { CallLogins } from "./logins.ts";
 import { methodsByPath } from "./methods.ts";
 import { OutputBudget } from "./output-budget.ts";
@@ -26,6 +27,7 @@ const levelMsMax = 5_000;
 export class Calls implements CallOwner {
   readonly host: EtcdHost;
   readonly budget: OutputBudget;
+  readonly inputBudget: InputBudget;
   readonly readiness: Readiness;
   readonly turns: TurnBudget;
   ids = { clusterId: 0n, memberId: 0n };
@@ -43,6 +45,7 @@ export class Calls implements CallOwner {
     this.host = host;
     this.turns = new TurnBudget(host.env.clock);
     this.#logins = new CallLogins(host);
+    this.inputBudget = new InputBudget(host.limits);
     this.budget = new OutputBudget(host.env.clock, host.limits);
     this.readiness = new Readiness(host);
     this.#bugs = new RateLimitedLog(host.env.clock, (line) => host.log("error", line));

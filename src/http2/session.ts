@@ -58,6 +58,7 @@ export class Http2Session {
   /** How the client has broken the protocol. */
   problem: string | undefined;
   readonly #handler: SessionHandler;
+  readonly #windowBytes: number;
   readonly #multiplexer: Multiplexer;
   readonly #frame = new FrameReader();
   readonly #hpack = new HpackDecoder();
@@ -75,14 +76,16 @@ export class Http2Session {
   #uncreditedBytes = 0;
   #nowMs = 0;
 
-  constructor(handler: SessionHandler) {
+  /** A stream begins with `windowBytes`, at least the default of HTTP/2. Its first credit gives it the full window. */
+  constructor(handler: SessionHandler, windowBytes = streamWindowBytes) {
+    this.#windowBytes = windowBytes;
     this.#handler = handler;
     this.#multiplexer = new Multiplexer(() => handler.hasOutput());
     const output = this.#multiplexer.control();
     writeFrameHeader(output, frameType.settings, 0, 0, 18);
     for (const [id, value] of [
       [settingId.maxConcurrentStreams, streamsMax],
-      [settingId.initialWindowSize, streamWindowBytes],
+      [settingId.initialWindowSize, windowBytes],
       [settingId.maxHeaderListSize, headerListBytesMax],
     ] as const) {
       output.u8(0);
@@ -251,7 +254,12 @@ export class Http2Session {
     const headers = fields && requestHeadersOf(fields);
     if (fields !== undefined && headers === undefined) return this.#refuse(id, errorCode.protocol);
     const length = headers?.get("content-length");
-    const stream = new Http2Stream(this.#multiplexer, id, length === undefined ? undefined : Number(length));
+    const stream = new Http2Stream(
+      this.#multiplexer,
+      id,
+      length === undefined ? undefined : Number(length),
+      this.#windowBytes,
+    );
     this.#multiplexer.streams.set(id, stream);
     if (headers === undefined) stream.end(tooManyHeaders);
     else stream.handler = this.#handler.opened(stream, headers);

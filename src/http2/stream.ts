@@ -41,7 +41,8 @@ export class Http2Stream implements Linked<Http2Stream> {
   readonly #multiplexer: Sender;
   /** What is left of `content-length`, if the request has it. */
   #expectedBytes: number | undefined;
-  #receiveWindow = streamWindowBytes;
+  #receiveWindow: number;
+  #creditBelowBytes: number;
   #isPaused = false;
   #headers: Bytes | undefined = undefined;
   readonly #chunks: Bytes[] = [];
@@ -50,7 +51,9 @@ export class Http2Stream implements Linked<Http2Stream> {
   #trailers: Bytes | undefined = undefined;
   #isEnded = false;
 
-  constructor(multiplexer: Sender, id: number, contentLength: number | undefined) {
+  constructor(multiplexer: Sender, id: number, contentLength: number | undefined, windowBytes: number) {
+    this.#receiveWindow = windowBytes;
+    this.#creditBelowBytes = windowBytes / 2;
     this.#multiplexer = multiplexer;
     this.id = id;
     this.sendWindow = multiplexer.initialWindow;
@@ -159,7 +162,7 @@ export class Http2Stream implements Linked<Http2Stream> {
 
   #giveCredit(): void {
     if (
-      this.#receiveWindow > streamWindowBytes / 2 ||
+      this.#receiveWindow > this.#creditBelowBytes ||
       this.#isPaused ||
       this.hasWholeRequest ||
       this.isClosed
@@ -167,5 +170,6 @@ export class Http2Stream implements Linked<Http2Stream> {
       return;
     this.#multiplexer.giveCredit(this.id, streamWindowBytes - this.#receiveWindow);
     this.#receiveWindow = streamWindowBytes;
+    this.#creditBelowBytes = streamWindowBytes / 2;
   }
 }

@@ -10,6 +10,7 @@ import type { ConnectionUse } from "../../port/connection-table.ts";
 import type { Source } from "../../service/caller.ts";
 import type { Calls } from "../calls.ts";
 import { code, EtcdError, ownError } from "../errors.ts";
+import type { Uploads } from "../input-budget.ts";
 import type { ClientIdentity } from "../logins.ts";
 import { type Metadata, metadataOf } from "../metadata.ts";
 import { methodsByPath } from "../methods.ts";
@@ -25,6 +26,7 @@ export interface GrpcConnection extends Source {
   readonly calls: Calls;
   readonly client: ClientIdentity;
   use(use: ConnectionUse): string | undefined;
+  readonly uploads: Uploads;
   lacksMemory(): boolean;
   queue(bytes: number, isAnswer: boolean): void;
 }
@@ -50,6 +52,7 @@ export class GrpcStream implements StreamHandler, Transport {
   /** How much of the present response is not written yet. */
   #missingBytes = 0;
   #isThrottled = false;
+  #isUpload = false;
   #hasAllInput = false;
   #isWaiting = false;
   #state: "new" | "responding" | "ended" = "new";
@@ -98,6 +101,7 @@ export class GrpcStream implements StreamHandler, Transport {
   closed(): void {
     this.#state = "ended";
     this.#call?.cancelled();
+    if (this.#isUpload) this.source.uploads.remove(this.#stream);
     if (this.#backlog.bytes > 0) this.sent(this.#backlog.bytes);
   }
 
@@ -177,9 +181,19 @@ export class GrpcStream implements StreamHandler, Transport {
     if (heldBytes !== this.#inputBytes) call.hold(heldBytes - this.#inputBytes);
     this.#inputBytes = heldBytes;
     if (this.#isThrottled || call.isGone) return;
-    if (!this.#hasAllInput) this.#stream.resume();
+    if (!this.#hasAllInput) this.#askForMore();
     else if (heldBytes === 0) call.receivedAll();
     else call.fail(ownError(code.internal, "the request ends inside a message"));
+  }
+
+  #askForMore(): void {
+    if (this.#isUpload) return;
+    const bytes = this.#input.awaitedBytes;
+    // A call with many responses could keep its reservation for ever.
+    this.#isUpload = this.isAnswer && bytes > this.source.calls.inputBudget.windowBytes;
+    if (!this.#isUpload) return this.#stream.resume();
+    this.#stream.pause();
+    this.source.uploads.add(this.#stream, bytes);
   }
 
   #decompress({ settings }: RunningCall, message: Bytes): Bytes {

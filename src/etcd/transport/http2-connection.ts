@@ -9,6 +9,7 @@ import { receiveMsMax } from "../../port/http-limits.ts";
 import type { SocketStream } from "../../port/socket-stream.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
 import type { Calls } from "../calls.ts";
+import { Uploads } from "../input-budget.ts";
 import type { ClientIdentity } from "../logins.ts";
 import { type Consumer, tightConsumerBytes } from "../output-budget.ts";
 import { type GrpcConnection, GrpcStream } from "./grpc-stream.ts";
@@ -30,6 +31,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   readonly session: Http2Session;
   isOpen = true;
   readonly #socket: SocketStream;
+  #uploads: Uploads | undefined;
   #heldBytes = 0;
   #unsentBytes = 0;
   /** The unsent bytes of single answers. Those of a stream that nobody reads must not hold them up. */
@@ -42,8 +44,13 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     this.client = socket.socket;
     this.remote = socket.socket.remote;
     this.#socket = socket;
-    this.session = new Http2Session(this);
+    this.session = new Http2Session(this, calls.inputBudget.windowBytes);
     socket.onSent = () => this.hasOutput();
+  }
+
+  get uploads(): Uploads {
+    this.#uploads ??= new Uploads(this.calls.inputBudget);
+    return this.#uploads;
   }
 
   /** Feeds the session until the connection ends. May reject with ClientGone. */

@@ -29,6 +29,12 @@ export class MessageReader {
     return (this.#whole?.length ?? 0) + (this.#queue?.heldBytes ?? 0);
   }
 
+  /** The size of the message that `next` waits for, with its prefix. 0 if it is not known. */
+  get awaitedBytes(): number {
+    const queue = this.#queue;
+    return queue === undefined || queue.length < prefixBytes ? 0 : prefixBytes + readBigEndian(queue.view, 1);
+  }
+
   push(bytes: Bytes): void {
     if (
       this.heldBytes === 0 &&
