@@ -16,7 +16,8 @@ export class ScratchMap<Value> {
     const path = folder === undefined ? "" : `${folder}/scratch-${crypto.randomUUID()}`;
     this.#run("PRAGMA temp_store=FILE");
     this.#run("ATTACH ? AS scratch", path);
-    for (const pragma of ["journal_mode=OFF", "synchronous=OFF", `cache_size=-${cacheKib}`])
+    // Bun ignores `journal_mode=OFF`. As root, SQLite calls fchown for a journal file, which a seccomp filter may punish.
+    for (const pragma of ["journal_mode=MEMORY", "synchronous=OFF", `cache_size=-${cacheKib}`])
       this.#run(`PRAGMA scratch.${pragma}`);
     this.#run("BEGIN");
     this.#run("CREATE TABLE scratch.map (key BLOB PRIMARY KEY, value TEXT) WITHOUT ROWID");

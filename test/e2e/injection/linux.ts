@@ -12,6 +12,7 @@ const numbers = {
   fdatasync: [75, 83],
   rename: [82],
   unlink: [87],
+  fchown: [93, 55],
   ptrace: [101, 117],
   setpriority: [141, 140],
   prctl: [157, 167],
