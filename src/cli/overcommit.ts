@@ -3,16 +3,16 @@
  * of objects, which other programs then lack. It takes another size only from its environment, when it starts.
  */
 import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+import { shapesVariable } from "../env/shapes.ts";
 
-const heapVariable = "BUN_JSC_structureHeapSizeInKB";
-/** The entry that the environment gets. A server needs little: its shapes come from its code, and not from its data. */
-export const smallReservation = `${heapVariable}=65536\0`;
+/** The entry that the environment gets. It holds the shapes of the largest JSON body that a port takes. */
+export const smallReservation = `${shapesVariable}=65536\0`;
 /** F_SETFD of fcntl(2). */
 const setDescriptorFlags = 2;
 
 /** Under strict overcommit, starts this program anew in the same process, with a small reservation. Otherwise returns. */
 export function fitStrictOvercommit(): void {
-  if (process.env[heapVariable] !== undefined) return;
+  if (process.env[shapesVariable] !== undefined) return;
   try {
     if (readFileSync("/proc/sys/vm/overcommit_memory", "latin1").trim() === "2") executeAgain();
   } catch {

@@ -10,6 +10,8 @@ import { keepTerminalModesAtExit } from "./terminal-modes.ts";
 
 /** After Ctrl-C or SIGTERM, a finished command has this many ms to flush its output. Then the process exits. */
 const lastOutputMs = 1_000;
+/** The other commands give their memory back soon, and `import` may need the whole reservation for its JSON. */
+const lastingCommands = ["server", "etcd", "dev", "watch", "lock", "elect", "top"];
 
 /** Runs the command line, and ends the process with its exit status. */
 export async function runProgram(): Promise<void> {
@@ -17,8 +19,8 @@ export async function runProgram(): Promise<void> {
   const args = /(^|\/)etcd$/.test(process.argv0) ? ["etcd", ...given] : given;
   const shortCall = await shortCallIn(args);
   if (shortCall !== undefined) return run(shortCall, true);
-  // A short call ends about as soon as it could start again.
-  (await import("./overcommit.ts")).fitStrictOvercommit();
+  if (lastingCommands.some((name) => args.includes(name)))
+    (await import("./overcommit.ts")).fitStrictOvercommit();
   const { runCommandLine } = await import("./commands.ts");
   return run((context) => runCommandLine(context, args), false);
 }

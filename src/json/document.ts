@@ -5,6 +5,7 @@
 import { findNodeAtLocation, type JSONPath, type JSONVisitor, parseTree, visit } from "jsonc-parser";
 import { jsonValuesMax } from "../client/request-size.ts";
 import { isUtf8 } from "../env/is-utf8.ts";
+import { makeRoomForShapes } from "../env/shapes.ts";
 import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import { abridged } from "../lib/text.ts";
 import { lineOfWrongBytes, type Outline, outlineOf } from "./outline.ts";
@@ -50,6 +51,7 @@ export function readDocument(content: Bytes, source: DocumentSource): JsonDocume
     );
   const { bytes, longStrings } = outlineOf(content);
   const text = fromUtf8(bytes);
+  makeRoomForShapes(bytes);
   const builder = new ValueBuilder(text, longStrings, source);
   visit(text, builder.visitor, { disallowComments: true });
   const lineOf = (path: Path) => {

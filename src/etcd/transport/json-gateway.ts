@@ -1,4 +1,5 @@
 import type { JsonValue } from "@bufbuild/protobuf";
+import { makeRoomForShapes } from "../../env/shapes.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { HttpResponse } from "../../port/response.ts";
@@ -24,6 +25,7 @@ export async function answerJson(
   const { settings } = calls.host;
   // Base64 makes the request a third larger.
   const body = await request.readBody(Math.ceil((messageBytesMax(settings) * 4) / 3));
+  makeRoomForShapes(body);
   let requests: Message<MessageName>[];
   try {
     requests = parse(fromUtf8(body), method.input, fieldsMaxOf(settings)).map((json) =>

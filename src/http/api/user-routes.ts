@@ -1,4 +1,5 @@
 import type { Static, TObject } from "@sinclair/typebox";
+import { makeRoomForShapes } from "../../env/shapes.ts";
 import { decodeField, formOf, formsOf } from "../../json/byte-fields.ts";
 import { isJsonObject } from "../../json/document.ts";
 import { roleJson } from "../../json/records.ts";
@@ -140,8 +141,12 @@ async function bodyOf<Schema extends TObject>(
   { body, turns }: ApiCall,
   schema: Schema,
 ): Promise<Static<Schema>> {
+  const parse = (): unknown => {
+    makeRoomForShapes(body);
+    return JSON.parse(fromUtf8Strict(body) ?? "");
+  };
   // The message of JSON.parse would quote the body, which may have a password.
-  const json: unknown = await turns.run(() => JSON.parse(fromUtf8Strict(body) ?? "")).catch(() => undefined);
+  const json = await turns.run(parse).catch(() => undefined);
   if (!isJsonObject(json))
     throw badRequest(`the body must be a JSON object with a string in ${schema.required!.join(" and ")}`);
   asBadRequest(() => check(schema, json, "the body"));

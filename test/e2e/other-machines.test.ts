@@ -2,8 +2,9 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, kvraft } from "./binary.ts";
+import { binary } from "./binary.ts";
 import { linkAsEtcd, planMembers } from "./etcd/as-etcd.ts";
+import { GrpcClient } from "./etcd/clients.ts";
 import { outputOf, run } from "./outside/programs.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 import { canMount } from "./tmpfs.ts";
@@ -33,9 +34,9 @@ function cgroupOf(mebibytes) {
   };
 }
 
-async function serve(program) {
+async function serve(program, flags = {}) {
   const [member] = planMembers(["one"], { program });
-  const server = member.start();
+  const server = member.start(flags);
   await server.ready();
   return {
     ...member,
@@ -57,6 +58,19 @@ describe.if(canMount)("strict overcommit", () => {
     expect(usual.read("environ")).not.toContain("BUN_JSC");
     const reservedGibibytes = ({ read }) => /VmData:\s*(\d+)/.exec(read("status"))[1] / 2 ** 20;
     expect(reservedGibibytes(usual) - reservedGibibytes(server)).toBeGreaterThan(3);
+  });
+
+  test("requests in JSON with ever new names do not fill the reservation", async () => {
+    const flags = { "max-txn-ops": 1_000_000, "max-request-bytes": 15_000_000 };
+    await using server = await serve(seeing(overcommit(2), linkAsEtcd()), flags);
+    let names = 0;
+    const object = () => `{${Array.from({ length: 30 }, () => `"n${names++}":1`)}}`;
+    const put = async (length) => {
+      const body = `{"key":"YQ==","unknown":[${Array.from({ length }, object)}]}`;
+      return (await fetch(`${server.url}/v3/kv/put`, { method: "POST", body })).status;
+    };
+    for (let count = 0; count < 4; count++) expect(await put(10_000)).toBe(200);
+    expect(await put(11_000)).toBe(400);
   });
 
   test("the command of a lock does not inherit the small reservation", async () => {
@@ -87,6 +101,20 @@ describe.if(canMount)("a memory limit", () => {
     expect(await limitsUnder(256, "limits: {memtableBytes: 1GiB}")).toMatchObject({ memtableBytes: "1GiB" });
   });
 
+  test("slows a client that sends more at once than the server may hold", async () => {
+    await using server = await serve(seeing(cgroupOf(256), linkAsEtcd()));
+    using client = new GrpcClient(server.address);
+    const value = Buffer.alloc(1_000_000, "value");
+    const puts = Array.from({ length: 200 }, (_, at) => client.open("Put", { key: `${at}`, value }));
+    for (const { stream } of puts) stream.end();
+    await puts[0].ended;
+    // Some of these have reserved memory, and others wait for it.
+    for (const { stream } of puts.splice(0, 30)) stream.cancel();
+    for (const { ended } of puts) expect(await ended).toMatchObject({ code: 0 });
+    const mebibytesOf = (name) => new RegExp(`${name}:\\s*(\\d+)`).exec(server.read("status"))[1] / 1024;
+    expect(mebibytesOf("VmHWM") - mebibytesOf("RssFile")).toBeLessThan(256);
+  });
+
   test("leaves room for the largest put", async () => {
     expect(await limitsUnder(128, "limits: {valueBytes: 15MiB}")).toMatchObject({
       uncommittedBytes: "16MiB",
@@ -109,12 +137,15 @@ test.if(canMount).each(["ops/install.sh", "ops/package/kvraft"])(
   },
 );
 
-test("a server flushes under a filter that kills for setpriority", async () => {
-  const launcher = `${process.execPath} ${import.meta.dir}/injection/forbid.ts setpriority`;
-  await using server = await serve(fileWith(`#!/bin/sh\nexec ${launcher} ${linkAsEtcd()} "$@"`));
-  expect(await kvraft(["put", "a", "1", "-e", server.address])).toMatchObject({ code: 0 });
-  const defragmented = await fetch(`${server.url}/v3/maintenance/defragment`, { method: "POST", body: "{}" });
-  expect(defragmented.status).toBe(200);
-  await server.kill("SIGTERM");
-  expect(server.child.exitCode).toBe(0);
-});
+test.each(["setpriority", "fchown"])(
+  "a server flushes and saves under a filter that kills for %s",
+  async (name) => {
+    const launcher = `${process.execPath} ${import.meta.dir}/injection/forbid.ts ${name}`;
+    await using server = await serve(fileWith(`#!/bin/sh\nexec ${launcher} ${linkAsEtcd()} "$@"`));
+    using client = new GrpcClient(server.address);
+    await client.call("Put", { key: "a" });
+    for (const method of ["Defragment", "Snapshot"]) await client.call(method);
+    await server.kill("SIGTERM");
+    expect(server.child.exitCode).toBe(0);
+  },
+);
