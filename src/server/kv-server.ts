@@ -229,7 +229,7 @@ export class KVServer {
     ...files
   }: Pick<ServerConfig, "history"> & { readonly limits: Partial<Limits> } & SecurityConfig): void {
     this.security.reload(files);
-    Object.assign(this.#config.history, history);
+    Object.assign(this.#config.history, { automatic: true }, history);
     for (const key of liveLimits)
       if (limits[key] !== undefined) Object.assign(this.#config.limits, { [key]: limits[key] });
   }

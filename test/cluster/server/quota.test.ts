@@ -172,3 +172,15 @@ test("crashes during defragmentations lose no write", async () => {
     expect(await world.wait(client.get(round % 2 === 1 ? "during" : "before"))).toBe(`${round}`);
   }
 });
+
+test("a reload turns automatic compaction off, and on again", async () => {
+  const { world, client, errorOf } = await fullCluster(1, 2 ** 30);
+  const few = { ...history, revisions: 1, ageMs: 1000 };
+  const codeWith = async (history) => {
+    world.leader.server.reload({ history, limits: {} });
+    await world.run(120_000);
+    return (await errorOf(client.getRecord("k0", { revision: 2 })))?.code;
+  };
+  expect(await codeWith({ ...few, automatic: false })).toBeUndefined();
+  expect(await codeWith(few)).toBe("ErrCompacted");
+});
