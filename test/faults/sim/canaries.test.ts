@@ -49,7 +49,7 @@ test("the process with many canaries finds no fault while all of them are switch
 });
 
 test("the table of canaries names each canary with its fault", () => {
-  const rows = [...table.matchAll(/^\| `([a-z-]+)` \| (.+?) \|/gm)].map(
+  const rows = [...table.matchAll(/^\| `([a-z0-9-]+)` \| (.+?) \|/gm)].map(
     ([, name, fault]) => [name!, fault!] as const,
   );
   expect(rows.map(([name]) => name)).toEqual(names);

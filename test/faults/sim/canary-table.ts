@@ -31,7 +31,7 @@ const known = await Bun.file("test/faults/sim/CANARIES.md").text();
 const rows = new Map<string, string>();
 const { NEW: isOnlyNew } = process.env;
 if (isOnlyNew === "1")
-  for (const [row, name] of known.matchAll(/^\| `([a-z-]+)` \|.*$/gm)) rows.set(name!, row);
+  for (const [row, name] of known.matchAll(/^\| `([a-z0-9-]+)` \|.*$/gm)) rows.set(name!, row);
 const queue = names.filter((name) => !rows.has(name));
 async function work(): Promise<void> {
   for (let name = queue.shift(); name !== undefined; name = queue.shift()) {

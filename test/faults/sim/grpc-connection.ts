@@ -22,6 +22,7 @@ function u32(number: number): Buffer {
 export class GrpcConnection {
   /** Whether new calls may begin. */
   isUsable = true;
+  dataBytes = 0;
   readonly #clock;
   readonly #windowBytes: number;
   readonly #streams = new Map();
@@ -154,6 +155,7 @@ export class GrpcConnection {
   }
 
   #data(stream, payload: Buffer): void {
+    this.dataBytes += payload.length;
     this.#unreadBytes += payload.length;
     assert(this.#unreadBytes <= defaultWindowBytes, "a server keeps to the window of the connection");
     if (stream === undefined) return;

@@ -62,7 +62,8 @@ export class SimEtcdClient {
     this.#present = new GrpcConnection(
       env,
       { host, port: etcdPort },
-      this.#prng.pick([6000, 30_000, 1_000_000]),
+      // On a slow network, a watch with a small window would not catch up in time.
+      this.#isStopped ? 1_000_000 : this.#prng.pick([6000, 30_000, 1_000_000]),
     );
     return this.#present;
   }
@@ -135,9 +136,12 @@ export class SimEtcdClient {
     for (; ; await this.#sleep(50)) {
       const connection = this.#connection;
       const call = this.watcher.resumeOn(connection);
-      for (let left = this.#prng.int(1, 30); left > 0; left--) {
+      for (let left = this.#isStopped ? 15 : this.#prng.int(1, 30); left > 0; left--) {
         call.send({ progressRequest: {} });
+        const { dataBytes } = connection;
         if (await Promise.race([call.ended, this.#sleep(100)])) break;
+        // After the faults, a long response may finish.
+        if (this.#isStopped && connection.dataBytes > dataBytes + 1000) left = 15;
       }
       call.cancel();
       // Its member may have lost power without a word, or have been removed.

@@ -64,6 +64,12 @@ function mustPass(seed: number, options: DrawOptions = {}): Promise<Report> {
   return mustPassPlan(drawPlan(seed, options));
 }
 
+/** Runs the world in which the seed has failed: without the parts that worlds have got since. */
+function mustPassAgain(seed: number): Promise<Report> {
+  const { etcdClients, longCommandMs, ...plan } = drawPlan(seed);
+  return mustPassPlan(plan);
+}
+
 async function mustPassPlan(plan: Plan): Promise<Report> {
   const report = await runPlan(plan);
   if (report.reason === undefined) return report;
@@ -154,11 +160,11 @@ for (const [seed, what] of found)
 
 for (const seed of [144555119435208, 144555119435394])
   test(`seed ${seed}: on slow disks, expiry waits until the leader has applied the deadline`, async () => {
-    await mustPass(seed);
+    await mustPassAgain(seed);
   });
 
 test("seed 134535304331771: two copies of a folder do not evict the connections of its original", async () => {
-  await mustPass(134535304331771);
+  await mustPassAgain(134535304331771);
 });
 
 for (const [seed, what] of foundInChange)
@@ -187,7 +193,7 @@ test("reserved members are claimed and become voters while servers crash", async
 });
 
 test("seed 196020402686810: a log segment comes back after its folder was set aside", async () => {
-  await mustPass(196020402686810, {});
+  await mustPassAgain(196020402686810);
 });
 
 test("seed 210531681992164: a client of a later version never tries the address of the leader among eighteen", async () => {
@@ -212,6 +218,19 @@ test("one seed gives one history, and another seed gives another history", async
   expect((await historyOf(4)).fingerprint).not.toBe((await historyOf(3)).fingerprint);
 });
 
+test("clients of etcd read, write, watch and renew through the faults, and one seed gives one history", async () => {
+  const options = { hasEtcdClients: true, hasLeases: true };
+  const reports = [];
+  for (let seed = 1; seed <= 12; seed++) reports.push(await mustPass(seed, options));
+  for (const name of ["etcdCalls", "etcdLists", "etcdEvents", "etcdRenewals"])
+    expect(
+      reports.reduce((sum, { coverage }) => sum + (coverage[name] ?? 0), 0),
+      name,
+    ).toBeGreaterThan(10);
+  const { plan, fingerprint } = reports.find(({ coverage }) => coverage.etcdCalls > 0);
+  expect((await mustPass(plan.seed, options)).fingerprint).toBe(fingerprint);
+});
+
 test("a failing world is made smaller, and the rest still fails", async () => {
   const needs = (plan: Plan) =>
     plan.incidents.some(({ kind }) => kind === "pause") && plan.clients.length >= 2
@@ -233,17 +252,17 @@ test("a seed is a number or a commit hash", () => {
 });
 
 test("damage that a server with rejoin meets while it stops is repaired after its next start", async () => {
-  await mustPass(144555119435689);
+  await mustPassAgain(144555119435689);
 });
 
 test("a client with many dead addresses is back soon after a silence", async () => {
-  await mustPass(134535304332719);
+  await mustPassAgain(134535304332719);
 });
 
 test("members move to the peer URLs of members that have lost their disks", async () => {
-  await mustPass(134535304332852);
+  await mustPassAgain(134535304332852);
 });
 
 test("a member that has moved below level 6 gets its peer URL when the dead members are removed", async () => {
-  await mustPass(134535304331734);
+  await mustPassAgain(134535304331734);
 });

@@ -15,6 +15,7 @@ export const canary: Canary = {
     },
     { file: "src/service/request-processor.ts", from: "clock.monotonicMs() + askedMsMax", to: "0" },
   ],
+  kinds: ["clog", "slow-network"],
   hasEtcdClients: true,
   isStatic: true,
   runsMax: 100,
