@@ -128,7 +128,7 @@ test("each earlier release saves a whole backup that today's restores, or none i
   ];
 
   async function expectWholeFrom(oldest, ...restoredVersions) {
-    const whole = contentOf((await saved(cluster)).path);
+    let before = contentOf((await saved(cluster)).path);
     for (const [version, binary] of programs) {
       const { path, code, stderr } = await saved(cluster, binary);
       if (Bun.semver.order(version, oldest) < 0) {
@@ -137,7 +137,10 @@ test("each earlier release saves a whole backup that today's restores, or none i
         continue;
       }
       expect([code, stderr], version).toEqual([0, ""]);
-      expect(contentOf(path), version).toEqual(whole);
+      // Soon after the first user, the leader makes a signing key, which raises the revision of the users.
+      const after = contentOf((await saved(cluster)).path);
+      expect([before, after], version).toContainEqual(contentOf(path));
+      before = after;
       if (!restoredVersions.includes(version)) continue;
       await using restored = new Cluster({ nodes: 1, etcd: {} });
       expect((await kvraft(["snapshot", "restore", path, restored.servers[0].configPath])).code).toBe(0);

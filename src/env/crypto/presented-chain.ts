@@ -13,7 +13,7 @@ const presentedMax = 10;
  * completes a sentence that begins with "the certificate".
  */
 export function revocationProblemOf(
-  socket: Pick<Bun.Socket, "getPeerCertificate">,
+  socket: { getPeerCertificate(): unknown },
   context: TlsContext,
 ): string | undefined {
   if (context.rules.crlCheck !== "entries") return undefined;

@@ -184,9 +184,8 @@ test("a follower has applied a compaction and a change of the users when it answ
     ).toContain("compacted");
   }
   await etcd.enableUsers();
-  const { headers } = etcd;
   for (let round = 0; round < 10; round++) {
-    etcd.headers = headers;
+    await etcd.logIn("root");
     await etcd.call("AuthDisable");
     etcd.headers = {};
     await etcd.call("AuthEnable");

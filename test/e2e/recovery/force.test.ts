@@ -219,17 +219,21 @@ test("when all members were set back, the log, status and doctor name the furthe
     await using running = new AsyncDisposableStack();
     const servers = [0, 1, 2].map((at) => running.use(startCopy(at)));
     for (const server of servers) await server.logs(wayOut);
-    expect(await servers[0].child.exited).toBe(2);
+    // The two older copies refuse each other. The first that a majority has refused is condemned.
+    expect(await Promise.race([servers[0].child.exited, servers[1].child.exited])).toBe(2);
     const { stdout } = await kvraft(["status", "-e", members[2].address]);
     expect(stdout.replace(/\s+/g, " ")).toContain(wayOut);
     await until("the notes are written", () =>
-      [1, 2].every((at) => readdirSync(`${copies}/${at}/member/snap/db`).includes("refusals")),
+      servers.every(
+        ({ child }, at) =>
+          child.exitCode === 2 || readdirSync(`${copies}/${at}/member/snap/db`).includes("refusals"),
+      ),
     );
   }
   for (const at of [0, 1, 2])
     expect((await kvraft(["doctor", `${copies}/${at}`])).stdout).toContain("--force-new-cluster");
-  // The first copy was condemned, which is no damage.
-  for (const at of [2, 0]) {
+  // To be condemned is no damage.
+  for (const at of [2, 1, 0]) {
     await using _ = startCopy(at, forced);
     await using client = clientOf([members[at]]);
     expect(await client.get("copy")).toBe(members[at].name);
