@@ -63,6 +63,20 @@ export class KVError extends Error {
   }
 }
 
+const problems = new WeakMap<KVError, string>();
+
+/** Returns the error of a call that has certainly changed nothing. */
+export function unchanged(outcome: Outcome, code: KVErrorCode, name: string, why: string): KVError {
+  const error = new KVError(outcome, code, `Cannot ${name}, and nothing was changed: ${why}`);
+  problems.set(error, `Cannot ${name}: ${why}`);
+  return error;
+}
+
+/** The message without the promise that nothing was changed, for work whose earlier calls have changed something. */
+export function withoutPromise(error: KVError): string {
+  return problems.get(error) ?? error.message;
+}
+
 export function hasCode(error: unknown, code: KVErrorCode): boolean {
   return error instanceof KVError && error.code === code;
 }
@@ -74,12 +88,12 @@ export function ignoreKVError(error: unknown): void {
 
 /** Returns the KVError for a write that was committed, but whose result is an error status such as `ErrNotNumber`. */
 export function failureOf(name: string, status: keyof typeof reasons, reason?: string): KVError {
-  const text = `Cannot ${name}, and nothing was changed: ${reason || reasons[status]}`;
+  const why = reason || reasons[status];
   // `ErrPermissionLost` means that the permission was revoked while the write was in flight. Report it as an ordinary
   // `ErrPermission`, because the difference does not matter to the caller.
   return status === "ErrPermissionLost"
-    ? new KVError("refused", "ErrPermission", text)
-    : new KVError("done", status, text);
+    ? unchanged("refused", "ErrPermission", name, why)
+    : unchanged("done", status, name, why);
 }
 
 /** Returns the KVError for a write that an earlier attempt has applied, and whose results the servers do not keep. */

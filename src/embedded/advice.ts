@@ -1,4 +1,4 @@
-import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
+import { explanationOf, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 
 const repairAdvice = "restore the folder from a copy, or call repair() to keep what can still be read";
 
@@ -8,7 +8,7 @@ const repairAdvice = "restore the folder from a copy, or call repair() to keep w
  */
 export function withEmbeddedAdvice<Thrown>(error: Thrown): Thrown | KvraftError {
   if (!(error instanceof KvraftError) || error.code !== "CORRUPTION") return error;
-  return new KvraftError(error.code, error.message.replace(replaceNodeAdvice, repairAdvice), {
-    cause: error.cause,
-  });
+  const explanation = explanationOf(error);
+  if (explanation.advice !== replaceNodeAdvice) return error;
+  return new KvraftError(error.code, { ...explanation, advice: repairAdvice }, { cause: error.cause });
 }

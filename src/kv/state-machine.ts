@@ -744,7 +744,11 @@ function execute(state: State, command: Exclude<LogCommand, LongCommand>): Resul
 
 function asCorruption(error: unknown): unknown {
   if (!(error instanceof DecodeError)) return error;
-  return new KvraftError("CORRUPTION", `Cannot read the state: ${error.message}; ${replaceNodeAdvice}`);
+  return new KvraftError("CORRUPTION", {
+    action: "read the state",
+    problem: error.message,
+    advice: replaceNodeAdvice,
+  });
 }
 
 /** Mixes `value` into a rolling hash. If two hashes differ, they still differ after the same value is mixed into both. */

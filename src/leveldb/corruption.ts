@@ -1,3 +1,4 @@
+import { damagedFile } from "../lib/damage.ts";
 import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 
 /**
@@ -5,9 +6,9 @@ import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
  * `found` describes the damage.
  */
 export function corruption(action: string, found: string, cause?: unknown): KvraftError {
-  return new KvraftError("CORRUPTION", `Cannot ${action}: ${found}; ${replaceNodeAdvice}`, { cause });
+  return new KvraftError("CORRUPTION", { action, problem: found, advice: replaceNodeAdvice }, { cause });
 }
 
 export function damagedRun(path: string, what: string, cause?: unknown): KvraftError {
-  return corruption(`read run "${path}"`, `the file is damaged (${what})`, cause);
+  return damagedFile(`read run "${path}"`, what, cause);
 }

@@ -38,8 +38,8 @@ import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
+import { damagedFile } from "../lib/damage.ts";
 import { KvraftError } from "../lib/error.ts";
-import { corruption } from "./corruption.ts";
 import { manifestName, manifestPath } from "./folder-names.ts";
 import type { AgingBytes } from "./run/aging.ts";
 
@@ -154,12 +154,13 @@ const headerBytes = 18;
 export function readManifest(disk: Disk, folder: string): Manifest {
   const path = manifestPath(folder);
   const bytes = disk.read(path);
-  if (bytes === undefined) throw new KvraftError("NOT_FOUND", `Cannot read "${path}": there is no such file`);
+  if (bytes === undefined)
+    throw new KvraftError("NOT_FOUND", { action: `read "${path}"`, problem: "there is no such file" });
   try {
     return decodeManifest(bytes, path);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    throw corruption(`read "${path}"`, `the file is damaged (${error.message})`, error);
+    throw damagedFile(`read "${path}"`, error.message, error);
   }
 }
 
@@ -250,11 +251,11 @@ export function decodeManifest(bytes: Bytes, path: string): Manifest {
     throw new DecodeError(`${reader.remaining} bytes follow its header, which names ${length}`);
   if (checksum !== checksumOf(bytes)) throw new DecodeError("its checksum does not match");
   if (format < plainFormat || format > headsFormat)
-    throw new KvraftError(
-      "FORMAT",
-      `Cannot read "${path}": it has format ${format}, this program knows formats ${plainFormat} to ${headsFormat}; ` +
-        "use the version of kvraft that wrote it",
-    );
+    throw new KvraftError("FORMAT", {
+      action: `read "${path}"`,
+      problem: `it has format ${format}, this program knows formats ${plainFormat} to ${headsFormat}`,
+      advice: "use the version of kvraft that wrote it",
+    });
   return decodeBody(reader, format);
 }
 

@@ -1,8 +1,8 @@
-import { KvraftError } from "./error.ts";
+import { type Explanation, KvraftError, replaceNodeAdvice } from "./error.ts";
 
 /** A file whose bytes are lost: the device cannot read them (EIO), or a table that is in use has gone. */
 export class UnreadableFile extends KvraftError {
-  constructor(message: string, options?: ErrorOptions) {
+  constructor(message: string | Explanation, options?: ErrorOptions) {
     super("IO_ERROR", message, options);
   }
 }
@@ -10,4 +10,10 @@ export class UnreadableFile extends KvraftError {
 /** Whether only a sound copy can mend the cause. A failed write, a full disk or a missing permission is no damage. */
 export function isDamage(error: unknown): error is KvraftError {
   return error instanceof UnreadableFile || (error instanceof KvraftError && error.code === "CORRUPTION");
+}
+
+/** `action` is the operation that failed, with the path of the file. */
+export function damagedFile(action: string, damage: string, cause?: unknown): KvraftError {
+  const explanation = { action, problem: "the file is damaged", damage, advice: replaceNodeAdvice };
+  return new KvraftError("CORRUPTION", explanation, { cause });
 }

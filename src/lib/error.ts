@@ -37,6 +37,25 @@ export type ErrorCode =
   | "CLOSED"
   | "PROTOCOL";
 
+/** The parts of the message `Cannot ACTION: PROBLEM (DAMAGE); ADVICE`. */
+export interface Explanation {
+  readonly action?: string;
+  readonly problem: string;
+  /** What exactly is wrong in a damaged file. */
+  readonly damage?: string;
+  /** If it begins with a capital letter, it is a sentence of its own. */
+  readonly advice?: string | undefined;
+}
+
+function textOf({ action, problem, damage, advice }: Explanation): string {
+  const found = damage === undefined ? problem : `${problem} (${damage})`;
+  const text = action === undefined ? found : `Cannot ${action}: ${found}`;
+  return advice === undefined ? text : `${text}${/^[A-Z]/.test(advice) ? "." : ";"} ${advice}`;
+}
+
+/** Beside the errors, so that their public type and their printed form have no further field. */
+const explanations = new WeakMap<Error, Explanation>();
+
 /**
  * A failure that the environment caused, such as a full disk. A bug throws an AssertionError instead. Expected outcomes,
  * such as a missing key, are returned instead of thrown.
@@ -45,10 +64,26 @@ export class KvraftError extends Error {
   override readonly name = "KvraftError";
   readonly code: ErrorCode;
 
-  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
+  constructor(code: ErrorCode, message: string | Explanation, options?: ErrorOptions) {
+    super(typeof message === "string" ? message : textOf(message), options);
     this.code = code;
+    if (typeof message !== "string") explanations.set(this, message);
   }
+}
+
+export function explanationOf(error: KvraftError): Explanation {
+  return explanations.get(error) ?? { problem: error.message };
+}
+
+/** For a report that prints the file and the advice separately. */
+export function problemOf(error: KvraftError): string {
+  const { damage, problem } = explanationOf(error);
+  return damage ?? problem;
+}
+
+/** For a server that mends the cause by itself. */
+export function withoutAdvice(error: KvraftError): string {
+  return textOf({ ...explanationOf(error), advice: undefined });
 }
 
 /**
@@ -56,7 +91,7 @@ export class KvraftError extends Error {
  * was removed.
  */
 export class LostFolder extends KvraftError {
-  constructor(message: string) {
+  constructor(message: string | Explanation) {
     super("IDENTITY", message);
   }
 }

@@ -1,5 +1,5 @@
 /** Types for the progress and results of read-only integrity checks of files, such as those of `kvraft doctor`. */
-import type { ErrorCode, KvraftError } from "./error.ts";
+import type { ErrorCode } from "./error.ts";
 
 /**
  * A problem that a check has found in a file. `found` and `wanted` are texts for the report: what the check has found,
@@ -23,13 +23,4 @@ export interface Finding {
 export interface ExaminationProgress {
   readonly done: number;
   readonly total: number;
-}
-
-/**
- * Extracts PROBLEM from an error message of the form `Cannot ACTION "FILE": PROBLEM; ADVICE`, for reports that print the
- * file and the advice separately. Other messages are returned whole.
- */
-export function problemOf(error: KvraftError): string {
-  const found = /^Cannot .*?"(?: at [^:]*)?: (.*?)(?:; [^;]*)?$/s.exec(error.message)?.[1] ?? error.message;
-  return /^the file is damaged \((.*)\)$/s.exec(found)?.[1] ?? found;
 }

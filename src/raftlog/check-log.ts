@@ -4,8 +4,8 @@
  */
 import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { DecodeError } from "../lib/codec.ts";
-import { KvraftError } from "../lib/error.ts";
-import { type ExaminationProgress, type Finding, problemOf } from "../lib/examination.ts";
+import { KvraftError, problemOf } from "../lib/error.ts";
+import type { ExaminationProgress, Finding } from "../lib/examination.ts";
 import type { Entry, HardState, Index, Term } from "../raft/types.ts";
 import { batchSeed } from "./batch.ts";
 import { BatchReader, findBatch } from "./batch-reader.ts";

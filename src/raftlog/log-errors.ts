@@ -1,4 +1,4 @@
-import { type ErrorCode, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
+import { type ErrorCode, type Explanation, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 
 /** Where a log file is damaged or unusable, with what was expected and found there. `kvraft doctor` prints this. */
 interface LogPlace {
@@ -12,7 +12,7 @@ interface LogPlace {
 export class LogError extends KvraftError {
   readonly place: LogPlace;
 
-  constructor(code: ErrorCode, message: string, place: LogPlace) {
+  constructor(code: ErrorCode, message: string | Explanation, place: LogPlace) {
     super(code, message);
     this.place = place;
   }
@@ -38,8 +38,11 @@ export function setBackError(folder: string, batchMin: number, lastBatch: number
 export function damageError(path: string, offset: number, expected: string, found: string): LogError {
   return new LogError(
     "CORRUPTION",
-    `Cannot read the Raft log: "${path}" is damaged at byte ${offset}: expected ${expected}, found ${found}; ` +
-      `nothing was changed; ${replaceNodeAdvice}`,
+    {
+      action: "read the Raft log",
+      problem: `"${path}" is damaged at byte ${offset}: expected ${expected}, found ${found}; nothing was changed`,
+      advice: replaceNodeAdvice,
+    },
     { path, offset, wanted: expected, found },
   );
 }

@@ -9,7 +9,7 @@ import { parseFindableAddress } from "../lib/address.ts";
 import { advice, etcdLines } from "../lib/advice.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";
-import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../lib/error.ts";
+import { KvraftError, LostFolder, messageOf, withoutAdvice } from "../lib/error.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -346,7 +346,7 @@ export class Replica {
     const { config, level } = this.#options;
     const member = `The member ${ownProfile(config, level).address} has a damaged file`;
     const text = this.metDamage(error)
-      ? `${member}, and repairs itself: ${error.message.replace(`; ${replaceNodeAdvice}`, "")}`
+      ? `${member}, and repairs itself: ${withoutAdvice(error)}`
       : `${member}: ${error.message}`;
     const cause = { cause: error };
     return error instanceof UnreadableFile
@@ -693,9 +693,10 @@ export class Replica {
     this.#isRemoved = true;
     const { env, config, failed, log } = this.#options;
     if (config.etcd?.dialect) log("warn", etcdLines.removed);
-    const text =
-      `Node ${this.identity.nodeId} was removed from the cluster ${this.identity.clusterId} (${why}): it stops. To use ` +
-      `this server again, ${advice.joinAgain(config.dataDir)}`;
-    env.clock.after(removedLingerMs, () => failed(new LostFolder(text)));
+    const error = new LostFolder({
+      problem: `Node ${this.identity.nodeId} was removed from the cluster ${this.identity.clusterId} (${why}): it stops`,
+      advice: `To use this server again, ${advice.joinAgain(config.dataDir)}`,
+    });
+    env.clock.after(removedLingerMs, () => failed(error));
   }
 }

@@ -3,7 +3,7 @@ import type { Clock, Timer } from "../env/clock.ts";
 import { codeOf } from "../env/error-code.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { UnreadableFile } from "../lib/damage.ts";
-import { KvraftError } from "../lib/error.ts";
+import { explanationOf, KvraftError, withoutAdvice } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
 
@@ -117,9 +117,13 @@ export class Scrub {
       this.#dueMs = clock.monotonicMs() + retryMs;
       return this.stop();
     }
-    const damage = new KvraftError("CORRUPTION", `The scrub has found damage: ${error.message}`, {
-      cause: error,
-    });
+    const damage = new KvraftError(
+      "CORRUPTION",
+      { problem: `The scrub has found damage: ${withoutAdvice(error)}`, advice: explanationOf(error).advice },
+      {
+        cause: error,
+      },
+    );
     damaged(damage);
     this.damage = pass.damage ??= damage;
   }

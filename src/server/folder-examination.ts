@@ -14,8 +14,8 @@ import {
 } from "../leveldb/check/check-store.ts";
 import { inEtcdDialect } from "../lib/advice.ts";
 import { equalBytes } from "../lib/bytes.ts";
-import { type ErrorCode, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
-import { type ExaminationProgress, type Finding, problemOf } from "../lib/examination.ts";
+import { type ErrorCode, KvraftError, problemOf, replaceNodeAdvice } from "../lib/error.ts";
+import type { ExaminationProgress, Finding } from "../lib/examination.ts";
 import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog/check-log.ts";
 import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";

@@ -4,8 +4,9 @@ import type { DiskLock } from "../env/disk/disk.ts";
 import type { Env } from "../env/env.ts";
 import { type FeatureLevel, reservationLevel } from "../kv/feature-level.ts";
 import { type Address, placeOf } from "../lib/address.ts";
+import { assert } from "../lib/assert.ts";
 import { isDamage } from "../lib/damage.ts";
-import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../lib/error.ts";
+import { KvraftError, LostFolder, messageOf, replaceNodeAdvice, withoutAdvice } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
 import { setForceSpent, settleSwap } from "../replica/folder/forced-swap.ts";
@@ -55,6 +56,19 @@ const reopenAfterMs = 1_000;
 /** An empty folder that cannot join the cluster that it has found searches anew after this many ms. That one may be gone. */
 const searchAgainMs = 10_000;
 
+/** A Formation or a Joining. */
+interface Asking<Outcome> {
+  run(): Promise<Outcome>;
+  stop(): void;
+}
+
+type State =
+  | { readonly kind: "closed" }
+  /** The folder could not be opened, and only a rejoin can mend that. */
+  | { readonly kind: "lost"; readonly loss: KvraftError }
+  | { readonly kind: "open"; readonly folder: DataFolder; readonly mark: RejoinMark | undefined }
+  | { readonly kind: "running"; readonly folder: DataFolder; readonly node: Node };
+
 /**
  * The data folder of a server, and the way from it to a running node.
  *
@@ -64,20 +78,15 @@ const searchAgainMs = 10_000;
  * A node that finds damage while it runs keeps running while it asks for the permit.
  */
 export class NodeLifecycle {
-  node: Node | undefined;
   readonly #options: NodeLifecycleOptions;
   #lock: DiskLock;
-  /** Undefined while the folder is lost. */
-  #folder: DataFolder | undefined;
+  #state: State = { kind: "closed" };
+  /** What the server asks of the others. It may do so in any state. */
+  #asking: Asking<unknown> | undefined;
   /** What the server says of itself while it has no folder. */
   readonly #standIn: Identity;
-  #mark: RejoinMark | undefined;
-  /** Why `#open` has not opened the folder. */
-  #loss: KvraftError | undefined;
-  #formation: Formation | undefined;
   /** Outlives each `Formation`, because it remembers who has data. */
   readonly #majority: Majority;
-  #joining: Joining | undefined;
   #timer: Timer | undefined;
   #isStopped = false;
 
@@ -94,6 +103,10 @@ export class NodeLifecycle {
       this.#lock.release();
       throw error;
     }
+  }
+
+  get node(): Node | undefined {
+    return this.#state.kind === "running" ? this.#state.node : undefined;
   }
 
   get identity(): Identity {
@@ -117,7 +130,8 @@ export class NodeLifecycle {
   /** `stage`, with the last refusal of another server. */
   get problem(): string | undefined {
     const { stage } = this;
-    return stage !== undefined && this.#joining?.obstacle ? `${stage}: ${this.#joining.obstacle}` : stage;
+    const obstacle = this.#asking instanceof Joining && this.#asking.obstacle;
+    return stage !== undefined && obstacle ? `${stage}: ${obstacle}` : stage;
   }
 
   /** Says how far a rejoin has got; undefined if none is under way. The text names no file, because anybody may read it. */
@@ -127,7 +141,7 @@ export class NodeLifecycle {
     if (node !== undefined) return stageOfLearner(node.replica.members.inForce, this.identity.nodeId);
     if (this.#formation !== undefined)
       return `This server waits for ${this.#formation.obstacle || "the other servers"}`;
-    return this.#folder === undefined || this.node !== undefined
+    return this.#state.kind !== "open"
       ? "The data folder is damaged or outdated, and this server waits for the permit to set it aside. If no " +
           "majority is left to give it, start the furthest sound member with --force-new-cluster"
       : "This server waits to rejoin its cluster, which needs a majority of the voters";
@@ -195,6 +209,19 @@ export class NodeLifecycle {
     }
   }
 
+  get #folder(): DataFolder | undefined {
+    return "folder" in this.#state ? this.#state.folder : undefined;
+  }
+
+  get #formation(): Formation | undefined {
+    return this.#asking instanceof Formation ? this.#asking : undefined;
+  }
+
+  get #opened(): State & { readonly kind: "open" } {
+    assert(this.#state.kind === "open", "the folder is open, and no node runs on it");
+    return this.#state;
+  }
+
   /** The servers that may know the cluster. */
   get #others(): Address[] {
     const { config, join } = this.#options;
@@ -211,13 +238,13 @@ export class NodeLifecycle {
     const { env, config, join, level, log } = this.#options;
     settleSwap(env.disk, config.dataDir);
     setForceSpent(env.disk, config.dataDir, config.forceNewCluster === true);
-    this.#mark = finishSettingAside(env.disk, config.dataDir);
+    const mark = finishSettingAside(env.disk, config.dataDir);
     try {
-      if (config.rejoin !== undefined && this.#mark?.stage === "unusable")
-        throw new KvraftError("CORRUPTION", this.#mark.why);
-      this.#folder = openDataFolder(env, config, join !== undefined, (line) => log("warn", line), level);
+      if (config.rejoin !== undefined && mark?.stage === "unusable") throw damageOf(mark);
+      const folder = openDataFolder(env, config, join !== undefined, (line) => log("warn", line), level);
+      this.#state = { kind: "open", folder, mark };
     } catch (error) {
-      this.#loss = this.#asLoss(error);
+      this.#state = { kind: "lost", loss: this.#asLoss(error) };
     }
   }
 
@@ -241,11 +268,12 @@ export class NodeLifecycle {
 
   #begin(): void {
     const { config, join } = this.#options;
-    const identity = this.#folder?.identity;
-    if (identity === undefined) return this.#askPermit(this.#loss!);
+    if (this.#state.kind === "lost") return this.#askPermit(this.#state.loss);
+    const { folder, mark } = this.#opened;
+    const { identity } = folder;
     const isEmpty = identity.state === "alone" && identity.origin === undefined;
     if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity);
-    else if (config.rejoin !== undefined && this.#mark?.stage === "empty") this.#join(this.#mark.clusterId);
+    else if (config.rejoin !== undefined && mark?.stage === "empty") this.#join(mark.clusterId);
     else if (join === undefined && !(isEmpty && config.membership?.state === "existing")) this.#form();
     else this.#join(undefined);
   }
@@ -297,13 +325,14 @@ export class NodeLifecycle {
 
   #startNode(identity: Identity): void {
     const { env, config, makeNode, changed } = this.#options;
-    const folder = this.#folder!;
+    const { folder, mark } = this.#opened;
     // An earlier node may still report something.
     const whileOwn = (run: (error: KvraftError) => void) => (error: KvraftError) => {
       if (this.#folder === folder) run(error);
     };
+    let node: Node;
     try {
-      this.node = makeNode({
+      node = makeNode({
         identity,
         folder,
         failed: whileOwn((error) => this.fail(error)),
@@ -318,16 +347,16 @@ export class NodeLifecycle {
       this.#leave();
       return this.#askPermit(loss);
     }
-    if (this.#mark?.stage === "retired" && this.#mark.oldId === identity.nodeId)
-      this.node.replica.metDamage(new KvraftError("CORRUPTION", this.#mark.why));
-    else if (this.#mark !== undefined) removeMark(env.disk, config.dataDir);
+    this.#state = { kind: "running", folder, node };
+    if (mark?.stage === "retired" && mark.oldId === identity.nodeId) node.replica.metDamage(damageOf(mark));
+    else if (mark !== undefined) removeMark(env.disk, config.dataDir);
     // When clients connect again, the handshake gives them the cluster id and the members.
     changed("the server is a member of a cluster now", "clients");
   }
 
   #form(): void {
     const { env, config, level, log } = this.#options;
-    const folder = this.#folder!;
+    const { folder } = this.#opened;
     const { membership = {} } = config;
     const rejoins = config.rejoin !== undefined;
     // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
@@ -353,26 +382,21 @@ export class NodeLifecycle {
         this.#timer = env.clock.after(searchAgainMs, () => this.#form());
       },
     });
-    this.#stopAsking();
-    this.#formation = formation;
-    this.#when(
-      formation.run(),
-      () => this.#formation === formation,
-      (identity) => {
-        log("info", `the cluster ${identity.clusterId} is formed`);
-        for (const absent of identity.members.reserved)
-          log(
-            "warn",
-            `${titleOf(absent)} was absent, and joins when it comes; until then the cluster bears fewer failures`,
-          );
-        this.#startNode(identity);
-      },
-    );
+    this.#run(formation, (identity) => {
+      log("info", `the cluster ${identity.clusterId} is formed`);
+      for (const absent of identity.members.reserved)
+        log(
+          "warn",
+          `${titleOf(absent)} was absent, and joins when it comes; until then the cluster bears fewer failures`,
+        );
+      this.#startNode(identity);
+    });
   }
 
   #join(clusterId: string | undefined): void {
     const { config, join, log } = this.#options;
-    const oldId = this.#mark?.stage === "empty" ? this.#mark.oldId : noId;
+    const { folder, mark } = this.#opened;
+    const oldId = mark?.stage === "empty" ? mark.oldId : noId;
     const isLate = clusterId !== undefined && config.rejoin === undefined;
     const needsReservation = isLate || config.membership?.state === "existing";
     const rejoin = config.rejoin && {
@@ -402,7 +426,7 @@ export class NodeLifecycle {
           throw new LostFolder(
             `Cannot join: "${config.dataDir}" is a copy from before its node became a member; ${replaceNodeAdvice}`,
           );
-        const identity = this.#folder!.joined(clusterId, claimedId);
+        const identity = folder.joined(clusterId, claimedId);
         if (claimedId !== undefined) {
           log("info", `this server has claimed the reserved member ${claimedId} of cluster ${clusterId}`);
           return this.#startNode(identity);
@@ -432,11 +456,11 @@ export class NodeLifecycle {
   }
 
   /** Marks the folder, so that the next start need not find the damage again. */
-  #note(stage: "retired" | "unusable", { message }: KvraftError): void {
+  #note(stage: "retired" | "unusable", damage: KvraftError): void {
     const { env, config } = this.#options;
     const { nodeId, clusterId } = this.identity;
     try {
-      writeMark(env.disk, config.dataDir, { stage, why: message, oldId: nodeId, clusterId });
+      writeMark(env.disk, config.dataDir, { stage, why: withoutAdvice(damage), oldId: nodeId, clusterId });
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
     }
@@ -444,7 +468,7 @@ export class NodeLifecycle {
 
   #askPermit(loss: KvraftError): void {
     const { config, log } = this.#options;
-    const why = loss.message.replace(/[;.] (replace this node|To use this server again).*/is, "");
+    const why = withoutAdvice(loss);
     log(
       "error",
       `${why}. This server asks the cluster for the permit to set its data folder aside, and to rejoin`,
@@ -496,7 +520,6 @@ export class NodeLifecycle {
     answered: (joined: Joined) => void,
   ): void {
     const { env, config, level, log } = this.#options;
-    this.#stopAsking();
     const joining = new Joining({
       ...asked,
       env,
@@ -504,14 +527,16 @@ export class NodeLifecycle {
       level,
       log: (line) => log("info", line),
     });
-    this.#joining = joining;
-    this.#when(joining.run(), () => this.#joining === joining, answered);
+    this.#run(joining, answered);
   }
 
-  #when<Outcome>(outcome: Promise<Outcome>, isWanted: () => boolean, next: (outcome: Outcome) => void): void {
-    outcome
+  #run<Outcome>(asking: Asking<Outcome>, next: (outcome: Outcome) => void): void {
+    this.#stopAsking();
+    this.#asking = asking;
+    asking
+      .run()
       .then((given) => {
-        if (!isWanted()) return;
+        if (this.#asking !== asking) return;
         this.#stopAsking();
         next(given);
       })
@@ -528,16 +553,15 @@ export class NodeLifecycle {
 
   #stopAsking(): void {
     this.#timer?.cancel();
-    this.#formation?.stop();
-    this.#joining?.stop();
-    this.#formation = this.#joining = undefined;
+    this.#asking?.stop();
+    this.#asking = undefined;
   }
 
   /** Stops the node, and closes the folder without writing to it. */
   #leave(): void {
     const [node, folder] = [this.node, this.#folder];
     this.#stopAsking();
-    this.node = this.#folder = undefined;
+    this.#state = { kind: "closed" };
     node?.abandon();
     folder?.close(false);
     this.#options.changed("this server has lost its data folder", "all");
@@ -555,6 +579,10 @@ function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
   if (earlier === undefined) return undefined;
   const command = `kvraft member replace ${earlier.nodeId}=${nodeId}`;
   return `This server has rejoined, but cannot replace ${nameOf(earlier)} by itself; run "${command}"`;
+}
+
+function damageOf({ why }: RejoinMark): KvraftError {
+  return new KvraftError("CORRUPTION", { problem: why, advice: replaceNodeAdvice });
 }
 
 function isLoss(error: unknown): error is KvraftError {

@@ -1,4 +1,3 @@
-import { KVError } from "../../client/kv-error.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
@@ -93,20 +92,9 @@ async function deletePrefix(context: Context, client: Client, call: Call, prefix
       return exitStatus.negative;
     }
   }
-  const deleted = await client.deleteRange({ prefix }).catch((error: unknown) => {
-    throw withoutContradiction(error);
-  });
+  const deleted = await client.deleteRange({ prefix });
   printDone(context, call.settings, `${deleted}`, { deleted });
   return exitStatus.done;
-}
-
-/**
- * Removes "and nothing was changed" from the error of a partly completed `deleteRange`. A large range is deleted in several
- * requests. The failed request changed nothing, but earlier requests may have deleted keys.
- */
-function withoutContradiction(error: unknown): unknown {
-  if (!(error instanceof KVError && error.outcome === "unknown")) return error;
-  return new KVError(error.outcome, error.code, error.message.replace(", and nothing was changed", ""));
 }
 
 export function isYes(answer: string): boolean {

@@ -1,7 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { abortable, type CallOptions } from "../call-options.ts";
-import { KVError } from "../kv-error.ts";
+import { unchanged } from "../kv-error.ts";
 
 /** The options of a call. `timeoutMs` is the time that the call has left. */
 export interface TimedOptions extends CallOptions {
@@ -41,7 +41,7 @@ export class KeyTurns {
       const giveUp = (code: string, why: string) => {
         timer?.cancel();
         waiting.splice(waiting.indexOf(start), 1);
-        reject(new KVError("not-done", code, `Cannot ${name}, and nothing was changed: ${why}`));
+        reject(unchanged("not-done", code, name, why));
       };
       const late = "earlier calls of this client for the same key did not end in time";
       const timer =

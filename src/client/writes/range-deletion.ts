@@ -3,7 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { CallOptions } from "../call-options.ts";
 import { keysPerSliceMax } from "../client-limits.ts";
-import { KVError } from "../kv-error.ts";
+import { KVError, withoutPromise } from "../kv-error.ts";
 import { type RangeReads, rangeRead } from "../reads/range-reads.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { transactionOf } from "./compound-writes.ts";
@@ -85,5 +85,5 @@ function isTooMuch(error: unknown): boolean {
 export function incomplete(error: unknown, count: number): unknown {
   if (!(error instanceof KVError)) return error;
   const text = `${count} keys of the range were deleted, and then the call failed; repeat it to delete the rest`;
-  return new KVError("unknown", error.code, `${text}: ${error.message}`);
+  return new KVError("unknown", error.code, `${text}: ${withoutPromise(error)}`);
 }

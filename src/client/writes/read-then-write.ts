@@ -10,7 +10,7 @@ import { lifetimeOf, lifetimeOr } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import { abortable, type CallOptions, type PutOptions, timeoutOf } from "../call-options.ts";
 import { conflictPauseMsMax } from "../client-limits.ts";
-import { KVError } from "../kv-error.ts";
+import { KVError, unchanged } from "../kv-error.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { deleteOf, putOf, transactionOf, valueBytes } from "./compound-writes.ts";
 import { KeyTurns, type TimedOptions } from "./key-turns.ts";
@@ -110,7 +110,7 @@ export class ReadThenWrite {
     const withRest = () => {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs > 0) return { ...options, timeoutMs: leftMs };
-      throw new KVError("not-done", "Deadline", `Cannot ${name}, and nothing was changed: the time was up`);
+      throw unchanged("not-done", "Deadline", name, "the time was up");
     };
     await this.#turns.begin(name, key, withRest());
     let conflicts = 0;
@@ -126,7 +126,7 @@ export class ReadThenWrite {
       const isLate = error instanceof KVError && error.outcome === "not-done" && error.code === "Deadline";
       if (!isLate || conflicts === 0) throw error;
       const why = `other programs have changed the key after ${conflicts} reads, until the time was up`;
-      throw new KVError("not-done", "Deadline", `Cannot ${name}, and nothing was changed: ${why}`);
+      throw unchanged("not-done", "Deadline", name, why);
     } finally {
       this.#turns.end(key);
     }
@@ -173,9 +173,7 @@ export class ReadThenWrite {
       const timer = clock.after(waitMs, () => resolve(undefined));
       return () => {
         timer.cancel();
-        reject(
-          new KVError("not-done", "Aborted", `Cannot ${name}, and nothing was changed: the call was aborted`),
-        );
+        reject(unchanged("not-done", "Aborted", name, "the call was aborted"));
       };
     });
   }
@@ -189,7 +187,7 @@ export function exactText(value: Bytes): string {
   const text = fromUtf8Strict(value);
   if (text !== undefined) return text;
   const why = "the present value is not UTF-8 text; use updateBytes for it";
-  throw new KVError("refused", "NotText", `Cannot update, and nothing was changed: ${why}`);
+  throw unchanged("refused", "NotText", "update", why);
 }
 
 /**

@@ -2,7 +2,7 @@
 import { parseDuration } from "../../config/units.ts";
 import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
 import type { KVClient } from "../kv-client.ts";
-import { KVError } from "../kv-error.ts";
+import { KVError, withoutPromise } from "../kv-error.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import { compare } from "./comparisons.ts";
 import { operations } from "./operations.ts";
@@ -161,9 +161,8 @@ export async function applyRollback(
   } catch (error) {
     const done = changesIn(summary);
     if (done === 0 || !(error instanceof KVError)) throw error;
-    const cause = error.message.replace(", and nothing was changed", "");
     const advice = `${done} keys are done, roll back to revision ${plan.to} again for the rest`;
-    throw new KVError("unknown", error.code, `${cause}; ${advice}`);
+    throw new KVError("unknown", error.code, `${withoutPromise(error)}; ${advice}`);
   }
 }
 

@@ -13,7 +13,7 @@ import {
   sessionIdleMsMax,
 } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
-import { failureOf, KVError, resultGone } from "../kv-error.ts";
+import { failureOf, KVError, resultGone, unchanged } from "../kv-error.ts";
 import type { Failure, Reply } from "../leader/call-reply.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 import { encodeChange, onlyReads, sizeOf } from "./change.ts";
@@ -481,5 +481,5 @@ function giveUp(write: QueuedWrite, code: string, why: string): void {
   const { name, reject } = write;
   if (mayBeApplied(write))
     reject(new KVError("unknown", code, `The outcome of the attempt to ${name} is unknown: ${why}`));
-  else reject(new KVError("not-done", code, `Cannot ${name}, and nothing was changed: ${why}`));
+  else reject(unchanged("not-done", code, name, why));
 }

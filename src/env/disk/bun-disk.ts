@@ -290,7 +290,7 @@ function attempt<T>(action: string, path: string, run: () => T): T {
 function failure(action: string, path: string, error: unknown): KvraftError {
   const found = error instanceof Error ? error.message : String(error);
   const [code, advice] = judge(codeOf(error), path);
-  const message = `Cannot ${action} "${path}": ${found}; ${advice}`;
+  const message = { action: `${action} "${path}"`, problem: found, advice };
   if (action === "read" && codeOf(error) === "EIO") return new UnreadableFile(message, { cause: error });
   return new KvraftError(code, message, { cause: error });
 }

@@ -15,8 +15,8 @@ import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
-import { UnreadableFile } from "../../lib/damage.ts";
-import { type ErrorCode, KvraftError, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
+import { damagedFile, UnreadableFile } from "../../lib/damage.ts";
+import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { descriptorLimit } from "../descriptor-limit.ts";
 import { lacksDescriptor } from "../error-code.ts";
 import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
@@ -281,28 +281,31 @@ function countGarbage(bytes: number): void {
 const sqliteFull = 13;
 const sqliteCannotOpen = 14;
 
-function failure(action: string, path: string, error: unknown): Error {
+function failure(verb: string, path: string, error: unknown): Error {
   const cause = { cause: error };
-  const cannot = `Cannot ${action} run "${path}"`;
-  if (error instanceof DecodeError)
+  const action = `${verb} run "${path}"`;
+  if (error instanceof DecodeError) return damagedFile(action, error.message, error);
+  if (error instanceof SQLiteError && (error.errno & 0xff) === sqliteFull)
     return new KvraftError(
-      "CORRUPTION",
-      `${cannot}: the file is damaged (${error.message}); ${replaceNodeAdvice}`,
+      "NO_SPACE",
+      { action, problem: "the disk is full", advice: "free some space and start again" },
       cause,
     );
-  if (error instanceof SQLiteError && (error.errno & 0xff) === sqliteFull)
-    return new KvraftError("NO_SPACE", `${cannot}: the disk is full; free some space and start again`, cause);
   // Include SQLite's error code: its message alone does not say whether a read, a write or another call failed.
   if (error instanceof SQLiteError)
-    return new KvraftError("IO_ERROR", `${cannot}: ${error.message} (${error.code ?? error.errno})`, cause);
+    return new KvraftError(
+      "IO_ERROR",
+      { action, problem: `${error.message} (${error.code ?? error.errno})` },
+      cause,
+    );
   const code = (error as { code?: unknown } | undefined)?.code;
   // Wrap only system errors, which have a code such as EIO. Return all other errors unchanged.
   if (error instanceof KvraftError || typeof code !== "string") {
     assert(error instanceof Error, "what is thrown is an Error");
     return error;
   }
-  if (action !== "build" && (code === "EIO" || code === "ENOENT"))
-    return new UnreadableFile(`${cannot}: ${messageOf(error)}`, cause);
+  if (verb !== "build" && (code === "EIO" || code === "ENOENT"))
+    return new UnreadableFile({ action, problem: messageOf(error) }, cause);
   const kind: ErrorCode = code === "ENOSPC" || code === "EDQUOT" ? "NO_SPACE" : "IO_ERROR";
-  return new KvraftError(kind, `${cannot}: ${messageOf(error)}`, cause);
+  return new KvraftError(kind, { action, problem: messageOf(error) }, cause);
 }

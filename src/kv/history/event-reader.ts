@@ -91,7 +91,11 @@ export function* eventsFrom(
     if (wanted <= to) throw missing(wanted);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    throw new MissingEvents("CORRUPTION", `Cannot read the events: ${error.message}; ${replaceNodeAdvice}`);
+    throw new MissingEvents("CORRUPTION", {
+      action: "read the events",
+      problem: error.message,
+      advice: replaceNodeAdvice,
+    });
   } finally {
     iterator.close();
   }

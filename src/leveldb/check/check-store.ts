@@ -5,8 +5,8 @@
 import type { Disk } from "../../env/disk/disk.ts";
 import type { Tables } from "../../env/tables/tables.ts";
 import { compareBytes } from "../../lib/bytes.ts";
-import { KvraftError } from "../../lib/error.ts";
-import { type ExaminationProgress, type Finding, problemOf } from "../../lib/examination.ts";
+import { KvraftError, problemOf } from "../../lib/error.ts";
+import type { ExaminationProgress, Finding } from "../../lib/examination.ts";
 import {
   isRunName,
   lockPath,

@@ -2,8 +2,8 @@ import type { TableReader as TableBlocks, Tables } from "../../env/tables/tables
 import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
-import { KvraftError } from "../../lib/error.ts";
-import { type Finding, problemOf } from "../../lib/examination.ts";
+import { KvraftError, problemOf } from "../../lib/error.ts";
+import type { Finding } from "../../lib/examination.ts";
 import { hashRange } from "../key-hash.ts";
 import type { TableFile } from "../manifest.ts";
 import { printableKey } from "../printable-key.ts";

@@ -1,4 +1,4 @@
-import type { ErrorCode } from "../../lib/error.ts";
+import type { ErrorCode, Explanation } from "../../lib/error.ts";
 import type { InstallOrder, InstallReport } from "../install/install-messages.ts";
 import type { Applied, Manifest, TableFile } from "../manifest.ts";
 import type { MemtableParts } from "../memtable/memtable.ts";
@@ -105,6 +105,6 @@ export type CompactorReport =
   | {
       readonly kind: "failed";
       readonly code: ErrorCode;
-      readonly message: string;
+      readonly explanation: Explanation;
       readonly isUnreadable: boolean;
     };

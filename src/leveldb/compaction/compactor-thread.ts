@@ -295,8 +295,8 @@ export class CompactorThread {
       case "failed":
         return this.#fail(
           report.isUnreadable
-            ? new UnreadableFile(report.message)
-            : new KvraftError(report.code, report.message),
+            ? new UnreadableFile(report.explanation)
+            : new KvraftError(report.code, report.explanation),
         );
       default:
         unreachable(report);

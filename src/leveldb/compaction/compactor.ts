@@ -3,7 +3,7 @@ import { assert, unreachable } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { UnreadableFile } from "../../lib/damage.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { explanationOf, KvraftError } from "../../lib/error.ts";
 import { runPath } from "../folder-names.ts";
 import { InstallBuild } from "../install/install-build.ts";
 import type { InstallOrder, InstallReport, InstallState } from "../install/install-messages.ts";
@@ -575,8 +575,8 @@ export class Compactor implements WorkerService {
       if (!(error instanceof KvraftError)) throw error;
       this.#hasFailed = true;
       this.end();
-      const { code, message } = error;
-      this.#send({ kind: "failed", code, message, isUnreadable: error instanceof UnreadableFile });
+      const isUnreadable = error instanceof UnreadableFile;
+      this.#send({ kind: "failed", code: error.code, explanation: explanationOf(error), isUnreadable });
     }
   }
 }

@@ -3,6 +3,7 @@ import type { Disk, DiskLock } from "../../env/disk/disk.ts";
 import type { Tables } from "../../env/tables/tables.ts";
 import type { Workers } from "../../env/workers.ts";
 import { assert } from "../../lib/assert.ts";
+import { damagedFile } from "../../lib/damage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { corruption } from "../corruption.ts";
 import { isRunName, lockPath, manifestPath, manifestTemporaryPath, runPath } from "../folder-names.ts";
@@ -201,8 +202,8 @@ function checkFile(disk: Disk, folder: string, file: TableFile): void {
   const path = runPath(folder, file.number);
   if (!disk.exists(path)) throw corruption(`open run "${path}"`, "it is missing, and MANIFEST names it");
   const bytes = sizeOf(disk, path);
-  const found = `the file is damaged (it has ${bytes} bytes, MANIFEST names ${file.bytes})`;
-  if (bytes !== file.bytes) throw corruption(`open run "${path}"`, found);
+  const found = `it has ${bytes} bytes, MANIFEST names ${file.bytes}`;
+  if (bytes !== file.bytes) throw damagedFile(`open run "${path}"`, found);
 }
 
 function removeOrphans(disk: Disk, folder: string, manifest: Manifest, report: (line: string) => void): void {

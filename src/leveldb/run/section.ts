@@ -1,7 +1,7 @@
 import { pageBlockBytes, sqlitePageBytes, type TableReader as TableBlocks } from "../../env/tables/tables.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { explanationOf, KvraftError, withoutAdvice } from "../../lib/error.ts";
 import type { TableFile } from "../manifest.ts";
 import { printableKey } from "../printable-key.ts";
 import type { ShownRow } from "../read/shown-row.ts";
@@ -91,9 +91,17 @@ export class Section {
     } catch (thrown) {
       const error = thrown instanceof DecodeError ? this.table.damaged(thrown.message, thrown) : thrown;
       if (!(error instanceof KvraftError && error.code === "CORRUPTION")) throw error;
-      throw new KvraftError("CORRUPTION", `Cannot read the key ${printableKey(key)}: ${error.message}`, {
-        cause: error,
-      });
+      throw new KvraftError(
+        "CORRUPTION",
+        {
+          action: `read the key ${printableKey(key)}`,
+          problem: withoutAdvice(error),
+          advice: explanationOf(error).advice,
+        },
+        {
+          cause: error,
+        },
+      );
     }
   }
 

@@ -136,31 +136,37 @@ function header(): Bytes {
 }
 
 function missing(folder: string, path: string): KvraftError {
-  return new LostFolder(
-    `Cannot use "${folder}": its list of starts, "${path}", is missing, so the other members cannot tell whether the ` +
-      `folder is a copy; put the file back, or ${replaceNodeAdvice}`,
-  );
+  return new LostFolder({
+    action: `use "${folder}"`,
+    problem:
+      `its list of starts, "${path}", is missing, so the other members cannot tell whether the folder is ` +
+      "a copy",
+    advice: `put the file back, or ${replaceNodeAdvice}`,
+  });
 }
 
 function damaged(path: string, number: number): KvraftError {
-  return new KvraftError(
-    "CORRUPTION",
-    `Cannot use "${path}": start ${number} is damaged; ${replaceNodeAdvice}`,
-  );
+  return new KvraftError("CORRUPTION", {
+    action: `use "${path}"`,
+    problem: `start ${number} is damaged`,
+    advice: replaceNodeAdvice,
+  });
 }
 
 function checkHeader(path: string, found: Bytes): void {
   if (equalBytes(found, header())) return;
   const isOurs = found.length === headerBytes && readU32(found, 0) === magic;
   if (isOurs && found[4] !== version)
-    throw new KvraftError(
-      "FORMAT",
-      `Cannot use "${path}": it has format ${found[4]}, this build knows ${version}; use a newer build`,
-    );
-  throw new KvraftError(
-    "CORRUPTION",
-    `Cannot use "${path}": its first ${headerBytes} bytes are damaged; ${replaceNodeAdvice}`,
-  );
+    throw new KvraftError("FORMAT", {
+      action: `use "${path}"`,
+      problem: `it has format ${found[4]}, this build knows ${version}`,
+      advice: "use a newer build",
+    });
+  throw new KvraftError("CORRUPTION", {
+    action: `use "${path}"`,
+    problem: `its first ${headerBytes} bytes are damaged`,
+    advice: replaceNodeAdvice,
+  });
 }
 
 /** Returns the id of the start (boot) with this number. Returns undefined when its record is missing or damaged. */

@@ -122,18 +122,20 @@ export class BootMemory {
     const path = `${folder}/${fileName}`;
     const bytes = disk.read(path);
     if (bytes === undefined)
-      throw new LostFolder(
-        `Cannot use "${folder}": "${path}" is missing, so this node cannot tell a copy of another member's folder from ` +
-          `the folder; put the file back, or ${replaceNodeAdvice}`,
-      );
+      throw new LostFolder({
+        action: `use "${folder}"`,
+        problem: `"${path}" is missing, so this node cannot tell a copy of another member's folder from the folder`,
+        advice: `put the file back, or ${replaceNodeAdvice}`,
+      });
     const slots = [0, slotBytes].map((at) => decodeSlot(path, bytes.subarray(at, at + slotBytes)));
     const [first, second] = slots;
     const slot = (second?.write ?? -1) > (first?.write ?? -1) ? second : first;
     if (slot === undefined)
-      throw new KvraftError(
-        "CORRUPTION",
-        `Cannot use "${path}": both of its slots are damaged; ${replaceNodeAdvice}`,
-      );
+      throw new KvraftError("CORRUPTION", {
+        action: `use "${path}"`,
+        problem: "both of its slots are damaged",
+        advice: replaceNodeAdvice,
+      });
     return slot;
   }
 
@@ -304,10 +306,11 @@ function decodeSlot(path: string, bytes: Bytes): Slot | undefined {
   if (crc32(bytes.subarray(8), magic) !== readU32(bytes, 4)) return undefined;
   const found = bytes[8]!;
   if (found < versionOldest || found > version)
-    throw new KvraftError(
-      "FORMAT",
-      `Cannot use "${path}": it has format ${found}, this build knows ${version}; use a newer build`,
-    );
+    throw new KvraftError("FORMAT", {
+      action: `use "${path}"`,
+      problem: `it has format ${found}, this build knows ${version}`,
+      advice: "use a newer build",
+    });
   const reader = new ByteReader(bytes, 9);
   const write = reader.u53();
   const logBatch = found === versionOldest ? 0 : reader.u53();

@@ -261,10 +261,13 @@ export function openDataFolder(
   }
   for (const part of [logFolder(dataDir), `${dataDir}/store`])
     if (env.disk.list(part).length > 0)
-      throw new LostFolder(
-        `Cannot use "${dataDir}": "${part}" holds data, but the file identity is missing, so this server cannot tell ` +
-          `which node the data belongs to; ${replaceNodeAdvice}`,
-      );
+      throw new LostFolder({
+        action: `use "${dataDir}"`,
+        problem:
+          `"${part}" holds data, but the file identity is missing, so this server cannot tell which node the ` +
+          "data belongs to",
+        advice: replaceNodeAdvice,
+      });
   createBoots(env.disk, dataDir);
   const identity = aloneIdentity(config.me, newId(env) as NodeId);
   writeIdentity(env.disk, dataDir, identity);
@@ -306,7 +309,11 @@ export function createBoots(disk: Disk, dataDir: string): void {
 }
 
 export function corruptLog(dataDir: string, why: string): KvraftError {
-  return new KvraftError("CORRUPTION", `Cannot use "${logFolder(dataDir)}": ${why}; ${replaceNodeAdvice}`);
+  return new KvraftError("CORRUPTION", {
+    action: `use "${logFolder(dataDir)}"`,
+    problem: why,
+    advice: replaceNodeAdvice,
+  });
 }
 
 /**

@@ -131,24 +131,27 @@ export function readIdentity(disk: Disk, folder: string): FolderIdentity | undef
   try {
     if (bytes.length < 9 || readU32(bytes, 0) !== magic) throw new DecodeError("it does not begin with KVID");
     if (isOfVersion01(bytes))
-      throw new KvraftError(
-        "FORMAT",
-        `Cannot use "${folder}": kvraft 0.1 wrote it; save it with "kvraft snapshot save FILE --data-dir FOLDER ` +
-          '--uncommitted", move it away, and make a new folder with "kvraft snapshot restore FILE CONFIG"',
-      );
+      throw new KvraftError("FORMAT", {
+        action: `use "${folder}"`,
+        problem: "kvraft 0.1 wrote it",
+        advice:
+          'save it with "kvraft snapshot save FILE --data-dir FOLDER --uncommitted", move it away, and make a ' +
+          'new folder with "kvraft snapshot restore FILE CONFIG"',
+      });
     if (bytes[4] !== version && hasChecksum(bytes))
-      throw new KvraftError(
-        "FORMAT",
-        `Cannot use "${folder}": its identity has format ${bytes[4]}, this build knows ${version}; use the build that ` +
-          "wrote it",
-      );
+      throw new KvraftError("FORMAT", {
+        action: `use "${folder}"`,
+        problem: `its identity has format ${bytes[4]}, this build knows ${version}`,
+        advice: "use the build that wrote it",
+      });
     return decode(bytes);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
-    throw new KvraftError(
-      "CORRUPTION",
-      `Cannot read "${folder}/${fileName}": ${error.message}; ${replaceNodeAdvice}`,
-    );
+    throw new KvraftError("CORRUPTION", {
+      action: `read "${folder}/${fileName}"`,
+      problem: error.message,
+      advice: replaceNodeAdvice,
+    });
   }
 }
 

@@ -5,8 +5,7 @@ import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { isDamage } from "../../lib/damage.ts";
-import { type ErrorCode, KvraftError } from "../../lib/error.ts";
-import { problemOf } from "../../lib/examination.ts";
+import { type ErrorCode, KvraftError, problemOf } from "../../lib/error.ts";
 import { condemnationOf } from "../../replica/folder/data-folder.ts";
 import { isForceSpent, settleSwap, swapNodes } from "../../replica/folder/forced-swap.ts";
 import {

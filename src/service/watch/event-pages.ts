@@ -216,10 +216,11 @@ export class EventPages {
     if (event[field] !== "unread" || at < this.#machine.compactRevision) return event[field];
     const record = this.#machine.getRecordAt(key, at);
     if (field === "record" && record?.modified !== revision)
-      throw new KvraftError(
-        "CORRUPTION",
-        `Cannot read the events: a value of revision ${revision} is missing; ${replaceNodeAdvice}`,
-      );
+      throw new KvraftError("CORRUPTION", {
+        action: "read the events",
+        problem: `a value of revision ${revision} is missing`,
+        advice: replaceNodeAdvice,
+      });
     if (isRecent) this.#recent.keep(event, field, record);
     return record;
   }

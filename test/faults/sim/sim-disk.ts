@@ -180,7 +180,7 @@ export class SimDisk {
   open(path: string, isNew: boolean): SimFile {
     if (!isNew) return this.#file("open", path);
     if (this.#names.has(path))
-      throw new KvraftError("IO_ERROR", `Cannot create "${path}": it exists already`);
+      throw new KvraftError("IO_ERROR", { action: `create "${path}"`, problem: "it exists already" });
     this.#needRoom("create", path);
     const file = new SimFile();
     this.#change(path, (names) => names.set(path, file));
@@ -345,16 +345,17 @@ export class SimDisk {
   #needRoom(action: string, path: string): void {
     if (!this.#weather.isFull) return;
     this.counts.hindered++;
-    throw new KvraftError(
-      "NO_SPACE",
-      `Cannot ${action} "${path}": no space is left; free some, and start again`,
-    );
+    throw new KvraftError("NO_SPACE", {
+      action: `${action} "${path}"`,
+      problem: "no space is left",
+      advice: "free some, and start again",
+    });
   }
 
   #file(action: string, path: string): SimFile {
     const file = this.#names.get(path);
     if (file === undefined)
-      throw new KvraftError("NOT_FOUND", `Cannot ${action} "${path}": there is no such file`);
+      throw new KvraftError("NOT_FOUND", { action: `${action} "${path}"`, problem: "there is no such file" });
     return file;
   }
 }
@@ -471,10 +472,11 @@ class ProcessFile implements DiskFile {
 }
 
 function failed(action: string, path: string): KvraftError {
-  return new KvraftError(
-    "IO_ERROR",
-    `Cannot ${action} "${path}": the disk has failed; check it, and start again`,
-  );
+  return new KvraftError("IO_ERROR", {
+    action: `${action} "${path}"`,
+    problem: "the disk has failed",
+    advice: "check it, and start again",
+  });
 }
 
 function folderOf(path: string): string {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { KVError } from "../../../src/client/kv-error.ts";
+import { unchanged } from "../../../src/client/kv-error.ts";
+import { incomplete } from "../../../src/client/writes/range-deletion.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { World } from "./world.ts";
 
@@ -264,8 +265,8 @@ describe("delete --prefix", () => {
     const world = await users();
     const text =
       "5000 keys of the range were deleted, and then the call failed; repeat it to delete the rest";
-    const reason = "Cannot delete the range, and nothing was changed: no server answered";
-    world.client.deleteRange = () => Promise.reject(new KVError("unknown", "Deadline", `${text}: ${reason}`));
+    const last = unchanged("not-done", "Deadline", "delete the range", "no server answered");
+    world.client.deleteRange = () => Promise.reject(incomplete(last, 5000));
     expect(await world.run("delete", "--prefix", "user/", "--yes")).toEqual({
       status: 5,
       out: "",

@@ -43,7 +43,8 @@ export class MemoryTables implements Tables {
 
   open(path: string): TableReader {
     const bytes = this.#disk.read(path);
-    if (bytes === undefined) throw new KvraftError("IO_ERROR", `Cannot open run "${path}": it is missing`);
+    if (bytes === undefined)
+      throw new KvraftError("IO_ERROR", { action: `open run "${path}"`, problem: "it is missing" });
     const blocks = decodeBlocks(bytes, path);
     this.openCount++;
     let isOpen = true;
@@ -144,5 +145,9 @@ function decodeBlocks(bytes: Bytes, path: string): Bytes[] {
 }
 
 function damaged(path: string, what: string): KvraftError {
-  return new KvraftError("CORRUPTION", `Cannot read run "${path}": the file is damaged (${what})`);
+  return new KvraftError("CORRUPTION", {
+    action: `read run "${path}"`,
+    problem: "the file is damaged",
+    damage: what,
+  });
 }
