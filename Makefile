@@ -18,6 +18,8 @@ SEARCHES := test/faults/sim/ \
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,bursts client-memory dev large-inputs readme)
 # These install and run programs of others, so `make test` leaves them out.
 OUTSIDE := test/e2e/outside/
+# These emulate whole machines, which takes too long for `make test` and for CI.
+MACHINES := test/machines/
 
 .DEFAULT_GOAL := help
 .PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format clean
@@ -110,7 +112,7 @@ release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGE
 	@ops/release.sh $(VERSION)
 
 .PHONY: searches searches-when-idle unit-then-e2e
-NOT_UNIT := test/e2e/ test/faults/chaos/ test/faults/programs/ $(SEARCHES)
+NOT_UNIT := test/e2e/ test/faults/chaos/ test/faults/programs/ $(SEARCHES) $(MACHINES)
 UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT))
 E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faults/programs \
 	$(addprefix --path-ignore-patterns=,$(IN_TURN) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(IN_TURN)
@@ -127,6 +129,10 @@ references: build ## Write the pages of docs/reference from the code
 .PHONY: test-outside
 test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx and S3, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx
 	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
+
+.PHONY: test-machines
+test-machines: dist/kvraft dist/targets/linux-arm64/kvraft ## systemd, power cuts, memory limits, a kubelet and arm64, under QEMU (needs root, Debian on x64, Go, micromamba): ONLY=units
+	$(TEST) --timeout 1800000 $(MACHINES)$(ONLY)
 
 unit-then-e2e:
 	$(UNIT)

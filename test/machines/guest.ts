@@ -1,0 +1,99 @@
+/**
+ * An emulated machine without a network device. Tests change kernel settings and cgroups only there. QEMU is unpacked and
+ * not installed, because its packages can register themselves with the kernel.
+ */
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
+import { $ } from "bun";
+import { binary } from "../e2e/binary.ts";
+import { installDebianPackages } from "../e2e/outside/install.ts";
+import { goProgram } from "../e2e/outside/programs.ts";
+import { temporaryFolder, track } from "../e2e/processes.ts";
+import { installImage } from "./debian.ts";
+
+export const installQemu = () => installDebianPackages("qemu-system-x86", "qemu-user", "libc6-arm64-cross");
+
+/** `/usr/bin/etcd` is kvraft. Only the empty disk `/dev/vdc` keeps its content from one boot to the next. */
+export class Guest {
+  readonly #folder = temporaryFolder();
+  #qemu;
+  #answers;
+
+  /** `files` appear in /opt, beside kvraft, etcdctl, writer and ops. */
+  static async start({ files = [], ...machine } = {}) {
+    const guest = new Guest();
+    const all = [
+      ...files,
+      await goProgram("etcdctl"),
+      await goProgram("writer"),
+      `${import.meta.dir}/../../ops`,
+    ];
+    await $`mkdir opt && cp -rL ${all} opt && cp ${binary} opt/kvraft
+      mke2fs -q -t ext4 -d opt programs 1G && rm -r opt && truncate -s 1G data`
+      .cwd(guest.#folder)
+      .quiet();
+    await guest.boot(machine);
+    return guest;
+  }
+
+  /** Nehalem is the oldest processor with SSE4.2. */
+  async boot({ processor = "Nehalem", kernelFlags = "" } = {}) {
+    const [{ root, environment }, image] = [await installQemu(), await installImage()];
+    const disks = [`${image}/root,snapshot=on`, "programs,readonly=on", "data"];
+    const command = [
+      ..."setpriv --pdeathsig KILL qemu-system-x86_64 -accel tcg -m 3G -nodefaults -nic none -display none".split(
+        " ",
+      ),
+      ...["-cpu", processor, "-device", "virtio-rng-pci"],
+      ...["-L", `${root}/usr/share/qemu`, "-L", `${root}/usr/share/seabios`],
+      ...["-kernel", `${image}/kernel`, "-initrd", `${image}/initrd`, "-no-reboot", "-append"],
+      `root=/dev/vda rw console=ttyS0 quiet fsck.mode=skip panic=-1 mitigations=off no_timer_check tsc=reliable ${kernelFlags}`,
+      ...["-serial", "file:console", "-serial", "stdio", "-serial", "file:printed"],
+      ...disks.flatMap((disk) => ["-drive", `file=${disk},format=raw,if=virtio,cache=unsafe`]),
+    ];
+    const env = { ...environment, QEMU_MODULE_DIR: `${root}/usr/lib/x86_64-linux-gnu/qemu` };
+    this.#qemu = track(Bun.spawn(command, { cwd: this.#folder, env, stdin: "pipe" }));
+    this.#answers = createInterface(Readable.fromWeb(this.#qemu.stdout))[Symbol.asyncIterator]();
+    await this.#answer("the boot");
+  }
+
+  /** Runs a script of bash as root, and returns its output. Rejects, with the journal, at the first command that fails. */
+  run(script: string): Promise<string> {
+    this.#qemu.stdin.write(`${Buffer.from(script).toBase64()}\n`);
+    this.#qemu.stdin.flush();
+    return this.#answer(script);
+  }
+
+  /** The whole lines that were written to /dev/ttyS2 since the boot. They outlive a power cut. */
+  get printed(): string[] {
+    return readFileSync(`${this.#folder}/printed`, "utf8").split("\n").slice(0, -1);
+  }
+
+  /** Loses the guest's page cache. It tears no sector, and loses no cache of a disk. */
+  async cutPower() {
+    this.#qemu.kill("SIGKILL");
+    await this.#qemu.exited;
+  }
+
+  [Symbol.asyncDispose]() {
+    return this.cutPower();
+  }
+
+  async #answer(what) {
+    const { done, value } = await this.#answers.next();
+    if (done)
+      throw new Error(`The guest has ended during ${what}\n${readFileSync(`${this.#folder}/console`)}`);
+    const [status, encoded = ""] = value.split(" ");
+    const output = Buffer.from(encoded, "base64").toString().trim();
+    if (status !== "0") throw new Error(`${what}\nended with ${status}\n${output}`);
+    return output;
+  }
+}
+
+/** A command that starts `etcd` as the unit `server`, and returns when it is ready. */
+export const startServer = (dataDir: string, options = "") =>
+  `systemd-run -q -G -u server -p Type=notify -p TimeoutSec=10min ${options} /usr/bin/etcd --data-dir ${dataDir}`;
+
+/** Such a guest boots in less than half the time. */
+export const withoutSystemd = { kernelFlags: "init=/usr/local/sbin/agent" };

@@ -1,0 +1,39 @@
+import { afterAll, expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { planMembers } from "../e2e/etcd/as-etcd.ts";
+import { goProgram, outputOf } from "../e2e/outside/programs.ts";
+import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
+import { until } from "../e2e/wait.ts";
+import { Guest, installQemu, withoutSystemd } from "./guest.ts";
+
+afterAll(cleanUp);
+
+test("on QEMU's default processor, the installer and the npm command name what it lacks", async () => {
+  await using guest = await Guest.start({ ...withoutSystemd, processor: "qemu64" });
+  for (const script of ["install.sh /opt", "package/kvraft version"])
+    expect(await guest.run(`! sh /opt/ops/${script}`)).toContain("the processor lacks SSE4.2");
+});
+
+test("the binary for arm64 takes turns with that for x64 on one data folder", async () => {
+  const { root, environment } = await installQemu();
+  const [arm64, libraries] = [`${temporaryFolder()}/etcd`, `${root}/usr/aarch64-linux-gnu`];
+  const qemu = `qemu-aarch64 -cpu cortex-a72 -L "${libraries}" -E LD_LIBRARY_PATH="${libraries}/lib"`;
+  writeFileSync(arm64, `#!/bin/sh\nexec ${qemu} "${resolve("dist/targets/linux-arm64/kvraft")}" etcd "$@"`, {
+    mode: 0o755,
+  });
+  const [member] = planMembers(["one"]);
+  const client = [
+    await goProgram("etcdctl"),
+    `--endpoints=${member.url}`,
+    "--dial-timeout=5m",
+    "--command-timeout=5m",
+  ];
+  const etcdctl = (words) => outputOf([...client, ...words.split(" ")]);
+  for (const turn of [0, 1, 2]) {
+    await using server = turn === 1 ? member.start() : member.start({}, environment, arm64);
+    await until("the server is ready", () => server.log().includes("ready to serve"), 600_000, server.log);
+    expect(await etcdctl("get --prefix key --print-value-only")).toBe("flushed\nlogged\n".repeat(turn));
+    for (const words of [`put key${turn}a flushed`, "defrag", `put key${turn}b logged`]) await etcdctl(words);
+  }
+});
