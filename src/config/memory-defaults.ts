@@ -23,3 +23,8 @@ export function defaultLimitsFor(memoryBytes: number, putBytes: number): Limits 
     requestsInFlight: Math.min(defaultLimits.requestsInFlight, Math.ceil(memoryBytes / (16 * 1024))),
   };
 }
+
+/** Returns how much memory the clients of all ports may hold together. One port alone can always use its whole limit. */
+export function allClientBytesFor(memoryBytes: number, { clientBytes }: Limits): number {
+  return Math.max(clientBytes, Math.floor(memoryBytes / 2));
+}

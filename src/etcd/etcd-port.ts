@@ -36,6 +36,7 @@ export class EtcdPort {
       turns: calls.turns,
       share: services.shareOf("etcd"),
       bytesMax: limits.clientBytes,
+      ledger: services.ledger,
       answer: (head, exchange) => answerPlain(calls, plainRequestOf(head, exchange)),
       answered: () => {},
       serveHttp2: (stream, refusal) =>
@@ -91,7 +92,6 @@ export class EtcdPort {
 }
 
 function plainRequestOf({ method, path, query, headers }: HttpRequestHead, exchange: Exchange): PlainRequest {
-  let heldBytes = 0;
   return {
     method,
     path,
@@ -101,9 +101,10 @@ function plainRequestOf({ method, path, query, headers }: HttpRequestHead, excha
     header: (name) => headers.get(name),
     readBody: (bytesMax) => exchange.readBody(bytesMax),
     use: (use) => exchange.use(use),
-    hold: (bytes) => {
-      heldBytes += bytes;
-      exchange.count(heldBytes);
+    reserveForCall: () => {
+      // The call counts the decoded request in place of the body.
+      exchange.memory.resize(0);
+      return exchange.memory.reserve();
     },
   };
 }

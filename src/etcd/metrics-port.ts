@@ -24,7 +24,7 @@ export function openMetricsPort(
       return jsonResponse({ message: "Method Not Allowed" }, 405, { Allow: "GET, HEAD" });
     return page({ host, readiness, turns }, new URLSearchParams(query), headers.get("accept"));
   };
-  const limits = { share: services.shareOf("metrics"), bytesMax: heldBytesMax };
+  const limits = { share: services.shareOf("metrics"), bytesMax: heldBytesMax, ledger: services.ledger };
   return new HttpListener({
     env,
     urls: settings.listen,

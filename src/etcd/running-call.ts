@@ -5,6 +5,7 @@ import type { Login } from "../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { Queue } from "../lib/queue.ts";
 import type { ConnectionUse } from "../port/connection-table.ts";
+import type { Reservation } from "../rpc/memory/reservation.ts";
 import type { Traffic } from "../rpc/traffic.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
@@ -23,6 +24,8 @@ export interface Transport {
   readonly client: ClientIdentity;
   /** The connection. Single answers wait while it is backlogged. */
   readonly source: Source;
+  /** The call makes its reservation from this one. */
+  readonly memory: Reservation;
   readonly metadata: Metadata;
   /** Whether this call should send nothing more. `RunningCall.drained` follows when that may have changed. */
   isBacklogged(): boolean;
@@ -55,7 +58,7 @@ const callBytes = 2048;
 
 interface Request {
   readonly message: Message<MessageName>;
-  readonly bytes: number;
+  readonly memory: Reservation;
 }
 
 /** Runs one call of a method: finds its user, hands it the requests in order, and ends it once. */
@@ -65,6 +68,8 @@ export class RunningCall implements GrpcCall {
   readonly source: Source;
   readonly timeoutMs: number;
   readonly transport: Transport;
+  /** Released when the call ends. */
+  readonly memory: Reservation;
   login: Login | undefined;
   requestBytes = 0;
   readonly protocol = "etcd";
@@ -82,7 +87,6 @@ export class RunningCall implements GrpcCall {
   #receiver: StreamReceiver<MessageName> | undefined;
   #isBusy = false;
   #hasAllRequests = false;
-  #heldBytes = 0;
   #cleanups: Set<() => void | Promise<void>> | undefined;
   #wakeAtRoom: (() => void) | undefined;
 
@@ -95,8 +99,8 @@ export class RunningCall implements GrpcCall {
     const { timeoutMs } = transport.metadata;
     this.timeoutMs = Math.min(timeoutMs ?? timeoutMsMax, timeoutMsMax);
     this.arrivedMs = this.clock.monotonicMs();
+    this.memory = transport.memory.reserve(callBytes);
     this.source = "answer" in method ? transport.source : new StreamSource(this);
-    this.hold(callBytes);
     if (timeoutMs === undefined || !isLongLived(method)) return;
     const deadline = this.clock.after(timeoutMs, () => this.fail(errors.deadline));
     this.atEnd(() => deadline.cancel());
@@ -123,17 +127,16 @@ export class RunningCall implements GrpcCall {
   received(message: Message<MessageName>, bytes: number): void {
     if (this.isGone) return;
     this.#calls.traffic.received(bytes);
-    this.hold(bytes);
     if (!("open" in this.method)) {
       if (this.#isBusy)
         return this.fail(ownError(code.internal, "the call has more than one request; send one"));
       this.#isBusy = true;
       this.requestBytes = this.movedBytes = bytes;
+      this.memory.resize(callBytes + bytes);
       return void this.#run(message);
     }
     this.#requests ??= new Queue();
-    this.#requests.push({ message, bytes: bytes + callBytes });
-    this.hold(callBytes);
+    this.#requests.push({ message, memory: this.memory.reserve(callBytes + bytes) });
     if (this.#isBusy) this.transport.throttle(true);
     else void this.#drain();
   }
@@ -258,8 +261,8 @@ export class RunningCall implements GrpcCall {
         if (this.isGone) return;
         this.#receiver ??= method.open(this);
         if (!this.#requests?.length) break;
-        const { message, bytes } = this.#requests.shift();
-        this.hold(-bytes);
+        const { message, memory } = this.#requests.shift();
+        memory.release();
         // Without a needless wait, no later call of the connection overtakes this request.
         const received = this.#receiver.receive(message);
         if (received !== undefined) await received;
@@ -292,15 +295,8 @@ export class RunningCall implements GrpcCall {
     if (this.key !== undefined) this.host.services.counter?.ended(this, this.clock.monotonicMs());
   }
 
-  /** Counts memory of this call for its connection, until the call ends. */
-  hold(bytes: number): void {
-    if (this.isGone) return;
-    this.#heldBytes += bytes;
-    this.transport.source.hold(bytes);
-  }
-
   #close(error: EtcdError | undefined): void {
-    this.hold(-this.#heldBytes);
+    this.memory.release();
     this.isGone = true;
     const pending = this.#cleanups && [...this.#cleanups].flatMap((cleanup) => cleanup() ?? []);
     if (this.source !== this.transport.source) this.db.left(this.source);
@@ -325,11 +321,13 @@ function asExpired(error: unknown, isOpen: boolean): Login {
 /** A stream is a source of its own, so that a client that reads only some of its streams holds up only the others. */
 class StreamSource implements Source {
   readonly remote: string;
+  readonly memory: Reservation;
   readonly #call: RunningCall;
 
   constructor(call: RunningCall) {
     this.#call = call;
     this.remote = call.client.remote;
+    this.memory = call.memory;
   }
 
   get isOpen(): boolean {
@@ -340,7 +338,10 @@ class StreamSource implements Source {
     return this.#call.transport.isBacklogged();
   }
 
+  #reads: Reservation | undefined;
+
   hold(bytes: number): void {
-    this.#call.hold(bytes);
+    this.#reads ??= this.memory.reserve();
+    this.#reads.resize(Math.max(0, this.#reads.bytes + bytes));
   }
 }

@@ -41,6 +41,7 @@ export class HttpServer {
       share: host.services.shareOf("http"),
       answered: (status) => host.monitor.portAnswered("http", status),
       bytesMax: limits.clientBytes,
+      ledger: host.services.ledger,
       answer: (head, exchange) => this.#answer(head, exchange),
     });
     host.monitor.portOpened("http", this.#listener);

@@ -94,12 +94,12 @@ export class LoginRequests {
     reader.end();
     const { connection } = replyTo;
     const info = connection.context!;
-    connection.hold(loginBytes);
+    const memory = connection.memory.reserve(loginBytes);
     this.#logins.login(
       credential,
       { remote: connection.remote, certificateName: info.certificateName },
       (verdict) => {
-        connection.hold(-loginBytes);
+        memory.release();
         if ("status" in verdict) return this.#answer(replyTo, verdict);
         info.login = verdict.login;
         this.#replies.answer(replyTo, "OK", (body) => encodeGrant(body, verdict));

@@ -36,10 +36,10 @@ export function answerReport(
       return !connection.isOpen;
     },
   };
-  connection.hold(heldBytes);
+  const memory = connection.memory.reserve(heldBytes);
   void services.usage
     .page(requester, request)
-    .finally(() => connection.hold(-heldBytes))
+    .finally(() => memory.release())
     .then(
       (page) => answer((body) => encodeUsagePage(body, page)),
       (error: unknown) => {

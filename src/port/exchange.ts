@@ -1,6 +1,7 @@
 import type { Clock } from "../env/clock.ts";
 import type { Socket } from "../env/net/net.ts";
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
+import type { Reservation } from "../rpc/memory/reservation.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { ConnectionUse } from "./connection-table.ts";
 import { badRequest, HttpError } from "./http-error.ts";
@@ -16,6 +17,7 @@ const lineEnd = toUtf8("\r\n");
 
 /** One request and its response. Its methods reject with an HttpError for bad input, or with ClientGone. */
 export class Exchange {
+  readonly memory: Reservation;
   readonly #stream: SocketStream;
   readonly #clock: Clock;
   readonly #turns: TurnBudget;
@@ -26,6 +28,7 @@ export class Exchange {
   #isRead = false;
 
   constructor(stream: SocketStream, clock: Clock, turns: TurnBudget) {
+    this.memory = stream.memory.reserve();
     this.#stream = stream;
     this.#clock = clock;
     this.#turns = turns;
@@ -56,17 +59,13 @@ export class Exchange {
     this.#cleanups.defer(cleanup);
   }
 
-  /** Reports how many bytes this request holds in memory. They count against a memory limit that all connections share. */
+  /** Sets how many bytes this request holds in memory, until the next call or the end of the exchange. */
   hold(bytes: number): void {
-    this.#stream.hold(bytes);
-  }
-
-  /** Like `hold`, for a caller that cannot handle ClientGone. */
-  count(bytes: number): void {
-    this.#stream.count(bytes);
+    this.#stream.resize(this.memory, bytes);
   }
 
   [Symbol.dispose](): void {
+    this.memory.release();
     this.#stream.rest();
     this.#cleanups.dispose();
   }
@@ -123,13 +122,13 @@ export class Exchange {
       (typeof body === "function" || response.status === 304 ? "" : `Content-Length: ${body.length}\r\n`) +
       (isChunked ? "Transfer-Encoding: chunked\r\n" : "") +
       (this.isLast ? "Connection: close\r\n" : "");
-    stream.hold(0);
+    this.hold(0);
     stream.write(toUtf8(responseHead(response, framing, this.#clock.wallMs())));
     if (this.#head?.method === "HEAD") return stream.sent(0);
     if (typeof body === "function") await body((bytes) => this.#writePart(bytes, isChunked));
     else if (body.length > bufferedBytesMax) await this.#writeLarge(body);
     else stream.write(body);
-    stream.hold(0);
+    this.hold(0);
     if (isChunked) stream.write(toUtf8("0\r\n\r\n"));
     return stream.sent(0);
   }

@@ -4,7 +4,7 @@ import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
 import { placeOf } from "../lib/address.ts";
 import type { ListenUrl } from "../lib/listen-url.ts";
-import { HeldBytes } from "../rpc/held-bytes.ts";
+import { Account, type Ledger } from "../rpc/memory/ledger.ts";
 import type { BudgetedPort, PortShare } from "../rpc/port-share.ts";
 import { RateLimitedLog } from "../rpc/rate-limited-log.ts";
 import { collections } from "../rpc/wire-limits.ts";
@@ -28,6 +28,8 @@ export interface HttpListenerOptions {
   readonly share: PortShare;
   /** The memory limit, in bytes, for the requests and responses of all connections together. */
   readonly bytesMax: number;
+  /** Counts that memory with that of the server's other ports. */
+  readonly ledger?: Ledger;
   readonly answer: (head: HttpRequestHead, exchange: Exchange) => Promise<HttpResponse>;
   /** Called with the HTTP status of every response, including responses to malformed requests. */
   readonly answered: (status: number) => void;
@@ -53,7 +55,7 @@ const http2Start = "PRI ";
  */
 export class HttpListener implements StreamOwner, BudgetedPort {
   readonly clock: Clock;
-  readonly held: HeldBytes;
+  readonly account: Account;
   limitHits = 0;
   readonly #options: HttpListenerOptions;
   readonly #acceptors: Acceptor[] = [];
@@ -79,9 +81,10 @@ export class HttpListener implements StreamOwner, BudgetedPort {
     this.#streams = new ConnectionTable(() => share.max(), bytesMax);
     this.#options = options;
     this.clock = env.clock;
-    this.held = new HeldBytes("HTTP connections", bytesMax, () => {
+    const collect = (): void => {
       this.#collections = collections;
-    });
+    };
+    this.account = new Account("HTTP connections", bytesMax, collect, options.ledger);
     this.#warnings = new RateLimitedLog(env.clock, (line) => log("warn", line));
     this.#bugs = new RateLimitedLog(env.clock, (line) => log("error", line));
     try {

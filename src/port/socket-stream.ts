@@ -1,7 +1,8 @@
 import type { Clock } from "../env/clock.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import type { HeldBytes, Holder } from "../rpc/held-bytes.ts";
+import type { Account, Holder } from "../rpc/memory/ledger.ts";
+import { Reservation } from "../rpc/memory/reservation.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { ConnectionUse } from "./connection-table.ts";
 import { bufferedBytesMax, lingerMsMax, progressBytesMin, sendMsMax } from "./http-limits.ts";
@@ -14,7 +15,7 @@ export class ClientGone extends Error {}
 
 export interface StreamOwner {
   readonly clock: Clock;
-  readonly held: HeldBytes;
+  readonly account: Account;
   use(stream: SocketStream, use: ConnectionUse): string | undefined;
   rest(stream: SocketStream): void;
   /** Called once, when the connection is closed. `problem` says why this server has closed it. */
@@ -25,7 +26,8 @@ export interface StreamOwner {
 export class SocketStream implements SocketHandler, Holder {
   readonly socket: Socket;
   readonly input = new ByteQueue();
-  heldBytes = 0;
+  /** The stream's buffers, and whatever its requests reserve. It is released when the connection is closed. */
+  readonly memory = new Reservation();
   /**
    * The time at which the pending read or write times out (monotonic ms), or Infinity if none is pending. `HttpListener`
    * enforces this deadline.
@@ -41,7 +43,6 @@ export class SocketStream implements SocketHandler, Holder {
   readonly #output = new ByteQueue();
   readonly #inputEnd = new AbortController();
   #refusal: Error | undefined;
-  #requestBytes = 0;
   #isClosed = false;
   #isPaused = false;
   #waitsForEver = false;
@@ -55,7 +56,7 @@ export class SocketStream implements SocketHandler, Holder {
   constructor(socket: Socket, owner: StreamOwner) {
     this.socket = socket;
     this.#owner = owner;
-    owner.held.add(this);
+    owner.account.add(this);
   }
 
   /** Aborted when the client has ended its side of the connection, or the connection is closed. */
@@ -124,19 +125,12 @@ export class SocketStream implements SocketHandler, Holder {
     }
   }
 
-  /**
-   * Sets how many bytes of memory the current request uses. They count towards the stream's memory use (`heldBytes`),
-   * together with the stream's own buffers. Throws ClientGone if the stream is closed.
-   */
-  hold(bytes: number): void {
-    this.count(bytes);
-    if (this.#isClosed) throw new ClientGone();
-  }
-
-  /** Like `hold`, but does not throw. */
-  count(bytes: number): void {
-    this.#requestBytes = bytes;
+  /** Sets the size of a request's reservation. Throws ClientGone if the stream is closed, perhaps because of that. */
+  resize(request: Reservation, bytes: number): void {
+    // Bytes that the request has taken from the input must not count twice.
     this.#count();
+    request.resize(bytes);
+    if (this.#isClosed) throw new ClientGone();
   }
 
   get unsentBytes(): number {
@@ -220,8 +214,8 @@ export class SocketStream implements SocketHandler, Holder {
     this.#isClosed = true;
     this.input.take();
     this.#output.take();
-    this.#owner.held.delete(this);
-    this.#count();
+    this.memory.release();
+    this.#owner.account.delete(this);
     this.ended();
     this.#owner.gone(this, problem ?? this.problem);
   }
@@ -239,8 +233,6 @@ export class SocketStream implements SocketHandler, Holder {
   }
 
   #count(): void {
-    const before = this.heldBytes;
-    this.heldBytes = this.#isClosed ? 0 : this.input.heldBytes + this.#output.heldBytes + this.#requestBytes;
-    if (this.heldBytes !== before) this.#owner.held.changed(this.heldBytes - before);
+    this.memory.resize(this.input.heldBytes + this.#output.heldBytes);
   }
 }

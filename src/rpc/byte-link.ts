@@ -3,7 +3,8 @@ import type { Socket, SocketHandler } from "../env/net/net.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
-import type { HeldBytes } from "./held-bytes.ts";
+import type { Account } from "./memory/ledger.ts";
+import { Reservation } from "./memory/reservation.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import type { Traffic } from "./traffic.ts";
 import {
@@ -92,6 +93,8 @@ export class ByteLink implements SocketHandler {
   traffic: Traffic | undefined = undefined;
   /** `host:port` of the other end of the connection. */
   readonly remote: string;
+  /** The link's buffers, and whatever its requests reserve. It is released when the connection is gone. */
+  readonly memory = new Reservation();
   readonly #clock: Clock;
   readonly #socket: Socket;
   readonly #owner: LinkOwner;
@@ -129,12 +132,8 @@ export class ByteLink implements SocketHandler {
   /** The total number of bytes written to the socket. */
   #takenBytes = 0;
 
-  /** The memory used by this connection's unanswered requests, in bytes, as reported through `hold`. */
-  #requestBytes = 0;
-  /** The memory budget that this connection shares with others. Undefined until `countIn` is called. */
-  #held: HeldBytes | undefined = undefined;
-  /** The value of `heldBytes` at the last report to the shared memory budget. The next report passes only the change. */
-  #countedBytes = 0;
+  /** Undefined until `countIn` is called. */
+  #account: Account | undefined = undefined;
 
   /** Limits how much input the connection reads per turn of the event loop. If undefined, there is no limit. */
   #turns: ReadTurns | undefined = undefined;
@@ -287,34 +286,14 @@ export class ByteLink implements SocketHandler {
     this.#openRequests++;
   }
 
-  /** Adds the `bytes` of a pending request to this connection's memory use. Pass a negative number to release them. */
-  hold(bytes: number): void {
-    if (this.#state === "gone") return;
-    this.#requestBytes += bytes;
-    this.#count();
-  }
-
-  /** This connection's memory use in bytes: unprocessed input, unanswered requests, and the output buffers. */
-  get heldBytes(): number {
-    if (this.#state === "gone") return 0;
-    return (
-      this.#owner.heldBytes +
-      this.#rest.length +
-      this.#unreadBytes +
-      this.#requestBytes +
-      this.#output.capacity +
-      this.#sending.capacity
-    );
-  }
-
   /**
-   * Makes this connection share two limits with other connections. `held` limits their total memory. `turns` limits how much
-   * input they process in one turn of the event loop.
+   * Makes this connection share two limits with other connections. `account` limits their total memory. `turns` limits
+   * how much input they process in one turn of the event loop.
    */
-  countIn(held: HeldBytes, turns?: ReadTurns): void {
-    this.#held = held;
+  countIn(account: Account, turns?: ReadTurns): void {
+    this.#account = account;
     this.#turns = turns;
-    held.add(this);
+    account.add(this);
     this.#count();
   }
 
@@ -556,16 +535,14 @@ export class ByteLink implements SocketHandler {
     this.#rest = emptyBytes;
     this.#unread = [];
     this.#unreadBytes = 0;
-    this.#requestBytes = 0;
-    this.#count();
-    this.#held?.delete(this);
+    this.memory.release();
+    this.#account?.delete(this);
   }
 
   #count(): void {
-    if (this.#held === undefined) return;
-    const counted = this.#countedBytes;
-    this.#countedBytes = this.heldBytes;
-    if (counted !== this.#countedBytes) this.#held.changed(this.#countedBytes - counted);
+    if (this.#account === undefined) return;
+    const inputBytes = this.#owner.heldBytes + this.#rest.length + this.#unreadBytes;
+    this.memory.resize(inputBytes + this.#output.capacity + this.#sending.capacity);
   }
 }
 

@@ -8,6 +8,7 @@ import { ByteLink, type Closing, endedByPeer, type LinkOptions, type LinkOwner }
 import { beginFrame, endFrame, type Frame, type FrameKind, FrameParser, frameKind } from "./frame.ts";
 import type { Hello } from "./hello.ts";
 import type { ClusterKey } from "./key-proof.ts";
+import type { Reservation } from "./memory/reservation.ts";
 import { methodName } from "./method.ts";
 import {
   frameBodyBytesMax,
@@ -116,9 +117,15 @@ export class Connection<Context = unknown> implements LinkOwner {
     return this.link.isBacklogged();
   }
 
-  /** Adds the `bytes` of a pending request to this connection's memory use. Pass a negative number to subtract them. */
+  get memory(): Reservation {
+    return this.link.memory;
+  }
+
+  #reads: Reservation | undefined;
+
   hold(bytes: number): void {
-    this.link.hold(bytes);
+    this.#reads ??= this.memory.reserve();
+    this.#reads.resize(Math.max(0, this.#reads.bytes + bytes));
   }
 
   /**

@@ -5,7 +5,6 @@ import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
 import { type Frame, frameKind } from "./frame.ts";
-import { HeldBytes } from "./held-bytes.ts";
 import {
   commonVersion,
   decodeHello,
@@ -19,6 +18,7 @@ import {
   type RefusalCode,
 } from "./hello.ts";
 import { KeepAlive } from "./keep-alive.ts";
+import { Account, type Ledger } from "./memory/ledger.ts";
 import { PortGuard, type PortSecurity } from "./port-guard.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
 import { type ReadTurnOptions, ReadTurns } from "./read-turns.ts";
@@ -95,8 +95,10 @@ export interface ListenerOptions {
    * client could otherwise escape the limit for clients by claiming to be a peer.
    */
   readonly peerTurn?: ReadTurnOptions;
-  /** The maximum number of bytes of memory for all clients together. */
+  /** The maximum number of bytes of memory for all clients of this port. */
   readonly clientBytesMax?: number;
+  /** Counts the clients with those of the other ports. Members stay outside: no client may cost them a connection. */
+  readonly ledger?: Ledger;
   /** Runs the garbage collector. */
   readonly collect?: () => void;
   readonly closeGraceMs?: number;
@@ -129,8 +131,8 @@ export class Listener<Context = unknown> {
     client: new Set(),
   };
   readonly #keepAlive: KeepAlive<Context>;
-  readonly #held: HeldBytes;
-  readonly #heldForMembers: HeldBytes;
+  readonly #clientAccount: Account;
+  readonly #memberAccount: Account;
   readonly #clientTurns: ReadTurns | undefined;
   readonly #peerTurns: ReadTurns | undefined;
   #sweep: Timer | undefined;
@@ -168,8 +170,13 @@ export class Listener<Context = unknown> {
     this.#clientTurns = clientTurn && new ReadTurns(env.clock, clientTurn);
     this.#peerTurns = peerTurn && new ReadTurns(env.clock, peerTurn);
     const collect = () => this.#collectSoon();
-    this.#held = new HeldBytes("clients", options.clientBytesMax ?? clientBytesMax, collect);
-    this.#heldForMembers = new HeldBytes("members", memberBytesMax, collect);
+    this.#clientAccount = new Account(
+      "clients",
+      options.clientBytesMax ?? clientBytesMax,
+      collect,
+      options.ledger,
+    );
+    this.#memberAccount = new Account("members", memberBytesMax, collect);
     const { host, port = 0 } = options;
     this.#acceptor =
       host === undefined ? undefined : env.net.listen(host, port, (socket) => this.accept(socket));
@@ -189,10 +196,10 @@ export class Listener<Context = unknown> {
     return this.#unaccepted.size;
   }
 
-  /** The numbers of accepted clients and peers, and the bytes of memory that their connections hold. */
-  get usage(): Record<HelloRole | "heldBytes", number> {
+  /** The numbers of accepted clients and peers, and the bytes of memory that the connections of members hold. */
+  get usage(): Record<HelloRole | "memberBytes", number> {
     const { client, peer } = this.#accepted;
-    return { client: client.size, peer: peer.size, heldBytes: this.#held.bytes + this.#heldForMembers.bytes };
+    return { client: client.size, peer: peer.size, memberBytes: this.#memberAccount.bytes };
   }
 
   /**
@@ -372,7 +379,7 @@ export class Listener<Context = unknown> {
     this.#keepAlive.add(connection);
     const isClient = hello.role === "client";
     connection.link.countIn(
-      isMember ? this.#heldForMembers : this.#held,
+      isMember ? this.#memberAccount : this.#clientAccount,
       isClient ? this.#clientTurns : this.#peerTurns,
     );
     this.#accepted[hello.role].add(connection);

@@ -84,7 +84,7 @@ export const frameProgressBytesMin = 1024;
 // ---- Memory limits that connections share ----
 
 /**
- * The maximum number of bytes of memory for all clients of a node together: unfinished frames, requests that wait, and
+ * The maximum number of bytes of memory for all clients of a port together: unfinished frames, requests that wait, and
  * replies that clients have not read. It is enough for 32 values of 8 MiB. Above this limit, the connections that hold
  * the most memory are closed.
  */

@@ -13,6 +13,7 @@ import type { Connection } from "../rpc/connection.ts";
 import { type Frame, frameKind } from "../rpc/frame.ts";
 import { firstServers, type Hello, noId } from "../rpc/hello.ts";
 import { type Greeting, refuse } from "../rpc/listener.ts";
+import type { Ledger } from "../rpc/memory/ledger.ts";
 import { clientMethodMax, method } from "../rpc/method.ts";
 import type { PortShare } from "../rpc/port-share.ts";
 import { openRequestsMax } from "../service/service-limits.ts";
@@ -62,6 +63,10 @@ export class ConnectionRouter implements Router {
 
   get member(): MemberServices | undefined {
     return this.#options.lifecycle.servingNode?.services;
+  }
+
+  get ledger(): Ledger {
+    return this.ports.ledger;
   }
 
   shareOf(port: string): PortShare {

@@ -1,5 +1,6 @@
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import { unlimitedConnections } from "../config/connections.ts";
+import { allClientBytesFor } from "../config/memory-defaults.ts";
 import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
@@ -10,6 +11,7 @@ import type { ConnectionInfo } from "../native/connection-info.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";
 import { Listener, type ListenerOptions, type ListenerOwner } from "../rpc/listener.ts";
+import { Ledger } from "../rpc/memory/ledger.ts";
 import type { BudgetedPort, PortShare } from "../rpc/port-share.ts";
 import { otherConnectionsMax } from "../rpc/wire-limits.ts";
 import { ConnectionBudget } from "./connection-budget.ts";
@@ -46,6 +48,7 @@ export interface ServerPortsOptions {
  */
 export class ServerPorts implements BudgetedPort {
   readonly budget: ConnectionBudget;
+  readonly ledger: Ledger;
   readonly #nativeShare: Required<PortShare>;
   readonly #memoryBytes: number;
   readonly #sideConnections: number;
@@ -66,6 +69,7 @@ export class ServerPorts implements BudgetedPort {
     );
     this.#sideConnections = side;
     this.#memoryBytes = options.env.usage?.().memoryBytesMax ?? Infinity;
+    this.ledger = new Ledger(options.env.clock, allClientBytesFor(this.#memoryBytes, options.config.limits));
     this.budget = new ConnectionBudget(common);
     const own = connectionsMaxOf({ ...descriptors, side: side + common }, Infinity);
     this.#nativeShare = this.budget.open("native", own, Infinity);
@@ -114,13 +118,13 @@ export class ServerPorts implements BudgetedPort {
     for (const listener of this.#listeners) listener.closeWhere(role, mustClose, text);
   }
 
-  /** The numbers of connections and their memory use, summed over all ports. `clientsMax` is the limit on clients. */
+  /** The numbers of native connections, and the memory of those of all ports. `clientsMax` is the limit on clients. */
   get usage(): Record<HelloRole | "heldBytes" | "clientsMax", number> {
-    const sum = (field: HelloRole | "heldBytes") => this.#sum(({ usage }) => usage[field]);
+    const sum = (field: HelloRole | "memberBytes") => this.#sum(({ usage }) => usage[field]);
     return {
       client: sum("client"),
       peer: sum("peer"),
-      heldBytes: sum("heldBytes"),
+      heldBytes: this.ledger.bytes + sum("memberBytes"),
       clientsMax: this.#clientsMax,
     };
   }
@@ -236,6 +240,7 @@ export class ServerPorts implements BudgetedPort {
       clientConnectionsMax: () => this.#clientsMax,
       outputBytesMax: limits.clientOutputBytes,
       clientBytesMax: limits.clientBytes,
+      ledger: this.ledger,
       clientTurn: { ms: clientTurnMs, bytesMax: clientTurnBytesMax, openRequestsMax },
       peerTurn: { ms: peerTurnMs, bytesMax: peerTurnBytesMax },
       ...(env.collect && { collect: env.collect }),

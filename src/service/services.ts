@@ -3,6 +3,7 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Quota } from "../replica/quota.ts";
 import type { Scrub } from "../replica/scrub.ts";
+import type { Ledger } from "../rpc/memory/ledger.ts";
 import type { PortShare } from "../rpc/port-share.ts";
 import type { Traffic } from "../rpc/traffic.ts";
 import type { AuditLog } from "./access/audit-log.ts";
@@ -47,6 +48,7 @@ export interface MemberServices {
 export interface Router {
   /** Undefined while the server belongs to no cluster, or is being repaired. */
   readonly member: MemberServices | undefined;
+  readonly ledger: Ledger;
   shareOf(port: string): PortShare;
   acceptRemote(socket: Socket, problem: string | undefined): SocketHandler;
   acceptLocal(socket: Socket, login: Login | undefined, readsStale: boolean): SocketHandler;
@@ -59,6 +61,10 @@ export class Services {
 
   constructor(router: Router) {
     this.#router = router;
+  }
+
+  get ledger(): Ledger {
+    return this.#router.ledger;
   }
 
   shareOf(port: string): PortShare {

@@ -7,6 +7,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { ConnectionUse } from "../../port/connection-table.ts";
+import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Source } from "../../service/caller.ts";
 import type { Calls } from "../calls.ts";
 import { code, EtcdError, ownError } from "../errors.ts";
@@ -27,6 +28,8 @@ export interface GrpcConnection extends Source {
   readonly client: ClientIdentity;
   use(use: ConnectionUse): string | undefined;
   readonly uploads: Uploads;
+  /** Each stream makes its reservation from this one, and releases it when it is closed, at the latest. */
+  readonly streamMemory: Reservation;
   lacksMemory(): boolean;
   queue(bytes: number, isAnswer: boolean): void;
 }
@@ -48,7 +51,8 @@ export class GrpcStream implements StreamHandler, Transport {
   readonly #backlog = new Backlog();
   /** The unsent parts from the pool, each with the value of `Backlog.sentBytes` at which it is free. */
   #pooled: { readonly part: Bytes; readonly end: number }[] | undefined;
-  #inputBytes = 0;
+  /** Only a request that arrives in pieces needs it. */
+  #inputMemory: Reservation | undefined;
   /** How much of the present response is not written yet. */
   #missingBytes = 0;
   #isThrottled = false;
@@ -71,6 +75,10 @@ export class GrpcStream implements StreamHandler, Transport {
     else this.#call = connection.calls.begin(method, this);
     // The client of a stream may wait for the headers before it sends.
     if (this.#call !== undefined && "open" in method!) this.#respond();
+  }
+
+  get memory(): Reservation {
+    return this.source.streamMemory;
   }
 
   get client(): ClientIdentity {
@@ -178,8 +186,8 @@ export class GrpcStream implements StreamHandler, Transport {
       return call.fail(new EtcdError(code.internal, `grpc: error unmarshalling request: ${error.message}`));
     }
     const { heldBytes } = this.#input;
-    if (heldBytes !== this.#inputBytes) call.hold(heldBytes - this.#inputBytes);
-    this.#inputBytes = heldBytes;
+    if (heldBytes > 0) this.#inputMemory ??= call.memory.reserve();
+    this.#inputMemory?.resize(heldBytes);
     if (this.#isThrottled || call.isGone) return;
     if (!this.#hasAllInput) this.#askForMore();
     else if (heldBytes === 0) call.receivedAll();

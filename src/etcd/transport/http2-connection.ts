@@ -2,12 +2,14 @@ import { errorCode } from "../../http2/frames.ts";
 import type { RequestHeaders } from "../../http2/header-fields.ts";
 import { Http2Session, type SessionHandler } from "../../http2/session.ts";
 import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { ConnectionUse } from "../../port/connection-table.ts";
 import { receiveMsMax } from "../../port/http-limits.ts";
 import type { SocketStream } from "../../port/socket-stream.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
+import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Calls } from "../calls.ts";
 import { Uploads } from "../input-budget.ts";
 import type { ClientIdentity } from "../logins.ts";
@@ -29,10 +31,12 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
   readonly client: ClientIdentity;
   readonly remote: string;
   readonly session: Http2Session;
+  readonly memory: Reservation;
+  /** The unsent bytes, and the reservations of the streams. */
+  readonly streamMemory: Reservation;
   isOpen = true;
   readonly #socket: SocketStream;
   #uploads: Uploads | undefined;
-  #heldBytes = 0;
   #unsentBytes = 0;
   /** The unsent bytes of single answers. Those of a stream that nobody reads must not hold them up. */
   #answerBytes = 0;
@@ -44,6 +48,8 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     this.client = socket.socket;
     this.remote = socket.socket.remote;
     this.#socket = socket;
+    this.memory = socket.memory;
+    this.streamMemory = socket.memory.reserve();
     this.session = new Http2Session(this, calls.inputBudget.windowBytes);
     socket.onSent = () => this.hasOutput();
   }
@@ -76,6 +82,8 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
       }
     } finally {
       this.close();
+      // The listener logs a failure here as a bug, and the server goes on.
+      assert(this.streamMemory.bytes === 0, "the streams of a closed connection have released their memory");
     }
   }
 
@@ -135,16 +143,18 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     return lacksMemory;
   }
 
+  #reads: Reservation | undefined;
+
   hold(bytes: number): void {
-    this.#heldBytes += bytes;
-    this.#socket.count(this.#heldBytes);
+    this.#reads ??= this.memory.reserve();
+    this.#reads.resize(Math.max(0, this.#reads.bytes + bytes));
   }
 
   /** Counts bytes that were written to a stream. Negative when they are sent. */
   queue(bytes: number, isAnswer: boolean): void {
     this.#unsentBytes += bytes;
     if (isAnswer) this.#answerBytes += bytes;
-    this.hold(bytes);
+    this.streamMemory.resize(this.#unsentBytes);
     this.calls.budget.add(bytes);
     if (bytes > 0 || !this.#isWaiting) return;
     const hasFewAnswers =

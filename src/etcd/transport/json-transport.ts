@@ -2,6 +2,7 @@ import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { Queue } from "../../lib/queue.ts";
 import type { ConnectionUse } from "../../port/connection-table.ts";
 import { ClientGone } from "../../port/socket-stream.ts";
+import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Source } from "../../service/caller.ts";
 import type { GrpcMethod } from "../call.ts";
 import type { Calls } from "../calls.ts";
@@ -23,6 +24,7 @@ export class JsonTransport implements Transport, Source, Consumer {
   readonly client: ClientIdentity;
   readonly remote: string;
   readonly metadata: Metadata;
+  readonly memory: Reservation;
   /** Undefined if the call was refused. */
   readonly call: RunningCall | undefined;
   isOpen = true;
@@ -50,6 +52,7 @@ export class JsonTransport implements Transport, Source, Consumer {
       get: (name) =>
         request.header(`grpc-metadata-${name}`) ?? (name === "token" ? undefined : request.header(name)),
     });
+    this.memory = request.reserveForCall();
     this.call = calls.begin(method, this);
     calls.budget.consumers.add(this);
     request.signal.addEventListener("abort", this.close);
@@ -84,6 +87,7 @@ export class JsonTransport implements Transport, Source, Consumer {
     this.call?.db.left(this);
     this.#calls.budget.leave(this);
     this.#parts.clear();
+    this.memory.release();
     if (this.#backlog.bytes > 0) this.#queue(-this.#backlog.bytes);
     this.#wake?.();
   };
@@ -106,8 +110,11 @@ export class JsonTransport implements Transport, Source, Consumer {
     return this.#request.use(this.#method.input === "LeaseKeepAliveRequest" ? "call" : use);
   }
 
+  #reads: Reservation | undefined;
+
   hold(bytes: number): void {
-    this.#request.hold(bytes);
+    this.#reads ??= this.memory.reserve();
+    this.#reads.resize(Math.max(0, this.#reads.bytes + bytes));
   }
 
   begin(bytes: number): void {
@@ -133,7 +140,7 @@ export class JsonTransport implements Transport, Source, Consumer {
   #queue(bytes: number): void {
     this.#backlog.bytes += bytes;
     this.#calls.budget.add(bytes);
-    this.hold(bytes);
+    this.memory.resize(this.#backlog.bytes);
   }
 
   /** Takes one part. A list that goes on in the next part stays open. */

@@ -1,6 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ConnectionUse } from "../../port/connection-table.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
+import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { EtcdError } from "../errors.ts";
 import type { ClientIdentity } from "../logins.ts";
 
@@ -17,8 +18,8 @@ export interface PlainRequest {
   readBody(bytesMax: number): Promise<Bytes>;
   /** Keeps the connection from giving way to new ones. Returns the problem if the port has no room for that. */
   use(use: ConnectionUse): string | undefined;
-  /** Adds to the memory that the request holds. */
-  hold(bytes: number): void;
+  /** Returns an empty reservation for the call that the body has asked for. It ends with the request at the latest. */
+  reserveForCall(): Reservation;
 }
 
 /** The HTTP status for each code of gRPC. */

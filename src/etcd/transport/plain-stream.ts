@@ -7,6 +7,7 @@ import { ByteQueue } from "../../port/byte-queue.ts";
 import type { ConnectionUse } from "../../port/connection-table.ts";
 import { HttpError } from "../../port/http-error.ts";
 import { ClientGone } from "../../port/socket-stream.ts";
+import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { ClientIdentity } from "../logins.ts";
 import type { GrpcConnection } from "./grpc-stream.ts";
 import type { PlainRequest } from "./plain-request.ts";
@@ -21,11 +22,11 @@ export class PlainStream implements StreamHandler, PlainRequest {
   readonly #connection: GrpcConnection;
   readonly #stream: Http2Stream;
   readonly #headers: RequestHeaders;
+  readonly #memory: Reservation;
   readonly #body = new ByteQueue();
   readonly #read = Promise.withResolvers<boolean>();
   readonly #abort = new AbortController();
   #bodyBytesMax = Number.POSITIVE_INFINITY;
-  #heldBytes = 0;
   #queuedBytes = 0;
   #wake: (() => void) | undefined;
 
@@ -38,7 +39,7 @@ export class PlainStream implements StreamHandler, PlainRequest {
     this.#connection = connection;
     this.#stream = stream;
     this.#headers = headers;
-    this.hold(streamBytes);
+    this.#memory = connection.streamMemory.reserve(streamBytes);
     stream.pause();
     this.#answer().catch((error: unknown) => {
       if (!(error instanceof ClientGone)) connection.calls.bug(error);
@@ -70,16 +71,14 @@ export class PlainStream implements StreamHandler, PlainRequest {
     return this.#connection.use(use);
   }
 
-  hold(bytes: number): void {
-    if (this.signal.aborted) return;
-    this.#heldBytes += bytes;
-    this.#connection.hold(bytes);
+  reserveForCall(): Reservation {
+    return this.#memory.reserve();
   }
 
   data(bytes: Bytes): void {
     if (this.#body.length + bytes.length > this.#bodyBytesMax) return this.#read.resolve(false);
     this.#body.push(bytes);
-    this.hold(bytes.length);
+    this.#count();
   }
 
   ended(): void {
@@ -88,15 +87,19 @@ export class PlainStream implements StreamHandler, PlainRequest {
 
   sent(bytes: number): void {
     this.#queuedBytes -= bytes;
-    this.hold(-bytes);
+    this.#count();
     this.#wake?.();
   }
 
   closed(): void {
-    this.hold(-this.#heldBytes);
+    this.#memory.release();
     this.#abort.abort();
     this.#read.resolve(false);
     this.#wake?.();
+  }
+
+  #count(): void {
+    this.#memory.resize(streamBytes + this.#body.length + this.#queuedBytes);
   }
 
   async #answer(): Promise<void> {
@@ -116,7 +119,7 @@ export class PlainStream implements StreamHandler, PlainRequest {
 
   async #write(bytes: Bytes): Promise<void> {
     this.#queuedBytes += bytes.length;
-    this.hold(bytes.length);
+    this.#count();
     this.#stream.write(bytes);
     while (this.#queuedBytes > 0 && !this.signal.aborted)
       await new Promise<void>((resolve) => {

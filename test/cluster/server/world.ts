@@ -11,6 +11,7 @@ import type { Clock, Timer } from "../../../src/env/clock.ts";
 import type { Env } from "../../../src/env/env.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../../src/env/net/net.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import type { ProcessUsage } from "../../../src/env/process-usage.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import type { Address } from "../../../src/lib/address.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
@@ -149,6 +150,7 @@ export class Machine {
   tables: MemoryTables | undefined;
   spoil: MemoryTables["spoil"];
   freeBytes: (() => number) | undefined;
+  usage: ProcessUsage | undefined;
   #net: ProcessNet | undefined;
   /** The error with which the last process ended by itself. Undefined while it runs. */
   failure: KvraftError | undefined;
@@ -209,6 +211,7 @@ export class Machine {
       tables,
       workers: new MemoryWorkers({ disk, tables: workerTables }, (run) => clock.soon(run)),
       passwords: quickPasswords(clock),
+      ...(this.usage && { usage: () => this.usage! }),
       ...(this.freeBytes && { measureFreeDiskBytes: (_, done) => done(this.freeBytes!()) }),
       random32: () => this.world.prng.u32(),
     };

@@ -5,14 +5,14 @@ import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { Exchange } from "../../../src/port/exchange.ts";
 import { SocketStream } from "../../../src/port/socket-stream.ts";
 import { TurnBudget } from "../../../src/port/turn-budget.ts";
-import { HeldBytes } from "../../../src/rpc/held-bytes.ts";
+import { Account } from "../../../src/rpc/memory/ledger.ts";
 
 // Goal: the memory of a response is counted exactly as long as it is used, and a backup leaves no file behind.
 
 /** Returns the exchange of a client that reads only `roomBytes` bytes. `offered` has the buffers that its socket saw. */
 async function exchangeWith(roomBytes: number) {
   const clock = { monotonicMs: () => 0, wallMs: () => 0, after: () => ({ cancel() {} }), soon() {} };
-  const held = new HeldBytes("clients", 2 ** 30);
+  const account = new Account("clients", 2 ** 30);
   const offered = new Set<ArrayBufferLike>();
   const write = (bytes: Bytes) => {
     const count = Math.min(roomBytes, bytes.length);
@@ -21,30 +21,30 @@ async function exchangeWith(roomBytes: number) {
     return count;
   };
   const socket = { remote: "client", write, shutdown() {}, terminate() {} };
-  const stream = new SocketStream(socket, { clock, held, use() {}, rest() {}, gone() {} });
+  const stream = new SocketStream(socket, { clock, account, use() {}, rest() {}, gone() {} });
   const exchange = new Exchange(stream, clock, new TurnBudget(clock));
   stream.data(toUtf8("GET / HTTP/1.1\r\nHost: a\r\n\r\n"));
   await exchange.readHead();
-  return { exchange, held, offered };
+  return { exchange, account, offered };
 }
 
 test.each([0, 5000])(
   "a large value is in memory once, and counted, if its client reads only %d bytes",
   async (bytes) => {
-    const { exchange, held, offered } = await exchangeWith(bytes);
+    const { exchange, account, offered } = await exchangeWith(bytes);
     const body = new Uint8Array(1_000_000);
     void exchange.respond({ status: 200, headers: {}, body });
     await new Promise((resolve) => setImmediate(resolve));
     const copies = [...offered].filter((each) => each !== body.buffer && each.byteLength >= body.length);
     expect(copies.length).toBe(0);
-    expect(held.bytes).toBeWithin(body.length, body.length + 1000);
+    expect(account.bytes).toBeWithin(body.length, body.length + 1000);
   },
 );
 
 test("an idle connection does not count the memory of its last streamed response", async () => {
-  const { exchange, held } = await exchangeWith(5000);
+  const { exchange, account } = await exchangeWith(5000);
   await exchange.respond({ status: 200, headers: {}, body: async () => exchange.hold(1_000_000) });
-  expect(held.bytes).toBe(0);
+  expect(account.bytes).toBe(0);
 });
 
 test("a process that exits during a backup removes the temporary folder", async () => {

@@ -3,7 +3,7 @@ import type { Socket } from "../../../src/env/net/net.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteLink, type Closing, type LinkOwner } from "../../../src/rpc/byte-link.ts";
-import { HeldBytes } from "../../../src/rpc/held-bytes.ts";
+import { Account } from "../../../src/rpc/memory/ledger.ts";
 import { ReadTurns } from "../../../src/rpc/read-turns.ts";
 import { ManualClock, MemoryNet, type MemorySocket } from "./memory-net.ts";
 
@@ -68,7 +68,7 @@ function connect(openRequestsMax?: number) {
   let server: LineServer | undefined;
   const { port } = net.listen("memory", 0, (socket) => {
     server = new LineServer(clock, socket);
-    server.link.countIn(new HeldBytes("clients", 1_000_000_000), turns);
+    server.link.countIn(new Account("clients", 1_000_000_000), turns);
     return server.link;
   });
   const client = { received: "", isClosed: false };

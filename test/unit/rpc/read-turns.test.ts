@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { Connection } from "../../../src/rpc/connection.ts";
 import { beginFrame, endFrame, type Frame, frameKind } from "../../../src/rpc/frame.ts";
-import { HeldBytes } from "../../../src/rpc/held-bytes.ts";
+import { Account } from "../../../src/rpc/memory/ledger.ts";
 import { ReadTurns } from "../../../src/rpc/read-turns.ts";
 import { unreadChunksMax } from "../../../src/rpc/wire-limits.ts";
 
@@ -54,7 +54,7 @@ class Scene {
     };
     const connection = new Connection(this.#clock, socket, owner, { side: "accepted" });
     connection.establish();
-    connection.link.countIn(new HeldBytes("clients", 1_000_000_000), this.turns);
+    connection.link.countIn(new Account("clients", 1_000_000_000), this.turns);
     return { connection, socket };
   }
 
