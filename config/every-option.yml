@@ -84,7 +84,7 @@ servers:
 #   connections: 1000000      # client connections at one time; a further one is refused. By default, "ulimit -n" and memory decide
 #   requestsInFlight: 65536   # requests that wait for an answer; a further one is refused
 #   clientOutputBytes: 32MiB  # a client that lets more replies pile up unread is cut off
-#   clientBytes: 256MiB       # memory for all clients together; when they hold more, those that hold the most are cut off
+#   clientBytes: 256MiB       # memory for the clients of each port; when they hold more, those that hold the most are cut off
 #   memtableBytes: 64MiB      # the most writes held in memory before they become a sorted run on disk
 #   segmentBytes: 16MiB       # a file of the Raft log is followed by the next one at this size
 #   logTailEntries: 100000    # entries of the log that stay for followers a little behind, although the store has them,

@@ -164,8 +164,8 @@ export interface Limits {
   /** The maximum bytes of replies buffered for one client that reads too slowly. Above it, the client is disconnected. */
   readonly clientOutputBytes: number;
   /**
-   * The maximum number of bytes that the server buffers for all clients together. This counts partly received requests, and
-   * replies that the clients have not read yet.
+   * The maximum number of bytes that the server buffers for the clients of one port. This counts partly received requests,
+   * and replies that the clients have not read yet.
    */
   readonly clientBytes: number;
   /**
