@@ -6,7 +6,7 @@
 import { eventKinds } from "../kv/history/event-row.ts";
 import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../kv/key-range.ts";
 import { type Query, queryOf, type SelectedRow } from "../kv/query.ts";
-import { copyOfRow, type QueryRow } from "../kv/query-cursor.ts";
+import { copyOfRow, type QueryRow } from "../kv/query-sink.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import { clusterLogin } from "../kv/users/login.ts";
 import { type Bytes, concatBytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";

@@ -1,29 +1,12 @@
-import { type Bytes, compareBytes, emptyBytes, successorOf } from "../lib/bytes.ts";
+import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
-import { ColdRead } from "../lib/cold-read.ts";
 import type { KeyRange } from "./key-range.ts";
 import { encodeKeyRecord, encodeLife, type KeyRecord } from "./key-record.ts";
-import { userKey, userKeysEnd } from "./keys.ts";
+import { userKey } from "./keys.ts";
 import { deletedRow, isList, pageEnd, type RangeRead, rangeReadBytes, recordRow } from "./range-read.ts";
+import { endsSlice, mayVisit, RangeScan, type ScanSink, type SliceLimits } from "./scan.ts";
 import type { StateStore, StoredRow } from "./state-store.ts";
 
-/** The size and time limits for one page of a range read. They are soft: every page visits at least one key. */
-export interface PageLimits {
-  /** The wanted maximum size of the page in bytes. Only a page with a single record may be larger. */
-  readonly bytesMax: number;
-  /** Polled every few keys while a page is filled. Return false to finish the page early. */
-  readonly hasTime: () => boolean;
-}
-
-/**
- * The maximum number of keys, including tombstones, that a range read scans for one page. This limits the work even if
- * `PageLimits.hasTime` never returns false, as in the simulator.
- */
-const visitsMax = 4096;
-/** A range read calls `PageLimits.hasTime` once per this many scanned keys. */
-const visitsPerCheck = 32;
-/** One call of `countSome` is as much work as this many visits. */
-export const visitsPerCount = 256;
 /** About how many bytes a row has besides its key and its value. */
 const rowOverheadBytes = 24;
 
@@ -37,11 +20,11 @@ export function writePage(
   store: StateStore,
   read: RangeRead,
   revision: number,
-  limits: PageLimits,
+  limits: SliceLimits,
 ): void {
   const at = read.revision === 0 ? revision : read.revision;
   output.varint(at);
-  const page = new PageWriter(output, store, read, at === revision ? undefined : at, limits);
+  const page = new PageSink(output, store, read, at === revision ? undefined : at, limits);
   const rest = page.write();
   output.u8(pageEnd);
   output.varint(page.count);
@@ -51,22 +34,15 @@ export function writePage(
   output.bytes(rangeReadBytes({ ...read, revision: at, limit, ...rest }));
 }
 
-/** Whether a range read may scan another key for its current page, after scanning `visits` keys and writing `bytes`. */
-export function mayVisit(visits: number, bytes: number, limits: PageLimits): boolean {
-  if (visits === 0) return true;
-  if (visits >= visitsMax || bytes >= limits.bytesMax) return false;
-  return visits % visitsPerCheck !== 0 || limits.hasTime();
-}
-
 /** Encodes the rows of one page. A page is one part of the result of a range read. */
-class PageWriter {
+class PageSink implements ScanSink {
   /** The number of keys that were found. */
   count = 0;
   readonly #output: ByteWriter;
   readonly #store: StateStore;
   readonly #read: RangeRead;
   readonly #sequence: { readonly sequence?: number };
-  readonly #limits: PageLimits;
+  readonly #limits: SliceLimits;
   readonly #start: number;
   #visits = 0;
 
@@ -76,7 +52,7 @@ class PageWriter {
     store: StateStore,
     read: RangeRead,
     sequence: number | undefined,
-    limits: PageLimits,
+    limits: SliceLimits,
   ) {
     this.#output = output;
     this.#store = store;
@@ -106,7 +82,7 @@ class PageWriter {
     let last = 0;
     try {
       for (const version of this.#store.versions(userKey(key), this.#sequence)) {
-        if (this.#isComplete) return undefined;
+        if (this.hasEnough) return undefined;
         const { sequence, isDeleted } = version;
         const record = { ...version, modified: sequence };
         if (!this.#mayVisit() || !this.#hasRoomFor(key.length + record.value.length))
@@ -120,7 +96,7 @@ class PageWriter {
       }
       return undefined;
     } catch (error) {
-      endsPage(error, last > 0);
+      endsSlice(error, last > 0);
       return { revision: last - 1 };
     }
   }
@@ -128,72 +104,31 @@ class PageWriter {
   /**
    * Adds the keys of a range to the page. Returns the rest of the range for the next page, or undefined if the read is done.
    */
-  #range({ start, end }: KeyRange): KeyRange | undefined {
-    const { isReverse } = this.#read;
-    const first = userKey(start);
-    const last = end === undefined ? userKeysEnd : userKey(end);
-    if (compareBytes(first, last) >= 0) return undefined;
-    const { reads, limit } = this.#read;
-    if (reads === "count" && limit === 0) return this.#count(first, last, end);
-    const readsHeads = reads !== "records";
-    const iterator = this.#store.newIterator({
-      showsDeletions: true,
-      reusesMemory: true,
-      readsHeads,
-      ...this.#sequence,
-    });
-    // The key of the last row that was visited. The iterator reuses its row, and keeps the bytes until it is closed.
-    let [bytes, keyStart, keyEnd] = [emptyBytes, 0, 0];
+  #range(range: KeyRange): KeyRange | undefined {
+    const { isReverse, reads, limit } = this.#read;
+    const scan = new RangeScan(this.#store, range, isReverse, this.#sequence);
     try {
-      if (isReverse) iterator.seekBefore(last);
-      else iterator.seek(first);
-      for (; iterator.valid(); isReverse ? iterator.prev() : iterator.next()) {
-        const row = iterator.row();
-        const isInside = isReverse ? row.compareKey(first) >= 0 : row.compareKey(last) < 0;
-        if (!isInside) return undefined;
-        if (!this.#mayVisit() || (!row.isDeleted && !this.#copyRow(row))) {
-          const key = row.bytes.slice(row.keyStart + 1, row.keyEnd);
-          return isReverse ? { start, end: successorOf(key) } : { start: key, end };
-        }
-        if (this.#isComplete) return undefined;
-        ({ bytes, keyStart, keyEnd } = row);
-      }
-      return undefined;
+      const onlyCounts = reads === "count" && limit === 0;
+      if ((onlyCounts ? scan.countRest(this.#limits) : scan.advance(this, this.#limits)) === "done")
+        return undefined;
     } catch (error) {
-      endsPage(error, this.#visits > 0);
-      const key = bytes.slice(keyStart + 1, keyEnd);
-      return isReverse ? { start, end: key } : { start: successorOf(key), end };
+      endsSlice(error, scan.hasMoved);
     } finally {
-      iterator.close();
+      this.count = scan.count;
     }
-  }
-
-  #count(first: Bytes, last: Bytes, end: Bytes | undefined): KeyRange | undefined {
-    let start = first;
-    try {
-      do {
-        const counted = this.#store.countSome({ start, end: last }, this.#sequence);
-        this.count += counted.count;
-        this.#visits += visitsPerCount;
-        start = counted.end;
-        if (compareBytes(start, last) >= 0) return undefined;
-      } while (mayVisit(this.#visits, 0, this.#limits));
-    } catch (error) {
-      endsPage(error, this.#visits > 0);
-    }
-    return { start: start.slice(1), end };
+    return scan.rest;
   }
 
   /** Looks up `keys` and adds the existing ones to the page. Returns the keys left for the next page, if any. */
   #list(keys: readonly Bytes[]): readonly Bytes[] | undefined {
-    for (let at = 0; at < keys.length && !this.#isComplete; at++) {
+    for (let at = 0; at < keys.length && !this.hasEnough; at++) {
       const key = keys[at]!;
       if (!this.#mayVisit()) return keys.slice(at);
       try {
         const record = this.#recordOf(userKey(key));
         if (record !== undefined && !this.#found(key, record)) return keys.slice(at);
       } catch (error) {
-        endsPage(error, at > 0);
+        endsSlice(error, at > 0);
         return keys.slice(at);
       }
     }
@@ -208,12 +143,20 @@ class PageWriter {
   }
 
   /** Whether the request's `limit` on the number of rows is reached. */
-  get #isComplete(): boolean {
+  get hasEnough(): boolean {
     return this.#read.limit > 0 && this.count >= this.#read.limit;
   }
 
+  get needsValues(): boolean {
+    return this.#read.reads === "records";
+  }
+
+  get bytes(): number {
+    return this.#output.length - this.#start;
+  }
+
   #mayVisit(): boolean {
-    return mayVisit(this.#visits++, this.#output.length - this.#start, this.#limits);
+    return mayVisit(this.#visits++, this.bytes, this.#limits);
   }
 
   /**
@@ -233,7 +176,7 @@ class PageWriter {
   }
 
   /** Copies `row` into the page without creating objects. Returns false if the row does not fit. */
-  #copyRow(row: StoredRow): boolean {
+  take(row: StoredRow): boolean {
     const { reads } = this.#read;
     if (reads !== "count") {
       const output = this.#output;
@@ -255,11 +198,6 @@ class PageWriter {
   #hasRoomFor(length: number): boolean {
     if (this.count === 0) return true;
     const bytes = rowOverheadBytes + length;
-    return this.#output.length - this.#start + bytes <= this.#limits.bytesMax;
+    return this.bytes + bytes <= this.#limits.bytesMax;
   }
-}
-
-/** A read that would wait for the disk ends a page that has got somewhere. Any other error is thrown again. */
-export function endsPage(error: unknown, hasGotSomewhere: boolean): void {
-  if (!(error instanceof ColdRead && hasGotSomewhere)) throw error;
 }

@@ -44,12 +44,13 @@ import {
 import { writeLeasePage } from "./lease/lease-page.ts";
 import type { LeaseTable } from "./lease/lease-table.ts";
 import { encodeMeta, readMeta } from "./meta.ts";
-import { type PageLimits, writePage } from "./page-writer.ts";
+import { writePage } from "./page-writer.ts";
 import { Deadline, Pin } from "./pinned/pin.ts";
 import { isAboutLeases, type RangeRead } from "./range-read.ts";
 import { plainResult, type Result } from "./result.ts";
 import { isDecided, statusNumber } from "./result-status.ts";
 import { loadGaps, saveGaps } from "./saved-gaps.ts";
+import type { SliceLimits } from "./scan.ts";
 import { SessionTable, type SessionVerdict } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { AtSequence, StateStore } from "./state-store.ts";
@@ -497,7 +498,7 @@ export class StateMachine {
    * `compactRevision` and the current revision. `leaseMs` is the current time on the cluster's lease clock. It is used only
    * when leases are read, to compute their remaining time.
    */
-  writePage(output: ByteWriter, read: RangeRead, limits: PageLimits, leaseMs = this.clockMs): void {
+  writePage(output: ByteWriter, read: RangeRead, limits: SliceLimits, leaseMs = this.clockMs): void {
     if (isAboutLeases(read)) return writeLeasePage(output, this.#state, read, limits, leaseMs);
     const { store, featureLevel, revision } = this.#state;
     // Feature level 1 does not allow reads of past revisions, so hide the old versions that the store may still have.

@@ -1,3 +1,4 @@
+import type { StoreSnapshot } from "../leveldb/options.ts";
 import type { Gap } from "../leveldb/read/gaps.ts";
 import type { Counted } from "../leveldb/read/key-counter.ts";
 import type { StoredVersion } from "../leveldb/read/key-versions.ts";
@@ -14,6 +15,9 @@ export interface StateStore {
   getWholeHead(key: Bytes, options?: AtSequence): WholeHead | undefined;
   countSome(span: Span, options?: AtSequence): Counted;
   withoutBlocking<Given, Found>(read: (given: Given) => Found, given: Given): Found | ColdRead;
+  getSnapshot(): StoreSnapshot;
+  releaseSnapshot(snapshot: StoreSnapshot): void;
+  readonly historyFloor: number;
   keepHeads(): void;
   readonly gaps: readonly Gap[];
   addGap(gap: Gap): void;
@@ -32,6 +36,7 @@ export type ReadStore = Pick<StateStore, "getRecord" | "getHead" | "getWholeHead
 /** Set `sequence` to a revision to read the store as it was at that revision. Omit it to read the present state. */
 export interface AtSequence {
   readonly sequence?: number;
+  readonly snapshot?: StoreSnapshot;
 }
 
 export interface StoreIteratorOptions {

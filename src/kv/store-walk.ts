@@ -3,24 +3,23 @@ import { successorOf } from "../lib/bytes.ts";
 import type { ReadState } from "./state.ts";
 import type { AtSequence, StoreIterator, StoreIteratorOptions } from "./state-store.ts";
 
-/** Goes through the store's keys, with tombstones. A step may have to wait for the disk. */
+/**
+ * Takes a command through the store's keys and tombstones one by one, because it counts its steps.
+ * A step may have to wait for the disk. Reads of ranges use `RangeScan`.
+ */
 export class StoreWalk {
   /** It may be read after `arrive` has returned true. */
   readonly iterator: StoreIterator;
   readonly #waits: ReadState["waits"];
-  readonly #isReverse: boolean;
   /** What `arrive` has to do: nothing, step beyond `#key`, seek it, or seek beyond it because the step was cut short. */
   #move: "none" | "next" | "seek" | "seek-next" = "seek";
   #key: Bytes;
 
-  /** A reverse walk begins before `start`. */
   constructor(
     { store, waits }: Pick<ReadState, "store" | "waits">,
     start: Bytes,
     options?: AtSequence & StoreIteratorOptions,
-    isReverse = false,
   ) {
-    this.#isReverse = isReverse;
     this.iterator = store.newIterator({ showsDeletions: true, ...options });
     this.#waits = waits;
     this.#key = start;
@@ -50,10 +49,8 @@ export class StoreWalk {
   static #arrive(walk: StoreWalk): void {
     if (walk.#move === "next") {
       walk.#move = "seek-next";
-      if (walk.#isReverse) walk.iterator.prev();
-      else walk.iterator.next();
-    } else if (walk.#isReverse) walk.iterator.seekBefore(walk.#key);
-    else walk.iterator.seek(walk.#move === "seek" ? walk.#key : successorOf(walk.#key));
+      walk.iterator.next();
+    } else walk.iterator.seek(walk.#move === "seek" ? walk.#key : successorOf(walk.#key));
     walk.#move = "none";
   }
 }

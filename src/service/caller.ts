@@ -1,8 +1,8 @@
 import type { KeyRecord } from "../kv/key-record.ts";
-import type { PageLimits } from "../kv/page-writer.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
+import type { SliceLimits } from "../kv/scan.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -142,7 +142,7 @@ export interface QueryRead extends Omit<PageRead, "type" | "page"> {
   readonly isPinned: boolean;
   /** The query as a transaction, for the leader, if this member is too far behind. `done` then answers it. */
   readonly bytes: Bytes;
-  advance(revision: number, limits: PageLimits): void;
+  advance(revision: number, limits: SliceLimits): void;
 }
 
 /** A transaction that cannot write. `done` answers it. */

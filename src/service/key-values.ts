@@ -14,7 +14,6 @@ import type { Selection } from "../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { decodeLeasePage, type ListedLease, leasesRead } from "../kv/lease/lease-read.ts";
 import type { Query } from "../kv/query.ts";
-import type { QueryStore } from "../kv/query-cursor.ts";
 import { decodePage, decodeRangeRead, type PageRow, type RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
@@ -73,13 +72,11 @@ export class KeyValues {
   readonly #clock: Clock;
   readonly #service: RequestProcessor;
   readonly #machine: StateMachine;
-  readonly #store: QueryStore;
   readonly #raft: Pick<Raft, "term" | "leader">;
   /** A forwarded write is answered before this member has applied it. */
   #answeredRevision = 0;
 
-  constructor(clock: Clock, service: RequestProcessor, { machine, raft, store }: Replica) {
-    this.#store = store;
+  constructor(clock: Clock, service: RequestProcessor, { machine, raft }: Replica) {
     this.#clock = clock;
     this.#service = service;
     this.#machine = machine;
@@ -137,7 +134,7 @@ export class KeyValues {
 
   /** Selects, sorts and counts the keys of a range, at one revision and in any number. The caller must close the reader. */
   query(requester: Requester, query: Query, isStale = false): QueryReader {
-    return new QueryReader(this.#store, query, requester.source, (reader) => {
+    return new QueryReader(this.#machine, query, requester.source, (reader) => {
       const begin = (remainingMs: number, asStale = true): QueryAttempt =>
         this.#read(new QueryAttempt(requester, remainingMs, asStale, reader));
       if (reader.isPinned) return this.#repeat(requester, begin);

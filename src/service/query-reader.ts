@@ -1,10 +1,12 @@
 import { transactionCommand } from "../kv/command.ts";
 import { userKey } from "../kv/keys.ts";
-import type { PageLimits } from "../kv/page-writer.ts";
+import type { Pin } from "../kv/pinned/pin.ts";
 import type { Query } from "../kv/query.ts";
-import { QueryCursor, type QueryProgress, type QueryStore, type RowSink } from "../kv/query-cursor.ts";
+import { QuerySink, type RowSink } from "../kv/query-sink.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
+import type { ScanProgress, SliceLimits } from "../kv/scan.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import {
   decodeTransactionResult,
@@ -29,23 +31,24 @@ export class QueryReader {
   revision = 0;
   /** Whether the rows were too many for the leader to send. */
   isLocal = false;
-  readonly #store: QueryStore;
+  readonly #machine: StateMachine;
   readonly #source: Source;
   readonly #schedule: (reader: QueryReader) => Promise<unknown>;
-  #cursor: QueryCursor | ListCursor | undefined;
+  #cursor: QuerySink | ListCursor | undefined;
+  #pin: Pin | undefined;
   #sink: RowSink | undefined;
-  #progress: QueryProgress = "paused";
+  #progress: ScanProgress = "paused";
   #heldBytes = 0;
   #isClosed = false;
 
   /** `schedule` has the service call `advance`, and resolves after that. */
   constructor(
-    store: QueryStore,
+    machine: StateMachine,
     query: Query,
     source: Source,
     schedule: (reader: QueryReader) => Promise<unknown>,
   ) {
-    this.#store = store;
+    this.#machine = machine;
     this.query = query;
     this.#source = source;
     this.#schedule = schedule;
@@ -91,14 +94,19 @@ export class QueryReader {
   close(): void {
     this.#isClosed = true;
     this.#cursor?.close();
+    this.#pin?.release();
     this.#hold(0);
   }
 
   /** The first call pins the state of the revision `present`. */
-  advance(present: number, limits: PageLimits): void {
+  advance(present: number, limits: SliceLimits): void {
     if (this.#isClosed || this.#progress !== "paused") return;
     this.revision ||= present;
-    this.#cursor ??= new QueryCursor(this.#store, this.query, this.query.revision || present);
+    if (this.#cursor === undefined) {
+      this.#pin = this.#machine.pin(0);
+      this.#pin.keep();
+      this.#cursor = new QuerySink(this.#pin, this.query, this.query.revision || present);
+    }
     this.#progress = this.#cursor.advance(this.#sink!, limits);
   }
 
@@ -115,7 +123,7 @@ export class QueryReader {
   }
 }
 
-/** Gives the rows of a result as a `QueryCursor` does. */
+/** Gives the rows of a result as a `QuerySink` does. */
 class ListCursor {
   readonly count: number;
   readonly hasMore: boolean;
@@ -127,7 +135,7 @@ class ListCursor {
     [this.#rows, this.count, this.hasMore] = [rows, count, hasMore];
   }
 
-  advance(sink: RowSink): QueryProgress {
+  advance(sink: RowSink): ScanProgress {
     for (; this.#at < this.#rows.length; this.#at++) {
       if (sink.isFull) return "full";
       const { key, record } = this.#rows[this.#at]!;
@@ -186,7 +194,7 @@ export class QueryAttempt extends ReadAttempt<{ readonly revision: number }> imp
     return transactionCommand(this.#transaction);
   }
 
-  advance(revision: number, limits: PageLimits): void {
+  advance(revision: number, limits: SliceLimits): void {
     this.#reader.advance(revision, limits);
     this.resolve(this.#reader);
   }

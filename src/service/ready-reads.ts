@@ -1,10 +1,10 @@
 import type { Clock } from "../env/clock.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
-import type { PageLimits } from "../kv/page-writer.ts";
 import { OverdueSearch } from "../kv/pinned/overdue-search.ts";
 import type { PinnedRead } from "../kv/pinned/pinned-read.ts";
 import { PinnedTransaction } from "../kv/pinned/pinned-transaction.ts";
 import { isAboutLeases } from "../kv/range-read.ts";
+import type { SliceLimits } from "../kv/scan.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -250,7 +250,7 @@ export class ReadyReads {
 
   readonly #schedule = (): void => this.#options.driver.schedule();
 
-  #limitsOf(ms: number, bytesMax: number): PageLimits {
+  #limitsOf(ms: number, bytesMax: number): SliceLimits {
     const { clock } = this.#options;
     const untilMs = clock.monotonicMs() + ms;
     return { bytesMax, hasTime: () => clock.monotonicMs() < untilMs };

@@ -1,5 +1,5 @@
 import type { Query } from "../../kv/query.ts";
-import type { QueryRow, RowSink } from "../../kv/query-cursor.ts";
+import type { QueryRow, RowSink } from "../../kv/query-sink.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import type { OutputBudget } from "../output-budget.ts";

@@ -2,8 +2,8 @@ import { type Bytes, compareBytes, concatBytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import type { KeyRange } from "../key-range.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
-import { mayVisit, type PageLimits } from "../page-writer.ts";
 import { pageEnd, type RangeRead, rangeReadBytes, recordRow } from "../range-read.ts";
+import { mayVisit, type SliceLimits } from "../scan.ts";
 import type { State } from "../state.ts";
 import { onlyLeaseIn } from "../users/permissions.ts";
 import { encodeListedLease } from "./lease-read.ts";
@@ -17,7 +17,7 @@ export function writeLeasePage(
   output: ByteWriter,
   { store, leases, revision }: State,
   read: RangeRead,
-  limits: PageLimits,
+  limits: SliceLimits,
   leaseMs: number,
 ): void {
   const { start, end } = read.keys as KeyRange;
@@ -64,7 +64,7 @@ function writeKeysOfLease(
   output: ByteWriter,
   keys: readonly Bytes[],
   read: RangeRead,
-  { bytesMax }: PageLimits,
+  { bytesMax }: SliceLimits,
 ): void {
   const { start, end } = read.keys as KeyRange;
   const id = start.subarray(0, leaseIdBytes);

@@ -1,9 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Steps } from "../execution.ts";
-import type { KeyRange } from "../key-range.ts";
-import { userKey, userKeysEnd } from "../keys.ts";
 import { isAboutLeases, isList, mayBePartOfList, type RangeRead } from "../range-read.ts";
-import { StoreWalk } from "../store-walk.ts";
 import { allKeys, onlyLeaseIn } from "../users/permissions.ts";
 import type { Deadline, Pin } from "./pin.ts";
 import { PinnedRead } from "./pinned-read.ts";
@@ -20,12 +17,12 @@ export class OverdueSearch extends PinnedRead<"none"> {
   }
 
   protected *run(): Steps<"none" | "overdue"> {
-    const { keys } = this.#read;
+    const { keys, limit, isReverse } = this.#read;
     const { deadline } = this.pin;
     if (deadline === undefined) return "none";
-    if (isList(keys)) yield* mayBePartOfList(keys) ? this.#inRange(deadline, allKeys, 0) : this.#among(keys);
+    if (isList(keys)) yield* mayBePartOfList(keys) ? this.findOverdue(allKeys) : this.#among(keys);
     else if (isAboutLeases(this.#read)) return yield* this.#inLeases(deadline, onlyLeaseIn(keys));
-    else yield* this.#inRange(deadline, keys, this.#read.limit);
+    else yield* this.findOverdue(keys, limit, isReverse);
     return "none";
   }
 
@@ -45,27 +42,5 @@ export class OverdueSearch extends PinnedRead<"none"> {
     const isOver = lease !== undefined && leases.get(lease) !== undefined && deadline.hasPassed({ lease });
     if (isOver || deadline.areTimesDue) yield* this.#among(leases.unsortedKeysOf(lease));
     return isOver ? "overdue" : "none";
-  }
-
-  *#inRange(deadline: Deadline, range: KeyRange, limit: number): Steps<void> {
-    const { isReverse } = this.#read;
-    const [start, end] = [userKey(range.start), range.end === undefined ? userKeysEnd : userKey(range.end)];
-    const walk = new StoreWalk(this.pin, isReverse ? end : start, { readsHeads: true }, isReverse);
-    const { iterator } = walk;
-    try {
-      for (let shown = 0; limit === 0 || shown < limit; ) {
-        while (!walk.arrive()) yield;
-        if (!iterator.valid() || iterator.compareKey(start) < 0 || iterator.compareKey(end) >= 0) return;
-        this.readBytes += iterator.key().length;
-        if (!iterator.isDeleted()) {
-          if (deadline.hasPassed(iterator.row())) this.pin.overdueKeys.push(iterator.key().slice(1));
-          else shown++;
-        }
-        walk.leave();
-        yield;
-      }
-    } finally {
-      walk.close();
-    }
   }
 }

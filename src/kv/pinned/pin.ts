@@ -1,10 +1,15 @@
+import type { StoreSnapshot } from "../../leveldb/options.ts";
+import type { Counted } from "../../leveldb/read/key-counter.ts";
+import type { Span } from "../../leveldb/read/span-list.ts";
+import type { StoreRecord, WholeHead } from "../../leveldb/record.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DiskWaits } from "../disk-waits.ts";
 import type { Lifetime } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import type { LeaseTable } from "../lease/lease-table.ts";
 import type { ReadState, State } from "../state.ts";
-import type { AtSequence, ReadStore } from "../state-store.ts";
+import type { AtSequence, ReadStore, StoreIterator, StoreIteratorOptions } from "../state-store.ts";
 
 /** The state that readers get now. While a large command writes, that is the state before the command. */
 interface Shown {
@@ -45,41 +50,86 @@ export class Deadline {
   }
 }
 
-/** One revision of the state, for a read that takes several turns. Its store throws COMPACTED once the revision is gone. */
-export class Pin implements ReadState {
+/**
+ * One revision of the state, with its history. A read that outlasts its turn calls `keep`. From then on until `release`, no
+ * write, compaction or install changes what it sees.
+ */
+export class Pin implements ReadState, ReadStore {
   readonly revision: number;
   readonly compactRevision: number;
   readonly featureLevel: number;
   readonly leases: State["leases"];
   readonly expiries: State["expiries"];
-  readonly store: ReadStore;
+  readonly store: ReadStore = this;
   readonly waits: DiskWaits;
   /** Undefined if nothing can be overdue. */
   readonly deadline: Deadline | undefined;
   /** The overdue keys that the read has met. Its answer counts only if there are none. */
   readonly overdueKeys: Bytes[] = [];
+  readonly #state: State;
+  #snapshot: StoreSnapshot | undefined;
+  #isReleased = false;
 
   constructor(state: State, revision: number, deadline: Deadline | undefined) {
-    const { store } = state;
-    const pinned = (): AtSequence => (state.revision === revision ? {} : { sequence: revision });
+    this.#state = state;
     this.revision = revision;
     this.compactRevision = state.compactRevision;
     this.featureLevel = state.featureLevel;
     this.leases = state.leases;
     this.expiries = state.expiries;
     this.deadline = deadline;
-    this.waits = new DiskWaits(store, false);
-    this.store = {
-      getRecord: (key, at = pinned()) => store.getRecord(key, at),
-      getHead: (key) => store.getWholeHead(key, pinned()),
-      getWholeHead: (key, at = pinned()) => store.getWholeHead(key, at),
-      newIterator: (options) => store.newIterator({ ...pinned(), ...options }),
-    };
+    this.waits = new DiskWaits(state.store, false);
+  }
+
+  /** Call this first in the turn in which the pin was made. It keeps memory and files of the store. */
+  keep(): void {
+    assert(!this.#isReleased, "a released pin is not kept");
+    this.#snapshot ??= this.#state.store.getSnapshot();
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    // A store that closes releases its snapshots itself.
+    if (this.#snapshot?.view.isReleased === false) this.#state.store.releaseSnapshot(this.#snapshot);
+  }
+
+  getRecord(key: Bytes, at?: AtSequence): StoreRecord | undefined {
+    return this.#state.store.getRecord(key, this.#at(at?.sequence));
+  }
+
+  getHead(key: Bytes): WholeHead | undefined {
+    return this.getWholeHead(key);
+  }
+
+  getWholeHead(key: Bytes, at?: AtSequence): WholeHead | undefined {
+    return this.#state.store.getWholeHead(key, this.#at(at?.sequence));
+  }
+
+  newIterator({ sequence, ...options }: AtSequence & StoreIteratorOptions = {}): StoreIterator {
+    return this.#state.store.newIterator(Object.assign(options, this.#at(sequence)));
+  }
+
+  /** Whether `countSome` may be called. The store remembers counts only of the history that it keeps for everybody. */
+  canCount(revision: number): boolean {
+    return revision >= this.#state.store.historyFloor;
+  }
+
+  countSome(span: Span, at: AtSequence = { sequence: this.revision }): Counted {
+    return this.#state.store.countSome(span, at);
+  }
+
+  /** The store reads its newest state faster without a sequence number. */
+  #at(sequence = this.revision): AtSequence {
+    assert(!this.#isReleased, "a released pin is not read");
+    assert(sequence <= this.revision, "a pin shows no later revision");
+    const snapshot = this.#snapshot;
+    if (snapshot === undefined) return sequence === this.#state.revision ? {} : { sequence };
+    return sequence < snapshot.sequence ? { snapshot, sequence } : { snapshot };
   }
 
   /** Whether the key is overdue. If so, adds it to `overdueKeys`. */
   readonly meets = (key: Bytes): boolean => {
-    const isOverdue = this.deadline?.hasPassed(this.store.getHead(userKey(key))) === true;
+    const isOverdue = this.deadline?.hasPassed(this.getHead(userKey(key))) === true;
     if (isOverdue && this.overdueKeys.at(-1) !== key) this.overdueKeys.push(key);
     return isOverdue;
   };

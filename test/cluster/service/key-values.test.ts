@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
 import { queryOf } from "../../../src/kv/query.ts";
-import { copyOfRow } from "../../../src/kv/query-cursor.ts";
+import { copyOfRow } from "../../../src/kv/query-sink.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { Forwarder } from "../../../src/native/forwarder.ts";
 import { ownSource } from "../../../src/service/caller.ts";

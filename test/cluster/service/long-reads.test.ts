@@ -4,6 +4,7 @@ import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { queryOf } from "../../../src/kv/query.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { MergingIterator } from "../../../src/leveldb/read/merging-iterator.ts";
+import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { Expiry } from "../../../src/replica/expiry.ts";
@@ -72,16 +73,16 @@ test.each([
   },
 );
 
-test("a compaction past its pin restarts a transaction, and fails one that names a revision", async () => {
+test("a compaction past its pin does not disturb a transaction", async () => {
   const { client, db } = await started("leader");
   const [present, past] = [0, 2].map((revision) =>
     db.transact(me, transactionOf(times(50, () => count("conf/", { revision })))),
   );
-  const failure = past.catch(({ status }) => status);
   await world.run(15);
   await world.wait(client.compact(await world.wait(client.put("conf/new", ""))));
-  expect(await world.wait(present)).toMatchObject({ revision: 3, results: Array(50).fill({ count: 5001 }) });
-  expect(await world.wait(failure)).toBe("ErrCompacted");
+  for (const read of [present, past]) {
+    expect(await world.wait(read)).toMatchObject({ revision: 2, results: Array(50).fill({ count: 5000 }) });
+  }
 });
 
 test.each(["is late", "has given up", "has left"])(
@@ -89,6 +90,7 @@ test.each(["is late", "has given up", "has left"])(
   async (fate) => {
     const { db } = await started("leader");
     const requester = { ...me, source: { ...ownSource }, timeoutMs: fate === "is late" ? 25 : 5000 };
+    using kept = spyOn(Store.prototype, "getSnapshot");
     using sought = spyOn(MergingIterator.prototype, "seek");
     db.transact(requester, transactionOf(times(100, () => count("conf/", { revision: 1 })))).catch(() => {});
     await world.run(20);
@@ -98,6 +100,7 @@ test.each(["is late", "has given up", "has left"])(
     requester.source.isOpen = fate !== "has left";
     await world.run(10);
     expect(open()).toBe(0);
+    expect(kept.mock.results.map(({ value }) => value.view.isReleased)).toEqual([true]);
   },
 );
 

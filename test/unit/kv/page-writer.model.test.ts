@@ -3,7 +3,7 @@ import type { Prng } from "../../../src/env/prng.ts";
 import { stateRetention } from "../../../src/kv/history/state-retention.ts";
 import type { KeyRecord } from "../../../src/kv/key-record.ts";
 import { userKey } from "../../../src/kv/keys.ts";
-import { type PageLimits, writePage } from "../../../src/kv/page-writer.ts";
+import { writePage } from "../../../src/kv/page-writer.ts";
 import {
   decodePage,
   decodeRangeRead,
@@ -11,6 +11,7 @@ import {
   type PageRow,
   type RangeRead,
 } from "../../../src/kv/range-read.ts";
+import type { SliceLimits } from "../../../src/kv/scan.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { type Bytes, compareBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
@@ -94,7 +95,7 @@ class Scene {
     let revision: number | undefined;
     for (let next: RangeRead | undefined = read; next !== undefined; ) {
       const writer = new ByteWriter();
-      const limits: PageLimits = { bytesMax: next.bytesMax, hasTime: () => this.#prng.chance(1, 2) };
+      const limits: SliceLimits = { bytesMax: next.bytesMax, hasTime: () => this.#prng.chance(1, 2) };
       writePage(writer, this.db, next, this.revision, limits);
       const reader = new ByteReader(writer.take());
       const page = decodePage(reader, read.reads);

@@ -1,0 +1,160 @@
+import { assert } from "../lib/assert.ts";
+import { copyBetween, emptyBytes } from "../lib/bytes.ts";
+import { userKey } from "./keys.ts";
+import type { Pin } from "./pinned/pin.ts";
+import { isWithinBounds, type Query, type SelectedRow, Selector } from "./query.ts";
+import {
+  endsSlice,
+  mayVisit,
+  openIterator,
+  RangeScan,
+  type ScanProgress,
+  type ScanSink,
+  type SliceLimits,
+} from "./scan.ts";
+import type { StoredRow } from "./state-store.ts";
+
+export type QueryRow = Omit<StoredRow, "isDeleted" | "compareKey">;
+
+/** Takes the rows of a query in their order. */
+export interface RowSink {
+  /** Whether the next row must wait. */
+  readonly isFull: boolean;
+  /** If not, a row may have only the length of its value. */
+  readonly needsValues: boolean;
+  /** The row is valid only during the call. Its key has the store's prefix of one byte. */
+  add(row: QueryRow): void;
+}
+
+/** Filters, sorts and limits the rows of a scan as a query says, and passes them on. */
+export class QuerySink implements ScanSink {
+  hasMore = false;
+  bytes = 0;
+  /** Collects the keys of a query that is not in key order. */
+  readonly selector: Selector | undefined;
+  readonly #pin: Pin;
+  readonly #query: Query;
+  readonly #at: { readonly sequence: number };
+  #scan: RangeScan;
+  #output!: RowSink;
+  #sorted: readonly SelectedRow[] | undefined;
+  #shownCount = 0;
+  /** Whether the keys that are left are only counted. */
+  #isCounting = false;
+
+  /** The pin must have the revision, and stay until `close`. */
+  constructor(pin: Pin, query: Query, revision: number) {
+    this.#pin = pin;
+    this.#query = query;
+    this.#at = { sequence: revision };
+    if (query.sortBy !== "key" && query.reads !== "count")
+      this.selector = new Selector({ ...query, reads: "heads" });
+    this.#scan = this.#beginScan();
+  }
+
+  /** The number of keys in the range, whatever the bounds and the limit say. */
+  get count(): number {
+    return this.#scan.count;
+  }
+
+  get needsValues(): boolean {
+    const { sortBy, reads } = this.#query;
+    if (this.#isCounting) return false;
+    return sortBy === "key" ? reads === "records" && this.#output.needsValues : sortBy === "value";
+  }
+
+  /** The rest is counted without a look at its rows. */
+  get hasEnough(): boolean {
+    return this.#isCounting && this.#pin.canCount(this.#at.sequence);
+  }
+
+  /** Begins with the first row again. */
+  rewind(): void {
+    assert(this.#scan.isAtEnd, "a query is rewound after its last row");
+    this.#shownCount = 0;
+    if (this.#sorted !== undefined) return;
+    this.#scan = this.#beginScan();
+    // In the first pass, the need for values may change between two slices.
+    this.#scan.mayKeepIterator = true;
+  }
+
+  /** Throws as the store does, but a ColdRead only before the first row of a slice. The next call goes on there. */
+  advance(sink: RowSink, limits: SliceLimits): ScanProgress {
+    this.#output = sink;
+    const shownBefore = this.#shownCount;
+    try {
+      return this.#advance(sink, limits);
+    } catch (error) {
+      endsSlice(error, this.#shownCount > shownBefore);
+      return "paused";
+    }
+  }
+
+  #advance(sink: RowSink, limits: SliceLimits): ScanProgress {
+    const scan = this.#scan;
+    while (!scan.isAtEnd) {
+      const progress = this.hasEnough ? scan.countRest(limits) : scan.advance(this, limits);
+      if (progress !== "done") return progress;
+    }
+    if (this.selector === undefined) return "done";
+    if (this.#sorted === undefined) ({ rows: this.#sorted, hasMore: this.hasMore } = this.selector.finish());
+    return this.#showSorted(this.#sorted, sink, limits);
+  }
+
+  close(): void {
+    this.#scan.close();
+  }
+
+  #beginScan(): RangeScan {
+    const { range, reads, isDescending, sortBy } = this.#query;
+    this.#isCounting = reads === "count";
+    return new RangeScan(this.#pin, range, isDescending && sortBy === "key", this.#at);
+  }
+
+  take(row: StoredRow): boolean {
+    const sink = this.#output;
+    const { limit, sortBy } = this.#query;
+    if (this.selector !== undefined && !this.#isCounting) {
+      const { key, record } = copyOfRow(row, sortBy === "value");
+      this.selector.add(key, record);
+      this.#isCounting = !this.selector.wantsRecord;
+    } else if (!this.#isCounting && isWithinBounds(this.#query, row)) {
+      if (limit > 0 && this.#shownCount === limit) this.hasMore = this.#isCounting = true;
+      else if (sink.isFull) return false;
+      else this.#show(row, sink);
+    }
+    this.bytes += row.valueEnd - row.valueStart;
+    return true;
+  }
+
+  #showSorted(sorted: readonly SelectedRow[], sink: RowSink, limits: SliceLimits): ScanProgress {
+    const iterator = openIterator(this.#pin, this.#at, this.#query.reads === "records" && sink.needsValues);
+    try {
+      for (let [visits, readBytes] = [0, 0]; this.#shownCount < sorted.length; visits++) {
+        if (sink.isFull) return "full";
+        if (!mayVisit(visits, readBytes, limits)) return "paused";
+        iterator.seek(userKey(sorted[this.#shownCount]!.key));
+        const row = iterator.row();
+        readBytes += row.valueEnd - row.valueStart;
+        this.#show(row, sink);
+      }
+      return "done";
+    } finally {
+      iterator.close();
+    }
+  }
+
+  #show(row: StoredRow, sink: RowSink): void {
+    this.#shownCount++;
+    sink.add(row);
+  }
+}
+
+export function copyOfRow(row: QueryRow, withValue = true): SelectedRow {
+  const { bytes, created, modified, count, lease, expires } = row;
+  const value = withValue ? copyBetween(bytes, row.valueStart, row.valueEnd) : emptyBytes;
+  return {
+    key: copyBetween(bytes, row.keyStart + 1, row.keyEnd),
+    record: { value, created, modified, count, lease, expires },
+  };
+}
