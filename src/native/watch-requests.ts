@@ -147,7 +147,7 @@ class Notices {
     this.#ids.push(id);
     unwritten.add(this);
     // Write a large page of events now, because copying it is slow and should count against the time budget for watches
-    // (`watchTurnMs`). Smaller pages can wait for the end of this turn of the event loop, where that budget does not apply.
+    // (`shareMs.watchers`). Smaller pages can wait for the end of this turn, where that budget does not apply.
     if (bytes.length > 2 * eventPageBytes) this.writePage();
   }
 

@@ -39,12 +39,7 @@ export const stopMsMax = 200;
 export const sweepEveryMs = 1_000;
 
 /**
- * The time budget for HTTP parsing and encoding, in ms per turn of the event loop. Work that does not fit waits for the next
- * turn. Short tasks and long tasks have separate budgets (see `TurnBudget`).
- */
-export const turnMsMax = 2;
-/**
- * Parsing an HTTP input of up to this many bytes counts as a short task. The scheduler (`TurnBudget`) does not make short
+ * Parsing an HTTP input of up to this many bytes counts as a short task. `TurnBudget` does not make short
  * tasks wait behind long ones. Typical request headers are below this size.
  */
 export const shortStepBytesMax = 2048;

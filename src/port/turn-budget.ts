@@ -1,5 +1,6 @@
 import type { Clock } from "../env/clock.ts";
-import { shortStepBytesMax, turnMsMax } from "./http-limits.ts";
+import { shareMs, TimeShare } from "../env/scheduler.ts";
+import { shortStepBytesMax } from "./http-limits.ts";
 
 /**
  * Limits the time spent on HTTP parsing and encoding in each event loop turn, so that Raft heartbeats and other clients are
@@ -29,13 +30,11 @@ export class TurnBudget {
 }
 
 class StepQueue {
-  readonly #clock: Clock;
+  readonly #time: TimeShare;
   readonly #waiting: (() => void)[] = [];
-  /** When the time budget of the current event loop turn runs out. Undefined until the turn's first step runs. */
-  #untilMs: number | undefined;
 
   constructor(clock: Clock) {
-    this.#clock = clock;
+    this.#time = new TimeShare(clock, shareMs.http, () => this.#nextTurn());
   }
 
   /** Runs `step` now if this turn has time left, and otherwise in a later turn. Steps run in the order of the calls. */
@@ -45,20 +44,10 @@ class StepQueue {
   }
 
   mayRun(): boolean {
-    return this.#waiting.length === 0 && this.#hasTime();
-  }
-
-  #hasTime(): boolean {
-    const nowMs = this.#clock.monotonicMs();
-    if (this.#untilMs === undefined) {
-      this.#untilMs = nowMs + turnMsMax;
-      this.#clock.soon(() => this.#nextTurn());
-    }
-    return nowMs < this.#untilMs;
+    return this.#waiting.length === 0 && this.#time.hasTime();
   }
 
   #nextTurn(): void {
-    this.#untilMs = undefined;
-    while (this.#waiting.length > 0 && this.#hasTime()) this.#waiting.shift()!();
+    while (this.#waiting.length > 0 && this.#time.hasTime()) this.#waiting.shift()!();
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "../env/clock.ts";
+import { shareMs, TimeShare } from "../env/scheduler.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Store } from "../leveldb/store.ts";
@@ -95,11 +96,9 @@ export interface DriverOptions {
 
 /**
  * The driver applies entries in batches of at most this many bytes. Between batches, it checks whether it has used up its
- * time for this turn of the event loop (`applyTurnMs`).
+ * time for this turn of the event loop (`shareMs.apply`).
  */
 const applySliceBytesMax = 128 * 1024;
-/** The time limit for applying entries in one turn of the event loop, in ms. It leaves time for heartbeats and requests. */
-const applyTurnMs = 4;
 /** The watches of a follower wait for the commit index. If no entries carry it there within this time, a heartbeat does. */
 const announceMs = 2;
 /**
@@ -136,6 +135,7 @@ const fewEntriesMax = 200;
 export class Driver {
   readonly meter: DriverMeter;
   readonly #options: DriverOptions;
+  readonly #applyTime: TimeShare;
   readonly #owner: DriverOwner;
   readonly #raft: Raft;
   readonly #ticker: Ticker;
@@ -202,6 +202,7 @@ export class Driver {
   constructor(options: DriverOptions, owner: DriverOwner) {
     this.#options = options;
     this.#owner = owner;
+    this.#applyTime = new TimeShare(options.clock, shareMs.apply);
     this.#raft = options.raft;
     this.meter = new DriverMeter(options.clock, options.raft);
     this.#appliedIndex = options.store.applied.index;
@@ -585,7 +586,7 @@ export class Driver {
   }
 
   /**
-   * Applies committed entries for about `applyTurnMs` at most, and starts a memtable flush when one is due. Returns false if
+   * Applies committed entries for about `shareMs.apply`, and starts a memtable flush when one is due. Returns false if
    * work remains for the next turn of the event loop.
    */
   #applyCommitted(): boolean {
@@ -599,12 +600,11 @@ export class Driver {
   }
 
   #applyForTurn(): boolean {
-    const { clock } = this.#options;
     if (this.#options.machine.isLoading && !this.#isInstalling) {
       this.#options.machine.continueLoading();
       return false;
     }
-    let untilMs = 0;
+    this.#applyTime.reset();
     let appliedCount = 0;
     for (;;) {
       let isSaving = false;
@@ -621,8 +621,7 @@ export class Driver {
       if (bytesMax === 0) this.#noticeWaiting();
       appliedCount = bytesMax === 0 ? 0 : this.#applySome(bytesMax);
       if (appliedCount === 0 && (bytesMax === 0 || !this.#isUnfinished)) return !isSaving;
-      if (untilMs === 0) untilMs = clock.monotonicMs() + applyTurnMs;
-      else if (clock.monotonicMs() >= untilMs) return false;
+      if (!this.#applyTime.hasTime()) return false;
     }
   }
 

@@ -1,4 +1,5 @@
 import type { Clock } from "../env/clock.ts";
+import { shareMs, TimeShare } from "../env/scheduler.ts";
 import { sweepCommand } from "../kv/command.ts";
 import { overdueLevel } from "../kv/feature-level.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
@@ -17,8 +18,7 @@ export interface ExpirySweepOptions {
   readonly quota: Pick<Quota, "isTight">;
 }
 
-/** One check searches for at most this long and this many rows. */
-const searchMs = 2;
+/** One check searches at most this many rows. */
 const searchRowsMax = 4096;
 /** The pause between two passes is this long, plus `restMsPerRow` for each row that the last pass has read in vain. */
 const restMs = 5_000;
@@ -72,9 +72,10 @@ export class ExpirySweep {
 
   #search(): void {
     const { clock, machine, driver, time } = this.#options;
-    const untilMs = clock.monotonicMs() + searchMs;
+    const share = new TimeShare(clock, shareMs.expirySweep);
+    share.begin();
     let visits = 0;
-    const mayGoOn = () => ++visits % 64 !== 0 || (visits < searchRowsMax && clock.monotonicMs() < untilMs);
+    const mayGoOn = () => ++visits % 64 !== 0 || (visits < searchRowsMax && share.hasTime());
     const found = machine.withoutBlocking((from) => machine.findOutdated(from, mayGoOn), this.#next);
     if (found instanceof ColdRead) return;
     const { rows, keptCount, next } = found;

@@ -1,4 +1,5 @@
 import type { Clock } from "../env/clock.ts";
+import { TimeShare } from "../env/scheduler.ts";
 import { Queue } from "../lib/queue.ts";
 
 /** A connection whose input waits for a later turn of the event loop. */
@@ -28,12 +29,9 @@ export interface ReadTurnOptions {
  * starve heartbeats, timers and writes. Input beyond this budget is queued for a later turn.
  */
 export class ReadTurns {
-  readonly #clock: Clock;
-  readonly #turnMs: number;
+  readonly #time: TimeShare;
   readonly #bytesMax: number;
   readonly #openRequestsMax: (() => number) | undefined;
-  #hasBegun = false;
-  #untilMs = 0;
   #bytes = 0;
   /** How many more input chunks may be read before the time budget is checked again. */
   #untilCheck = 0;
@@ -41,8 +39,7 @@ export class ReadTurns {
   readonly #queue = new Queue<Reader>();
 
   constructor(clock: Clock, options: ReadTurnOptions) {
-    this.#clock = clock;
-    this.#turnMs = options.ms;
+    this.#time = new TimeShare(clock, options.ms, this.#end);
     this.#bytesMax = options.bytesMax;
     this.#openRequestsMax = options.openRequestsMax;
   }
@@ -66,9 +63,9 @@ export class ReadTurns {
 
   /** Whether this turn of the event loop has both time and bytes left in its budget for reading input. */
   hasTimeLeft(): boolean {
-    if (!this.#hasBegun) this.#begin();
+    this.#time.begin();
     if (this.#bytes >= this.#bytesMax) return false;
-    const isOver = this.#clock.monotonicMs() >= this.#untilMs;
+    const isOver = !this.#time.hasTime();
     this.#untilCheck = isOver ? 0 : chunksPerCheck;
     return !isOver;
   }
@@ -80,23 +77,15 @@ export class ReadTurns {
 
   /** Queues a connection that still has unprocessed input. A later turn of the event loop calls its `readMore`. */
   enqueue(reader: Reader): void {
-    if (!this.#hasBegun) this.#begin();
+    this.#time.begin();
     this.#queue.push(reader);
   }
 
-  #begin(): void {
-    this.#hasBegun = true;
-    this.#bytes = 0;
-    this.#untilMs = this.#clock.monotonicMs() + this.#turnMs;
-    this.#clock.soon(this.#end);
-  }
-
   readonly #end = (): void => {
-    this.#hasBegun = false;
+    this.#bytes = 0;
     this.#untilCheck = 0;
     // Let the waiting connections read, round-robin. If one cannot finish its input, it goes to the back of the queue.
     while (this.hasWaiting && this.hasTimeLeft()) this.#queue.shift().readMore();
-    if (this.hasWaiting && !this.#hasBegun) this.#begin();
   };
 }
 

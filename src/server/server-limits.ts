@@ -24,14 +24,12 @@ export const unknownPeerConnectionsMin = 16;
 export const formConnectionsMax = 16;
 
 /**
- * The time and the bytes that a server may spend on reading input from clients in one turn of the event loop. The rest
+ * The bytes that a server may read from clients in one turn of the event loop. The rest
  * waits for later turns, so that a flood of requests cannot delay heartbeats.
  */
-export const clientTurnMs = 4;
 export const clientTurnBytesMax = 8 * 1024 * 1024;
 /**
- * The time (in ms) and the bytes that a server may spend on reading input from peers in one turn of the event loop. Without
- * these limits, a client could avoid the limits for clients by claiming to be a peer.
+ * The bytes that a server may read from peers in one turn of the event loop. Without
+ * this limit, a client could avoid the limits for clients by claiming to be a peer.
  */
-export const peerTurnMs = 4;
 export const peerTurnBytesMax = 8 * 1024 * 1024;

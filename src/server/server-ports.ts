@@ -3,6 +3,7 @@ import { unlimitedConnections } from "../config/connections.ts";
 import { allClientBytesFor } from "../config/memory-defaults.ts";
 import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
+import { shareMs } from "../env/scheduler.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { KvraftError } from "../lib/error.ts";
 import { formatListenUrls } from "../lib/listen-url.ts";
@@ -26,7 +27,7 @@ import {
   unknownPeersMaxOf,
 } from "./descriptors.ts";
 import type { ServerSecurity } from "./security/server-security.ts";
-import { clientTurnBytesMax, clientTurnMs, peerTurnBytesMax, peerTurnMs } from "./server-limits.ts";
+import { clientTurnBytesMax, peerTurnBytesMax } from "./server-limits.ts";
 import { sidePortsOf } from "./side-ports.ts";
 
 /** Without a setting, a port takes one connection for this many bytes of the memory that the process may use. */
@@ -241,8 +242,8 @@ export class ServerPorts implements BudgetedPort {
       outputBytesMax: limits.clientOutputBytes,
       clientBytesMax: limits.clientBytes,
       ledger: this.ledger,
-      clientTurn: { ms: clientTurnMs, bytesMax: clientTurnBytesMax, openRequestsMax },
-      peerTurn: { ms: peerTurnMs, bytesMax: peerTurnBytesMax },
+      clientTurn: { ms: shareMs.clientInput, bytesMax: clientTurnBytesMax, openRequestsMax },
+      peerTurn: { ms: shareMs.peerInput, bytesMax: peerTurnBytesMax },
       ...(env.collect && { collect: env.collect }),
     };
     const listener = new Listener<ConnectionInfo>(env, options, this.#owner);

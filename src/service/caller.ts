@@ -104,8 +104,6 @@ interface AnyRead extends Caller {
   leaseMs: number;
   /** Whether the read waits for this member however far it is behind, because the leader cannot answer it. */
   readonly isLocal?: boolean;
-  /** How often the read has had to wait for the disk. The service sets it. */
-  coldReads?: number;
 }
 
 /** Reads one key. */
@@ -125,8 +123,6 @@ export interface PageRead extends AnyRead {
   readonly range: RangeRead;
   /** Whether the keys beyond the limit cannot matter. The etcd port counts them, at the revision of the first page. */
   readonly endsAtLimit?: boolean;
-  /** A revision at which the read shows nothing overdue. The service sets it, so that a cold page needs no second search. */
-  searchedRevision?: number;
   /**
    * The time at which the caller stops waiting, in ms of the monotonic clock. The service sets it when the request
    * arrives.

@@ -7,7 +7,7 @@ interface Sourced {
 }
 
 /** The queue of one connection's reads that are ready to be answered. */
-interface ReadQueue<Read> {
+interface SourceQueue<Read> {
   readonly source: Source;
   readonly reads: Queue<Read>;
   /**
@@ -27,10 +27,10 @@ export class ReadRotation<Read extends Sourced> {
   /** Answers a read, and returns the length of the value in bytes. */
   readonly #answer: (read: Read) => number;
   /** The round-robin queue of connections with pending reads. */
-  readonly #line = new Queue<ReadQueue<Read>>();
+  readonly #line = new Queue<SourceQueue<Read>>();
   readonly #parked = new Set<Source>();
   /** The queue of reads for each connection (`Source`) that has sent a read. */
-  readonly #queues = new Map<Source, ReadQueue<Read>>();
+  readonly #queues = new Map<Source, SourceQueue<Read>>();
   #count = 0;
 
   constructor(answer: (read: Read) => number) {
@@ -42,18 +42,12 @@ export class ReadRotation<Read extends Sourced> {
     return this.#count;
   }
 
-  /** Adds reads that may be answered now. */
-  add(reads: readonly Read[]): void {
-    let source: Source | undefined;
-    let queue: ReadQueue<Read> | undefined;
-    for (const read of reads) {
-      if (queue === undefined || read.source !== source) queue = this.#queueOf(read.source);
-      source = read.source;
-      queue.reads.push(read);
-      if (queue.state === "parked") continue;
-      this.#count++;
-      if (queue.state === "empty") this.#lineUp(queue);
-    }
+  add(read: Read): void {
+    const queue = this.#queueOf(read.source);
+    queue.reads.push(read);
+    if (queue.state === "parked") return;
+    this.#count++;
+    if (queue.state === "empty") this.#lineUp(queue);
   }
 
   /**
@@ -101,7 +95,7 @@ export class ReadRotation<Read extends Sourced> {
     return all;
   }
 
-  #queueOf(source: Source): ReadQueue<Read> {
+  #queueOf(source: Source): SourceQueue<Read> {
     let queue = this.#queues.get(source);
     if (queue === undefined) {
       queue = { source, reads: new Queue(), state: "empty" };
@@ -110,7 +104,7 @@ export class ReadRotation<Read extends Sourced> {
     return queue;
   }
 
-  #lineUp(queue: ReadQueue<Read>): void {
+  #lineUp(queue: SourceQueue<Read>): void {
     queue.state = "inLine";
     this.#line.push(queue);
   }
@@ -119,7 +113,7 @@ export class ReadRotation<Read extends Sourced> {
    * Answers the next few reads of one connection. Returns the estimated cost, so that the caller knows when to check its
    * time limit. The cost is 1 for the call, plus 1 for each small value read, plus `shareReads` for a large value.
    */
-  #answerShare(queue: ReadQueue<Read>): number {
+  #answerShare(queue: SourceQueue<Read>): number {
     const { source, reads } = queue;
     if (!source.isOpen) {
       this.left(source);
@@ -139,7 +133,7 @@ export class ReadRotation<Read extends Sourced> {
     return used + 1;
   }
 
-  #park(source: Source, queue: ReadQueue<Read>): void {
+  #park(source: Source, queue: SourceQueue<Read>): void {
     queue.state = "parked";
     this.#count -= queue.reads.length;
     this.#parked.add(source);
@@ -150,7 +144,7 @@ export class ReadRotation<Read extends Sourced> {
 const shareReads = 16;
 const largeReadBytes = 4096;
 
-function clear(queue: ReadQueue<unknown>): void {
+function clear(queue: SourceQueue<unknown>): void {
   queue.reads.clear();
   queue.state = "empty";
 }

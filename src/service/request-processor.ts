@@ -29,8 +29,7 @@ import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./co
 import type { Forwarding } from "./forwarding.ts";
 import { LargeWrites } from "./large-writes.ts";
 import { needsSpace } from "./needs-space.ts";
-import { PostponedReads } from "./postponed-reads.ts";
-import { ReadyReads } from "./ready-reads.ts";
+import { ReadQueue } from "./read-queue.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
 import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "./service-limits.ts";
@@ -106,13 +105,12 @@ export class RequestProcessor {
   #newReads: Read[] = [];
   /** Reads that wait until this node has applied more of the log, sorted by the index that they wait for. */
   #behind: Behind[] = [];
-  readonly #ready: ReadyReads;
+  readonly #ready: ReadQueue;
   readonly #forecast: RenewalForecast;
   readonly #large: LargeWrites;
-  readonly #postponed: PostponedReads;
-  /** The applied index at which the postponed reads were tried last. */
+  /** The applied index at which the overdue reads were tried last. */
   #triedIndex = 0;
-  /** The number of commands under way that end overdue keys for postponed reads. Those are tried again after the last. */
+  /** The number of commands under way that end overdue keys for reads. Those are tried again after the last. */
   #touches = 0;
   #batchNumber = 0;
   /** Until when new reads wait for the read index that this follower has asked for, to share the next. 0 without one. */
@@ -131,12 +129,7 @@ export class RequestProcessor {
     this.authorizer = authorizer;
     this.#forecast = new RenewalForecast(options.machine);
     this.#large = new LargeWrites(options.clock, options.driver);
-    this.#postponed = new PostponedReads(options.clock);
-    const postpone: PostponedReads["add"] = (read, keys) => {
-      this.#postponed.add(read, keys);
-      options.driver.schedule();
-    };
-    this.#ready = new ReadyReads({ ...options, authorizer, postpone });
+    this.#ready = new ReadQueue({ ...options, authorizer });
     this.watches = new Watches({ ...options, authorizer, afterBarrier: (run) => this.afterBarrier(run) });
   }
 
@@ -370,13 +363,13 @@ export class RequestProcessor {
   }
 
   #endOverdue(): void {
-    if (this.#postponed.count === 0 || this.#touches > 0 || !this.#options.driver.isReady) return;
+    if (!this.#ready.hasOverdue || this.#touches > 0 || !this.#options.driver.isReady) return;
     const ended = (): void => void this.#touches--;
     const proposer = { done: ended, refused: ended, unknown: ended };
     for (
-      let touch = this.#postponed.takeTransaction();
+      let touch = this.#ready.overdueKeys.takeTransaction();
       touch !== undefined;
-      touch = this.#postponed.takeTransaction()
+      touch = this.#ready.overdueKeys.takeTransaction()
     ) {
       this.#touches++;
       this.#start(proposer, transactionCommand(touch), undefined, Number.POSITIVE_INFINITY, clusterLogin);
@@ -392,13 +385,13 @@ export class RequestProcessor {
     const { applied } = driver;
     if (!this.#forecast.isIdle && driver.isReady) this.#forecast.advance(applied.index, driver.commitIndex);
     if (
-      this.#postponed.count > 0 &&
+      this.#ready.hasOverdue &&
       this.#touches === 0 &&
       applied.index !== this.#triedIndex &&
       this.#options.machine.areLeasesWhole
     ) {
       this.#triedIndex = applied.index;
-      this.#ready.add(this.#postponed.takeAll());
+      this.#ready.retryOverdue();
       this.#answerReads();
     }
     if (this.#behind.length === 0 || this.#behind[0]!.index > applied.index) return;
@@ -453,8 +446,7 @@ export class RequestProcessor {
     const waiting = [...unconfirmed, this.#newReads].map((reads) => this.#countAsReady(reads));
     this.#unconfirmed.clear();
     this.#newReads = [];
-    for (const reads of [this.#ready.takeAll(), this.#postponed.takeAll(), ...waiting])
-      for (const read of reads) this.#refuseRead(read);
+    for (const reads of [this.#ready.takeAll(), ...waiting]) for (const read of reads) this.#refuseRead(read);
   }
 
   stop(): void {
@@ -474,11 +466,11 @@ export class RequestProcessor {
       caller.unknown("The command was proposed, and its outcome was not known in time");
     for (const behind of this.#behind) if (nowMs - behind.sinceMs > behindMsMax) this.#passOn(behind, nowMs);
     if (this.#behind.length > 0) this.#behind = this.#behind.filter(({ reads }) => reads.length > 0);
-    if (this.#postponed.count === 0) return;
-    // The keys for which a read was postponed may have ended between its pin and its last slice.
+    if (!this.#ready.hasOverdue) return;
+    // The keys for which a read waits may have ended between its pin and its last slice.
     this.#triedIndex = 0;
     const { isReady } = this.#options.driver;
-    for (const read of this.#postponed.takeLate((read) => (isReady ? read.remainingMs : behindMsMax))) {
+    for (const read of this.#ready.takeOverdue((read) => (isReady ? read.remainingMs : behindMsMax))) {
       read.source.hold(-read.waitingBytes);
       if (isReady)
         read.refused("ErrBusy", "Many keys have expired, and are being deleted; try again in a moment");
@@ -634,7 +626,7 @@ export class RequestProcessor {
   /** The number of requests that wait for their answer. */
   get inFlightCount(): number {
     const { forwarder } = this.#options;
-    const reads = this.#waitingReads + this.#ready.count + this.#ready.asideCount + this.#postponed.count;
+    const reads = this.#waitingReads + this.#ready.count + this.#ready.asideCount;
     return this.#waiters.count + this.#waitingRenewals + reads + forwarder.count;
   }
 }

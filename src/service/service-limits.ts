@@ -45,27 +45,13 @@ export const openRequestsMax = 2_048;
  */
 export const openRequestsMaxWhenBehind = 16;
 export const unansweredReadsMax = 1_024;
-/**
- * The service answers reads for at most this many milliseconds in one turn of the event loop. The rest of the turn is for
- * heartbeats and writes.
- */
-export const readTurnMs = 4;
 
-/**
- * Range reads are answered in pages. This time, in ms, limits two things:
- * - how long the service works on one page
- * - how long it keeps starting new pages in one turn of the event loop
- *
- * A page may start just before the second limit ends, so range reads can take up to about twice this time per turn.
- */
-export const pageMs = 1;
 /**
  * The size limit of one page of a range read, in bytes. Only a page with a single record may be larger. With this limit, the
  * reply fits into a 128 KiB buffer and takes about 0.5 ms. Larger pages do not raise the throughput.
  */
 export const pageBytesMax = 124 * 1024;
-/** A read with a limit is a list that its client waits for as a whole. Its pages may be larger and take longer. */
+/** A read with a limit is a list that its client waits for as a whole. Its pages may be larger. */
 export const listBytesMax = 2 * 1024 * 1024;
-export const listMs = 4;
 /** The memory for the unfinished results of all transactions that only read. One of them may exceed it. */
 export const slicedBytesMax = 64 * 1024 * 1024;

@@ -1,4 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
+import { shareMs, TimeShare } from "../../env/scheduler.ts";
 import type { RowPlace } from "../../kv/history/event-row.ts";
 import type { EventPage, PageEvent, Selection } from "../../kv/history/watch-messages.ts";
 import { isInRange } from "../../kv/key-range.ts";
@@ -8,14 +9,7 @@ import { ColdRead } from "../../lib/cold-read.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
 import { indexOfRevision, type RecentEvents } from "./recent-events.ts";
 import { SharedPages, type Step } from "./shared-pages.ts";
-import {
-  eventPageBytes,
-  pageEventBytes,
-  preserveMs,
-  recentBytesMax,
-  timeScaleMax,
-  watchTurnMs,
-} from "./watch-limits.ts";
+import { eventPageBytes, pageEventBytes, recentBytesMax, timeScaleMax } from "./watch-limits.ts";
 import type { KeptEvent, Watcher } from "./watcher.ts";
 
 /** While a page of events is built, the time budget is checked once per this many events. */
@@ -33,6 +27,7 @@ const alignedRevisions = 128;
 /** Builds the pages (batches of events) for watchers. Watchers that need exactly the same events share one page. */
 export class EventPages {
   readonly #clock: Clock;
+  readonly #pageTime: TimeShare;
   readonly #machine: StateMachine;
   readonly #recent: RecentEvents;
   readonly shared = new SharedPages();
@@ -40,6 +35,7 @@ export class EventPages {
 
   constructor(clock: Clock, machine: StateMachine, recent: RecentEvents) {
     this.#clock = clock;
+    this.#pageTime = new TimeShare(clock, shareMs.eventPage);
     this.#machine = machine;
     this.#recent = recent;
   }
@@ -96,13 +92,11 @@ export class EventPages {
    */
   preserve(revision: number): void {
     const { events } = this.#recent;
-    const untilMs = this.#clock.monotonicMs() + preserveMs;
+    const time = new TimeShare(this.#clock, shareMs.preserveEvents);
+    time.begin();
     let bytes = 0;
     for (let at = indexOfRevision(events, revision + 1) - 1; at >= 0 && bytes < recentBytesMax / 2; at--) {
-      if (
-        this.#withRecords(events[at]!, { withPrevious: true }, true) === undefined ||
-        this.#clock.monotonicMs() >= untilMs
-      )
+      if (this.#withRecords(events[at]!, { withPrevious: true }, true) === undefined || !time.hasTime())
         break;
       bytes += events[at]!.bytes;
     }
@@ -116,7 +110,7 @@ export class EventPages {
     end: RowPlace,
     pageBytes: number,
   ): Step | undefined {
-    const untilMs = this.#clock.monotonicMs() + Math.min(watcher.scale, timeScaleMax) * watchTurnMs;
+    this.#pageTime.restart(Math.min(watcher.scale, timeScaleMax));
     const { selection, bucket } = watcher;
     const chosen: PageEvent[] = [];
     let at = start;
@@ -128,7 +122,7 @@ export class EventPages {
         blockOf(events[at]!) > blockOf(events[at - 1]!)
       )
         break;
-      if ((at - start) % eventsPerLook === eventsPerLook - 1 && this.#clock.monotonicMs() >= untilMs) break;
+      if ((at - start) % eventsPerLook === eventsPerLook - 1 && !this.#pageTime.hasTime()) break;
       if (!isWanted(selection, events[at]!)) continue;
       let event: PageEvent | undefined;
       try {

@@ -4,11 +4,6 @@
 export const watchesMax = 100_000;
 /** About how many bytes of memory a watch takes besides its keys. */
 export const watcherBytes = 800;
-/**
- * The time budget for sending watch events in one turn of the event loop, in ms. Up-to-date watchers and lagging watchers
- * each get one such budget. The rest of the turn is for heartbeats, reads and writes.
- */
-export const watchTurnMs = 1;
 /** The usual size of one page of events. */
 export const eventPageBytes = 64 * 1024;
 /** The pages of a watcher that falls behind grow up to this factor, and all such watchers share the next. */
@@ -27,11 +22,6 @@ export const objectBytes = 128;
  * about 2000 events with short keys.
  */
 export const windowBytes = 256 * 1024;
-/**
- * Just before the history is compacted, the server copies the values of recent events into its event cache, because slow
- * watchers may still need them. This is the approximate time limit for that copying, in ms.
- */
-export const preserveMs = 10;
 /**
  * The interval between cleanups (`Watches.tick`), in ms. A cleanup drops the events that were cached before the previous
  * cleanup. So an event stays cached for one to two intervals.

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "../../env/clock.ts";
+import { shareMs, TimeShare } from "../../env/scheduler.ts";
 import { historyLevel } from "../../kv/feature-level.ts";
 import type { HistoryListener } from "../../kv/history/event-log.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
@@ -27,7 +28,6 @@ import {
   watcherBytes,
   watchesMax,
   watchSweepEveryMs,
-  watchTurnMs,
 } from "./watch-limits.ts";
 import { type Bucket, Watcher, type WatchSink } from "./watcher.ts";
 
@@ -73,6 +73,7 @@ export class Watches implements HistoryListener {
   readonly #sources = new Map<Source, SourceWatchers>();
   readonly #index = new BucketIndex();
   readonly #recent = new RecentEvents();
+  readonly #time: TimeShare;
   readonly #pages: EventPages;
   readonly #ready = new LinkedList<Watcher>();
   /** The connections that have blocked watchers, and room again. */
@@ -99,6 +100,7 @@ export class Watches implements HistoryListener {
 
   constructor(options: WatchesOptions) {
     this.#options = options;
+    this.#time = new TimeShare(options.clock, shareMs.watchers);
     this.#pages = new EventPages(options.clock, options.machine, this.#recent);
     options.machine.listen(this);
   }
@@ -249,14 +251,13 @@ export class Watches implements HistoryListener {
     // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
     if (this.#checkedRevision !== this.#options.authorizer.revision) this.#checkPermissions();
     if (!this.#hasWork) return;
-    const { clock, driver } = this.#options;
+    const { driver } = this.#options;
     this.#isServing = true;
     if (this.#drained.size > 0) this.#serveDrained();
-    const readyUntilMs = clock.monotonicMs() + watchTurnMs;
-    while (this.#ready.first !== undefined && clock.monotonicMs() < readyUntilMs)
-      this.#serve(this.#ready.first);
-    const untilMs = clock.monotonicMs() + watchTurnMs;
-    while (clock.monotonicMs() < untilMs) {
+    this.#time.restart();
+    while (this.#ready.first !== undefined && this.#time.hasTime()) this.#serve(this.#ready.first);
+    this.#time.restart();
+    while (this.#time.hasTime()) {
       if (this.#catchingUp.first !== undefined) this.#serve(this.#catchingUp.first);
       else if (this.#behind.first !== undefined) this.#readWindow(this.#behind.first);
       else break;
@@ -267,14 +268,13 @@ export class Watches implements HistoryListener {
 
   /** Room for a few pages must not move thousands of watchers to the queue and back, so they are served where they wait. */
   #serveDrained(): void {
-    const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + watchTurnMs;
+    this.#time.restart();
     for (const source of this.#drained) {
-      if (clock.monotonicMs() >= untilMs) return;
+      if (!this.#time.hasTime()) return;
       this.#drained.delete(source);
       const blocked = this.#sources.get(source)?.blocked;
       while (blocked?.first !== undefined && !source.isBacklogged()) {
-        if (clock.monotonicMs() >= untilMs) return void this.#drained.add(source);
+        if (!this.#time.hasTime()) return void this.#drained.add(source);
         this.#serve(blocked.first);
       }
     }

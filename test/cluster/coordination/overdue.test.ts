@@ -7,7 +7,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { commandBytesMax } from "../../../src/replica/replica-limits.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { mayForward } from "../../../src/rpc/request.ts";
-import { PostponedReads } from "../../../src/service/postponed-reads.ts";
+import { OverdueKeys } from "../../../src/service/overdue-keys.ts";
 import { World as Shell } from "../../unit/cli/world.ts";
 import { commandOf, grant, leaseId } from "../../unit/kv/timed-replica.ts";
 import { metric } from "../server/scrape.ts";
@@ -208,10 +208,10 @@ test(
 
 test("reads of an overdue key among very long keys make no entry that is too large for the log", () => {
   const long = (at) => toUtf8(`${at}`.padEnd(1_000_000, "."));
-  const reads = new PostponedReads(new World(1).clock);
-  for (let at = 0; at < 40; at++) reads.add({ type: "page" }, [toUtf8(`z${at}`), long(at)]);
+  const keys = new OverdueKeys();
+  for (let at = 0; at < 40; at++) keys.add([toUtf8(`z${at}`), long(at)]);
   let count = 0;
-  for (let touch = reads.takeTransaction(); touch !== undefined; touch = reads.takeTransaction()) {
+  for (let touch = keys.takeTransaction(); touch !== undefined; touch = keys.takeTransaction()) {
     expect(transactionCommand(touch).length).toBeLessThanOrEqual(commandBytesMax);
     count += touch.ifTrue.length;
   }

@@ -150,7 +150,10 @@ test("a client's transaction that reads for longer than one attempt is answered"
   using _ = spyOn(StateMachine.prototype, "pin").mockImplementation(function (leaseMs) {
     const made = pin.call(this, leaseMs);
     made.waits.isWaiting = true;
-    world.clock.after(2000, () => (made.waits.isWaiting = false));
+    world.clock.after(2000, () => {
+      made.waits.isWaiting = false;
+      made.waits.resume();
+    });
     return made;
   });
   expect(await world.wait(client.transaction().then(operations.get("a")).run())).toMatchObject({

@@ -30,6 +30,10 @@ class Scene {
     return this.bytes[name[0]!] ?? 1;
   });
 
+  add(reads: Read[]): void {
+    for (const read of reads) this.rotation.add(read);
+  }
+
   reads(name: string, connection: FakeConnection, count: number): Read[] {
     return Array.from({ length: count }, (_, at) => ({
       source: connection,
@@ -53,9 +57,9 @@ class Scene {
 test("a client with many reads delays another client by a few reads only", () => {
   const scene = new Scene();
   const [a, b] = [new FakeConnection(), new FakeConnection()];
-  scene.rotation.add(scene.reads("a", a, 1_000));
+  scene.add(scene.reads("a", a, 1_000));
   scene.answer(1);
-  scene.rotation.add(scene.reads("b", b, 1));
+  scene.add(scene.reads("b", b, 1));
   expect(scene.rotation.count).toBe(1_001 - 16);
   scene.answer();
   expect(scene.answered.indexOf("b0")).toBe(32);
@@ -68,8 +72,8 @@ test("a client with many reads delays another client by a few reads only", () =>
 test("one large read takes a whole turn of its connection", () => {
   const scene = new Scene();
   scene.bytes = { a: 900_000 };
-  scene.rotation.add(scene.reads("a", new FakeConnection(), 3));
-  scene.rotation.add(scene.reads("b", new FakeConnection(), 3));
+  scene.add(scene.reads("a", new FakeConnection(), 3));
+  scene.add(scene.reads("b", new FakeConnection(), 3));
   expect(scene.answer()).toBe("a0 b0 b1 b2 a1 a2");
 });
 
@@ -78,10 +82,10 @@ test("reads of a client that does not read its answers are parked until it has r
   const [a, b] = [new FakeConnection(), new FakeConnection()];
   const { rotation } = scene;
   a.isFull = true;
-  rotation.add([...scene.reads("a", a, 2), ...scene.reads("b", b, 1), ...scene.reads("c", a, 1)]);
+  scene.add([...scene.reads("a", a, 2), ...scene.reads("b", b, 1), ...scene.reads("c", a, 1)]);
   expect(scene.answer()).toBe("b0");
   expect(rotation.count).toBe(0);
-  rotation.add([...scene.reads("d", a, 1), ...scene.reads("e", b, 1)]);
+  scene.add([...scene.reads("d", a, 1), ...scene.reads("e", b, 1)]);
   expect([scene.answer(), rotation.count]).toEqual(["e0", 0]);
   scene.hasRoomAgain(a);
   expect(rotation.count).toBe(4);
@@ -95,7 +99,7 @@ test("reads of a client that does not read its answers are parked until it has r
 test("a client that stops reading in the middle of its answers gets the other answers later, in order", () => {
   const scene = new Scene();
   const a = new FakeConnection();
-  scene.rotation.add(scene.reads("a", a, 40));
+  scene.add(scene.reads("a", a, 40));
   scene.answer(1);
   a.isFull = true;
   expect(scene.answer()).toBe("");
@@ -109,7 +113,7 @@ test("reads of a connection that is closed or closing get no answer", () => {
   const [a, b, c] = [new FakeConnection(), new FakeConnection(), new FakeConnection()];
   const { rotation } = scene;
   b.isFull = true;
-  for (const [name, each] of Object.entries({ a, b, c })) rotation.add(scene.reads(name, each, 20));
+  for (const [name, each] of Object.entries({ a, b, c })) scene.add(scene.reads(name, each, 20));
   scene.answer(1);
   scene.answer(1);
   for (const each of [a, b]) rotation.left(each);
@@ -124,13 +128,13 @@ test("takeAll() returns all reads without an answer, also the parked ones, and n
   const [a, b] = [new FakeConnection(), new FakeConnection()];
   const { rotation } = scene;
   b.isFull = true;
-  rotation.add(scene.reads("b", b, 2));
-  rotation.add(scene.reads("a", a, 20));
+  scene.add(scene.reads("b", b, 2));
+  scene.add(scene.reads("a", a, 20));
   scene.answer(16);
   const names = rotation.takeAll().map(({ key }) => String.fromCharCode(...key));
   expect(names.sort()).toEqual(["a16", "a17", "a18", "a19", "b0", "b1"]);
   expect(rotation.count).toBe(0);
-  rotation.add(scene.reads("c", a, 1));
+  scene.add(scene.reads("c", a, 1));
   expect(scene.answer()).toBe("c0");
 });
 
@@ -138,7 +142,7 @@ test("the rotation keeps no memory for connections that were served", () => {
   const scene = new Scene();
   for (let round = 0; round < 3; round++) {
     const connections = Array.from({ length: 3_000 }, () => new FakeConnection());
-    for (const each of connections) scene.rotation.add(scene.reads("a", each, 20));
+    for (const each of connections) scene.add(scene.reads("a", each, 20));
     while (scene.rotation.count > 0) scene.answer(1_000);
   }
   expect(scene.answered).toHaveLength(180_000);

@@ -1,6 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { selectionOf, type WatchOptions } from "../../../src/client/watch/watch-options.ts";
 import type { Prng } from "../../../src/env/prng.ts";
+import { shareMs } from "../../../src/env/scheduler.ts";
 import { compactCommand, encodeCommand, featureLevelCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
 import type { EventPage } from "../../../src/kv/history/watch-messages.ts";
@@ -9,7 +10,7 @@ import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
-import { crowdMin, recentBytesMax, restMs, watchTurnMs } from "../../../src/service/watch/watch-limits.ts";
+import { crowdMin, recentBytesMax, restMs } from "../../../src/service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../../src/service/watch/watcher.ts";
 import { Watches } from "../../../src/service/watch/watches.ts";
 import { repetitions } from "../../faults/repetitions.ts";
@@ -343,7 +344,7 @@ test("one notice of room serves all blocked watchers of a connection, also if th
   reader.isBacklogged = true;
   scene.write([["k", "v"]]);
   scene.settle([]);
-  scene.clock.lookMs = watchTurnMs / 10;
+  scene.clock.lookMs = shareMs.watchers / 10;
   reader.read();
   scene.watches.turnEnds();
   expect(pages.mock.calls.length).toBeWithin(1, 50);

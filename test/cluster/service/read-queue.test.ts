@@ -2,14 +2,13 @@ import { expect, test } from "bun:test";
 import { RevisionsInUse } from "../../../src/replica/history/revisions-in-use.ts";
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
 import type { PageRead } from "../../../src/service/caller.ts";
-import { ReadyReads } from "../../../src/service/ready-reads.ts";
+import { ReadQueue } from "../../../src/service/read-queue.ts";
 import { Replica } from "../../unit/kv/replica.ts";
 import { ManualClock } from "../../unit/rpc/memory-net.ts";
 
 test("a page is not read for a client that has stopped waiting, so that many clients cannot waste all work", () => {
   const [clock, replica] = [new ManualClock(), new Replica()];
-  const reads = new ReadyReads({
-    postpone: () => {},
+  const reads = new ReadQueue({
     authorizer: new Authorizer(replica.machine.users),
     ...{ clock, machine: replica.machine, driver: { applied: { index: 0, term: 0 } } },
     ...{ time: { leaseMs: 0 }, freshness: { ageMs: 0 }, revisionsInUse: new RevisionsInUse(clock, 60_000) },

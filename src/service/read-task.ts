@@ -1,0 +1,277 @@
+import type { Clock } from "../env/clock.ts";
+import type { TimeShare } from "../env/scheduler.ts";
+import type { KeyRecord } from "../kv/key-record.ts";
+import { OverdueSearch } from "../kv/pinned/overdue-search.ts";
+import type { PinnedRead } from "../kv/pinned/pinned-read.ts";
+import { PinnedTransaction } from "../kv/pinned/pinned-transaction.ts";
+import { isAboutLeases } from "../kv/range-read.ts";
+import type { SliceLimits } from "../kv/scan.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
+import { assert } from "../lib/assert.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { ColdRead, coldReadsMax } from "../lib/cold-read.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { ClusterTime } from "../replica/cluster-time.ts";
+import type { Driver } from "../replica/driver.ts";
+import type { Freshness } from "../replica/freshness.ts";
+import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
+import type { Authorizer } from "./access/authorizer.ts";
+import type { KeyRead, PageRead, QueryRead, Read, ReadHead, Source, TransactionRead } from "./caller.ts";
+import type { OverdueKeys } from "./overdue-keys.ts";
+import { listBytesMax, pageBytesMax } from "./service-limits.ts";
+
+/**
+ * Where a read stands after a slice.
+ * - `done`: it is answered or refused.
+ * - `paused`: it goes on in the next turn.
+ * - `full`: the unfinished results of other reads take too much memory.
+ * - `overdue`: it would show an overdue key or lease, and begins anew when a command has ended that.
+ * - `cold`: it waits for the disk, and then calls `ReadOwner.fetched`.
+ */
+export type ReadProgress = "done" | "paused" | "full" | "overdue" | "cold";
+
+export interface ReadQueueOptions {
+  readonly clock: Clock;
+  readonly machine: StateMachine;
+  readonly authorizer: Authorizer;
+  readonly driver: Pick<Driver, "applied" | "schedule" | "isRetired">;
+  readonly time: Pick<ClusterTime, "leaseMs">;
+  readonly freshness: Pick<Freshness, "ageMs">;
+  /** Automatic compaction keeps the revision of a page for a while, so that its client can read the next page. */
+  readonly revisionsInUse: Pick<RevisionsInUse, "note">;
+}
+
+/** The queue, as its tasks see it. */
+export interface ReadOwner {
+  readonly options: ReadQueueOptions;
+  readonly overdueKeys: OverdueKeys;
+  readonly sliceTime: TimeShare;
+  readonly listTime: TimeShare;
+  hasMemoryFor(task: ReadTask): boolean;
+  fetched(task: ReadTask): void;
+}
+
+/** Answers one read of any type, in as many slices as it needs. The state must be recent enough for the read. */
+export class ReadTask {
+  readonly read: Read;
+  readonly source: Source;
+  /** The size of the value that it has sent. A slice of a range or of a transaction counts as infinitely large. */
+  answeredBytes = 0;
+  /** When it was overdue first, in monotonic ms. */
+  overdueSinceMs: number | undefined;
+  readonly #owner: ReadOwner;
+  #work: PinnedRead<unknown> | undefined;
+  #coldReads = 0;
+  /** A revision at which the range shows nothing overdue, so that a cold page needs no second search. */
+  #searchedRevision = 0;
+
+  constructor(owner: ReadOwner, read: Read) {
+    this.#owner = owner;
+    this.read = read;
+    this.source = read.source;
+  }
+
+  /** About how much memory its unfinished result takes. Undefined unless it holds a pin. */
+  get pinnedBytes(): number | undefined {
+    return this.#work?.heldBytes;
+  }
+
+  /** Whether its client has stopped waiting. A small read is never late, because answering costs no more than refusing. */
+  get isLate(): boolean {
+    const { read } = this;
+    if (read.type === "key" || read.type === "index") return false;
+    return read.isGone === true || this.#owner.options.clock.monotonicMs() >= read.deadlineMs;
+  }
+
+  /** Runs one slice. */
+  advance(): ReadProgress {
+    try {
+      return this.#advance();
+    } catch (error) {
+      this.unpin();
+      return this.#failed(error);
+    }
+  }
+
+  /** If the task gets another slice after this, it begins anew. */
+  unpin(): void {
+    this.#work?.close();
+    this.#work = undefined;
+  }
+
+  #advance(): ReadProgress {
+    const { read } = this;
+    // A pinned query was checked at its revision, and takes as long as its client.
+    if (read.type === "query" && read.isPinned) return this.#query(read, 0);
+    if (this.#isRefused()) return "done";
+    if (read.type === "key") return this.#key(read);
+    if (read.type === "transaction") return this.#transaction(read);
+    if (read.type !== "index") return this.#range(read);
+    const { driver, machine } = this.#owner.options;
+    read.index(driver.applied.index, machine.revision);
+    return "done";
+  }
+
+  /** Refuses the read and returns true if it is late, or its user lacks permission. */
+  #isRefused(): boolean {
+    const { read } = this;
+    const { authorizer } = this.#owner.options;
+    const isTransaction = read.type === "transaction";
+    // A transaction shows only the revision at which it was checked.
+    const needsCheck = authorizer.isEnabled && !(isTransaction && this.#work !== undefined);
+    const problem = needsCheck ? authorizer.refusalOf(read, read) : undefined;
+    if (problem === undefined && !this.isLate) return false;
+    this.unpin();
+    if (problem !== undefined) read.refused(problem.status, problem.text);
+    else read.refused("ErrBusy", isTransaction ? lateTransactionText : latePageText);
+    return true;
+  }
+
+  #failed(error: unknown): ReadProgress {
+    if (error instanceof ColdRead) {
+      this.#coldReads++;
+      error.whenFetched(() => this.#owner.fetched(this));
+      return "cold";
+    }
+    if (!(error instanceof KvraftError)) throw error;
+    if (error.code === "COMPACTED") return "paused";
+    // A member that is being repaired sends the client to another one.
+    this.read.refused(this.#owner.options.driver.isRetired ? "ErrWrongLeader" : "ErrLevelDB", error.message);
+    return "done";
+  }
+
+  #key(read: KeyRead): ReadProgress {
+    const found = this.#withoutBlocking(ReadTask.#lookUp);
+    if (found === "overdue") return this.#overdue([read.key]);
+    const head = this.#headAt(this.#owner.options.machine.revision);
+    if (found === undefined || found instanceof Uint8Array) {
+      this.answeredBytes = found?.length ?? 0;
+      read.value(found, head);
+    } else {
+      this.answeredBytes = found.value.length;
+      read.record(found, head);
+    }
+    return "done";
+  }
+
+  static #lookUp(task: ReadTask): KeyRecord | Bytes | undefined | "overdue" {
+    const { machine } = task.#owner.options;
+    const { key, leaseMs, wantsRecord } = task.read as KeyRead;
+    if (machine.isOverdue(key, leaseMs)) return "overdue";
+    return wantsRecord ? machine.getRecord(key) : machine.get(key);
+  }
+
+  #transaction(read: TransactionRead): ReadProgress {
+    if (!this.#owner.hasMemoryFor(this)) return "full";
+    const { machine } = this.#owner.options;
+    this.#work ??= new PinnedTransaction(machine.pin(read.leaseMs), read.transaction);
+    return this.#runPinned(this.#work as PinnedTransaction, (result) => read.done(result));
+  }
+
+  #range(read: PageRead | QueryRead): ReadProgress {
+    const { machine, revisionsInUse } = this.#owner.options;
+    const { revision } = read.range;
+    const oldestRevision = machine.compactRevision;
+    if (revision > machine.revision) {
+      const text = `Revision ${revision} does not exist yet; the present one is ${machine.revision}`;
+      read.refused("ErrFutureRevision", text);
+      return "done";
+    }
+    if (revision !== 0 && revision < oldestRevision) {
+      const text = `Revision ${revision} is not kept any more; the oldest one that can be read is ${oldestRevision}`;
+      read.refused("ErrCompacted", text, { oldestRevision });
+      return "done";
+    }
+    const present = revision === 0 ? this.#revisionWithoutOverdue(read) : machine.revision;
+    if (typeof present !== "number") return present;
+    assert(present <= machine.revision, "a page shows a revision that this member has applied");
+    revisionsInUse.note(revision === 0 ? present : revision);
+    return read.type === "query" ? this.#query(read, present) : this.#page(read, present);
+  }
+
+  #query(read: QueryRead, present: number): ReadProgress {
+    const limits = this.#beginSlice(listBytesMax);
+    this.#withoutBlocking(() => read.advance(present, limits));
+    return "done";
+  }
+
+  #page(read: PageRead, present: number): ReadProgress {
+    const { machine, time } = this.#owner.options;
+    const range = present === machine.revision ? read.range : { ...read.range, revision: present };
+    const wantedBytes = range.bytesMax || Number.POSITIVE_INFINITY;
+    const limits =
+      range.limit === 0
+        ? this.#beginSlice(Math.min(wantedBytes, pageBytesMax))
+        : this.#beginSlice(Math.min(wantedBytes, listBytesMax), this.#owner.listTime);
+    const leaseMs = isAboutLeases(range) ? time.leaseMs : undefined;
+    read.page(this.#headAt(present), (answer) =>
+      this.#withoutBlocking(() => machine.writePage(answer, range, limits, leaseMs)),
+    );
+    return "done";
+  }
+
+  /** Returns a revision since the read's index at which it shows nothing overdue, or why it has none yet. */
+  #revisionWithoutOverdue({ range, leaseMs, endsAtLimit }: PageRead | QueryRead): number | ReadProgress {
+    const { machine, revisionsInUse } = this.#owner.options;
+    const needsLeases = isAboutLeases(range);
+    if (needsLeases && !machine.areLeasesWhole) return this.#overdue([]);
+    // The usual case. It also ends a search that takes longer than the deletion of all that was due.
+    if (!machine.isAnyDue(leaseMs)) {
+      this.unpin();
+      return machine.revision;
+    }
+    if (this.#searchedRevision >= machine.compactRevision) return this.#searchedRevision;
+    this.#work ??= new OverdueSearch(
+      machine.pin(leaseMs),
+      endsAtLimit === true ? range : { ...range, limit: 0 },
+    );
+    const { revision } = this.#work.pin;
+    revisionsInUse.note(revision);
+    const progress = this.#runPinned(this.#work);
+    if (progress !== "done") return progress;
+    if (needsLeases) return machine.revision;
+    this.#searchedRevision = revision;
+    // Pages hold no pin. So after a compaction past the searched revision, the search begins anew.
+    return revision < machine.compactRevision ? "paused" : revision;
+  }
+
+  #runPinned<Outcome>(work: PinnedRead<Outcome>, answer?: (outcome: Outcome) => void): ReadProgress {
+    const { waits, overdueKeys } = work.pin;
+    waits.resume ??= () => this.#owner.fetched(this);
+    const outcome = work.advance(this.#beginSlice(pageBytesMax));
+    if (outcome === undefined) return waits.isWaiting ? "cold" : "paused";
+    if (outcome === "overdue") return this.#overdue(overdueKeys);
+    this.unpin();
+    answer?.(outcome);
+    return "done";
+  }
+
+  #overdue(keys: readonly Bytes[]): ReadProgress {
+    this.unpin();
+    this.overdueSinceMs ??= this.#owner.options.clock.monotonicMs();
+    this.#owner.overdueKeys.add(keys);
+    return "overdue";
+  }
+
+  #beginSlice(bytesMax: number, time = this.#owner.sliceTime): SliceLimits {
+    this.answeredBytes = Number.POSITIVE_INFINITY;
+    time.restart();
+    return { bytesMax, hasTime: time.hasTime };
+  }
+
+  /** Throws a ColdRead instead of waiting for the disk. `work` must send no answer, because that may start other work. */
+  #withoutBlocking<Found>(work: (task: ReadTask) => Found): Found {
+    if (this.#coldReads >= coldReadsMax) return work(this);
+    const found = this.#owner.options.machine.withoutBlocking(work, this);
+    if (found instanceof ColdRead) throw found;
+    return found;
+  }
+
+  #headAt(revision: number): ReadHead {
+    return { revision, ageMs: this.read.isStale ? this.#owner.options.freshness.ageMs : undefined };
+  }
+}
+
+const latePageText = "Too many other pages were read first, until the time of the request was over";
+const lateTransactionText =
+  "The time of the request was over before the transaction had read everything; divide it into smaller parts";
