@@ -36,7 +36,7 @@ export class EtcdWatcher {
   }
 
   /** Returns the call. */
-  resumeOn(connection: GrpcConnection) {
+  resumeOn(connection: GrpcConnection, isCatchingUp: boolean) {
     const begun = new Set();
     const call = connection.open(
       "Watch",
@@ -59,6 +59,8 @@ export class EtcdWatcher {
       },
     );
     for (const [at, { span, checker }] of this.#watches.entries()) {
+      // A stream gets no progress while any of its watches starts in the future.
+      if (isCatchingUp && checker.next > this.#state.versions.revision) continue;
       const numbers = { watchId: BigInt(at + 1), startRevision: BigInt(checker.next) };
       call.send({ createRequest: { key: span.start, rangeEnd: span.end, ...numbers } });
     }

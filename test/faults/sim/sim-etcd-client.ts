@@ -135,7 +135,7 @@ export class SimEtcdClient {
   async #watch() {
     for (; ; await this.#sleep(50)) {
       const connection = this.#connection;
-      const call = this.watcher.resumeOn(connection);
+      const call = this.watcher.resumeOn(connection, this.#isStopped);
       for (let left = this.#isStopped ? 15 : this.#prng.int(1, 30); left > 0; left--) {
         call.send({ progressRequest: {} });
         const { dataBytes } = connection;
