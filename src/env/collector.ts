@@ -20,12 +20,22 @@ export class Collector {
     this.#collectYoung = collectYoung;
   }
 
+  get hasLittleMemory(): boolean {
+    return this.#limitBytes / 2 <= residentBytesMin;
+  }
+
   collect(): void {
+    if (!this.collectIfGrown()) this.#collectYoung();
+  }
+
+  /** Runs a full collection if one is due, and returns whether it was. */
+  collectIfGrown(): boolean {
     const bytes = residentBytes();
     this.#leastBytes = Math.min(this.#leastBytes, bytes || Infinity);
-    if (bytes < this.#dueBytes()) return this.#collectYoung();
+    if (bytes < this.#dueBytes()) return false;
     Bun.gc(true);
     this.#leastBytes = residentBytes();
+    return true;
   }
 
   /** Near the limit, garbage may take half of the memory that is left. */

@@ -28,6 +28,8 @@ export interface Env {
   readonly measureFreeDiskBytes?: (folder: string, done: (bytes: number | undefined) => void) => void;
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
+  /** Collects only if the process has grown towards its memory limit. Absent if that limit is high. */
+  readonly collectIfGrown?: () => void;
   /** A replacement for the real password hashing (argon2id), for tests and simulations that run in virtual time. */
   readonly passwords?: Passwords;
   /** Returns 32 unpredictable bits. Used to generate the node's ids and secrets, and to seed its pseudo-random numbers. */

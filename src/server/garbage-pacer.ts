@@ -15,11 +15,12 @@ const pauseMsMin = 25;
  */
 export class GarbagePacer {
   readonly #traffics: readonly Traffic[];
-  readonly #env: Pick<Env, "clock" | "collect">;
+  readonly #env: Pick<Env, "clock" | "collect" | "collectIfGrown">;
   #dueBytes = collectEveryBytes;
   #dueMs = 0;
+  #checkMs = 0;
 
-  constructor(env: Pick<Env, "clock" | "collect">, traffics: readonly Traffic[]) {
+  constructor(env: Pick<Env, "clock" | "collect" | "collectIfGrown">, traffics: readonly Traffic[]) {
     this.#traffics = traffics;
     this.#env = env;
   }
@@ -28,11 +29,19 @@ export class GarbagePacer {
   turnEnded(): void {
     let bytes = 0;
     for (const { sentBytes, receivedBytes } of this.#traffics) bytes += sentBytes + receivedBytes;
-    if (bytes < this.#dueBytes) return;
+    if (bytes < this.#dueBytes) return this.#checkGrowth();
     const nowMs = this.#env.clock.monotonicMs();
     if (nowMs < this.#dueMs) return;
     this.#dueMs = nowMs + pauseMsMin;
     this.#dueBytes = bytes + collectEveryBytes;
     this.#env.collect?.();
+  }
+
+  /** A small request can leave much garbage, such as a scan that reads blocks of large values. */
+  #checkGrowth(): void {
+    const { clock, collectIfGrown } = this.#env;
+    if (collectIfGrown === undefined || clock.monotonicMs() < this.#checkMs) return;
+    this.#checkMs = clock.monotonicMs() + pauseMsMin;
+    collectIfGrown();
   }
 }
