@@ -8,6 +8,7 @@ const aheadMax = 8;
 export class BlocksAhead {
   #table: Pick<TableReader, "blocks"> | undefined;
   #first = 0;
+  #inARow = 0;
   #blocks: readonly Bytes[] = [];
   readonly #memoryFor: MemoryFor | undefined;
 
@@ -21,9 +22,10 @@ export class BlocksAhead {
     const at = number - this.#first;
     const isSameTable = table === this.#table;
     if (!isSameTable || at < 0 || at >= this.#blocks.length) {
-      // Read several blocks ahead only if the access is sequential (`isNext`). Most readers need only one block.
+      // A reader that has just jumped may soon jump again, so the read-ahead grows only with the blocks read in a row.
       const isNext = isSameTable && at === this.#blocks.length;
-      const most = isNext ? Math.min(aheadMax, end - number) : 1;
+      this.#inARow = isNext ? this.#inARow + at : 0;
+      const most = Math.min(this.#inARow ** 2 || 1, aheadMax, end - number);
       this.#blocks = table.blocks(number, most, this.#memoryFor);
       this.#table = table;
       this.#first = number;

@@ -187,6 +187,9 @@ export class RunCursor implements Cursor {
   #leaveForward(): void {
     const { bytes, keyStart, keyEnd } = this.#pointer;
     for (let steps = 0; steps < stepsMax; steps++) {
+      // The next block may have only older versions. The index tells that without a read.
+      if (this.#pointer.row + 1 === this.#block!.count && (steps > 0 || this.#section!.hasMostlyVersions))
+        break;
       this.#stepForward();
       if (!this.#isOnKey(bytes, keyStart, keyEnd)) return;
     }

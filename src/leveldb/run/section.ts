@@ -60,6 +60,12 @@ export class Section {
       throw table.damaged(`its index is of ${this.#index.blocks} blocks, not ${this.blocks}`);
   }
 
+  /** Whether most rows are older versions. */
+  get hasMostlyVersions(): boolean {
+    const { rows, keys } = this.table.footer;
+    return rows > 2 * keys;
+  }
+
   get indexBytes(): number {
     return this.#index.bytes;
   }
@@ -161,6 +167,7 @@ export class Section {
   }
 
   #blockOf(key: Bytes, sequence: number, pointer: RowPointer, fillCache: boolean): number {
+    if (sequence < this.table.footer.sequenceMin) return this.#index.lastBlockOf(key);
     let from = this.#index.blockOf(key);
     if (sequence >= this.table.footer.sequenceMax) return from;
     // The versions of one key may span many blocks. Find the block for `sequence` with a binary search that compares with

@@ -126,3 +126,18 @@ test("reads with heads, gaps and remembered counts agree with a list of all vers
   });
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(100);
 });
+
+test.each([500, 2000])(
+  "a scan reads two blocks at most for a key, however many versions of %d bytes it has",
+  (valueBytes) => {
+    for (const versions of [40, 400]) {
+      const text = new TextStore({ versioned: { start: toUtf8("k"), end: toUtf8("l") }, cacheBytesMax: 0 });
+      for (let at = 0; at < 30 * versions; at++) text.store.put(keyOf(at % 30), new Uint8Array(valueBytes));
+      text.flush();
+      text.tables.blocksRead = 0;
+      expect(scan(text.store, 0, 30, false, {})).toHaveLength(30);
+      expect(text.tables.blocksRead).toBeLessThanOrEqual(2 * 30 + text.runFiles.length);
+      text.store.close();
+    }
+  },
+);
