@@ -236,7 +236,11 @@ export function sessionlessPut(key: Bytes, value: Bytes): PutCommand {
 
 /** Returns an encoded transaction that belongs to no session. */
 export function transactionCommand(transaction: Transaction): Bytes {
-  return bytesOfCommand({ type: "transaction", timeMs: 0, session: undefined, ...nobody, transaction });
+  return bytesOfCommand(sessionlessTransaction(transaction));
+}
+
+export function sessionlessTransaction(transaction: Transaction): TransactionCommand {
+  return { type: "transaction", timeMs: 0, session: undefined, ...nobody, transaction };
 }
 
 const scratch = new ByteWriter();

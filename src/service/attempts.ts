@@ -1,9 +1,13 @@
 /** Single attempts of the calls of `KeyValues`: requests to `RequestProcessor` whose answer is a promise. */
 
+import { transactionCommand } from "../kv/command.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
+import type { ChosenBranch } from "../kv/pinned/branch-choice.ts";
+import type { Pin } from "../kv/pinned/pin.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import { isDecided, type Status } from "../kv/result-status.ts";
+import type { Transaction } from "../kv/transaction/transaction.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
@@ -16,6 +20,7 @@ import type {
   ReadHead,
   RefusalFacts,
   Source,
+  TransactionRead,
 } from "./caller.ts";
 import { ServiceError } from "./service-error.ts";
 
@@ -112,6 +117,53 @@ export class KeyAttempt
 
   record(record: KeyRecord | undefined, { revision }: ReadHead): void {
     this.resolve({ revision, record });
+  }
+}
+
+export interface PinnedBranch {
+  readonly revision: number;
+  readonly branch: ChosenBranch;
+  readonly pin: Pin;
+}
+
+export interface PinHolder extends Requester {
+  /** Runs `release` when the call ends, or at once if it has ended. */
+  atEnd(release: () => void): unknown;
+}
+
+/** Its answer is a `Result` only if the transaction has failed. */
+export class BranchAttempt extends ReadAttempt<PinnedBranch | Result> implements TransactionRead {
+  readonly type = "transaction";
+  readonly isLocal = true;
+  readonly waitingBytes = readBytes;
+  readonly transaction: Transaction;
+  deadlineMs = Number.POSITIVE_INFINITY;
+  readonly #holder: PinHolder;
+
+  constructor(holder: PinHolder, remainingMs: number, isStale: boolean, transaction: Transaction) {
+    super(holder, remainingMs, isStale);
+    this.#holder = holder;
+    this.transaction = transaction;
+  }
+
+  /** The leader cannot answer in this member's place, but it ends the overdue keys that it meets. */
+  get bytes(): Bytes {
+    return transactionCommand(this.transaction);
+  }
+
+  chosen(branch: ChosenBranch | Result, pin: Pin): void {
+    if ("status" in branch) return this.resolve(branch);
+    pin.share();
+    this.#holder.atEnd(() => pin.release());
+    this.resolve({ revision: pin.revision, branch, pin });
+  }
+
+  override done(): void {
+    this.unknown("This node is behind");
+  }
+
+  override unknown(text: string): void {
+    this.refused("ErrWrongLeader", text);
   }
 }
 

@@ -1,4 +1,6 @@
 import type { KeyRecord } from "../kv/key-record.ts";
+import type { ChosenBranch } from "../kv/pinned/branch-choice.ts";
+import type { Pin } from "../kv/pinned/pin.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
@@ -147,6 +149,8 @@ export interface TransactionRead extends AnyRead {
   readonly transaction: Transaction;
   /** The encoded command, for the leader, if this member is too far behind. */
   readonly bytes: Bytes;
+  /** If set, this member answers here, with a branch or a failure. The receiver shares the pin to read the rows. */
+  readonly chosen?: ((branch: ChosenBranch | Result, pin: Pin) => void) | undefined;
   /** See `PageRead`. */
   deadlineMs: number;
 }

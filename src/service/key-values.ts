@@ -1,12 +1,13 @@
 import type { Clock } from "../env/clock.ts";
 import {
   bytesOfCommand,
+  checkCommand,
   compactCommand,
   decodeCommand,
   type LogCommand,
   renewCommand,
   sessionlessPut,
-  transactionCommand,
+  sessionlessTransaction,
   usersCommand,
 } from "../kv/command.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
@@ -26,13 +27,16 @@ import type { Raft } from "../raft/raft.ts";
 import type { Replica } from "../replica/replica.ts";
 import {
   type Attempt,
+  BranchAttempt,
   CommandAttempt,
   IndexAttempt,
   KeyAttempt,
   PageAttempt,
+  type PinHolder,
+  type PinnedBranch,
   type Requester,
 } from "./attempts.ts";
-import type { Source } from "./caller.ts";
+import type { Read, Source } from "./caller.ts";
 import { QueryAttempt, QueryReader } from "./query-reader.ts";
 import type { RequestProcessor } from "./request-processor.ts";
 import { ServiceError } from "./service-error.ts";
@@ -188,17 +192,25 @@ export class KeyValues {
     transaction: Transaction,
     isStale = false,
   ): Promise<Answer & TransactionResult> {
-    const { status, revision, payload } = await this.#write(
-      requester,
-      transactionCommand(transaction),
-      undefined,
-      isStale,
+    const command = sessionlessTransaction(transaction);
+    const bytes = bytesOfCommand(command);
+    orRefused(checkCommand, bytes);
+    const result = await this.#write(requester, bytes, command, isStale);
+    if (result.status !== "OK") throw failureOf(result);
+    const { isTrue, results } = decodeTransactionResult(new ByteReader(result.payload), transaction);
+    return { revision: result.revision, isTrue, results };
+  }
+
+  /**
+   * Runs a transaction of gets and queries without collecting its rows, and fails as `transact` does. Until the holder ends,
+   * `QueryReader.readFrom` gives the rows of the chosen branch.
+   */
+  async chooseBranch(holder: PinHolder, transaction: Transaction, isStale: boolean): Promise<PinnedBranch> {
+    const answer = await this.#readAs(holder, isStale, (remainingMs, asStale) =>
+      this.#read(new BranchAttempt(holder, remainingMs, asStale, transaction)),
     );
-    const reader = new ByteReader(payload);
-    if (status === "ErrRevision") throw unreadable(reader.varint(), revision);
-    if (status !== "OK") throw new ServiceError(status, status);
-    const { isTrue, results } = decodeTransactionResult(reader, transaction);
-    return { revision, isTrue, results };
+    if ("status" in answer) throw failureOf(answer);
+    return answer;
   }
 
   /** Restarts the time to live of a lease. `ttlMs` is 0 if the lease has ended. */
@@ -267,7 +279,7 @@ export class KeyValues {
     );
   }
 
-  #read<Read extends IndexAttempt | KeyAttempt | PageAttempt | QueryAttempt>(read: Read): Read {
+  #read<One extends Read>(read: One): One {
     this.#service.read(read);
     return read;
   }
@@ -275,7 +287,7 @@ export class KeyValues {
   #write(
     requester: Requester,
     bytes: Bytes,
-    command = decodedOrRefused(bytes),
+    command: LogCommand = orRefused(decodeCommand, bytes),
     isStale = false,
   ): Promise<Result> {
     let isFirst = true;
@@ -323,14 +335,20 @@ export class KeyValues {
 }
 
 /** The decoder has the last word on the limits of a command, such as the number of its operations. */
-function decodedOrRefused(bytes: Bytes): LogCommand {
+function orRefused<Found>(decode: (bytes: Bytes) => Found, bytes: Bytes): Found {
   try {
-    return decodeCommand(bytes);
+    return decode(bytes);
   } catch (error) {
     throw error instanceof DecodeError
       ? new ServiceError("NoKeyValue", `Cannot run the command: ${error.message}`)
       : error;
   }
+}
+
+function failureOf({ status, revision, payload }: Result): ServiceError {
+  return status === "ErrRevision"
+    ? unreadable(new ByteReader(payload).varint(), revision)
+    : new ServiceError(status, status);
 }
 
 function unreadable(wanted: number, present: number): ServiceError {

@@ -13,6 +13,7 @@ import {
   type OperationResult,
   type Row,
 } from "../kv/transaction/transaction-result.ts";
+import { assert } from "../lib/assert.ts";
 import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
 import { ReadAttempt, type Requester, readBytes } from "./attempts.ts";
@@ -95,19 +96,28 @@ export class QueryReader {
     this.#isClosed = true;
     this.#cursor?.close();
     this.#pin?.release();
+    this.#pin = undefined;
     this.#hold(0);
+  }
+
+  /** Shares a pin. The rights for the query, its revision and its overdue keys must have been checked at `present`. */
+  readFrom(pin: Pin, present = pin.revision): void {
+    assert(this.#cursor === undefined, "a query reads one state");
+    if (this.#isClosed) return;
+    this.revision = present;
+    this.#pin = pin.share();
+    this.#cursor = new QuerySink(pin, this.query, this.query.revision || present);
   }
 
   /** The first call pins the state of the revision `present`. */
   advance(present: number, limits: SliceLimits): void {
     if (this.#isClosed || this.#progress !== "paused") return;
-    this.revision ||= present;
     if (this.#cursor === undefined) {
-      this.#pin = this.#machine.pin(0);
-      this.#pin.keep();
-      this.#cursor = new QuerySink(this.#pin, this.query, this.query.revision || present);
+      const pin = this.#machine.pin(0);
+      this.readFrom(pin, present);
+      pin.release();
     }
-    this.#progress = this.#cursor.advance(this.#sink!, limits);
+    this.#progress = this.#cursor!.advance(this.#sink!, limits);
   }
 
   /** Takes the whole answer from the leader. */

@@ -1,6 +1,7 @@
 import type { Clock } from "../env/clock.ts";
 import type { TimeShare } from "../env/scheduler.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
+import { BranchChoice } from "../kv/pinned/branch-choice.ts";
 import { OverdueSearch } from "../kv/pinned/overdue-search.ts";
 import type { PinnedRead } from "../kv/pinned/pinned-read.ts";
 import { PinnedTransaction } from "../kv/pinned/pinned-transaction.ts";
@@ -164,8 +165,13 @@ export class ReadTask {
   #transaction(read: TransactionRead): ReadProgress {
     if (!this.#owner.hasMemoryFor(this)) return "full";
     const { machine } = this.#owner.options;
-    this.#work ??= new PinnedTransaction(machine.pin(read.leaseMs), read.transaction);
-    return this.#runPinned(this.#work as PinnedTransaction, (result) => read.done(result));
+    const Work = read.chosen === undefined ? PinnedTransaction : BranchChoice;
+    this.#work ??= new Work(machine.pin(read.leaseMs), read.transaction);
+    const work = this.#work as PinnedTransaction;
+    return this.#runPinned(work, (result) => {
+      if (work instanceof BranchChoice) read.chosen!(work.branch ?? result, work.pin);
+      else read.done(result);
+    });
   }
 
   #range(read: PageRead | QueryRead): ReadProgress {
@@ -241,8 +247,8 @@ export class ReadTask {
     const outcome = work.advance(this.#beginSlice(pageBytesMax));
     if (outcome === undefined) return waits.isWaiting ? "cold" : "paused";
     if (outcome === "overdue") return this.#overdue(overdueKeys);
-    this.unpin();
     answer?.(outcome);
+    this.unpin();
     return "done";
   }
 

@@ -1,4 +1,4 @@
-import type { Transaction } from "../../kv/transaction/transaction.ts";
+import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { KeyValues } from "../../service/key-values.ts";
 import { ServiceError } from "../../service/service-error.ts";
@@ -16,6 +16,7 @@ import {
   translateTxn,
 } from "./txn-request.ts";
 import { deleteResponseOf, putResponseOf, txnResponseOf } from "./txn-response.ts";
+import { streamTxn } from "./txn-stream.ts";
 
 export const kvMethods: readonly GrpcMethod[] = [
   grpcMethod({
@@ -89,15 +90,18 @@ export const kvMethods: readonly GrpcMethod[] = [
     kind: "transaction",
     async answer(call, request) {
       const transaction = translateTxn(request, call.settings.transactionOperations);
-      const result = await write(call, transaction, isSerializable(request)).catch((error: unknown) => {
-        throw error instanceof ServiceError && error.wantedRevision === negativeRevision
-          ? errors.compacted
-          : error;
-      });
-      return {
-        header: call.header(result.revision),
-        ...txnResponseOf(request, transaction, result, result.revision),
-      };
+      const isStale = isSerializable(request);
+      try {
+        const result = await write(call, transaction, isStale);
+        return {
+          header: call.header(result.revision),
+          ...txnResponseOf(request, transaction, result, result.revision),
+        };
+      } catch (error) {
+        const isLargeRead =
+          error instanceof ServiceError && error.status === "ErrTooMuch" && isReadOnly(transaction);
+        return isLargeRead ? streamTxn(call, transaction, isStale).catch(failTxn) : failTxn(error);
+      }
     },
   }),
   grpcMethod({
@@ -115,6 +119,10 @@ export const kvMethods: readonly GrpcMethod[] = [
     },
   }),
 ];
+
+function failTxn(error: unknown): never {
+  throw error instanceof ServiceError && error.wantedRevision === negativeRevision ? errors.compacted : error;
+}
 
 function noteRead(
   call: GrpcCall,

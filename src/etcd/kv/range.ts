@@ -11,6 +11,8 @@ import type { Draft } from "../wire/messages.ts";
 import { RowEncoder } from "./row-encoder.ts";
 import { keyValueOf, showsLease } from "./translation.ts";
 
+type Sizes = readonly { readonly length: number }[];
+
 /** A list up to this size is read once. */
 const collectedBytesMax = 4 * 1024 * 1024;
 /** A larger one leaves in steps of this size. */
@@ -70,23 +72,37 @@ async function sendList(call: GrpcCall<"RangeResponse">, query: Query, isStale: 
   }
   const head = call.encode({ header: call.header(reader.revision) });
   const tail = call.encode({ more: reader.hasMore, count: reader.count });
-  const rowBytes = rows.totalBytes;
-  const bytes = head.length + rowBytes + tail.length;
+  beginResponse(call, [head, { length: rows.totalBytes }, tail]);
+  call.write(head);
+  if (isCollected) for (const part of rows.take()) call.write(part);
+  else {
+    reader.rewind();
+    await writeRows(call, reader, rows, rows.totalBytes);
+  }
+  call.write(tail);
+}
+
+export function beginResponse(call: GrpcCall, parts: Sizes): void {
+  const bytes = sumOf(parts);
   if (bytes > responseBytesMax)
     throw ownError(
       code.resourceExhausted,
       `the response has ${bytes} bytes, and gRPC carries 2 GiB; give a limit`,
     );
   call.begin(bytes);
-  call.write(head);
-  if (!isCollected) {
-    reader.rewind();
-    Object.assign(rows, { needsValues: true, totalBytes: 0, bytesMax: stepBytes });
-    for (; !(await reader.read(rows)); await call.room()) for (const part of rows.take()) call.write(part);
-    assert(rows.totalBytes === rowBytes, "a pinned state gives the same rows twice");
-  }
+}
+
+/** Sends rows that were measured before, as fast as the client takes them. */
+export async function writeRows(
+  call: GrpcCall,
+  reader: QueryReader,
+  rows: RowEncoder,
+  measuredBytes: number,
+): Promise<void> {
+  Object.assign(rows, { needsValues: true, totalBytes: 0, bytesMax: stepBytes });
+  for (; !(await reader.read(rows)); await call.room()) for (const part of rows.take()) call.write(part);
+  assert(rows.totalBytes === measuredBytes, "a pinned state gives the same rows twice");
   for (const part of rows.take()) call.write(part);
-  call.write(tail);
 }
 
 export async function streamRange(
@@ -105,8 +121,17 @@ export async function streamRange(
 
 /** Sends the parts of a RangeResponse as field 1 of a response. */
 function sendNested(call: GrpcCall, parts: readonly Bytes[]): void {
+  call.send({}, [nestedStart(0x0a, parts), ...parts]);
+}
+
+/** Returns the tag and the length of a field whose message has these parts. */
+export function nestedStart(tag: number, parts: Sizes): Bytes {
   const start = new ByteWriter(16);
-  start.u8(0x0a);
-  start.varint(parts.reduce((sum, { length }) => sum + length, 0));
-  call.send({}, [start.view(), ...parts]);
+  start.u8(tag);
+  start.varint(sumOf(parts));
+  return start.view();
+}
+
+function sumOf(parts: Sizes): number {
+  return parts.reduce((sum, { length }) => sum + length, 0);
 }

@@ -12,7 +12,7 @@ import { type Metadata, metadataOf } from "../metadata.ts";
 import { Backlog, type Consumer, callBytesMax } from "../output-budget.ts";
 import type { RunningCall, Transport } from "../running-call.ts";
 import { releaseChunk } from "../wire/chunk-pool.ts";
-import { messageAsJson } from "../wire/json.ts";
+import { JsonParts } from "../wire/json-parts.ts";
 import type { PlainRequest } from "./plain-request.ts";
 
 /** A single answer is translated in pieces of about this many characters, one in a turn of the event loop. */
@@ -37,14 +37,14 @@ export class JsonTransport implements Transport, Source, Consumer {
   readonly #backlog = new Backlog();
   readonly #parts = new Queue<{ readonly bytes: Bytes; readonly isLast: boolean }>();
   #missingBytes = 0;
-  /** The last field that was translated, and whether its list is still open. */
-  #field: { readonly name: string; readonly isList: boolean } | undefined;
+  readonly #json: JsonParts;
   #hasEnded = false;
   #wake: (() => void) | undefined;
 
   constructor(calls: Calls, method: GrpcMethod, request: PlainRequest) {
     this.#calls = calls;
     this.#method = method;
+    this.#json = new JsonParts(method.output);
     this.#request = request;
     this.client = request.client;
     this.remote = request.client.remote;
@@ -143,22 +143,11 @@ export class JsonTransport implements Transport, Source, Consumer {
     this.memory.resize(this.#backlog.bytes);
   }
 
-  /** Takes one part. A list that goes on in the next part stays open. */
+  /** Takes one part. */
   #translate(): string {
     const { bytes, isLast } = this.#parts.shift();
     const [start, end] = "answer" in this.#method ? ["{", "}"] : ['{"result":{', "}}\n"];
-    let text = this.isInMessage ? "" : start;
-    for (const [name, value] of Object.entries(messageAsJson(this.#method.output, bytes))) {
-      const [last, json, isList] = [this.#field, JSON.stringify(value), Array.isArray(value)];
-      if (last?.name === name) text += `,${json.slice(1, -1)}`;
-      else
-        text += `${last === undefined ? "" : last.isList ? "]," : ","}"${name}":${isList ? json.slice(0, -1) : json}`;
-      this.#field = { name, isList };
-    }
-    if (isLast) {
-      text += this.#field?.isList ? `]${end}` : end;
-      this.#field = undefined;
-    }
+    const text = (this.isInMessage ? "" : start) + this.#json.translate(bytes, isLast) + (isLast ? end : "");
     this.isInMessage = !isLast;
     this.#backlog.sentBytes += bytes.length;
     this.#queue(-bytes.length);

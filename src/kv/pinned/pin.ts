@@ -68,7 +68,7 @@ export class Pin implements ReadState, ReadStore {
   readonly overdueKeys: Bytes[] = [];
   readonly #state: State;
   #snapshot: StoreSnapshot | undefined;
-  #isReleased = false;
+  #holders = 1;
 
   constructor(state: State, revision: number, deadline: Deadline | undefined) {
     this.#state = state;
@@ -83,12 +83,20 @@ export class Pin implements ReadState, ReadStore {
 
   /** Call this first in the turn in which the pin was made. It keeps memory and files of the store. */
   keep(): void {
-    assert(!this.#isReleased, "a released pin is not kept");
+    assert(this.#holders > 0, "a released pin is not kept");
     this.#snapshot ??= this.#state.store.getSnapshot();
   }
 
+  /** Keeps the pin for one more holder, who must release it too. */
+  share(): Pin {
+    this.keep();
+    this.#holders++;
+    return this;
+  }
+
   release(): void {
-    this.#isReleased = true;
+    assert(this.#holders > 0, "each holder releases a pin once");
+    if (--this.#holders > 0) return;
     // A store that closes releases its snapshots itself.
     if (this.#snapshot?.view.isReleased === false) this.#state.store.releaseSnapshot(this.#snapshot);
   }
@@ -120,7 +128,7 @@ export class Pin implements ReadState, ReadStore {
 
   /** The store reads its newest state faster without a sequence number. */
   #at(sequence = this.revision): AtSequence {
-    assert(!this.#isReleased, "a released pin is not read");
+    assert(this.#holders > 0, "a released pin is not read");
     assert(sequence <= this.revision, "a pin shows no later revision");
     const snapshot = this.#snapshot;
     if (snapshot === undefined) return sequence === this.#state.revision ? {} : { sequence };

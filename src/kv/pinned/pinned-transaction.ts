@@ -9,12 +9,12 @@ const noLeases = { leases: 0, keys: 0, keyBytes: 0 };
 
 /** Runs a transaction that cannot write. It holds up no command, so the time of its request limits its effort. */
 export class PinnedTransaction extends PinnedRead<Result> {
-  readonly #transaction: Transaction;
+  protected readonly transaction: Transaction;
   readonly #steps: TransactionSteps;
 
   constructor(pin: Pin, transaction: Transaction) {
     super(pin);
-    this.#transaction = transaction;
+    this.transaction = transaction;
     this.#steps = new TransactionSteps(pin, {
       wallMs: 0,
       revision: pin.revision,
@@ -33,6 +33,6 @@ export class PinnedTransaction extends PinnedRead<Result> {
   }
 
   protected *run(): Steps<Result> {
-    return this.#steps.resultOf(yield* this.#steps.run(this.#transaction), this.pin.revision);
+    return this.#steps.resultOf(yield* this.#steps.run(this.transaction), this.pin.revision);
   }
 }

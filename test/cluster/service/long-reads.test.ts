@@ -118,6 +118,30 @@ test("transactions with large results do not all hold them at once", async () =>
   await world.wait(Promise.all(answers));
 });
 
+test.each(roles)(
+  "a branch that a %s has chosen shows no overdue key and no later write, until its call ends",
+  async (role) => {
+    const { client, db, fill } = await started(role);
+    using _ = spyOn(Expiry.prototype, "proposeIfDue").mockImplementation(() => {});
+    await fill("conf/ttl", 3, { ttlMs: 10 });
+    await world.run(20);
+    using kept = spyOn(Store.prototype, "getSnapshot");
+    const releases = [];
+    const holder = { ...me, atEnd: (release) => releases.push(release) };
+    const { pin, branch } = await world.wait(db.chooseBranch(holder, transactionOf([count("conf/")]), false));
+    await world.wait(client.compact(await world.wait(client.put("conf/new", ""))));
+    await world.run(200);
+    const reader = db.query(me, branch.reads[0]);
+    reader.readFrom(pin);
+    await world.wait(reader.read({}));
+    reader.close();
+    const keptCount = () => kept.mock.results.filter(({ value }) => !value.view.isReleased).length;
+    expect([reader.count, keptCount()]).toEqual([5000, 1]);
+    for (const release of releases) release();
+    expect(keptCount()).toBe(0);
+  },
+);
+
 test("a follower that is behind lets the leader answer a transaction", async () => {
   const { client, db, machine } = await started("follower");
   machine.isDiskHung = true;

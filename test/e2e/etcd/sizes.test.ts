@@ -61,6 +61,42 @@ test("lists beyond the memory for all clients arrive together, in any order, bes
   await watch.response(1);
 });
 
+test("a Txn that only reads returns 20 values of 1 MB, and its other responses are those of a small Txn", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {}, limits });
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  const keys = Array.from({ length: 20 }, (_, at) => keyOf(at));
+  for (const key of keys) await etcd.call("Put", { key, value: Buffer.alloc(1e6, key) });
+  const range = (fields) => ({ requestRange: { ...prefix("big"), keysOnly: true, ...fields } });
+  const small = [
+    ...[{ limit: 2 }, { countOnly: true }, { revision: 4 }, { sortOrder: 2, sortTarget: 3 }].map(range),
+    { requestRange: { key: "none" } },
+    { requestTxn: { compare: [{ key: keys[0] }], failure: [{ requestTxn: {} }, range({ limit: 1 })] } },
+  ];
+  const gets = keys.map((key) => ({ requestRange: { key } }));
+  const asBase64 = (_, value) => (typeof value === "string" ? btoa(value) : value);
+  const byGateway = async (txn) =>
+    (
+      await fetch(`${cluster.etcdUrls[0]}/v3/kv/txn`, { method: "POST", body: JSON.stringify(txn, asBase64) })
+    ).json();
+  for (const send of [(txn) => etcd.call("Txn", txn), byGateway])
+    for (const large of [gets, [range({ keysOnly: false })]]) {
+      const answer = await send({ success: [...large, ...small] });
+      const rows = answer.responses
+        .splice(0, large.length)
+        .flatMap((each) => (each.responseRange ?? each.response_range).kvs);
+      expect(
+        rows.map(({ value }, at) => Buffer.from(value, "base64").equals(Buffer.alloc(1e6, keys[at]))),
+      ).toEqual(Array(20).fill(true));
+      expect(answer).toEqual(await send({ success: small }));
+    }
+  for (const [last, text] of [
+    [range({ revision: 99 }), "future revision"],
+    [range({ revision: -1 }), "compacted"],
+    [{ requestPut: { key: "a" } }, "from a write"],
+  ])
+    expect((await byGateway({ success: [...gets, last] })).message).toContain(text);
+});
+
 test.if(isThorough)(
   "a list of 1 GB arrives from a server with less memory, beside small requests",
   async () => {
