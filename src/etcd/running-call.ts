@@ -337,11 +337,4 @@ class StreamSource implements Source {
   isBacklogged(): boolean {
     return this.#call.transport.isBacklogged();
   }
-
-  #reads: Reservation | undefined;
-
-  hold(bytes: number): void {
-    this.#reads ??= this.memory.reserve();
-    this.#reads.resize(Math.max(0, this.#reads.bytes + bytes));
-  }
 }

@@ -121,13 +121,6 @@ export class Connection<Context = unknown> implements LinkOwner {
     return this.link.memory;
   }
 
-  #reads: Reservation | undefined;
-
-  hold(bytes: number): void {
-    this.#reads ??= this.memory.reserve();
-    this.#reads.resize(Math.max(0, this.#reads.bytes + bytes));
-  }
-
   /**
    * Starts an outgoing frame: append its body to the returned writer, then call `end`. Returns undefined if the connection
    * is closing or the output buffer is full. On the server side, a full buffer also terminates the connection.

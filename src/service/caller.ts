@@ -10,6 +10,7 @@ import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Age } from "../replica/freshness.ts";
+import { Reservation } from "../rpc/memory/reservation.ts";
 import type { RefusalReason } from "../rpc/reply.ts";
 
 /**
@@ -22,15 +23,12 @@ export interface Source {
   readonly isOpen: boolean;
   /** Backpressure: true while this connection has too many buffered replies. The service should then send no more. */
   isBacklogged(): boolean;
-  /**
-   * Adds `bytes` to the memory use that the server counts for this connection. Call this with a request's size when the
-   * request is queued, and with the negative size when the request is done.
-   */
-  hold(bytes: number): void;
+  /** Whatever waits for this connection makes its reservation from this one. */
+  readonly memory: Reservation;
 }
 
 /** A dummy connection for the requests that a node makes itself. */
-export const ownSource: Source = { isOpen: true, isBacklogged: () => false, hold: () => {} };
+export const ownSource: Source = { isOpen: true, isBacklogged: () => false, memory: new Reservation() };
 
 /** Identifies the user and the connection that sent a request. */
 export interface Asker {
@@ -99,6 +97,8 @@ interface AnyRead extends Caller {
   readonly isStale: boolean;
   /** About how many bytes of memory this request takes while it waits. */
   readonly waitingBytes: number;
+  /** Holds `waitingBytes` until the read is answered or forwarded. The service sets it. */
+  memory?: Reservation;
   /**
    * The leader's lease time when it gave the read index. The read shows nothing that is overdue then. 0 if the read needs no
    * such check. The service sets it.

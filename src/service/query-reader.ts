@@ -16,6 +16,7 @@ import {
 import { assert } from "../lib/assert.ts";
 import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
+import type { Reservation } from "../rpc/memory/reservation.ts";
 import { ReadAttempt, type Requester, readBytes } from "./attempts.ts";
 import { ownSource, type QueryRead, type Source } from "./caller.ts";
 import { ServiceError } from "./service-error.ts";
@@ -34,12 +35,13 @@ export class QueryReader {
   isLocal = false;
   readonly #machine: StateMachine;
   readonly #source: Source;
+  /** The rows that it keeps to sort them. */
+  readonly #memory: Reservation;
   readonly #schedule: (reader: QueryReader) => Promise<unknown>;
   #cursor: QuerySink | ListCursor | undefined;
   #pin: Pin | undefined;
   #sink: RowSink | undefined;
   #progress: ScanProgress = "paused";
-  #heldBytes = 0;
   #isClosed = false;
 
   /** `schedule` has the service call `advance`, and resolves after that. */
@@ -52,6 +54,7 @@ export class QueryReader {
     this.#machine = machine;
     this.query = query;
     this.#source = source;
+    this.#memory = source.memory.reserve();
     this.#schedule = schedule;
   }
 
@@ -82,7 +85,7 @@ export class QueryReader {
       if (this.#isClosed) throw new ServiceError("ErrBusy", "The query was closed");
       const { rowCount = 0, bytes = 0 } = this.#cursor!.selector ?? {};
       if (rowCount > sortedRowsMax || bytes > sortedBytesMax) throw new TooManyToSort();
-      this.#hold(bytes);
+      this.#memory.resize(bytes);
     }
     return this.#progress === "done";
   }
@@ -97,7 +100,7 @@ export class QueryReader {
     this.#cursor?.close();
     this.#pin?.release();
     this.#pin = undefined;
-    this.#hold(0);
+    this.#memory.release();
   }
 
   /** Shares a pin. The rights for the query, its revision and its overdue keys must have been checked at `present`. */
@@ -124,12 +127,6 @@ export class QueryReader {
   answered(revision: number, result: OperationResult): void {
     this.revision = revision;
     this.#cursor ??= new ListCursor(result);
-  }
-
-  #hold(bytes: number): void {
-    const change = bytes - this.#heldBytes;
-    this.#heldBytes = bytes;
-    if (change !== 0) this.#source.hold(change);
   }
 }
 

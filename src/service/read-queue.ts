@@ -128,9 +128,8 @@ export class ReadQueue implements ReadOwner {
   }
 
   #advance(task: ReadTask): number {
-    const { read } = task;
+    const { memory } = task.read;
     const wasPinned = task.pinnedBytes !== undefined;
-    read.source.hold(-read.waitingBytes);
     const progress = task.advance();
     const isPinned = task.pinnedBytes !== undefined;
     assert(
@@ -138,10 +137,8 @@ export class ReadQueue implements ReadOwner {
       "only a read that goes on holds a pin",
     );
     if (wasPinned || isPinned) this.#notePin(task);
-    if (progress !== "done") {
-      read.source.hold(read.waitingBytes);
-      (progress === "cold" ? this.#cold : progress === "overdue" ? this.#overdue : this.#paused).add(task);
-    }
+    if (progress === "done") memory?.release();
+    else (progress === "cold" ? this.#cold : progress === "overdue" ? this.#overdue : this.#paused).add(task);
     // Other reads may wait for the memory that this one has freed.
     const hasFreed = wasPinned && !isPinned && this.#paused.size > 0;
     if (progress === "paused" || progress === "overdue" || hasFreed) this.options.driver.schedule();

@@ -286,7 +286,7 @@ export class RequestProcessor {
     if (!isReady && !driver.isReady && !this.#mayForward(read))
       return read.refused("ErrWrongLeader", "This node does not lead");
     if (this.#isFull) return read.refused("ErrBusy", busyText);
-    read.source.hold(read.waitingBytes);
+    read.memory = read.source.memory.reserve(read.waitingBytes);
     if (isReady) this.#ready.add([read]);
     else {
       this.#waitingReads++;
@@ -471,7 +471,7 @@ export class RequestProcessor {
     this.#triedIndex = 0;
     const { isReady } = this.#options.driver;
     for (const read of this.#ready.takeOverdue((read) => (isReady ? read.remainingMs : behindMsMax))) {
-      read.source.hold(-read.waitingBytes);
+      read.memory?.release();
       if (isReady)
         read.refused("ErrBusy", "Many keys have expired, and are being deleted; try again in a moment");
       else this.#options.forwarder.read(read);
@@ -484,7 +484,7 @@ export class RequestProcessor {
     const late = behind.reads.filter((read) => !stays(read));
     behind.reads = behind.reads.filter(stays);
     for (const read of this.#countAsReady(late)) {
-      read.source.hold(-read.waitingBytes);
+      read.memory?.release();
       this.#options.forwarder.read(read);
     }
   }
@@ -610,7 +610,7 @@ export class RequestProcessor {
   }
 
   #refuseRead(read: Read, text = "This node does not lead"): void {
-    read.source.hold(-read.waitingBytes);
+    read.memory?.release();
     read.refused("ErrWrongLeader", text);
   }
 

@@ -143,13 +143,6 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     return lacksMemory;
   }
 
-  #reads: Reservation | undefined;
-
-  hold(bytes: number): void {
-    this.#reads ??= this.memory.reserve();
-    this.#reads.resize(Math.max(0, this.#reads.bytes + bytes));
-  }
-
   /** Counts bytes that were written to a stream. Negative when they are sent. */
   queue(bytes: number, isAnswer: boolean): void {
     this.#unsentBytes += bytes;

@@ -110,13 +110,6 @@ export class JsonTransport implements Transport, Source, Consumer {
     return this.#request.use(this.#method.input === "LeaseKeepAliveRequest" ? "call" : use);
   }
 
-  #reads: Reservation | undefined;
-
-  hold(bytes: number): void {
-    this.#reads ??= this.memory.reserve();
-    this.#reads.resize(Math.max(0, this.#reads.bytes + bytes));
-  }
-
   begin(bytes: number): void {
     this.#missingBytes = bytes;
     if (bytes === 0) this.write(emptyBytes);

@@ -2,6 +2,7 @@ import type { EventPage, PageEvent } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Source } from "../../service/caller.ts";
 import type { Watcher, WatchSink } from "../../service/watch/watcher.ts";
 import type { GrpcCall } from "../call.ts";
@@ -48,7 +49,7 @@ export class EtcdWatch implements WatchSink {
   #isInRevision = false;
   #openRevision = 0;
   readonly #unsent: Bytes[] = [];
-  #unsentBytes = 0;
+  readonly #unsentMemory: Reservation;
 
   constructor(owner: WatchResponder, id: bigint, request: Message<"WatchCreateRequest">) {
     const { source, login } = owner.call;
@@ -57,6 +58,7 @@ export class EtcdWatch implements WatchSink {
     this.request = request;
     this.source = source;
     this.login = login;
+    this.#unsentMemory = source.memory.reserve();
   }
 
   /** Whether the client has all events up to the revision that this member has applied. */
@@ -121,10 +123,9 @@ export class EtcdWatch implements WatchSink {
         part,
       ]);
     this.#unsent.push(part);
-    this.#unsentBytes += part.length;
-    call.source.hold(part.length);
+    this.#unsentMemory.resize(this.#unsentMemory.bytes + part.length);
     const bytesMax = call.host.limits.clientBytes / 2;
-    if (this.#unsentBytes > bytesMax)
+    if (this.#unsentMemory.bytes > bytesMax)
       this.ended(
         "ErrTooLarge",
         `revision ${revision} has more than ${bytesMax} bytes; allow fragments, or raise limits.clientBytes`,
@@ -132,8 +133,7 @@ export class EtcdWatch implements WatchSink {
   }
 
   #takeUnsent(): Bytes[] {
-    this.source.hold(-this.#unsentBytes);
-    this.#unsentBytes = 0;
+    this.#unsentMemory.resize(0);
     return this.#unsent.splice(0);
   }
 }

@@ -4,6 +4,7 @@ import type { KeyRecord } from "../../kv/key-record.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
+import type { Reservation } from "../../rpc/memory/reservation.ts";
 import type { Asker, RefusalFacts } from "../caller.ts";
 import { eventPageBytes, scaleMax, totalScaleMax } from "./watch-limits.ts";
 
@@ -79,6 +80,7 @@ export class Watcher implements Linked<Watcher>, Position {
   readonly sink: WatchSink;
   readonly selection: Selection;
   readonly bucket: Bucket;
+  readonly memory: Reservation;
   revision: number;
   part = 0;
   passed = 0;
@@ -108,6 +110,7 @@ export class Watcher implements Linked<Watcher>, Position {
     this.sink = sink;
     this.selection = selection;
     this.bucket = bucket;
+    this.memory = sink.source.memory.reserve();
     this.revision = from;
   }
 

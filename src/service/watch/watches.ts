@@ -151,7 +151,7 @@ export class Watches implements HistoryListener {
     if (!this.#sources.has(source)) this.#sources.set(source, { all: new Set(), blocked: new LinkedList() });
     this.#sources.get(source)!.all.add(watcher);
     this.#count++;
-    source.hold(bytesOf(watcher));
+    watcher.memory.resize(bytesOf(watcher));
     if (authorizer.isEnabled || authorizer.isJoining)
       afterBarrier((isCurrent) => this.#admit(watcher, isCurrent));
     else this.#begin(watcher);
@@ -225,7 +225,7 @@ export class Watches implements HistoryListener {
     watcher.isPaused = false;
     watcher.moveTo(undefined);
     this.#index.leave(watcher.selection.range, watcher.bucket);
-    source.hold(-bytesOf(watcher));
+    watcher.memory.release();
   }
 
   /** Resumes the watchers of a connection that was paused by backpressure. Called when its send buffer drains. */

@@ -4,6 +4,7 @@ import { defaultHistory } from "../../../src/config/config.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ColdRead } from "../../../src/lib/cold-read.ts";
+import { Reservation } from "../../../src/rpc/memory/reservation.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { metric } from "../server/scrape.ts";
 import { World } from "../server/world.ts";
@@ -136,18 +137,18 @@ test("over the quota, a sweep that waits for the disk gives the space of deleted
 
 test("a cold read counts as a request and as memory while it waits, and no longer", async () => {
   const { world, fetches, withDisks } = await started({ requestsInFlight: 4 });
-  let heldBytes = 0;
+  const memory = new Reservation();
   const requester = {
-    source: { ...ownSource, hold: (bytes) => (heldBytes += bytes) },
+    source: { ...ownSource, memory },
     timeoutMs: 100,
     isGone: false,
   };
   for (const name of [11, 14, 17, 2, 5].map((at) => `cold/${at}`)) {
     const read = world.leader.server.gateway.member.db.get(requester, toUtf8(name));
     await world.until(() => fetches.length > 0, "the read is cold", 50);
-    expect(heldBytes).toBeGreaterThan(0);
+    expect(memory.bytes).toBeGreaterThan(0);
     await withDisks(read);
-    expect(heldBytes).toBe(0);
+    expect(memory.bytes).toBe(0);
   }
   await world.stop();
 });

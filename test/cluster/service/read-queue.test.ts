@@ -14,7 +14,7 @@ test("a page is not read for a client that has stopped waiting, so that many cli
     ...{ time: { leaseMs: 0 }, freshness: { ageMs: 0 }, revisionsInUse: new RevisionsInUse(clock, 60_000) },
   });
   const outcomes: string[] = [];
-  const source = { isOpen: true, isBacklogged: () => false, hold: () => {} };
+  const source = { isOpen: true, isBacklogged: () => false };
   const everything = { start: new Uint8Array(0), end: undefined };
   const page = (name: string, deadlineMs: number): PageRead => ({
     ...{

@@ -4,15 +4,13 @@ import type { Source } from "../../../src/service/caller.ts";
 import { ReadRotation } from "../../../src/service/read-rotation.ts";
 
 /** The part of a connection that the rotation uses. */
-class FakeConnection implements Source {
+class FakeConnection {
   isOpen = true;
   isFull = false;
 
   isBacklogged(): boolean {
     return this.isFull;
   }
-
-  hold(): void {}
 }
 
 interface Read {

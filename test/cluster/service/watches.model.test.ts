@@ -9,6 +9,7 @@ import type { TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
+import { Reservation } from "../../../src/rpc/memory/reservation.ts";
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
 import { crowdMin, recentBytesMax, restMs } from "../../../src/service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../../src/service/watch/watcher.ts";
@@ -117,13 +118,10 @@ class Scene {
 
 class Reader implements WatchSink {
   isBacklogged = false;
-  heldBytes = 0;
   readonly source = {
     isOpen: true,
     isBacklogged: () => this.isBacklogged,
-    hold: (bytes: number) => {
-      this.heldBytes += bytes;
-    },
+    memory: new Reservation(),
   };
   readonly got: Change[] = [];
   upTo = 0;
@@ -240,7 +238,7 @@ test("watchers get the events of the model through pauses, compactions and state
     scene.settle(readers);
     for (const reader of readers) reader.check();
     for (const reader of readers) watches.left(reader.source);
-    expect([watches.count, readers.filter(({ heldBytes }) => heldBytes !== 0).length]).toEqual([0, 0]);
+    expect([watches.count, readers.filter(({ source }) => source.memory.bytes !== 0).length]).toEqual([0, 0]);
   });
 }, 60_000);
 

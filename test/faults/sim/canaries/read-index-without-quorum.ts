@@ -6,9 +6,9 @@ export const canary: Canary = {
     {
       file: "src/service/request-processor.ts",
       from: `    if (this.#isFull) return read.refused("ErrBusy", busyText);
-    read.source.hold`,
+    read.memory =`,
       to: `    if (read.type === "index" && driver.isReady) return read.index(driver.applied.index);
-    read.source.hold`,
+    read.memory =`,
     },
   ],
   kinds: ["client-narrow", "pause", "partition"],
