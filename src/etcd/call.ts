@@ -3,7 +3,7 @@ import type { Clock } from "../env/clock.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ConnectionUse } from "../port/connection-table.ts";
 import type { MeteredRequest } from "../service/activity/metered-request.ts";
-import type { Requester } from "../service/attempts.ts";
+import type { AsyncCaller } from "../service/attempts.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { EtcdHost } from "../service/port-host.ts";
 import type { RequestKind } from "../service/request-meter.ts";
@@ -12,7 +12,7 @@ import type { OutputBudget } from "./output-budget.ts";
 import type { Draft, Message, MessageName } from "./wire/messages.ts";
 
 /** One call of a client, by gRPC or through the JSON gateway. `Output` names the message of its responses. */
-export interface GrpcCall<Output extends MessageName = MessageName> extends Requester, MeteredRequest {
+export interface GrpcCall<Output extends MessageName = MessageName> extends AsyncCaller, MeteredRequest {
   readonly login: MeteredRequest["login"];
   readonly host: EtcdHost;
   readonly db: KeyValues;

@@ -198,18 +198,18 @@ export class ClientRequests {
       this.#replies.refuse(replyTo, "ErrWrongLeader", "This node has just joined, and is still catching up");
       return false;
     }
-    const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
+    const caller = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
     // This node's copy of the permissions may be stale. So for two kinds of request, check only the login here:
     // - A request that goes to the leader. The leader checks the permission.
     // - `hash-password` and `usage`. Their services check the permission once this node is up to date.
     const isForLeader = !isReady() && type !== "members" && forTheLeader.has(replyTo.method);
     const isCheckedLater = isForLeader || type === "hash-password" || type === "usage";
     const problem = isCheckedLater
-      ? authorizer.earlyRefusalOf(asker, { type })
-      : authorizer.refusalOf(asker, { type });
+      ? authorizer.earlyRefusalOf(caller, { type })
+      : authorizer.refusalOf(caller, { type });
     if (problem !== undefined) this.#replies.refuse(replyTo, problem.status, problem.text);
     const details = problem === undefined && !isCheckedLater && auditDetailsOf(replyTo.method, reader);
-    if (details) authorizer.record(asker, type, details);
+    if (details) authorizer.record(caller, type, details);
     return problem === undefined;
   }
 

@@ -74,15 +74,15 @@ export class LoginRequests {
 
   /** Handles a request about users. Returns false for any other request. Throws DecodeError. */
   dispatch(replyTo: ReplyTo, reader: ByteReader, head: RequestHead): boolean {
-    const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
+    const caller = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
     if (replyTo.method === method.login) this.#login(replyTo, reader);
     else if (replyTo.method === method.hashPassword) {
       const password = reader.text(passwordBytesMax);
       reader.end();
-      this.#logins.hash(asker, password, (hash) => this.#answer(replyTo, hash));
+      this.#logins.hash(caller, password, (hash) => this.#answer(replyTo, hash));
     } else if (replyTo.method === method.users) {
       reader.end();
-      this.#logins.view(asker, (head.options & isStale) !== 0, (view) =>
+      this.#logins.view(caller, (head.options & isStale) !== 0, (view) =>
         this.#answer(replyTo, "status" in view ? view : JSON.stringify(view)),
       );
     } else return false;

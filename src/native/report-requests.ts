@@ -28,7 +28,7 @@ export function answerReport(
   if (replyTo.method !== method.usage) return false;
   const heldBytes = reader.remaining;
   const request = decodeUsageRequest(reader);
-  const requester = {
+  const caller = {
     source: connection,
     login: senderOf(connection, head),
     timeoutMs: head.remainingMs,
@@ -38,7 +38,7 @@ export function answerReport(
   };
   const memory = connection.memory.reserve(heldBytes);
   void services.usage
-    .page(requester, request)
+    .page(caller, request)
     .finally(() => memory.release())
     .then(
       (page) => answer((body) => encodeUsagePage(body, page)),

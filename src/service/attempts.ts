@@ -12,8 +12,8 @@ import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import type {
-  Asker,
   Caller,
+  CallerIdentity,
   IndexRead,
   KeyRead,
   PageRead,
@@ -24,8 +24,8 @@ import type {
 } from "./caller.ts";
 import { ServiceError } from "./service-error.ts";
 
-/** The sender of a request. */
-export interface Requester extends Asker {
+/** A caller that is answered by a promise. Each attempt of its call is a `Caller`. */
+export interface AsyncCaller extends CallerIdentity {
   /** How long one call may take, in ms. */
   readonly timeoutMs: number;
   /** Whether nobody waits for the answer any more. */
@@ -45,14 +45,14 @@ export abstract class Attempt<Answer> implements Caller {
   readonly isStale: boolean;
   readonly mayForward = true;
   protected resolve!: (answer: Answer) => void;
-  readonly #requester: Requester;
+  readonly #caller: AsyncCaller;
   #reject!: (error: ServiceError) => void;
 
-  constructor(requester: Requester, remainingMs: number, isStale = false) {
+  constructor(caller: AsyncCaller, remainingMs: number, isStale = false) {
     this.isStale = isStale;
-    this.#requester = requester;
-    this.source = requester.source;
-    this.login = requester.login;
+    this.#caller = caller;
+    this.source = caller.source;
+    this.login = caller.login;
     this.remainingMs = remainingMs;
     this.answer = new Promise((resolve, reject) => {
       this.resolve = resolve;
@@ -61,7 +61,7 @@ export abstract class Attempt<Answer> implements Caller {
   }
 
   get isGone(): boolean {
-    return this.#requester.isGone;
+    return this.#caller.isGone;
   }
 
   done(_: Result): void {}
@@ -105,8 +105,8 @@ export class KeyAttempt
   readonly key: Bytes;
   readonly waitingBytes: number;
 
-  constructor(requester: Requester, remainingMs: number, isStale: boolean, key: Bytes) {
-    super(requester, remainingMs, isStale);
+  constructor(caller: AsyncCaller, remainingMs: number, isStale: boolean, key: Bytes) {
+    super(caller, remainingMs, isStale);
     this.key = key;
     this.waitingBytes = readBytes + key.length;
   }
@@ -126,7 +126,7 @@ export interface PinnedBranch {
   readonly pin: Pin;
 }
 
-export interface PinHolder extends Requester {
+export interface PinHolder extends AsyncCaller {
   /** Runs `release` when the call ends, or at once if it has ended. */
   atEnd(release: () => void): unknown;
 }
@@ -176,8 +176,8 @@ export class PageAttempt
   readonly range: RangeRead;
   deadlineMs = Number.POSITIVE_INFINITY;
 
-  constructor(requester: Requester, remainingMs: number, isStale: boolean, range: RangeRead) {
-    super(requester, remainingMs, isStale);
+  constructor(caller: AsyncCaller, remainingMs: number, isStale: boolean, range: RangeRead) {
+    super(caller, remainingMs, isStale);
     this.range = range;
   }
 

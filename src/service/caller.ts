@@ -31,7 +31,7 @@ export interface Source {
 export const ownSource: Source = { isOpen: true, isBacklogged: () => false, memory: new Reservation() };
 
 /** Identifies the user and the connection that sent a request. */
-export interface Asker {
+export interface CallerIdentity {
   readonly source: Source;
   /** The sender's login. Undefined for an anonymous client. */
   readonly login?: Login | undefined;
@@ -45,7 +45,7 @@ export interface Asker {
  * - `refused`: nothing was appended to the log. The status says whether a retry can help.
  * - `unknown`: the command was proposed, but this node does not know the result.
  */
-export interface Caller extends Asker {
+export interface Caller extends CallerIdentity {
   /** How long the caller waits for an answer, in ms from the arrival of the request. */
   readonly remainingMs: number;
   /** Whether a node that does not lead may forward the request to the leader. */

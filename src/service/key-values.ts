@@ -26,6 +26,7 @@ import { ByteReader, DecodeError } from "../lib/codec.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Replica } from "../replica/replica.ts";
 import {
+  type AsyncCaller,
   type Attempt,
   BranchAttempt,
   CommandAttempt,
@@ -34,7 +35,6 @@ import {
   PageAttempt,
   type PinHolder,
   type PinnedBranch,
-  type Requester,
 } from "./attempts.ts";
 import type { Read, Source } from "./caller.ts";
 import { QueryAttempt, QueryReader } from "./query-reader.ts";
@@ -120,37 +120,35 @@ export class KeyValues {
   }
 
   /** Resolves once this member has applied every write that was acknowledged before the call. */
-  catchUp(requester: Requester): Promise<Answer> {
-    return this.#repeat(requester, (remainingMs) =>
-      this.#read(new IndexAttempt(requester, remainingMs, false)),
-    );
+  catchUp(caller: AsyncCaller): Promise<Answer> {
+    return this.#repeat(caller, (remainingMs) => this.#read(new IndexAttempt(caller, remainingMs, false)));
   }
 
   get(
-    requester: Requester,
+    caller: AsyncCaller,
     key: Bytes,
     isStale = false,
   ): Promise<Answer & { readonly record: KeyRecord | undefined }> {
-    return this.#readAs(requester, isStale, (remainingMs, asStale) =>
-      this.#read(new KeyAttempt(requester, remainingMs, asStale, key)),
+    return this.#readAs(caller, isStale, (remainingMs, asStale) =>
+      this.#read(new KeyAttempt(caller, remainingMs, asStale, key)),
     );
   }
 
   /** Selects, sorts and counts the keys of a range, at one revision and in any number. The caller must close the reader. */
-  query(requester: Requester, query: Query, isStale = false): QueryReader {
-    return new QueryReader(this.#machine, query, requester.source, (reader) => {
+  query(caller: AsyncCaller, query: Query, isStale = false): QueryReader {
+    return new QueryReader(this.#machine, query, caller.source, (reader) => {
       const begin = (remainingMs: number, asStale = true): QueryAttempt =>
-        this.#read(new QueryAttempt(requester, remainingMs, asStale, reader));
-      if (reader.isPinned) return this.#repeat(requester, begin);
-      return this.#readAs(requester, isStale, begin).then(() => {
-        requester.readBeganMs ??= this.#clock.monotonicMs();
+        this.#read(new QueryAttempt(caller, remainingMs, asStale, reader));
+      if (reader.isPinned) return this.#repeat(caller, begin);
+      return this.#readAs(caller, isStale, begin).then(() => {
+        caller.readBeganMs ??= this.#clock.monotonicMs();
       });
     });
   }
 
   /** Reads one page of a range, of the versions of a key, or of the keys of a lease. */
-  async range(requester: Requester, read: RangeRead): Promise<Rows> {
-    const { revision, page } = await this.#page(requester, read);
+  async range(caller: AsyncCaller, read: RangeRead): Promise<Rows> {
+    const { revision, page } = await this.#page(caller, read);
     const {
       rows,
       count,
@@ -162,12 +160,12 @@ export class KeyValues {
 
   /** Returns the lease with this id, if it exists. Without an id, returns all leases. */
   async leases(
-    requester: Requester,
+    caller: AsyncCaller,
     id?: string,
   ): Promise<Answer & { readonly leases: readonly ListedLease[] }> {
     const leases: ListedLease[] = [];
     for (let read = leasesRead(id); ; ) {
-      const { revision, page } = await this.#page(requester, read);
+      const { revision, page } = await this.#page(caller, read);
       const { next, leases: some } = decodeLeasePage(page);
       leases.push(...some);
       if (next === undefined) return { revision, leases };
@@ -176,9 +174,9 @@ export class KeyValues {
   }
 
   /** Sets the value of a key, and takes its lease and its time to live. */
-  async put(requester: Requester, key: Bytes, value: Bytes): Promise<Answer> {
+  async put(caller: AsyncCaller, key: Bytes, value: Bytes): Promise<Answer> {
     const put = sessionlessPut(key, value);
-    const result = await this.#write(requester, bytesOfCommand(put), put);
+    const result = await this.#write(caller, bytesOfCommand(put), put);
     if (result.status !== "OK") throw new ServiceError(result.status, result.status);
     return result;
   }
@@ -188,14 +186,14 @@ export class KeyValues {
    * read fails with ErrCompacted or ErrFutureRevision. `isStale` is only for a transaction that cannot write.
    */
   async transact(
-    requester: Requester,
+    caller: AsyncCaller,
     transaction: Transaction,
     isStale = false,
   ): Promise<Answer & TransactionResult> {
     const command = sessionlessTransaction(transaction);
     const bytes = bytesOfCommand(command);
     orRefused(checkCommand, bytes);
-    const result = await this.#write(requester, bytes, command, isStale);
+    const result = await this.#write(caller, bytes, command, isStale);
     if (result.status !== "OK") throw failureOf(result);
     const { isTrue, results } = decodeTransactionResult(new ByteReader(result.payload), transaction);
     return { revision: result.revision, isTrue, results };
@@ -214,15 +212,15 @@ export class KeyValues {
   }
 
   /** Restarts the time to live of a lease. `ttlMs` is 0 if the lease has ended. */
-  async renew(requester: Requester, lease: string): Promise<Answer & { readonly ttlMs: number }> {
-    const { status, revision, payload } = await this.#write(requester, renewCommand([lease]));
+  async renew(caller: AsyncCaller, lease: string): Promise<Answer & { readonly ttlMs: number }> {
+    const { status, revision, payload } = await this.#write(caller, renewCommand([lease]));
     if (status !== "OK") throw new ServiceError(status, status);
     return { revision, ttlMs: new ByteReader(payload).varint() };
   }
 
   /** Discards the history before `upTo`. `isRepeated` says that exactly this was done before. */
-  async compact(requester: Requester, upTo: number): Promise<Answer & { readonly isRepeated: boolean }> {
-    const { status, revision, payload } = await this.#write(requester, compactCommand(upTo, 0));
+  async compact(caller: AsyncCaller, upTo: number): Promise<Answer & { readonly isRepeated: boolean }> {
+    const { status, revision, payload } = await this.#write(caller, compactCommand(upTo, 0));
     if (status === "ErrRevision") throw unreadable(upTo, revision);
     if (status !== "OK") throw new ServiceError(status, status);
     const reader = new ByteReader(payload);
@@ -231,8 +229,8 @@ export class KeyValues {
   }
 
   /** Changes users or roles. The text of the error ErrUsers says why that is not possible. */
-  async changeUsers(requester: Requester, change: UserChange): Promise<Answer> {
-    const { status, revision, payload } = await this.#write(requester, usersCommand(change));
+  async changeUsers(caller: AsyncCaller, change: UserChange): Promise<Answer> {
+    const { status, revision, payload } = await this.#write(caller, usersCommand(change));
     if (status !== "OK") throw new ServiceError(status, fromUtf8(payload));
     return { revision };
   }
@@ -257,14 +255,13 @@ export class KeyValues {
   }
 
   #readAs<Given extends Answer>(
-    requester: Requester,
+    caller: AsyncCaller,
     isStale: boolean,
     begin: (remainingMs: number, isStale: boolean) => Attempt<Given>,
   ): Promise<Given> {
-    const asAsked = (): Promise<Given> =>
-      this.#repeat(requester, (remainingMs) => begin(remainingMs, isStale));
+    const asAsked = (): Promise<Given> => this.#repeat(caller, (remainingMs) => begin(remainingMs, isStale));
     if (!isStale || this.#machine.revision >= this.#answeredRevision) return asAsked();
-    const timeoutMs = Math.min(ownWriteMsMax, requester.timeoutMs / 2);
+    const timeoutMs = Math.min(ownWriteMsMax, caller.timeoutMs / 2);
     const { promise, resolve } = Promise.withResolvers<Given | undefined>();
     const timer = this.#clock.after(timeoutMs, () => resolve(undefined));
     this.#repeat({ timeoutMs, isGone: false }, (remainingMs) => begin(remainingMs, false)).then(resolve, () =>
@@ -273,9 +270,9 @@ export class KeyValues {
     return promise.finally(() => timer.cancel()).then((answer) => answer ?? asAsked());
   }
 
-  #page(requester: Requester, read: RangeRead): PageAttempt["answer"] {
-    return this.#repeat(requester, (remainingMs) =>
-      this.#read(new PageAttempt(requester, remainingMs, false, read)),
+  #page(caller: AsyncCaller, read: RangeRead): PageAttempt["answer"] {
+    return this.#repeat(caller, (remainingMs) =>
+      this.#read(new PageAttempt(caller, remainingMs, false, read)),
     );
   }
 
@@ -285,7 +282,7 @@ export class KeyValues {
   }
 
   #write(
-    requester: Requester,
+    caller: AsyncCaller,
     bytes: Bytes,
     command: LogCommand = orRefused(decodeCommand, bytes),
     isStale = false,
@@ -295,22 +292,22 @@ export class KeyValues {
       // The leader writes its time into the bytes, and its log keeps them.
       const own = isFirst ? bytes : bytes.slice();
       isFirst = false;
-      const attempt = new CommandAttempt(requester, remainingMs, asStale);
+      const attempt = new CommandAttempt(caller, remainingMs, asStale);
       this.#service.propose(attempt, command, own, own);
       return attempt;
     };
-    if (isStale) return this.#readAs(requester, isStale, propose);
-    return this.#repeat(requester, propose, command.type === "renew");
+    if (isStale) return this.#readAs(caller, isStale, propose);
+    return this.#repeat(caller, propose, command.type === "renew");
   }
 
   async #repeat<Given extends Answer>(
-    requester: Pick<Requester, "timeoutMs" | "isGone">,
+    caller: Pick<AsyncCaller, "timeoutMs" | "isGone">,
     begin: (remainingMs: number) => Attempt<Given>,
     isHarmlessTwice = false,
   ): Promise<Given> {
-    const deadlineMs = this.#clock.monotonicMs() + requester.timeoutMs;
+    const deadlineMs = this.#clock.monotonicMs() + caller.timeoutMs;
     for (
-      let remainingMs = requester.timeoutMs, pauseMs = pauseMsMin;
+      let remainingMs = caller.timeoutMs, pauseMs = pauseMsMin;
       ;
       pauseMs = Math.min(2 * pauseMs, pauseMsMax)
     ) {
@@ -328,7 +325,7 @@ export class KeyValues {
         remainingMs = deadlineMs - this.#clock.monotonicMs() - pauseMs;
         if (!mayRepeat || remainingMs <= 0) throw error;
         await new Promise<void>((resume) => this.#clock.after(pauseMs, resume));
-        if (requester.isGone) throw error;
+        if (caller.isGone) throw error;
       }
     }
   }

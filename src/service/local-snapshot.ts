@@ -1,6 +1,6 @@
 import type { Bytes } from "../lib/bytes.ts";
 import type { SnapshotHead, SnapshotPiece } from "../rpc/snapshot-messages.ts";
-import type { Requester } from "./attempts.ts";
+import type { AsyncCaller } from "./attempts.ts";
 import { ServiceError } from "./service-error.ts";
 import type { MemberServices } from "./services.ts";
 import type { SnapshotCaller } from "./snapshots.ts";
@@ -17,30 +17,28 @@ export interface LocalSnapshot extends SnapshotHead, AsyncIterable<Bytes> {
  */
 export async function openLocalSnapshot(
   { snapshots, authorizer, clusterId }: MemberServices,
-  requester: Requester,
+  caller: AsyncCaller,
   signal: AbortSignal,
 ): Promise<LocalSnapshot> {
-  const ask = <Answer>(send: (caller: SnapshotCaller<Answer>) => void): Promise<Answer> =>
+  const ask = <Answer>(send: (reply: SnapshotCaller<Answer>) => void): Promise<Answer> =>
     new Promise((answered, reject) => {
       const refused: SnapshotCaller<Answer>["refused"] = (status, text) =>
         reject(new ServiceError(status, text));
-      const problem = authorizer.refusalOf(requester, { type: "snapshot" });
+      const problem = authorizer.refusalOf(caller, { type: "snapshot" });
       if (problem !== undefined) refused(problem.status, problem.text);
       else if (signal.aborted) refused("ErrSnapshot", "The snapshot was given up");
       else send({ source: signal, peer: undefined, answered, refused });
     });
   signal.addEventListener("abort", () => snapshots.left(signal, true));
-  const head = await ask<SnapshotHead>((caller) => snapshots.open(caller, true, requester.timeoutMs));
-  authorizer.record(requester, "snapshot", {});
+  const head = await ask<SnapshotHead>((reply) => snapshots.open(reply, true, caller.timeoutMs));
+  authorizer.record(caller, "snapshot", {});
   return {
     ...head,
     clusterId,
     rowCount: undefined,
     async *[Symbol.asyncIterator](this: LocalSnapshot) {
       for (let number = 0; this.rowCount === undefined; number++) {
-        const { rows, end } = await ask<SnapshotPiece>((caller) =>
-          snapshots.read(caller, head.token, number),
-        );
+        const { rows, end } = await ask<SnapshotPiece>((reply) => snapshots.read(reply, head.token, number));
         this.rowCount = end?.rowCount;
         // Also an empty chunk is passed on: the wait for its reader gives other requests a turn.
         if (end === undefined) yield rows;

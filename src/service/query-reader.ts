@@ -17,7 +17,7 @@ import { assert } from "../lib/assert.ts";
 import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
 import type { Reservation } from "../rpc/memory/reservation.ts";
-import { ReadAttempt, type Requester, readBytes } from "./attempts.ts";
+import { type AsyncCaller, ReadAttempt, readBytes } from "./attempts.ts";
 import { ownSource, type QueryRead, type Source } from "./caller.ts";
 import { ServiceError } from "./service-error.ts";
 
@@ -177,8 +177,8 @@ export class QueryAttempt extends ReadAttempt<{ readonly revision: number }> imp
   deadlineMs = Number.POSITIVE_INFINITY;
   readonly #reader: QueryReader;
 
-  constructor(requester: Requester, remainingMs: number, isStale: boolean, reader: QueryReader) {
-    super(requester, remainingMs, isStale);
+  constructor(caller: AsyncCaller, remainingMs: number, isStale: boolean, reader: QueryReader) {
+    super(caller, remainingMs, isStale);
     const { range: keys, reads, revision } = reader.query;
     this.range = {
       keys,

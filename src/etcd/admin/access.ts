@@ -2,7 +2,7 @@
 
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { Request } from "../../kv/users/permissions.ts";
-import type { Requester } from "../../service/attempts.ts";
+import type { AsyncCaller } from "../../service/attempts.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import type { GrpcCall } from "../call.ts";
 
@@ -15,7 +15,7 @@ export async function permit(call: GrpcCall, request: Request): Promise<void> {
 }
 
 /** The call with all rights, for what the method has permitted by a rule of its own. */
-export function asServer(call: GrpcCall): Requester {
+export function asServer(call: GrpcCall): AsyncCaller {
   return {
     source: call.source,
     login: clusterLogin,
@@ -31,8 +31,8 @@ export function asServer(call: GrpcCall): Requester {
  * The change is done also if this wait fails.
  */
 export async function awaitApplied(call: GrpcCall): Promise<void> {
-  const requester = { ...asServer(call), timeoutMs: Math.min(call.timeoutMs / 2, appliedMsMax) };
-  await call.db.catchUp(requester).catch((error: unknown) => {
+  const caller = { ...asServer(call), timeoutMs: Math.min(call.timeoutMs / 2, appliedMsMax) };
+  await call.db.catchUp(caller).catch((error: unknown) => {
     if (!(error instanceof ServiceError)) throw error;
   });
 }

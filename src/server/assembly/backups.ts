@@ -17,7 +17,7 @@ import type { KVServer } from "../kv-server.ts";
 /** The time limit for a flush of the store. */
 const snapshotMsMax = 60_000;
 const catchUpMsMax = 5_000;
-const requester = {
+const caller = {
   source: { ...ownSource, remote: "the automatic backup" },
   login: clusterLogin,
   timeoutMs: snapshotMsMax,
@@ -66,7 +66,7 @@ export function startBackups(
           version: programVersion(),
           nowMs: Math.floor(clock.wallMs()),
         };
-        return await jobs.run(job, () => openLocalSnapshot(member, requester, ended.signal));
+        return await jobs.run(job, () => openLocalSnapshot(member, caller, ended.signal));
       } finally {
         ended.abort();
       }

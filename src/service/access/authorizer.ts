@@ -3,7 +3,7 @@ import { noRights } from "../../kv/users/granted-rights.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { isPermitted, type Request, type Rights } from "../../kv/users/permissions.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
-import type { Asker } from "../caller.ts";
+import type { CallerIdentity } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { missingRight } from "./missing-right.ts";
@@ -46,19 +46,21 @@ export class Authorizer {
   }
 
   /** Returns undefined if the request is permitted. Otherwise returns the refusal, and records it in the audit log. */
-  refusalOf(asker: Asker, request: Request): Problem | undefined {
-    const rights = this.rightsOf(asker.login);
-    return isPermitted(request, rights) ? undefined : this.#refuse(asker, request, rights);
+  refusalOf(caller: CallerIdentity, request: Request): Problem | undefined {
+    const rights = this.rightsOf(caller.login);
+    return isPermitted(request, rights) ? undefined : this.#refuse(caller, request, rights);
   }
 
   /**
    * A quick check before a request is queued: returns a refusal if a required login is missing or expired. Permissions are
    * checked later, by `refusalOf`, because this node's copy of them may still be out of date.
    */
-  earlyRefusalOf(asker: Asker, request: Request): Problem | undefined {
-    const { login } = asker;
+  earlyRefusalOf(caller: CallerIdentity, request: Request): Problem | undefined {
+    const { login } = caller;
     const isStranger = login === undefined ? this.isEnabled : this.#hasExpired(login);
-    return isStranger && !isPermitted(request, noRights) ? this.#refuse(asker, request, noRights) : undefined;
+    return isStranger && !isPermitted(request, noRights)
+      ? this.#refuse(caller, request, noRights)
+      : undefined;
   }
 
   /**
@@ -78,7 +80,7 @@ export class Authorizer {
   }
 
   /** Writes an audit record for an administrative request that was permitted, such as a membership change. */
-  record({ login, source }: Asker, request: string, details: object): void {
+  record({ login, source }: CallerIdentity, request: string, details: object): void {
     if (login === undefined && this.#audit?.admitsAnother() === false) return;
     this.#audit?.record({
       event: "request",
@@ -99,7 +101,7 @@ export class Authorizer {
     return login && this.#users.withPrincipal(login.principal)?.name;
   }
 
-  #refuse({ login, source }: Asker, request: Request, rights: Rights): Problem {
+  #refuse({ login, source }: CallerIdentity, request: Request, rights: Rights): Problem {
     const user = this.#nameOf(login);
     const who = user === undefined ? "a client" : `the user "${user}"`;
     const problem: Problem = rights.is("user")

@@ -5,7 +5,7 @@ import type { StoredUser } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { abridged } from "../../lib/text.ts";
 import type { ClusterTime } from "../../replica/cluster-time.ts";
-import type { Asker, Source } from "../caller.ts";
+import type { CallerIdentity, Source } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
 import type { RequestProcessor } from "../request-processor.ts";
 import { tokenLifeMs } from "./access-limits.ts";
@@ -103,35 +103,37 @@ export class Logins {
   }
 
   /** Hashes a password for the changes `add-user` and `set-password`. */
-  hash(asker: Asker, password: string, done: (hash: string | Problem) => void): void {
+  hash(caller: CallerIdentity, password: string, done: (hash: string | Problem) => void): void {
     const { service, checks } = this.#options;
     if (password === "") return done({ status: "NoKeyValue", text: "A password must not be empty" });
     service.afterBarrier((isCurrent) => {
-      const problem = isCurrent ? service.authorizer.refusalOf(asker, { type: "hash-password" }) : notCurrent;
+      const problem = isCurrent
+        ? service.authorizer.refusalOf(caller, { type: "hash-password" })
+        : notCurrent;
       if (problem !== undefined) done(problem);
-      else checks.hash(password, hostOf(asker.source), done);
+      else checks.hash(password, hostOf(caller.source), done);
     });
   }
 
   /**
-   * Calls `done` with the users and roles that `asker` may see. With `isStale`, this node answers at once from its own copy,
+   * Calls `done` with the users and roles that `caller` may see. With `isStale`, this node answers at once from its copy,
    * which may be outdated. Otherwise the read is linearizable.
    */
-  view(asker: Asker, isStale: boolean, done: (view: UsersView | Problem) => void): void {
+  view(caller: CallerIdentity, isStale: boolean, done: (view: UsersView | Problem) => void): void {
     const { service, users, checksPeers } = this.#options;
     const answer = (isCurrent: boolean) => {
       if (!isCurrent) return done(notCurrent);
-      if (!asker.source.isOpen || asker.source.isBacklogged())
+      if (!caller.source.isOpen || caller.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
       // Accept a client without a login, but refuse one whose login has expired. To get this result, choose the request type
       // for the permission check: `users-status` is always permitted, and `status` needs a valid login.
-      const problem = service.authorizer.refusalOf(asker, {
-        type: asker.login === undefined ? "users-status" : "status",
+      const problem = service.authorizer.refusalOf(caller, {
+        type: caller.login === undefined ? "users-status" : "status",
       });
       if (problem !== undefined) return done(problem);
-      const isComplete = isPermitted({ type: "list-users" }, service.authorizer.rightsOf(asker.login));
+      const isComplete = isPermitted({ type: "list-users" }, service.authorizer.rightsOf(caller.login));
       done({
-        ...usersViewOf(users, users.userOf(asker.login), isComplete),
+        ...usersViewOf(users, users.userOf(caller.login), isComplete),
         ...(isComplete && { checksPeers }),
       });
     };

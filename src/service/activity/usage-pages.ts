@@ -6,7 +6,7 @@ import { equalBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
-import type { Requester } from "../attempts.ts";
+import type { AsyncCaller } from "../attempts.ts";
 import type { KeyValues } from "../key-values.ts";
 import { ServiceError } from "../service-error.ts";
 
@@ -32,25 +32,25 @@ export class UsagePages {
   }
 
   /** Rejects with a ServiceError. */
-  async page(requester: Requester, request: UsageRequest): Promise<UsagePage> {
-    await this.#db.catchUp(requester);
+  async page(caller: AsyncCaller, request: UsageRequest): Promise<UsagePage> {
+    await this.#db.catchUp(caller);
     if (this.#waiting >= waitingMax)
       throw new ServiceError("ErrBusy", "Too many clients measure the space; try again in a moment");
     this.#waiting++;
     const untilMs = this.#clock.monotonicMs() + pageMsMax;
-    const page = this.#last.then(() => this.#measure(requester, new UsageWalk(request), untilMs));
+    const page = this.#last.then(() => this.#measure(caller, new UsageWalk(request), untilMs));
     this.#last = page.catch(() => {}).then(() => this.#waiting--);
     return page;
   }
 
-  async #measure(requester: Requester, walk: UsageWalk, untilMs: number): Promise<UsagePage> {
+  async #measure(caller: AsyncCaller, walk: UsageWalk, untilMs: number): Promise<UsagePage> {
     const { store, quota, driver } = this.#replica;
     const waits = new DiskWaits(store, false);
-    const slice = (): void => walk.slice(store, this.#authorizer.rightsOf(requester.login));
+    const slice = (): void => walk.slice(store, this.#authorizer.rightsOf(caller.login));
     const { key, below } = walk;
     for (let slices = 1; ; slices++) {
       await new Promise<void>((resume) => this.#clock.soon(resume));
-      const problem = this.#authorizer.refusalOf(requester, { type: "usage" });
+      const problem = this.#authorizer.refusalOf(caller, { type: "usage" });
       if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
       const fetched = Promise.withResolvers<void>();
       waits.resume = fetched.resolve;

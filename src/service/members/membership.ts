@@ -5,7 +5,7 @@ import type { Member } from "../../replica/members/members.ts";
 import { recordsOf } from "../../replica/members/members.ts";
 import { reservationOf } from "../../replica/members/reservation.ts";
 import type { ChangeMembers, PeerUrlChange } from "../../rpc/member-messages.ts";
-import { Attempt, type Requester } from "../attempts.ts";
+import { type AsyncCaller, Attempt } from "../attempts.ts";
 import { ServiceError } from "../service-error.ts";
 import type { MemberCaller, MemberLeader } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";
@@ -36,27 +36,27 @@ export class Membership {
   }
 
   /** Reserves a member with a new id, and resolves with its record. The URLs must pass `arePeerUrls`. */
-  async add(requester: Requester, peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
+  async add(caller: AsyncCaller, peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
     const peer: PeerUrlChange = {
       kind: isLearner ? "add-learner" : "add-voter",
       nodeId: newId(this.#context.env),
       peerUrls,
     };
-    await this.#changePeer(requester, peer);
+    await this.#changePeer(caller, peer);
     return reservationOf(peer);
   }
 
-  update(requester: Requester, nodeId: string, peerUrls: readonly string[]): Promise<void> {
-    return this.#changePeer(requester, { kind: "update", nodeId, peerUrls });
+  update(caller: AsyncCaller, nodeId: string, peerUrls: readonly string[]): Promise<void> {
+    return this.#changePeer(caller, { kind: "update", nodeId, peerUrls });
   }
 
   /** An older leader could not read the request. */
-  async #changePeer(requester: Requester, peer: PeerUrlChange): Promise<void> {
+  async #changePeer(caller: AsyncCaller, peer: PeerUrlChange): Promise<void> {
     const { machine, levelRaiser } = this.#context.replica;
     const problem =
       machine.featureLevel < reservationLevel ? levelRaiser.refusalOf(reservationLevel) : undefined;
     if (problem?.status === "ErrLevel") throw new ServiceError(problem.status, problem.text);
-    await this.change(requester, { peer });
+    await this.change(caller, { peer });
   }
 
   /** Notes since when each voter is connected. Called several times a second. */
@@ -89,37 +89,37 @@ export class Membership {
     return steady.length > staying.length / 2;
   }
 
-  change(requester: Requester, wanted: Partial<ChangeMembers>): Promise<void> {
+  change(caller: AsyncCaller, wanted: Partial<ChangeMembers>): Promise<void> {
     const change = { promote: [], remove: [], replace: [], ...wanted };
-    return this.#repeat(requester, "change-members", { change }, (leader, caller) =>
-      leader.change(caller, change),
+    return this.#repeat(caller, "change-members", { change }, (leader, attempt) =>
+      leader.change(attempt, change),
     );
   }
 
-  transferLeadership(requester: Requester, to: string): Promise<void> {
-    return this.#repeat(requester, "transfer-leader", { to }, (leader, caller) =>
-      leader.transferLeadership(caller, to),
+  transferLeadership(caller: AsyncCaller, to: string): Promise<void> {
+    return this.#repeat(caller, "transfer-leader", { to }, (leader, attempt) =>
+      leader.transferLeadership(attempt, to),
     );
   }
 
   async #repeat(
-    requester: Requester,
+    caller: AsyncCaller,
     type: "change-members" | "transfer-leader",
     details: object,
-    ask: (leader: MemberLeader, caller: MemberCaller) => void,
+    ask: (leader: MemberLeader, attempt: MemberCaller) => void,
   ): Promise<void> {
     const { clock, replica, authorizer } = this.#context;
-    const deadlineMs = clock.monotonicMs() + requester.timeoutMs;
+    const deadlineMs = clock.monotonicMs() + caller.timeoutMs;
     let unknown: ServiceError | undefined;
     let isAudited = false;
     for (;;) {
-      const attempt = new MemberAttempt(requester, deadlineMs - clock.monotonicMs());
+      const attempt = new MemberAttempt(caller, deadlineMs - clock.monotonicMs());
       const { isReady } = replica.driver;
       // The leader audits a forwarded call when it arrives.
       if (isReady && !isAudited) {
-        const problem = authorizer.refusalOf(requester, { type });
+        const problem = authorizer.refusalOf(caller, { type });
         if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
-        authorizer.record(requester, type, details);
+        authorizer.record(caller, type, details);
         isAudited = true;
       }
       ask(isReady ? this.#service : this.#forwarder, attempt);
@@ -130,7 +130,7 @@ export class Membership {
         if (error.status === "CommitTimeout") unknown = error;
         else if (error.status !== "ErrWrongLeader" && error.status !== "ErrBusy") throw error;
         await new Promise<void>((resume) => clock.after(pauseMs, resume));
-        if (requester.isGone || clock.monotonicMs() >= deadlineMs) throw unknown ?? error;
+        if (caller.isGone || clock.monotonicMs() >= deadlineMs) throw unknown ?? error;
       }
     }
   }

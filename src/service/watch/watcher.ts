@@ -5,11 +5,11 @@ import type { Status } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
 import type { Reservation } from "../../rpc/memory/reservation.ts";
-import type { Asker, RefusalFacts } from "../caller.ts";
+import type { CallerIdentity, RefusalFacts } from "../caller.ts";
 import { eventPageBytes, scaleMax, totalScaleMax } from "./watch-limits.ts";
 
 /** Receives the events of one watch, and passes them on to the client. Its methods may close watches. */
-export interface WatchSink extends Asker {
+export interface WatchSink extends CallerIdentity {
   /** Whether only a backlogged source holds the watch back, so that it needs no `Watches.resume`. */
   readonly neverPauses?: boolean;
   /**
