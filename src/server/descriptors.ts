@@ -88,12 +88,17 @@ function roomOf({ limit, others }: { readonly limit: number; readonly others: nu
   return limit - processDescriptors - dialledPerMember * others - 2 * openTablesMaxOf(limit);
 }
 
+const manyClients = 10_000;
+
 /**
  * Returns how many clients may connect. The server accepts `connections` connections in total, and reserves some of them for
  * peers and unfinished handshakes. Clients get the rest, but at most `wanted`.
  */
 export function clientsMaxOf(descriptors: Descriptors, connections: number, wanted: number): number {
-  return Math.max(0, Math.min(wanted, connections - besideClientsOf(descriptors)));
+  const room = connections - besideClientsOf(descriptors);
+  // A new server of a large cluster needs places for members that it does not know yet. Few descriptors go to clients.
+  const forUnknownPeers = unknownPeerConnectionsMax - unknownPeerConnectionsMin;
+  return Math.max(0, Math.min(wanted, Math.max(room - forUnknownPeers, Math.min(room, manyClients))));
 }
 
 /**

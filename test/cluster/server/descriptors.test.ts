@@ -52,6 +52,7 @@ test("a new server has places for all members, which it does not know yet, unles
   const alone = { limit: undefined, others: 0 };
   const all = connectionsMaxOf(alone, 10_512);
   expect(unknownPeersMaxOf(alone, all, clientsMaxOf(alone, all, 10_000))).toBe(128);
+  expect(unknownPeersMaxOf(alone, 17_000, clientsMaxOf(alone, 17_000, 1_000_000))).toBe(128);
   const few = connectionsMaxOf(three, 10_512);
   expect(unknownPeersMaxOf(three, few, clientsMaxOf(three, few, 10_000))).toBe(16);
 });
