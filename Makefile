@@ -15,7 +15,7 @@ TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 SEARCHES := test/faults/sim/ \
 	$(patsubst %,test/%.test.ts,faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
 # Only the searches run beside these: they take much memory or CPU time, or use the default ports.
-IN_TURN := $(patsubst %,test/e2e/%.test.ts,bursts client-memory dev large-inputs readme)
+IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory ops/dev cli/large-inputs manual/readme)
 # These install and run programs of others, so `make test` leaves them out.
 OUTSIDE := test/e2e/outside/
 # These emulate whole machines, which takes too long for `make test` and for CI.
@@ -124,7 +124,7 @@ test: check build dist/bytecode/kvraft ## Everything that must pass: check, unit
 
 .PHONY: references
 references: build ## Write the pages of docs/reference from the code
-	UPDATE=1 $(TEST) --timeout 120000 test/e2e/references.test.ts
+	UPDATE=1 $(TEST) --timeout 120000 test/e2e/manual/references.test.ts
 
 .PHONY: test-outside
 test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx and S3, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx

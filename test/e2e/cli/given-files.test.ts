@@ -1,0 +1,68 @@
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { kvraft } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, track } from "../processes.ts";
+
+// Goal: a command never hangs on a file that the user names, also when it is an empty pipe, an endless device or a
+// folder.
+
+let cluster: Cluster;
+beforeAll(async () => {
+  cluster = await Cluster.start({});
+  await cluster.awaitLeader();
+  expect(Bun.spawnSync(["mkfifo", join(cluster.folder, "pipe")]).exitCode).toBe(0);
+  mkdirSync(join(cluster.folder, "folder"));
+  writeFileSync(join(cluster.folder, "file"), "a file");
+}, 30_000);
+afterAll(async () => {
+  await cluster?.[Symbol.asyncDispose]();
+  await cleanUp();
+});
+
+const commands: Record<string, (path: string) => string[]> = {
+  "a value": (path) => ["put", "key", `@${path}`],
+  "a client's configuration": (path) => ["-c", path, "get", "key"],
+  "a server's configuration": (path) => ["server", path],
+  "a backup to read": (path) => ["snapshot", "inspect", path],
+  "a backup to restore": (path) => ["snapshot", "restore", path, cluster.servers[0]!.configPath],
+  "a backup to write": (path) => ["snapshot", "save", path],
+  "a data folder": (path) => ["doctor", path],
+};
+const names = ["pipe", "/dev/zero", "folder", "file/", ""];
+
+for (const [what, command] of Object.entries(commands))
+  test.each(names)(`${what} that is %p ends at once with status 2`, async (name) => {
+    const path =
+      name.startsWith("/") || name === ""
+        ? name
+        : join(cluster.folder, name) + (name.endsWith("/") ? "/" : "");
+    const servers =
+      what === "a value" || what === "a backup to write"
+        ? ["-e", cluster.endpoints, "--timeout", "200ms"]
+        : [];
+    const { code, stdout, stderr } = await kvraft([...servers, ...command(path)]);
+    expect([code, stdout]).toEqual([2, ""]);
+    expect(stderr).toMatch(/^(kvraft:|\S+Z error) /);
+    expect(stderr).not.toContain("bug");
+  });
+
+test("a value is read from /dev/null, and from a named pipe whose writer comes later", async () => {
+  const put = (key: string, path: string) => kvraft(["-e", cluster.endpoints, "put", key, `@${path}`]);
+  const pipe = join(cluster.folder, "pipe");
+  const writer = track(Bun.spawn(["sh", "-c", 'sleep 0.3; printf late > "$0"', pipe]));
+  expect([(await put("piped", pipe)).stderr, (await put("empty", "/dev/null")).stderr]).toEqual(["", ""]);
+  await writer.exited;
+  await using client = cluster.client();
+  expect([await client.get("piped"), await client.get("empty")]).toEqual(["late", ""]);
+});
+
+test("a value and a configuration are read from descriptors that the shell has opened", async () => {
+  const script = `"$0" -e "$1" put key @<(printf piped) && "$0" -c <(printf "servers: [$2]") get key`;
+  const servers = cluster.ports.map((port) => `{ip: 127.0.0.1, port: ${port}}`).join(", ");
+  const { binary } = await import("../binary.ts");
+  const child = Bun.spawn(["bash", "-c", script, binary, cluster.endpoints, servers], { stdout: "pipe" });
+  expect(await new Response(child.stdout).text()).toBe("OK\npiped\n");
+  expect(await child.exited).toBe(0);
+});

@@ -1,0 +1,68 @@
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { Cluster } from "../cluster.ts";
+import { cleanUp } from "../processes.ts";
+import { Terminal } from "../terminal.ts";
+
+let cluster: Cluster;
+beforeAll(async () => {
+  cluster = await Cluster.start({ nodes: 1 });
+});
+afterAll(async () => {
+  await cluster?.[Symbol.asyncDispose]();
+  await cleanUp();
+});
+
+test("rollback shows and asks, and leaves a key that changes while it waits for the answer", async () => {
+  const client = cluster.client({ timeoutMs: 20_000 });
+  await client.put("p/a", "old");
+  const to = await client.put("p/b", "old");
+  await client.deleteRange({ prefix: "p/" });
+  const ask = async () => {
+    const terminal = new Terminal(
+      ["-e", cluster.endpoints, "rollback", "--prefix", "p/", "--to", `${to}`],
+      cluster.folder,
+    );
+    await terminal.see("restore  p/b");
+    await terminal.see(`Roll back 2 keys from revision ${to + 1} to ${to}? [y/N] `);
+    return terminal;
+  };
+  const refused = await ask();
+  refused.press("\r");
+  expect([await refused.ended(), await client.count({ prefix: "p/" })]).toEqual([1, 0]);
+
+  const accepted = await ask();
+  await client.put("p/b", "late");
+  accepted.press("y\r");
+  await accepted.see("conflict p/b");
+  expect([await accepted.ended(), await client.get("p/a"), await client.get("p/b")]).toEqual([
+    1,
+    "old",
+    "late",
+  ]);
+});
+
+test("a script rolls back one key, and must say --yes or --dry-run", async () => {
+  const client = cluster.client({ timeoutMs: 20_000 });
+  const to = await client.put("k", "old");
+  for (const key of ["k", "k2"]) await client.put(key, "new");
+  const rollBack = (...args) => cluster.cli(["rollback", ...args]);
+  for (const args of [
+    ["k", "--to", "1"],
+    ["k", "--yes"],
+    ["--to", "1", "--yes"],
+    ["k", "--to", "x", "--yes"],
+  ])
+    expect((await rollBack(...args)).code).toBe(2);
+  expect(JSON.parse((await rollBack("k", "--to", "1h", "--dry-run", "-o", "json")).stdout)).toMatchObject({
+    dryRun: true,
+    to: 1,
+    keys: [{ action: "delete", key: "k" }],
+  });
+  expect(await rollBack("k", "--to", `${to}`, "--yes")).toMatchObject({
+    code: 0,
+    stdout: `revert   k\nrolled back 1 key from revision ${to + 2} to ${to}\n`,
+  });
+  expect([await client.get("k"), await client.get("k2")]).toEqual(["old", "new"]);
+  await client.compact();
+  expect((await rollBack("k", "--to", `${to}`, "--yes")).code).toBe(4);
+});

@@ -1,0 +1,67 @@
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { binary, cleanEnvironment } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, temporaryFolder, track } from "../processes.ts";
+
+// Goal: the other programs of a script find the outputs that they share with kvraft as they were.
+
+let cluster: Cluster;
+beforeAll(async () => {
+  cluster = await Cluster.start({ nodes: 1 });
+  await cluster.client().put("small", "value");
+  await cluster.client().put("large", "x".repeat(200_000));
+});
+afterAll(cleanUp);
+
+async function shell(script: string): Promise<string> {
+  const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints, kvraft: binary });
+  return await track(
+    Bun.spawn(["sh", "-c", script], { env, cwd: temporaryFolder(), stdout: "pipe" }),
+  ).stdout.text();
+}
+
+describe.if(process.platform === "linux")("a pipe", () => {
+  const printFlags = "grep flags /proc/self/fdinfo/1";
+  const blocking = /^flags:\s+01\n$/;
+
+  test.each(["get small", "get large", "get missing", "list", "status", "snapshot save backup", "nonsense"])(
+    "still blocks after kvraft %s",
+    async (args) => {
+      expect(await shell(`("$kvraft" ${args} 2>&1; echo; ${printFlags}) | tail -1`)).toMatch(blocking);
+    },
+  );
+
+  test("blocks for the command under a lock", async () => {
+    expect(await shell(`"$kvraft" lock door -- ${printFlags} 2>&1 | tail -1`)).toMatch(blocking);
+  });
+
+  test("takes the whole log of a server, and still blocks", async () => {
+    await using other = new Cluster({ nodes: 1 });
+    const user = `"$kvraft" -e ${other.endpoints} --timeout 30s put a 1 > /dev/null`;
+    const server = `"$kvraft" server ${other.servers[0].configPath} --exit-with-stdin 2>&1`;
+    const lines = (await shell(`(${user}; true) | (${server}; ${printFlags}) | cat`)).split(/(?<=\n)/);
+    expect(lines.at(-2)).toContain("stopping: stdin ended");
+    expect(lines.at(-1)).toMatch(blocking);
+  });
+
+  test("gives a late reader all of a long output, and then that of the next program", async () => {
+    const commands = `"$kvraft" get large; "$kvraft" export --prefix large 2> /dev/null; head -c 300000 /dev/zero`;
+    const bytes = await shell(`(${commands}) > file; wc -c < file; (${commands}) | (sleep 1; wc -c)`);
+    const [inFile, inPipe] = bytes.split("\n").map(Number);
+    expect(inFile).toBeGreaterThan(700_000);
+    expect(inPipe).toBe(inFile);
+  });
+
+  test("whose reader has gone is no error", async () => {
+    const late = `(sleep 0.2; "$kvraft" export 2> /dev/null; echo $? > status) | true; cat status`;
+    expect(await shell(late)).toBe("0\n");
+  });
+});
+
+test("output goes to its place in a shared file", async () => {
+  const path = join(temporaryFolder(), "output");
+  await shell(`(echo first; "$kvraft" get small; echo third) > ${path}; "$kvraft" get small >> ${path}`);
+  expect(readFileSync(path, "utf8")).toBe("first\nvalue\nthird\nvalue\n");
+});

@@ -1,0 +1,109 @@
+import { afterAll, expect, test } from "bun:test";
+import { Cluster } from "../cluster.ts";
+import { etcd3Of, GrpcClient, prefix } from "../etcd/clients.ts";
+import { startWithHttp } from "../http-cluster.ts";
+import { cleanUp } from "../processes.ts";
+import { unpack } from "../release-programs.ts";
+import { Terminal } from "../terminal.ts";
+import { until } from "../wait.ts";
+
+// Goal: `kvraft top` and `kvraft du` serve a terminal and a script, with any keys, protocols and versions.
+
+afterAll(cleanUp);
+
+test("requests and events of the HTTP port and of the etcd port count once, with their bytes", async () => {
+  await using cluster = new Cluster({ nodes: 1, etcd: {} });
+  const [url] = await startWithHttp(cluster);
+  using etcd = etcd3Of(cluster);
+  const value = "v".repeat(200_000);
+  const http = async (path, method = "GET", body = undefined) =>
+    (await fetch(`${url}/v1/${path}`, { method, body })).text();
+  const watcher = await etcd.watch().prefix("etcd/").create();
+  const stop = new AbortController();
+  (await fetch(`${url}/v1/watch?prefix=http/`, { signal: stop.signal })).text().catch(() => {});
+  await etcd.put("etcd/a").value(value);
+  await etcd.if("etcd/b", "Create", "==", 0).then(etcd.put("etcd/b").value("")).commit();
+  await etcd.getAll().prefix("etcd/");
+  await http("kv/http/a", "PUT", value);
+  await http("txn", "POST", '{"then":[{"type":"put","key":"http/b","value":""}]}');
+  await http("kv?prefix=http/");
+  const { prefixes, clients } = await until("all events", async () => {
+    const activity = JSON.parse(await http("activity"));
+    return activity.total.eventsPerSecond >= activity.total.writesPerSecond && activity;
+  });
+  expect(prefixes.map(({ prefix }) => prefix).sort()).toEqual(["etcd/", "http/"]);
+  expect(clients.map(({ protocol }) => protocol).sort()).toEqual(["etcd", "http"]);
+  for (const row of [...prefixes, ...clients]) {
+    const rates = [row.writesPerSecond, row.eventsPerSecond, row.bytesPerSecond / value.length];
+    expect(rates.map((rate) => Math.round(rate / row.readsPerSecond))).toEqual([2, 2, 3]);
+  }
+  expect(JSON.parse(await http("usage?prefix=etcd/"))).toMatchObject({ keys: 2, liveBytes: 200_012 });
+  stop.abort();
+  await watcher.cancel();
+});
+
+test("odd keys cannot control a terminal or forge a line, and the live view outlasts a restart", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const client = cluster.client({ timeoutMs: 30_000 });
+  for (const key of ["a\x1b[2J\n\u202e/k", Uint8Array.of(0xff, 0x2f, 0), `long/${"é".repeat(1500)}`, ""])
+    await client.put(key, "v");
+  for (const command of ["top", "du"]) {
+    const { stdout, stderr, code } = await cluster.cli([command]);
+    expect([code, stderr]).toEqual([0, ""]);
+    for (const name of ["a\\x1b[2J\\x0a\\xe2\\x80\\xae/k\n", "\\xff/\\x00\n", "éé…\n", "(empty key)"])
+      expect(stdout).toContain(name);
+    expect(stdout).not.toMatch(/[^\P{C}\n]|.{300}/u);
+    const { prefixes } = JSON.parse((await cluster.cli([command, "-o", "json"])).stdout);
+    expect(prefixes).toContainEqual(expect.objectContaining({ prefixBase64: "/y8=" }));
+  }
+  for (const wrong of ["top --by size", "du --depth 33"])
+    expect((await cluster.cli(wrong.split(" "))).code).toBe(2);
+
+  const du = new Terminal(["du", "--endpoints", cluster.endpoints], cluster.folder);
+  await du.see("measuring: 4 keys");
+  expect(await du.ended()).toBe(0);
+  const top = new Terminal(["top", "--endpoints", cluster.endpoints], cluster.folder);
+  await top.see("1 of 1 members");
+  await cluster.kill9(0);
+  await top.see("Trying again");
+  cluster.restart(0);
+  await client.put("again/k", "v");
+  await top.see("again/k");
+  top.press("\x03");
+  expect(await top.ended()).toBe(0);
+});
+
+test("a member of 0.6.0 is named as too old, and the others are counted", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  cluster.servers[0].binary = unpack("0.6.0", cluster.folder);
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  for (const command of ["top", "du"])
+    expect(await cluster.cli([command])).toMatchObject({
+      code: 4,
+      stderr: expect.stringContaining("older than version 0.7.0"),
+    });
+  cluster.join(cluster.add(), 0);
+  await cluster.awaitEqual();
+  const fresh = cluster.client({ pinned: true }, [cluster.ports[1]]);
+  await fresh.put("new/k", "v");
+  const stdout = await until("the old member's answer", async () => {
+    const { stdout } = await cluster.cli(["top"]);
+    return stdout.includes(`${cluster.address(0)} is not counted: it is older than version 0.7.0`) && stdout;
+  });
+  expect(stdout).toContain("new/k");
+  expect((await fresh.usage()).keys).toBe(1);
+});
+
+test("a large list that its client takes slowly is not blamed on the quorum", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {} });
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  for (let at = 0; at < 20; at++) await etcd.call("Put", { key: `a/${at}`, value: "v".repeat(600_000) });
+  const { stream } = etcd.open("RangeStream", prefix("a"));
+  stream.once("data", () => Bun.sleepSync(1000)).end();
+  const [, readMs] = await until(
+    "the line",
+    () => cluster.logOf(0).match(/slow range .* read and reply (\d+)/) ?? undefined,
+  );
+  expect(Number(readMs)).toBeGreaterThanOrEqual(900);
+});

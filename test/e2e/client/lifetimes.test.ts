@@ -1,0 +1,62 @@
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { join } from "node:path";
+import { kvraft } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+
+// Goal: leases and times to live survive backups, and do not confuse the command line of an older release.
+
+const id = "00000000000000a1";
+const expires = Date.now() + 86_400_000;
+let cluster: Cluster;
+let at: string[];
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ nodes: 1 });
+  at = ["-e", `127.0.0.1:${cluster.ports[0]}`];
+  const client = cluster.client();
+  await client.leases.grant({ id, ttlMs: 3_600_000 });
+  await client.put("held", "1", { lease: id });
+  await client.put("timed", "2", { expires });
+});
+
+afterAll(async () => {
+  await cluster?.[Symbol.asyncDispose]();
+  await cleanUp();
+});
+
+test("the command line of 0.3.0 reads keys that have a lease or a time to live", async () => {
+  const program = join(temporaryFolder(), "kvraft.js");
+  await Bun.write(
+    program,
+    Bun.gunzipSync(await Bun.file(join(import.meta.dir, "../releases/0.3.0/kvraft.js.gz")).bytes()),
+  );
+  expect(await Bun.$`${process.execPath} ${program} ${at} list -o json`.text()).toBe(
+    '{"key":"held","value":"1","created":2,"modified":2,"count":1}\n' +
+      '{"key":"timed","value":"2","created":3,"modified":3,"count":1}\n',
+  );
+});
+
+test("the backups of a running and of a killed server contain leases and times to live", async () => {
+  const [online, offline] = [join(temporaryFolder(), "online"), join(temporaryFolder(), "offline")];
+  expect((await kvraft([...at, "snapshot", "save", online])).code).toBe(0);
+  await cluster.kill9(0);
+  expect((await kvraft(["doctor", cluster.dataDir(0)])).code).toBe(0);
+  expect((await kvraft(["snapshot", "save", offline, "--data-dir", cluster.dataDir(0)])).code).toBe(0);
+  for (const backup of [online, offline]) {
+    expect((await kvraft(["snapshot", "inspect", backup])).stdout).toContain(
+      "leases: 1, keys with a time to live: 1\n",
+    );
+    await using next = new Cluster({ nodes: 1 });
+    expect((await kvraft(["snapshot", "restore", backup, next.servers[0]!.configPath])).code).toBe(0);
+    next.servers[0]!.start();
+    await next.awaitLeader();
+    const client = next.client();
+    expect([await client.getRecord("held"), await client.getRecord("timed")]).toMatchObject([
+      { lease: id },
+      { expires },
+    ]);
+    await client.leases.revoke(id);
+    expect(await client.get("held")).toBeUndefined();
+  }
+});

@@ -1,0 +1,177 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { chmodSync, chownSync, existsSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { binary, cleanEnvironment } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { atEnd, cleanUp, temporaryFolder } from "../processes.ts";
+import { until } from "../wait.ts";
+
+// Goal: a server never starts when it cannot really lock its folder. Two servers on one folder would lose acknowledged
+// writes.
+
+afterAll(cleanUp);
+
+const nobody = 65_534;
+const isRoot = process.getuid?.() === 0;
+if (!isRoot) process.stdout.write("Skipped: locks of another user, and read-only disks; both take root\n");
+
+function run(...command: string[]): { code: number; text: string } {
+  const { exitCode, stdout, stderr } = Bun.spawnSync(command, { env: cleanEnvironment() });
+  return { code: exitCode, text: `${stdout}${stderr}` };
+}
+
+const asNobody = ["setpriv", `--reuid=${nobody}`, "--clear-groups"];
+
+/** Returns a cluster of one server that has run and was stopped. */
+async function stoppedCluster(dataDir?: string): Promise<Cluster> {
+  const cluster = await Cluster.start({ nodes: 1, ...(dataDir && { dataDir: () => dataDir }) });
+  await cluster.client().put("a", "1");
+  expect(await cluster.stop(0)).toBe(0);
+  return cluster;
+}
+
+/** Runs each command that locks a data folder. All of them must end with status 2 and this message. */
+function expectRefused(cluster: Cluster, wrapper: readonly string[], message: RegExp): void {
+  const folder = cluster.dataDir(0);
+  const backup = join(cluster.folder, "backup");
+  for (const command of [
+    ["server", cluster.servers[0]!.configPath],
+    ["doctor", folder],
+    ["snapshot", "save", backup, "--data-dir", folder],
+  ]) {
+    const { code, text } = run(...wrapper, binary, ...command);
+    expect(text).toMatch(message);
+    expect({ command, code }).toEqual({ command, code: 2 });
+  }
+  expect(existsSync(backup)).toBe(false);
+}
+
+describe.if(isRoot)("a lock file that this user may not write", () => {
+  test.each(["LOCK", "store/LOCK"])(
+    "%s of root with mode 0444: nothing starts on the folder",
+    async (name) => {
+      await using cluster = await stoppedCluster();
+      const folder = cluster.dataDir(0);
+      run("chmod", "755", cluster.folder, join(cluster.folder, "data"));
+      run("chown", "-R", String(nobody), folder);
+      chownSync(join(folder, name), 0, 0);
+      chmodSync(join(folder, name), 0o444);
+      const server = run(...asNobody, binary, "server", cluster.servers[0]!.configPath);
+      expect(server.text).toContain(
+        `Cannot lock "${join(folder, name)}": it belongs to user 0 with mode 0444, and this process (user ${nobody}) may ` +
+          "not write it, so the lock would not exclude other processes; run as the user that owns the data folder, or " +
+          "give this user the whole folder (chown -R)",
+      );
+      expect(server.code).toBe(2);
+      if (name === "LOCK") expectRefused(cluster, asNobody, /Cannot lock ".*LOCK": it belongs to user 0/);
+      run("chown", "-R", String(nobody), folder);
+      chmodSync(join(folder, name), 0o644);
+      expect(run(...asNobody, binary, "doctor", folder)).toMatchObject({ code: 0 });
+    },
+  );
+
+  test("on a read-only disk, the message tells the user to copy the folder", async () => {
+    const disk = temporaryFolder();
+    if (run("mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", disk).code !== 0) return;
+    atEnd(() => run("umount", "-l", disk));
+    await using cluster = await stoppedCluster(join(disk, "data"));
+    expect(run("mount", "-o", "remount,ro", disk).code).toBe(0);
+    expectRefused(cluster, [], /LOCK": its file system is read-only, .* use a copy of the whole folder/);
+    const elsewhere = new Cluster({ nodes: 1, dataDir: () => disk });
+    expect(run(binary, "server", elsewhere.servers[0]!.configPath).text).toMatch(
+      /read-only .* ReadWritePaths/,
+    );
+  });
+});
+
+test.if(isRoot)(
+  "a folder that this user may not read is reported as such, and not as missing or empty",
+  async () => {
+    await using cluster = await stoppedCluster();
+    run("chmod", "755", cluster.folder, join(cluster.folder, "data"));
+    chmodSync(cluster.dataDir(0), 0o700);
+    expectRefused(cluster, asNobody, /permission denied.*; give this user the right to read and write there/);
+  },
+);
+
+test.if(isRoot)(
+  "a server that cannot read a file of root names the owner, and ends in order while the other members run",
+  async () => {
+    await using cluster = await Cluster.start();
+    await cluster.stop(0);
+    const folder = cluster.dataDir(0);
+    const start = () => run("timeout", "20", ...asNobody, binary, "server", cluster.servers[0]!.configPath);
+    const refusalOf = (path: string) => ({
+      code: 2,
+      text: expect.stringMatching(
+        new RegExp(
+          `^[^\\n]*"${path}" belongs to user 0 with mode 0600, and this process runs as user ${nobody}; see chown and chmod\\n$`,
+        ),
+      ),
+    });
+    run("chmod", "755", cluster.folder, join(cluster.folder, "data"));
+    run("chown", "-R", `${nobody}`, folder);
+    expect(run("sh", "-c", 'umask 077; "$0" auth reset "$1"', binary, folder).code).toBe(0);
+    expect(start()).toEqual(refusalOf(`${folder}/auth-reset`));
+    const backup = join(cluster.folder, "backup");
+    expect(run(binary, "snapshot", "save", backup, "--data-dir", folder).code).toBe(0);
+    expect(run(...asNobody, binary, "snapshot", "inspect", backup)).toEqual(refusalOf(backup));
+    chmodSync(cluster.servers[0]!.configPath, 0o600);
+    expect(start()).toEqual(refusalOf(cluster.servers[0]!.configPath));
+  },
+);
+
+test("a lock file that is a link or has content is named in the message, with a way to correct it", async () => {
+  await using cluster = await stoppedCluster();
+  const lock = join(cluster.dataDir(0), "LOCK");
+  rmSync(lock);
+  symlinkSync(join(cluster.folder, "elsewhere"), lock);
+  expectRefused(cluster, [], /LOCK": it is a symbolic link, and must be an ordinary file; .* remove it/);
+  rmSync(lock);
+  writeFileSync(lock, "4711\n");
+  expectRefused(cluster, [], /LOCK": it has 5 bytes, and a lock file of kvraft is empty; .* remove it/);
+  rmSync(lock);
+  cluster.restart(0);
+  await cluster.awaitLeader();
+});
+
+test("after the lock file of a running server was removed, no other server uses its log or store", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  await cluster.client().put("a", "1");
+  const folder = cluster.dataDir(0);
+  const listing = () => run("sh", "-c", `cd ${folder} && ls log store && cat identity | sha256sum`).text;
+  rmSync(join(folder, "LOCK"));
+  const before = listing();
+  // Another server uses the same folder, at another port.
+  const other = new Cluster({ nodes: 1, dataDir: () => folder });
+  const second = run("timeout", "10", binary, "server", other.servers[0]!.configPath);
+  expect(second.code).toBe(2);
+  expect(second.text).toContain("is locked by another process");
+  expect(listing()).toBe(before);
+  await cluster.client().put("b", "2");
+});
+
+test("a server whose folder was removed stops by itself, and writes nothing into a new folder of that name", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const folder = cluster.dataDir(0);
+  for (let at = 0; at < 5; at++) await cluster.client().put(`old ${at}`, "1");
+  rmSync(folder, { recursive: true });
+  expect(await cluster.servers[0]!.ended()).toBe(1);
+  expect(cluster.logOf(0)).toContain(`Cannot go on with "${folder}": it was removed, moved or replaced`);
+  expect(existsSync(folder)).toBe(false);
+
+  // An operator starts a new server while the old one still runs, and then stops the old one.
+  cluster.restart(0);
+  for (let at = 0; at < 5; at++) await cluster.client().put(`old ${at}`, "1");
+  rmSync(folder, { recursive: true });
+  const other = new Cluster({ nodes: 1, dataDir: () => folder });
+  other.restart(0);
+  await until("the new folder", () => existsSync(join(folder, "store", "MANIFEST")));
+  expect(await cluster.stop(0)).toBe(1);
+  for (let at = 0; at < 20; at++) await other.client().put(`new ${at}`, "1");
+  await other.kill9(0);
+  other.restart(0);
+  for (let at = 0; at < 20; at++) expect(await other.client().get(`new ${at}`)).toBe("1");
+  expect(await other.client().get("old 0")).toBeUndefined();
+  await other.stop(0);
+});

@@ -1,0 +1,165 @@
+import { expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { Glob } from "bun";
+import { globalFlags, usageOf } from "../../../src/cli/args.ts";
+import { groups } from "../../../src/cli/commands.ts";
+import { etcdFlags } from "../../../src/cli/etcd/flag-table.ts";
+import { endpointsHelp, exitStatusHelp, flagRows } from "../../../src/cli/help.ts";
+import { statuses } from "../../../src/kv/result-status.ts";
+import { binary, cleanEnvironment } from "../binary.ts";
+
+// Goal: the pages of docs/reference say what the code says. `make references` writes them.
+
+const read = (path: string) => readFileSync(path, "utf8");
+const block = (language: string, text: string) => `\`\`\`${language}\n${text.trimEnd()}\n\`\`\``;
+const cell = (text: string) => text.replaceAll("|", "\\|");
+const table = (head: string[], rows: string[][]) =>
+  [head, head.map(() => "---"), ...rows].map((row) => `| ${row.map(cell).join(" | ")} |`).join("\n");
+const flagTable = (flags) =>
+  table(
+    ["flag", "meaning"],
+    flagRows(flags).map(([name, text]) => [`\`${name.trim()}\``, text]),
+  );
+
+function commands(): string[] {
+  return [
+    "## Flags of all commands",
+    flagTable(globalFlags),
+    block("text", [...endpointsHelp, "", ...exitStatusHelp].join("\n")),
+    ...groups.flatMap(({ title, commands }) => [
+      `## ${title}`,
+      ...commands.flatMap((command) => [
+        `### ${command.name}`,
+        `\`kvraft ${usageOf(command)}\`: ${command.summary}.`,
+        ...(command.details ? [block("text", command.details)] : []),
+        ...(command.flags.length > 0 ? [flagTable(command.flags)] : []),
+        block("sh", command.examples.join("\n")),
+      ]),
+    ]),
+  ];
+}
+
+function settings(): string[] {
+  const env = cleanEnvironment({
+    KVRAFT_ME: "0",
+    KVRAFT_SERVERS: "[{ip: 127.0.0.1, port: 5001}]",
+    KVRAFT_HTTP_LISTEN: "127.0.0.1:8001",
+    KVRAFT_ETCD_LISTEN: "127.0.0.1:2379",
+  });
+  const { stdout, stderr, exitCode } = Bun.spawnSync([binary, "config", "show", "-o", "json"], { env });
+  expect(exitCode, stderr.toString()).toBe(0);
+  const rows = stdout
+    .toString()
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+  return [
+    "## Defaults of a server",
+    "These are the defaults of a first server at 127.0.0.1:5001. The next section says what holds when a setting is not set.",
+    table(
+      ["setting", "default"],
+      rows.map(({ setting, value, source }) => [
+        `\`${setting}\``,
+        value === null || source.startsWith("KVRAFT_") ? "not set" : `\`${value}\``,
+      ]),
+    ),
+    "## What they mean",
+    block("yaml", read("config/every-option.yml")),
+    "## A client's file",
+    block("yaml", read("config/client.yml")),
+  ];
+}
+
+/** The declarations of what the package exports, of their bases and of their options. */
+function library(): string[] {
+  const declarations = new Map<string, string>();
+  const pattern =
+    /^(?:\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)?(?:export )?(?:declare )?(?:abstract )?(?:class|interface|type|const|function) (\w+).*(?:\n[ }\])].*)*/gm;
+  const files = [...new Glob("dist/library/client/**/*.d.ts").scanSync(".")].sort();
+  for (const file of [
+    ...files,
+    "dist/library/kv/key-record.d.ts",
+    "dist/library/kv/reports/activity-report.d.ts",
+  ])
+    for (const [text, name] of read(file).matchAll(pattern))
+      if (!declarations.has(name!))
+        declarations.set(
+          name!,
+          text.replace(/^ +#private;\n/m, "").replace(/^(export )?declare |^export /m, ""),
+        );
+  const entry = read("dist/library/client/kv-client.d.ts");
+  const exported = [...entry.matchAll(/^export (?:(?:type )?\{([^}]*)\}|(?:declare )?\w+ (\w+))/gm)];
+  const names = new Set([
+    "makeKVClient",
+    "KVClient",
+    "KeyClient",
+    ...exported.flatMap((match) => (match[1] ?? match[2]!).match(/\w+/g)!),
+  ]);
+  for (const name of names)
+    for (const [more] of declarations
+      .get(name)
+      ?.matchAll(/(?<=extends )\w+|\b[A-Z]\w*Options\b|\bGiven\w+|\b\w+Transaction\b/g) ?? [])
+      names.add(more);
+  return [...names]
+    .filter((name) => declarations.has(name))
+    .flatMap((name) => [`## ${name}`, block("ts", declarations.get(name)!)]);
+}
+
+/** The rows of the lists of codes in the comments of a source file. */
+function codesIn(path: string): string[][] {
+  const items = read(path).matchAll(/^ \* - ((?:`[A-Z]\w+`,? ?)+):? +(.*(?:\n \* {3,}.*)*)/gm);
+  return Array.from(items, ([, codes, text]) => [codes!.trim(), text!.replaceAll(/\n \* +/g, " ")]);
+}
+
+function errors(): string[] {
+  const ofServers = codesIn("src/kv/result-status.ts");
+  expect(ofServers.map(([code]) => code).sort()).toEqual(
+    statuses
+      .slice(1)
+      .map((status) => `\`${status}\``)
+      .sort(),
+  );
+  return [
+    "## KVError: codes of the servers",
+    table(["code", "meaning"], ofServers),
+    "## KVError: codes of the client",
+    table(["code", "meaning"], codesIn("src/client/kv-error.ts")),
+    "## KvraftError",
+    table(["code", "meaning"], codesIn("src/lib/error.ts")),
+  ];
+}
+
+function flagsOfEtcd(): string[] {
+  const sections = {
+    translated: ["Translated", "settings"],
+    "without effect": ["Without effect", "why"],
+    refused: ["Refused", "the way out"],
+  };
+  return [
+    "What [`kvraft etcd`](../etcd.md) does with each flag of etcd 3.5 to 3.7. [Settings](settings.md) explains the settings.",
+    ...Object.entries(sections).flatMap(([fate, [title, column]]) => {
+      const byNote = Map.groupBy(
+        [...etcdFlags].filter(([, flag]) => flag.fate === fate),
+        ([, { note }]) => note,
+      );
+      const rows = [...byNote].map(([note, flags]) => [
+        flags.map(([name]) => `\`--${name}\``).join(", "),
+        note,
+      ]);
+      return [`## ${title}`, table(["flags", column], rows)];
+    }),
+  ];
+}
+
+test.each([
+  ["etcd-flags", "All flags of etcd", flagsOfEtcd],
+  ["commands", "All commands", commands],
+  ["settings", "All settings", settings],
+  ["library", "All methods and options of the client library", library],
+  ["errors", "All error codes", errors],
+])("docs/reference/%s.md is current; if not, run make references", (name, title, parts) => {
+  const path = `docs/reference/${name}.md`;
+  const page = `${[`# ${title}`, "<!-- Written by `make references`. -->", ...parts()].join("\n\n")}\n`;
+  if (process.env["UPDATE"] === "1") writeFileSync(path, page);
+  expect(read(path)).toBe(page);
+});

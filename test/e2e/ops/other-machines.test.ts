@@ -1,0 +1,151 @@
+/** Other machines, as far as files can stand for them. `make test-machines` has the real ones. */
+import { afterAll, describe, expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { binary } from "../binary.ts";
+import { linkAsEtcd, planMembers } from "../etcd/as-etcd.ts";
+import { GrpcClient } from "../etcd/clients.ts";
+import { outputOf, run } from "../outside/programs.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { canMount } from "../tmpfs.ts";
+
+afterAll(cleanUp);
+
+function fileWith(text) {
+  const path = join(temporaryFolder(), "file");
+  writeFileSync(path, text, { mode: 0o755 });
+  return path;
+}
+
+/** Returns a program that becomes `command`. Only this process sees the texts in place of the files. */
+function seeing(files, command) {
+  const mounts = Object.entries(files).map(([path, text]) => `mount --bind ${fileWith(text)} ${path}\n`);
+  return fileWith(`#!/usr/bin/env -S unshare --mount bash -e\n${mounts.join("")}exec ${command} "$@"`);
+}
+
+const overcommit = (mode) => ({ "/proc/sys/vm/overcommit_memory": `${mode}\n` });
+
+function cgroupOf(mebibytes) {
+  const folder = temporaryFolder();
+  writeFileSync(`${folder}/memory.max`, `${mebibytes * 2 ** 20}\n`);
+  return {
+    "/proc/$$/cgroup": "0::/unit\n",
+    "/proc/$$/mountinfo": `1 1 0:1 / ${folder} rw - cgroup2 none rw\n`,
+  };
+}
+
+async function serve(program, flags = {}) {
+  const [member] = planMembers(["one"], { program });
+  const server = member.start(flags);
+  await server.ready();
+  return {
+    ...member,
+    ...server,
+    read: (name) => readFileSync(`/proc/${server.child.pid}/${name}`, "latin1"),
+  };
+}
+
+describe.if(canMount)("strict overcommit", () => {
+  test("the same process reserves less, and keeps its name, its descriptors and its environment", async () => {
+    const command = `env TZ= RAW=$'\\xff' ${linkAsEtcd()} 9< ${fileWith("inherited")}`;
+    await using server = await serve(seeing(overcommit(2), command));
+    expect(server.read("environ").split("\0")).toEqual(
+      expect.arrayContaining(["BUN_JSC_structureHeapSizeInKB=65536", "TZ=", "RAW=\xff"]),
+    );
+    expect([server.read("comm"), server.read("fd/9")]).toEqual(["etcd\n", "inherited"]);
+
+    await using usual = await serve(seeing(overcommit(0), command));
+    expect(usual.read("environ")).not.toContain("BUN_JSC");
+    const reservedGibibytes = ({ read }) => /VmData:\s*(\d+)/.exec(read("status"))[1] / 2 ** 20;
+    expect(reservedGibibytes(usual) - reservedGibibytes(server)).toBeGreaterThan(3);
+  });
+
+  test("requests in JSON with ever new names do not fill the reservation", async () => {
+    const flags = { "max-txn-ops": 1_000_000, "max-request-bytes": 15_000_000 };
+    await using server = await serve(seeing(overcommit(2), linkAsEtcd()), flags);
+    let names = 0;
+    const object = () => `{${Array.from({ length: 30 }, () => `"n${names++}":1`)}}`;
+    const put = async (length) => {
+      const body = `{"key":"YQ==","unknown":[${Array.from({ length }, object)}]}`;
+      return (await fetch(`${server.url}/v3/kv/put`, { method: "POST", body })).status;
+    };
+    for (let count = 0; count < 4; count++) expect(await put(10_000)).toBe(200);
+    expect(await put(11_000)).toBe(400);
+  });
+
+  test("the command of a lock does not inherit the small reservation", async () => {
+    await using server = await serve(linkAsEtcd());
+    const variables = await outputOf([
+      seeing(overcommit(2), binary),
+      "-e",
+      server.address,
+      "lock",
+      "a",
+      "--",
+      "env",
+    ]);
+    expect(variables).toContain("KVRAFT_FENCE=");
+    expect(variables).not.toContain("structureHeap");
+  });
+});
+
+describe.if(canMount)("a memory limit", () => {
+  async function limitsUnder(mebibytes, settings = "") {
+    const path = fileWith(`me: 0\nservers: [{ip: 127.0.0.1, port: 5001}]\n${settings}`);
+    const shown = await outputOf([seeing(cgroupOf(mebibytes), binary), "config", "show", path]);
+    return Object.fromEntries(shown.matchAll(/limits\.(\w+)\s+(\w+)/g).map((found) => found.slice(1)));
+  }
+
+  test("sizes the defaults, and not what is configured", async () => {
+    expect(await limitsUnder(256)).toMatchObject({ memtableBytes: "8MiB", clientBytes: "64MiB" });
+    expect(await limitsUnder(256, "limits: {memtableBytes: 1GiB}")).toMatchObject({ memtableBytes: "1GiB" });
+  });
+
+  test("slows a client that sends more at once than the server may hold", async () => {
+    await using server = await serve(seeing(cgroupOf(256), linkAsEtcd()));
+    using client = new GrpcClient(server.address);
+    const value = Buffer.alloc(1_000_000, "value");
+    const puts = Array.from({ length: 200 }, (_, at) => client.open("Put", { key: `${at}`, value }));
+    for (const { stream } of puts) stream.end();
+    await puts[0].ended;
+    // Some of these have reserved memory, and others wait for it.
+    for (const { stream } of puts.splice(0, 30)) stream.cancel();
+    for (const { ended } of puts) expect(await ended).toMatchObject({ code: 0 });
+    const mebibytesOf = (name) => new RegExp(`${name}:\\s*(\\d+)`).exec(server.read("status"))[1] / 1024;
+    expect(mebibytesOf("VmHWM") - mebibytesOf("RssFile")).toBeLessThan(256);
+  });
+
+  test("leaves room for the largest put", async () => {
+    expect(await limitsUnder(128, "limits: {valueBytes: 15MiB}")).toMatchObject({
+      uncommittedBytes: "16MiB",
+      clientOutputBytes: "16MiB",
+      clientBytes: "61MiB",
+    });
+  });
+});
+
+test.if(canMount).each(["ops/install.sh", "ops/package/kvraft"])(
+  "%s says that the processor lacks SSE4.2",
+  async (path) => {
+    const { status, stderr } = await run([
+      seeing({ "/proc/cpuinfo": "flags\t\t: sse sse2 pni\n" }, "sh"),
+      path,
+      "version",
+    ]);
+    expect(stderr).toContain("the processor lacks SSE4.2");
+    expect(status).not.toBe(0);
+  },
+);
+
+test.each(["setpriority", "fchown"])(
+  "a server flushes and saves under a filter that kills for %s",
+  async (name) => {
+    const launcher = `${process.execPath} ${import.meta.dir}/../injection/forbid.ts ${name}`;
+    await using server = await serve(fileWith(`#!/bin/sh\nexec ${launcher} ${linkAsEtcd()} "$@"`));
+    using client = new GrpcClient(server.address);
+    await client.call("Put", { key: "a" });
+    for (const method of ["Defragment", "Snapshot"]) await client.call(method);
+    await server.kill("SIGTERM");
+    expect(server.child.exitCode).toBe(0);
+  },
+);

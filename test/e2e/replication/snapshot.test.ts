@@ -1,0 +1,172 @@
+import { afterAll, expect, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { Prng } from "../../../src/env/prng.ts";
+import { Cluster } from "../cluster.ts";
+import { expectEqualStates } from "../node-states.ts";
+import { cleanUp } from "../processes.ts";
+import { startProxied } from "../proxied-cluster.ts";
+import { type Puts, putMany } from "../put-many.ts";
+import { smallLimits } from "../small-limits.ts";
+import { until } from "../wait.ts";
+import { Workload } from "../workload.ts";
+
+// The others have dropped log entries that a node lacks. Goal: the node installs a snapshot instead, while clients write.
+
+afterAll(cleanUp);
+
+const fetchBegins = /Fetching the state after entry \d+/g;
+const fetchEnds = /Installed the state after entry \d+/g;
+
+/** A state of 1.2 MB, in which some keys have two versions. */
+const smallState = { name: "tail", count: 1_500, keys: 1_200, valueBytes: 1_000 };
+/** A state of 12 MB. Its transfer has many pieces. */
+const largeState = { name: "large", count: 1_000, keys: 1_000, valueBytes: 12_000 };
+/** With smaller files, the servers would spend most of the time on merges of the large state. */
+const largeLimits = { ...smallLimits, memtableBytes: "2MiB", segmentBytes: "1MiB" };
+
+test("a follower that was away for too long catches up with a snapshot under load", async () => {
+  await using cluster = await Cluster.start({ limits: smallLimits });
+  const leader = await cluster.awaitLeader();
+  const away = (leader + 1) % 3;
+  await cluster.stop(away);
+  await putOverTheTail(cluster, smallState);
+  const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
+  cluster.restart(away);
+  await awaitFetched(cluster, away, 1);
+  await workload.stop();
+  await workload.check(cluster.client());
+  expect(workload.unknownCount).toBe(0);
+  const { bytes } = await expectEqualStates(cluster, [0, 1, 2]);
+  expect(bytes).toBeGreaterThan(1_000_000);
+  // Now the node is needed for the majority, and after a restart it continues from its own disk.
+  await cluster.kill9(leader);
+  const client = cluster.client({ timeoutMs: 20_000 });
+  await client.put("after", "all");
+  await cluster.kill9(away);
+  cluster.restart(away);
+  expect(await client.get("after")).toBe("all");
+}, 60_000);
+
+test("a server that lost its folder refuses to start as its old node, and joins as a new one", async () => {
+  await using cluster = await Cluster.start({ limits: smallLimits });
+  const lost = ((await cluster.awaitLeader()) + 1) % 3;
+  const others = [0, 1, 2].filter((index) => index !== lost);
+  await putOverTheTail(cluster, smallState);
+  const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
+  await cluster.kill9(lost);
+  workload.slowDown();
+  rmSync(cluster.dataDir(lost), { recursive: true });
+  cluster.restart(lost);
+  expect(await cluster.servers[lost]!.ended()).toBe(2);
+  const before = (await cluster.client().members()).members.map(({ nodeId }) => nodeId);
+  rmSync(cluster.dataDir(lost), { recursive: true });
+  cluster.join(lost, others[0]!);
+  const learner = await until("the learner", async () => {
+    const { members } = await cluster.client().members();
+    return members.find(({ nodeId }) => !before.includes(nodeId))?.nodeId;
+  });
+  await workload.speedUp();
+  const old = cluster.logOf(lost).match(/node ([0-9a-f]{16}) listens/)![1]!;
+  const replaced = await cluster.cli(["--timeout", "15s", "member", "replace", `${old}=${learner}`]);
+  expect(replaced, replaced.stderr).toMatchObject({ code: 0 });
+  await awaitFetched(cluster, lost, 1);
+  await workload.stop();
+  await workload.check(cluster.client());
+  expect(workload.unknownCount).toBe(0);
+  await expectEqualStates(cluster, [0, 1, 2]);
+  // After it has joined, the server also starts without the flag.
+  await cluster.kill9(lost);
+  cluster.restart(lost);
+  await cluster.kill9(others[0]!);
+  await cluster.client({ timeoutMs: 20_000 }).put("after", "all");
+}, 60_000);
+
+test("a transfer that kill -9 interrupts twice starts again, and completes", async () => {
+  await using cluster = new Cluster({ limits: largeLimits });
+  const proxies = await startProxied(cluster, new Prng(1));
+  const away = ((await cluster.awaitLeader()) + 1) % 3;
+  await cluster.stop(away);
+  await putOverTheTail(cluster, largeState);
+  const workload = new Workload([0, 1, 2, 3].map(() => cluster.client({ timeoutMs: 20_000 })));
+  workload.slowDown();
+  // These proxies carry the pieces of the snapshot, so their delays make the transfer slow.
+  for (const proxy of proxies.rows[away]!)
+    if (proxy !== undefined)
+      proxy.weather = { lossPercent: 0, delayPercent: 100, delayMsMin: 30, delayMsMax: 40 };
+  for (let fetches = 1; fetches <= 2; fetches++) {
+    await restartUntilFetch(cluster, away);
+    await Bun.sleep(1_000);
+    await cluster.kill9(away);
+    expect(countOf(cluster, away, fetchEnds)).toBe(0);
+  }
+  await restartUntilFetch(cluster, away);
+  await workload.speedUp();
+  for (const proxy of proxies.all) proxy.weather = undefined;
+  await awaitFetched(cluster, away, 1);
+  await workload.stop();
+  await workload.check(cluster.client());
+  expect(workload.unknownCount).toBe(0);
+  const { bytes } = await expectEqualStates(cluster, [0, 1, 2]);
+  expect(bytes).toBeGreaterThan(12_000_000);
+}, 60_000);
+
+test("when the source of a transfer freezes, the transfer starts again from the new leader", async () => {
+  await using cluster = new Cluster({ limits: largeLimits });
+  const proxies = await startProxied(cluster, new Prng(1));
+  const away = ((await cluster.awaitLeader()) + 1) % 3;
+  await cluster.stop(away);
+  await putOverTheTail(cluster, largeState);
+  for (const proxy of proxies.rows[away]!)
+    if (proxy !== undefined)
+      proxy.weather = { lossPercent: 0, delayPercent: 100, delayMsMin: 60, delayMsMax: 80 };
+  const ids = (await cluster.status()).map(({ nodeId }) => nodeId);
+  cluster.restart(away);
+  const source = await until("a transfer begins", () => {
+    const from = /Fetching the state after entry .* from (\w+)/.exec(cluster.logOf(away))?.[1];
+    return from !== undefined && ids.indexOf(from);
+  });
+  const other = 3 - away - source;
+  cluster.pause(source);
+  for (const proxy of proxies.rows[away]!) if (proxy !== undefined) proxy.weather = undefined;
+  await until(
+    "a transfer from the new leader begins",
+    () => countOf(cluster, away, fetchBegins) >= 2,
+    undefined,
+    () => cluster.logOf(away).slice(-1500),
+  );
+  // test/unit/replica/snapshot-fetch.test.ts limits the wait, in virtual time.
+  expect(cluster.logOf(away)).toMatch(new RegExp(`Fetching the state after entry .* from ${ids[other]}`));
+  await awaitFetched(cluster, away, 1);
+  cluster.resume(source);
+  await expectEqualStates(cluster, [0, 1, 2]);
+});
+
+/** Writes so much data that no log holds the entries from before. */
+async function putOverTheTail(cluster: Cluster, puts: Puts): Promise<void> {
+  const before = Math.max(...(await cluster.status()).map(({ lastIndex }) => lastIndex ?? 0));
+  const clients = [0, 1].map(() => cluster.client({ timeoutMs: 20_000 }));
+  await putMany(clients, puts);
+  await until("logs without their front", async () =>
+    (await cluster.status()).every(({ reachable, firstIndex }) => !reachable || firstIndex! > before + 1),
+  );
+}
+
+/** Starts a node, and waits until it begins a transfer. After an election, one process may begin several. */
+async function restartUntilFetch(cluster: Cluster, place: number): Promise<void> {
+  const before = countOf(cluster, place, fetchBegins);
+  cluster.restart(place);
+  await until("a transfer begins", () => countOf(cluster, place, fetchBegins) > before);
+}
+
+async function awaitFetched(cluster: Cluster, place: number, count: number): Promise<void> {
+  await until(
+    `node ${place} has fetched the state`,
+    () => countOf(cluster, place, fetchEnds) >= count,
+    20_000,
+    () => cluster.logOf(place).slice(-1500),
+  );
+}
+
+function countOf(cluster: Cluster, place: number, pattern: RegExp): number {
+  return [...cluster.logOf(place).matchAll(pattern)].length;
+}

@@ -1,0 +1,105 @@
+import { afterAll, expect, test } from "bun:test";
+import { cpSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
+import { kvraft } from "../binary.ts";
+import { freePorts } from "../ports.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { releases, runPrintedCommands, upgradableReleases } from "../release-programs.ts";
+import { ServerProcess } from "../server-process.ts";
+
+afterAll(cleanUp);
+
+// Goal: an update never makes data unreadable. Method: `releases` has a data folder and a backup of each release, which
+// that release has written. The present binary must read both. After the release of a version, add a folder for it, and
+// never change or delete an older one.
+//
+// The data folder belonged to a server that was killed with -9. Its last two writes are only in the log. The backup was
+// made before these two writes.
+
+/** The value and the number of versions of each key. */
+const inBackup = {
+  again: ["born again", 1],
+  bytes: ["\u0000\u0001\ufffd\ufffd\n", 1],
+  greeting: ["hello, world", 2],
+  key1: ["value1", 1],
+  key2: ["value2", 1],
+  key3: undefined,
+  key4: ["value4", 1],
+  key5: ["value5", 1],
+  later: undefined,
+} as const;
+const inFolder = { ...inBackup, key5: undefined, later: ["only in the log", 1] } as const;
+
+async function expectContent(port: number, content: typeof inBackup | typeof inFolder): Promise<void> {
+  await using client = makeKVClient(clientEndsOf([{ host: "127.0.0.1", port }]), { timeoutMs: 20_000 });
+  for (const [key, wanted] of Object.entries(content)) {
+    const record = await client.getRecord(key);
+    const found: unknown = record && [Buffer.from(record.value).toString(), record.count];
+    expect(found, key).toEqual(wanted);
+  }
+}
+
+/** The releases from 0.4.0 on also have a key with a lease of ten years. */
+async function expectLease(port: number, version: string): Promise<void> {
+  if (Bun.semver.order(version, "0.4.0") < 0) return;
+  const shown = await kvraft(["-e", `127.0.0.1:${port}`, "lease", "show", "00000000000000ab"]);
+  expect(shown).toMatchObject({ code: 0, stdout: expect.stringContaining("leased") });
+}
+
+function serverWith(folder: string, port: number, dataDir: string): ServerProcess {
+  const path = join(folder, `${port}.yml`);
+  writeFileSync(path, JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir }));
+  return new ServerProcess(path, join(folder, `${port}.txt`));
+}
+
+for (const version of upgradableReleases)
+  test(`a data folder and a backup of version ${version} can be used`, async () => {
+    const folder = temporaryFolder();
+    const [port, otherPort] = freePorts(2) as [number, number];
+    const dataDir = join(folder, "old");
+    cpSync(join(releases, version, "folder"), dataDir, { recursive: true });
+    const doctor = await kvraft(["doctor", dataDir]);
+    expect([doctor.code, doctor.stderr]).toEqual([0, ""]);
+    const server = serverWith(folder, port, dataDir);
+    server.start();
+    await expectContent(port, inFolder);
+    await expectLease(port, version);
+    expect(await kvraft(["-e", `127.0.0.1:${port}`, "scrub"])).toMatchObject({ code: 0 });
+    expect(await server.stop()).toBe(0);
+
+    const restored = serverWith(folder, otherPort, join(folder, "restored"));
+    const restore = ["snapshot", "restore", join(releases, version, "backup.kvraft"), restored.configPath];
+    expect((await kvraft(restore)).code).toBe(0);
+    restored.start();
+    await expectContent(otherPort, inBackup);
+    await expectLease(otherPort, version);
+    expect(await restored.stop()).toBe(0);
+  });
+
+test("a backup of version 0.1.0 is inspected and restored, also with --token", async () => {
+  const backup = join(releases, "0.1.0", "backup.kvraft");
+  expect(await kvraft(["snapshot", "inspect", backup])).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/level 1\ncontent: 7 keys.*by kvraft 0\.1\.0/s),
+  });
+  const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
+  const server = serverWith(folder, port, join(folder, "restored"));
+  expect((await kvraft(["snapshot", "restore", backup, server.configPath, "--token", "drill"])).code).toBe(0);
+  server.start();
+  await expectContent(port, inBackup);
+  expect(await server.stop()).toBe(0);
+});
+
+test("a server that meets a folder of version 0.1.0 prints commands that migrate it", async () => {
+  const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
+  const dataDir = join(folder, "it's $old");
+  cpSync(join(releases, "0.1.0", "folder"), dataDir, { recursive: true });
+  const server = serverWith(folder, port, dataDir);
+  const refusal = await kvraft(["server", server.configPath]);
+  expect(refusal.code).toBe(2);
+  await runPrintedCommands(refusal.stderr, 3);
+  server.start();
+  await expectContent(port, inFolder);
+  expect(await server.stop()).toBe(0);
+});

@@ -1,0 +1,118 @@
+import { afterAll, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { NodeStatus } from "../../../src/client/kv-client.ts";
+import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
+import { binary } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { expectEqualStates } from "../node-states.ts";
+import { cleanUp } from "../processes.ts";
+import { until } from "../wait.ts";
+import { Workload } from "../workload.ts";
+
+// Goal: a cluster under load is upgraded server by server to a build that supports one more level, and no write is lost
+// or applied twice. Method: the binary under test is the old build. The test makes the new build from the same sources,
+// and adds 1 to `supportedLevel`. So this test covers the rise to each later level without a change: when
+// `supportedLevel` is 2, the test upgrades from level 2 to level 3. The added level is empty. So the test does not cover
+// the commands and fields that a level brings: they need tests of their own.
+
+afterAll(cleanUp);
+
+const root = resolve(import.meta.dir, "../../..");
+
+/** A leader looks every 50 ms whether it can raise the level. */
+const manyLooksMs = 500;
+
+test("three servers are upgraded one by one under load, and the level rises after the last one", async () => {
+  await using cluster = await Cluster.start();
+  const newer = await buildNewer(cluster.folder);
+  // A new cluster begins at level 1.
+  await awaitLevel(cluster, supportedLevel);
+  const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
+  workload.slowDown();
+
+  for (const [index, server] of cluster.servers.entries()) {
+    expect(await levelsOf(cluster)).toEqual([supportedLevel, supportedLevel, supportedLevel]);
+    await workload.speedUp();
+    expect(await cluster.stop(index)).toBe(0);
+    // The level rises after the last start, and writes must be under way then.
+    if (index < cluster.servers.length - 1) workload.slowDown();
+    server.binary = newer;
+    server.start();
+    await cluster.awaitCaughtUp(index);
+    if (index === cluster.servers.length - 1) break;
+    // Only a leader of the new build could raise the level too early.
+    await workload.speedUp();
+    await lead(cluster, index);
+    workload.slowDown();
+    await Bun.sleep(manyLooksMs);
+  }
+  await awaitLevel(cluster, testLevel);
+  // The new level takes writes, too.
+  await workload.gaps();
+
+  await workload.stop();
+  await workload.check(cluster.client());
+  expect([workload.unknownCount, workload.notDoneCount]).toEqual([0, 0]);
+  await expectEqualStates(cluster, [0, 1, 2]);
+
+  const last = cluster.servers[2]!;
+  expect(await last.stop()).toBe(0);
+  last.binary = binary;
+  last.start();
+  expect(await last.ended()).toBe(2);
+  expect(last.log).toContain(
+    `Cannot use the stored state: it has level ${testLevel}, and this build supports levels up to ${supportedLevel}`,
+  );
+}, 60_000);
+
+/** Builds a binary that supports one more level than the sources say. Returns its path. The sources do not change. */
+async function buildNewer(folder: string): Promise<string> {
+  const parts = readFileSync(join(root, "src/kv/feature-level.ts"), "utf8").split(
+    `supportedLevel: FeatureLevel = ${supportedLevel};`,
+  );
+  expect(parts).toHaveLength(2);
+  const contents = parts.join(`supportedLevel: FeatureLevel = ${testLevel};`);
+  const outfile = join(folder, "kvraft-newer");
+  await Bun.build({
+    entrypoints: [join(root, "src/main.ts")],
+    compile: { outfile, autoloadDotenv: false, autoloadBunfig: false },
+    define: { KVRAFT_VERSION: JSON.stringify("newer") },
+    plugins: [
+      {
+        name: "one more level",
+        setup: (build) => {
+          build.onLoad({ filter: /\/src\/kv\/feature-level\.ts$/ }, () => ({ contents, loader: "ts" }));
+        },
+      },
+    ],
+  });
+  return outfile;
+}
+
+/** Returns the level of each server, as `kvraft status` tells it. */
+async function levelsOf(cluster: Cluster): Promise<(number | undefined)[]> {
+  const { stdout } = await cluster.cli(["status", "-o", "json"]);
+  const { nodes } = JSON.parse(stdout) as { nodes: NodeStatus[] };
+  return nodes.map(({ level }) => level);
+}
+
+async function awaitLevel(cluster: Cluster, wanted: number): Promise<void> {
+  let levels: (number | undefined)[] = [];
+  await until(
+    `level ${wanted} on all servers`,
+    async () => {
+      levels = await levelsOf(cluster);
+      return levels.every((level) => level === wanted);
+    },
+    20_000,
+    () => JSON.stringify(levels) + cluster.servers.map(({ log }) => `\n${log.slice(-1200)}`).join(""),
+  );
+}
+
+/** Makes this server the leader. */
+async function lead(cluster: Cluster, index: number): Promise<void> {
+  if ((await cluster.leader()) === index) return;
+  const moved = await cluster.cli(["leader", "transfer", cluster.address(index)]);
+  expect(moved).toMatchObject({ code: 0, stderr: "" });
+}
