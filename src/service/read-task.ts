@@ -103,7 +103,11 @@ export class ReadTask {
   #advance(): ReadProgress {
     const { read } = this;
     // A pinned query was checked at its revision, and takes as long as its client.
-    if (read.type === "query" && read.isPinned) return this.#query(read, 0);
+    if (read.type === "query" && read.isPinned) {
+      // Another attempt may have pinned the query while this one searched for overdue keys.
+      this.unpin();
+      return this.#query(read, 0);
+    }
     if (this.#isRefused()) return "done";
     if (read.type === "key") return this.#key(read);
     if (read.type === "transaction") return this.#transaction(read);

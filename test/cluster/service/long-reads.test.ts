@@ -9,6 +9,7 @@ import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { Driver } from "../../../src/replica/driver.ts";
 import { Expiry } from "../../../src/replica/expiry.ts";
 import { ownSource } from "../../../src/service/caller.ts";
+import { RequestProcessor } from "../../../src/service/request-processor.ts";
 import { transactionOf } from "../../unit/kv/timed-replica.ts";
 import { World } from "../server/world.ts";
 
@@ -141,6 +142,28 @@ test.each(roles)(
     expect(keptCount()).toBe(0);
   },
 );
+
+test("a stale query after a write ends its search for overdue keys when its other attempt has answered", async () => {
+  const { db, fill } = await started("follower");
+  using _ = spyOn(Expiry.prototype, "proposeIfDue").mockImplementation(() => {});
+  for (const name of ["conf/a", "conf/b"]) await fill(name, 5000);
+  await fill("other/", 1, { ttlMs: 10 });
+  await world.run(20);
+  using kept = spyOn(Store.prototype, "getSnapshot");
+  const { read } = RequestProcessor.prototype;
+  // The second attempt begins after 500 ms. The first outlives that if it began late, as a retry on a busy server does.
+  for (let lateMs = 480; lateMs < 500; lateMs += 2) {
+    using _late = spyOn(RequestProcessor.prototype, "read").mockImplementation(function (asked) {
+      world.clock.after(asked.type === "query" && !asked.isStale ? lateMs : 0, () => read.call(this, asked));
+    });
+    const reader = db.query(me, count("conf/").query, true);
+    await world.wait(db.put(me, toUtf8("a"), toUtf8("")).then(() => reader.read({})));
+    await world.run(20);
+    reader.close();
+    expect(reader.count).toBe(15_000);
+  }
+  expect(kept.mock.results.every(({ value }) => value.view.isReleased)).toBe(true);
+});
 
 test("a follower that is behind lets the leader answer a transaction", async () => {
   const { client, db, machine } = await started("follower");
