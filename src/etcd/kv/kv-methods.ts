@@ -89,7 +89,11 @@ export const kvMethods: readonly GrpcMethod[] = [
     output: "TxnResponse",
     kind: "transaction",
     async answer(call, request) {
-      const transaction = translateTxn(request, call.settings.transactionOperations);
+      const transaction = translateTxn(
+        request,
+        call.settings.transactionOperations,
+        call.db.compactRevision > 1,
+      );
       const isStale = isSerializable(request);
       try {
         const result = await write(call, transaction, isStale);

@@ -59,8 +59,12 @@ export function operationOfDelete(request: Message<"DeleteRangeRequest">): TxnOp
     : { type: "clear", range: keyRangeOf(request), returnsPrevious };
 }
 
-export function translateTxn(request: Message<"TxnRequest">, operationsMax: number): Transaction {
-  const transaction = translate(request, operationsMax, 1);
+export function translateTxn(
+  request: Message<"TxnRequest">,
+  operationsMax: number,
+  wasCompacted: boolean,
+): Transaction {
+  const transaction = translate(request, operationsMax, wasCompacted, 1);
   for (const branch of [request.success, request.failure]) writesOf(branch);
   return transaction;
 }
@@ -81,6 +85,7 @@ function isSerializableRange({ requestRange }: Message<"RequestOp">): boolean {
 function translate(
   { compare, success, failure }: Message<"TxnRequest">,
   operationsMax: number,
+  wasCompacted: boolean,
   depth: number,
 ): Transaction {
   const count = Math.max(compare.length, success.length, failure.length);
@@ -96,11 +101,16 @@ function translate(
     requestDeleteRange,
     requestTxn,
   }: Message<"RequestOp">): TxnOperation[] => {
-    if (requestRange !== undefined) return [operationOfRange(requestRange)];
+    if (requestRange !== undefined) return [operationOfRange(requestRange, wasCompacted)];
     if (requestPut !== undefined) return operationsOfPut(requestPut);
     if (requestDeleteRange !== undefined) return [operationOfDelete(requestDeleteRange)];
     if (requestTxn === undefined) throw errors.keyNotFound;
-    return [{ type: "transaction", transaction: translate(requestTxn, operationsMax - count, depth + 1) }];
+    return [
+      {
+        type: "transaction",
+        transaction: translate(requestTxn, operationsMax - count, wasCompacted, depth + 1),
+      },
+    ];
   };
   const comparisons = compare.map(comparisonOf);
   return {
@@ -114,9 +124,11 @@ function translate(
 /** Stands for a negative revision, which etcd reports as compacted, but only if its branch runs. No real one is so high. */
 export const negativeRevision = Number.MAX_SAFE_INTEGER;
 
-function operationOfRange(request: Message<"RangeRequest">): TxnOperation {
+function operationOfRange(request: Message<"RangeRequest">, wasCompacted: boolean): TxnOperation {
   const query = queryOfRange(request);
-  if (request.revision < 0n) return { type: "query", query: { ...query, revision: negativeRevision } };
+  // Until its first compaction, etcd reads -1 as the present revision.
+  if (request.revision < (wasCompacted ? 0n : -1n))
+    return { type: "query", query: { ...query, revision: negativeRevision } };
   const isGet =
     request.rangeEnd.length === 0 && query.reads === "records" && query.revision === 0 && isPlain(query);
   return isGet ? { type: "get", key: request.key } : { type: "query", query };

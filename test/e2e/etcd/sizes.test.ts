@@ -91,10 +91,20 @@ test("a Txn that only reads returns 20 values of 1 MB, and its other responses a
     }
   for (const [last, text] of [
     [range({ revision: 99 }), "future revision"],
-    [range({ revision: -1 }), "compacted"],
+    [range({ revision: -2 }), "compacted"],
     [{ requestPut: { key: "a" } }, "from a write"],
   ])
     expect((await byGateway({ success: [...gets, last] })).message).toContain(text);
+});
+
+test("a Txn reads revision -1 as the present one until the first compaction", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, etcd: {}, history: { automatic: false } });
+  using etcd = new GrpcClient(cluster.etcdAddress(0));
+  const { header } = await etcd.call("Put", { key: "a" });
+  const read = () => etcd.call("Txn", { success: [{ requestRange: { key: "a", revision: -1 } }] });
+  expect((await read()).responses[0].responseRange.count).toBe(1n);
+  await etcd.call("Compact", header);
+  expect(await failureOf(read())).toContain("compacted");
 });
 
 test.if(isThorough)(
