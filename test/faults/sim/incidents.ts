@@ -72,7 +72,7 @@ export class Incidents {
   readonly #world: IncidentWorld;
   readonly #effects: IncidentEffects;
   /** The hosts at which other clusters listen. */
-  #hasCutOneLink = false;
+  hasCutOneLink = false;
   readonly #foreignHosts = new Set<string>();
   #isOver = false;
 
@@ -532,8 +532,8 @@ export class Incidents {
     const [other, third] = machines
       .filter((each) => each !== machine && each.isUp && idOf(each) !== undefined)
       .sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
-    if (other === undefined || third === undefined || this.#hasCutOneLink) return;
-    this.#hasCutOneLink = true;
+    if (other === undefined || third === undefined || this.hasCutOneLink) return;
+    this.hasCutOneLink = true;
     net.cut(machine.name, other.name, "hold");
     net.cut(other.name, machine.name, "hold");
     this.#later(forMs, () => {

@@ -450,7 +450,8 @@ export class Simulation implements Observer {
     const idOf = (machine: SimMachine) => this.#idOf(machine);
     const copying = {
       mayCopy: (machine: SimMachine) => this.#hasJudge(machine) && !this.#wouldCopiesDecide(machine),
-      startCopy: (machine: SimMachine, files: ReadonlyMap<string, Bytes>) => this.#startCopy(machine, files),
+      startCopy: (machine: SimMachine, files: ReadonlyMap<string, Bytes>) =>
+        this.#startCopy(machine, files, incidents),
       copies: () => this.#copies.size,
       startForeign: (host: string) => this.#startForeign(host),
       foreigners: () => this.#foreigners.length,
@@ -851,10 +852,12 @@ export class Simulation implements Observer {
     return 2 * originals.size > this.#cores.get(machine)!.configuration.incoming.length;
   }
 
-  #startCopy(of: SimMachine, files: ReadonlyMap<string, Bytes>): void {
+  #startCopy(of: SimMachine, files: ReadonlyMap<string, Bytes>, incidents: Incidents): void {
+    const hasOnlyCopies = this.plan.incidents.every(({ kind }) => kind === "copy-beside") && !this.#prober;
     const ended: Ended = (copy, failure) => {
-      // The copy was condemned. This is right when its original is away.
-      if (failure?.code === "IDENTITY" && failure.message.includes("set back")) return;
+      const isOriginalHeard = hasOnlyCopies && !incidents.hasCutOneLink && this.#survivors === undefined;
+      // The copy was condemned. This is right when its original is away. Until then, the members let the copy wait.
+      if (failure?.code === "IDENTITY" && failure.message.includes("set back") && !isOriginalHeard) return;
       this.#loop.fail(`${copy.name} has ended by itself: ${failure?.code} ${failure?.message}`);
     };
     const copy = new SimMachine(this, of.place, this.#prng.fork(), ended, `x${this.#copies.size + 1}`);

@@ -10,6 +10,5 @@ export const canary: Canary = {
     },
   ],
   kinds: ["copy-beside"],
-  // Few worlds show this fault.
-  runsMax: 400,
+  runsMax: 100,
 };
