@@ -15,3 +15,8 @@ for (const kind of lossKinds)
     }
     expect(happened).toBe(4);
   });
+
+test("when the only two stores that have some writes are damaged, the members wait safely", async () => {
+  const { reason, coverage } = await runPlan(drawPlan(148865736619829));
+  expect([reason, coverage.hopeless]).toEqual([undefined, 1]);
+});

@@ -381,6 +381,19 @@ export class Simulation implements Observer {
     return new Losses({ timeline, net, trace, machines, mayLose, idOf, returned, startTwin }, losses);
   }
 
+  /** Whether some writes exist only in the damaged stores of a majority: in no log, and on no other machine. */
+  get #hasNoSoundCopy(): boolean {
+    const statesOf = (isDamaged: boolean) =>
+      [...this.#cores]
+        .filter(([machine]) => machine.isDamaged === isDamaged)
+        .map(([, core]) => core.getState());
+    const damaged = statesOf(true);
+    return (
+      2 * damaged.length > this.plan.founders &&
+      statesOf(false).every(({ last }) => damaged.every(({ firstIndex }) => last.index + 1 < firstIndex))
+    );
+  }
+
   /** With `rejoin`, all machines run again, and nobody helps them. */
   #awaitRepairs(losses: Losses): void {
     this.timeline.after(0, undefined, () => {
@@ -392,13 +405,19 @@ export class Simulation implements Observer {
     }
     // A damaged machine gets the time for a whole scrub.
     let scrubbedMs = 0;
+    const patientUntilMs = this.timeline.nowMs + 2 * this.#calmMsMax;
     this.#loop.until("all folders are repaired", 3 * this.#calmMsMax, () => {
+      if (this.timeline.nowMs > patientUntilMs && this.#hasNoSoundCopy) return true;
       if (this.#repaired() === undefined) scrubbedMs = 0;
       else
         scrubbedMs ||= this.timeline.nowMs + (this.machines.some(({ isDamaged }) => isDamaged) ? 6000 : 500);
       return scrubbedMs > 0 && this.timeline.nowMs >= scrubbedMs;
     });
-    this.#survivors = this.#repaired()!;
+    this.#survivors = this.#repaired();
+    if (this.#survivors === undefined) {
+      this.#hopeless++;
+      return;
+    }
     for (const machine of this.machines) if (!this.#survivors.includes(machine)) machine.kill();
   }
 
