@@ -44,6 +44,7 @@ export class EtcdWatch implements WatchSink {
   /** Whether no event was sent since this was last set. */
   isQuiet = true;
   readonly #owner: WatchResponder;
+  readonly #from: number;
   #upTo = 0;
   /** Whether the client has got a part of a revision as a fragment, or `#unsent` has one. */
   #isInRevision = false;
@@ -51,22 +52,25 @@ export class EtcdWatch implements WatchSink {
   readonly #unsent: Bytes[] = [];
   readonly #unsentMemory: Reservation;
 
-  constructor(owner: WatchResponder, id: bigint, request: Message<"WatchCreateRequest">) {
+  constructor(owner: WatchResponder, id: bigint, request: Message<"WatchCreateRequest">, from: number) {
     const { source, login } = owner.call;
     this.#owner = owner;
     this.id = id;
     this.request = request;
+    this.#from = from;
     this.source = source;
     this.login = login;
     this.#unsentMemory = source.memory.reserve();
   }
 
-  /** Whether the client has all events up to the revision that this member has applied. */
+  /**
+   * Whether the client stands at the revision that this member has applied. It resumes after the last progress that it
+   * was told, so progress from before the watch's start would repeat events.
+   */
   get isSynced(): boolean {
-    return (
-      !this.#isInRevision &&
-      (this.watcher?.isIdle === true || this.#upTo >= this.#owner.call.db.appliedRevision)
-    );
+    const applied = this.#owner.call.db.appliedRevision;
+    if (this.#isInRevision || applied < this.#from - 1) return false;
+    return this.watcher?.isIdle === true || this.#upTo >= applied;
   }
 
   page(page: EventPage): void {

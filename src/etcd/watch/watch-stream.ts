@@ -113,12 +113,14 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     const kinds: EventKind[] = filters.includes(noDeletions) ? [] : ["delete", "expired"];
     if (!filters.includes(noPuts)) kinds.push("put");
     // The request is kept without its keys, which are views of a larger buffer, and its filters, which may be many.
-    const watch = new EtcdWatch(this, id, { ...request, key: emptyBytes, rangeEnd: emptyBytes, filters: [] });
+    const kept = { ...request, key: emptyBytes, rangeEnd: emptyBytes, filters: [] };
+    const from = startRevision === 0n ? revision + 1 : numberOf(startRevision);
+    const watch = new EtcdWatch(this, id, kept, from);
     const { promise, resolve } = Promise.withResolvers<boolean>();
     this.#creation = { revision, answered: resolve };
     this.#watches.set(id, watch);
     const selection = { range, kinds, withPrevious: prevKv, mayLackPrevious: true };
-    watch.watcher = db.watch(watch, selection, startRevision === 0n ? revision + 1 : numberOf(startRevision));
+    watch.watcher = db.watch(watch, selection, from);
     return promise;
   }
 
