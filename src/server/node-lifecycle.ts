@@ -188,7 +188,9 @@ export class NodeLifecycle {
       this.#leave();
       return this.#orFail(() => this.#reopen());
     }
-    if (!isLoss(error) || this.node === undefined) return failed(error);
+    // The leader may drop a successor that has not yet heard that it was let in.
+    const wasDropped = error instanceof LostFolder && this.#state.kind === "open";
+    if (!wasDropped && (!isLoss(error) || this.node === undefined)) return failed(error);
     if (isDamage(error)) this.#note("unusable", error);
     this.#leave();
     this.#askPermit(error);
@@ -540,7 +542,9 @@ export class NodeLifecycle {
         this.#stopAsking();
         next(given);
       })
-      .catch((error: unknown) => this.#options.failed(asKvraftError(error)));
+      .catch((error: unknown) =>
+        error instanceof LostFolder ? this.fail(error) : this.#options.failed(asKvraftError(error)),
+      );
   }
 
   #orFail(work: () => void): void {

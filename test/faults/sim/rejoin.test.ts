@@ -20,3 +20,7 @@ test("when the only two stores that have some writes are damaged, the members wa
   const { reason, coverage } = await runPlan(drawPlan(148865736619829));
   expect([reason, coverage.hopeless]).toEqual([undefined, 1]);
 });
+
+test("a successor that is dropped before it hears that it was let in goes on waiting for its place", async () => {
+  expect((await runPlan(drawPlan(202901447567694))).reason).toBeUndefined();
+});
