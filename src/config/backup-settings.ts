@@ -19,6 +19,8 @@ export interface BackupSettings extends S3Service {
   readonly everyMs: number;
   /** The number of backups that stay. */
   readonly keep: number;
+  /** The longest wait before changes are saved beside the backups. Absent if only full backups are made. */
+  readonly continuousMs?: number;
 }
 
 const keys = ["to", "every", "keep", "endpoint", "region", "ca"];

@@ -28,6 +28,8 @@ export const shareMs = {
   preserveEvents: 10,
   /** Searching the expiry index for outdated rows. */
   expirySweep: 2,
+  /** Reading changes for the continuous backup. */
+  savedChanges: 0.5,
 } as const;
 
 /** Times one kind of work. Its time runs from `begin`, or from the first `hasTime` after `reset`. */

@@ -54,6 +54,9 @@ export const lastEventsLevel = 7;
 /** From this feature level on, turning users off ends all tokens. */
 export const tokensEndLevel = 7;
 
+/** From this feature level on, a restored cluster has an incarnation, and every member knows continuous backups. */
+export const incarnationLevel = 7;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

@@ -2,7 +2,13 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { FeatureLevel } from "./feature-level.ts";
-import { checkFeatureLevel, historyLevel, leaseLevel, supportedLevel } from "./feature-level.ts";
+import {
+  checkFeatureLevel,
+  historyLevel,
+  incarnationLevel,
+  leaseLevel,
+  supportedLevel,
+} from "./feature-level.ts";
 import { metaKey } from "./keys.ts";
 import type { StateStore } from "./state-store.ts";
 
@@ -35,15 +41,18 @@ interface Meta {
   readonly historyBytes: number;
   /** The key of the expiry index at which the next scan for expired keys starts. All rows before it are tombstones. */
   readonly walkFrom: Bytes;
+  /** See `State.incarnation`. */
+  readonly incarnation?: string | undefined;
 }
 
 /**
  * Encodes `Meta`, the record in which the store keeps the state machine's feature level, revision, clocks and hash:
  *
  *     meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
- *                hash u32, [history], [expiry]
+ *                hash u32, [history], [expiry], [incarnation id]
  *     history := compactRevision varint, historyBytes varint            from level 2 on
  *     expiry  := walkFrom bytes                                         from level 3 on
+ *     incarnation                                                       from level 7 on, if the cluster has one
  *
  * `history` and `expiry` are written only after the cluster has reached their feature level. Until then, older builds that
  * do not know these fields can still read the record.
@@ -62,6 +71,7 @@ export function encodeMeta(meta: Meta): Bytes {
     writer.varint(meta.historyBytes);
   }
   if (meta.level >= leaseLevel) writer.bytes(meta.walkFrom);
+  if (meta.level >= incarnationLevel && meta.incarnation !== undefined) writer.id(meta.incarnation);
   return writer.take();
 }
 
@@ -92,6 +102,7 @@ export function readMeta(store: Pick<StateStore, "get">, supported = supportedLe
     compactRevision: level < historyLevel ? revision : reader.varint(),
     historyBytes: level < historyLevel ? 0 : reader.varint(),
     walkFrom: level < leaseLevel ? emptyBytes : reader.bytes(),
+    incarnation: level < incarnationLevel || reader.remaining === 0 ? undefined : reader.id(),
   };
   reader.end();
   return meta;

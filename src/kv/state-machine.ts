@@ -27,6 +27,7 @@ import type { OutdatedRows } from "./expiry/expiry-index.ts";
 import { Overdue } from "./expiry/overdue.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import { headsLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
+import { ChangeFeed } from "./history/change-feed.ts";
 import type { HistoryListener } from "./history/event-log.ts";
 import { type Event, MissingEvents } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
@@ -150,6 +151,7 @@ export class StateMachine {
       state.clockMs = meta.clockMs;
       state.wallOffsetMs = meta.wallMs - meta.clockMs;
       state.compactRevision = meta.compactRevision;
+      state.incarnation = meta.incarnation;
       state.events.load(meta.historyBytes);
       state.expiries.walkFrom = meta.walkFrom;
       this.#loading = meta.level >= leaseLevel ? state.leases.load() : undefined;
@@ -298,6 +300,11 @@ export class StateMachine {
     return this.#state.bootsChanges;
   }
 
+  /** See `State.incarnation`. It is settled as soon as there are `boots`. */
+  get incarnation(): string | undefined {
+    return this.#state.incarnation;
+  }
+
   get leases(): Pick<LeaseTable, "size" | "first" | "get" | "keysOf" | "counts" | "attachedBytes"> {
     return this.#state.leases;
   }
@@ -406,7 +413,7 @@ export class StateMachine {
     this.#advance(index);
     state.clockMs = clockMs;
     const losing = command.type === "users" ? principalsLosingRights(state.users, command.change) : undefined;
-    const result = execute(state, command);
+    const result = execute(state, command, this.#sessions);
     if (losing !== undefined && result.status === "OK") this.#sessions.dropPayloadsOf(losing);
     if (session !== undefined) this.#sessions.record(session, principal, index, clockMs, result);
     return this.#noteResult(data, result);
@@ -521,6 +528,16 @@ export class StateMachine {
     return this.#state.events.between({ revision, part }, this.revision);
   }
 
+  /** Opens a feed, which the caller must close. `holding` is called when it should be read soon, to free what it holds. */
+  openFeed(holding: () => void): ChangeFeed {
+    return new ChangeFeed(this.#state, holding);
+  }
+
+  /** From now on, feeds tell the exact times of recent revisions. */
+  keepExactTimes(): void {
+    this.#state.events.keepExactTimes();
+  }
+
   /** Whether the events of `revision` can be read. Those of `compactRevision` can, unless the history begins there. */
   hasEventsOf(revision: number): boolean {
     if (revision !== this.compactRevision) return revision > this.compactRevision;
@@ -569,6 +586,7 @@ export class StateMachine {
       compactRevision: this.compactRevision,
       historyBytes: events.bytes,
       walkFrom: this.#state.expiries.walkFrom,
+      incarnation: this.incarnation,
     };
     store.put(metaKey, encodeMeta(meta), revision);
     return true;
@@ -644,7 +662,7 @@ export class StateMachine {
     data: Bytes,
     command: PutCommand | DeleteCommand,
   ): Result | undefined {
-    const execution = new AfterOverdue(overdue, () => execute(this.#state, command));
+    const execution = new AfterOverdue(overdue, () => execute(this.#state, command, this.#sessions));
     this.#running = { index, data, command, execution };
     return this.#run(this.#running);
   }
@@ -718,7 +736,7 @@ function begin(state: State, command: LongCommand): Execution {
 }
 
 /** Runs a command that is short enough to be applied at once. */
-function execute(state: State, command: Exclude<LogCommand, LongCommand>): Result {
+function execute(state: State, command: Exclude<LogCommand, LongCommand>, sessions: SessionTable): Result {
   switch (command.type) {
     case "put":
       return executePut(state, command);
@@ -727,7 +745,8 @@ function execute(state: State, command: Exclude<LogCommand, LongCommand>): Resul
     case "clock":
       return executeClock(state, command);
     case "boots":
-      return executeBoots(state, command);
+      // Only a restored state refuses old sessions before it has had any.
+      return executeBoots(state, command, sessions.bornFloorMs > 0);
     case "level":
       return executeFeatureLevel(state, command);
     case "compact":

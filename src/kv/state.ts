@@ -54,6 +54,13 @@ export interface State {
   boots: Map<string, BootRow>;
   /** Grows by 1 at each update of `boots`. A caller can remember the number to notice later updates. */
   bootsChanges: number;
+  /**
+   * A random id that a restored cluster gets with its first boots, and that no backup has. Each restore by etcdutl repeats
+   * the cluster id and the revisions, so only this tells such clusters apart. One that began empty has a random cluster id.
+   */
+  incarnation: string | undefined;
+  /** Each is called just before the history older than `revision` is discarded. Not replicated. */
+  readonly compactionListeners: Set<(revision: number) => void>;
 }
 
 /** What a transaction reads: the state itself, or one revision of it (pinned/pin.ts). */
@@ -76,6 +83,8 @@ export function emptyState(store: StateStore, supportedLevel: FeatureLevel): Sta
     compactRevision: 1,
     boots: new Map(),
     bootsChanges: 0,
+    incarnation: undefined,
+    compactionListeners: new Set<(revision: number) => void>(),
     events: new EventLog(store, clocks),
     leases,
     expiries: new ExpiryIndex(store),

@@ -7,6 +7,7 @@ import { NativeRequests } from "../native/native-requests.ts";
 import type { EachClient } from "../native/unauthenticated-clients.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Answerer } from "../replica/driver.ts";
+import { ChangeSource } from "../replica/history/change-source.ts";
 import { ownProfile, ownServer } from "../replica/members/profile.ts";
 import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
@@ -218,6 +219,7 @@ export class Node implements Answerer {
       db,
       status: new ReplicaStatus(replica),
       snapshots,
+      changes: new ChangeSource(replica, config),
       members,
       membership: replica.jobs.add(new Membership(context, members, forwarder)),
       quota: replica.quota,

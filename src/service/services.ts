@@ -1,6 +1,7 @@
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
+import type { ChangeSource } from "../replica/history/change-source.ts";
 import type { Quota } from "../replica/quota.ts";
 import type { Scrub } from "../replica/scrub.ts";
 import type { Ledger } from "../rpc/memory/ledger.ts";
@@ -31,6 +32,8 @@ export interface MemberServices {
   /** The calls of `members` with promises, on any member. */
   readonly membership: Membership;
   readonly snapshots: Snapshots;
+  /** For the continuous backup, which needs no permission. */
+  readonly changes: ChangeSource;
   readonly quota: Pick<Quota, "usedBytes" | "bytesMax" | "isExceeded" | "reclaim">;
   readonly scrub: Pick<Scrub, "begin">;
   readonly users: ReadonlyUserTable;

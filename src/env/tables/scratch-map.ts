@@ -5,13 +5,16 @@ import { KvraftError } from "../../lib/error.ts";
 
 const cacheKib = 16 * 1024;
 
-/** A sorted map of JSON values that spills into a file without a name. Its methods throw IO_ERROR. */
+/** A sorted map of JSON values or bytes that spills into a file without a name. Its methods throw IO_ERROR. */
 export class ScratchMap<Value> {
   readonly #database = new Database(":memory:");
   readonly #folder: string | undefined;
 
-  /** Without a `folder`, SQLite chooses a temporary one when its cache is full. */
-  constructor(folder?: string) {
+  /**
+   * Without a `folder`, SQLite chooses a temporary one when its cache is full. Large values are kept apart from the keys,
+   * so that a search does not read them.
+   */
+  constructor(folder?: string, values: "small" | "large" = "small") {
     this.#folder = folder;
     const path = folder === undefined ? "" : `${folder}/scratch-${crypto.randomUUID()}`;
     this.#run("PRAGMA temp_store=FILE");
@@ -20,12 +23,18 @@ export class ScratchMap<Value> {
     for (const pragma of ["journal_mode=MEMORY", "synchronous=OFF", `cache_size=-${cacheKib}`])
       this.#run(`PRAGMA scratch.${pragma}`);
     this.#run("BEGIN");
-    this.#run("CREATE TABLE scratch.map (key BLOB PRIMARY KEY, value TEXT) WITHOUT ROWID");
+    this.#run(
+      `CREATE TABLE scratch.map (key BLOB PRIMARY KEY, value) ${values === "small" ? "WITHOUT ROWID" : ""}`,
+    );
     if (path !== "") rmSync(path);
   }
 
   set(key: Bytes, value: Value): void {
-    this.#run("INSERT OR REPLACE INTO map VALUES (?, ?)", key, JSON.stringify(value));
+    this.#run(
+      "INSERT OR REPLACE INTO map VALUES (?, ?)",
+      key,
+      value instanceof Uint8Array ? value : JSON.stringify(value),
+    );
   }
 
   delete(key: Bytes): void {
@@ -33,9 +42,12 @@ export class ScratchMap<Value> {
   }
 
   *[Symbol.iterator](): Generator<readonly [Bytes, Value]> {
-    const rows = this.#database.prepare<{ key: Bytes; value: string }, []>("SELECT * FROM map ORDER BY key");
+    const rows = this.#database.prepare<{ key: Bytes; value: Bytes | string }, []>(
+      "SELECT * FROM map ORDER BY key",
+    );
     try {
-      for (const { key, value } of rows.iterate()) yield [key, JSON.parse(value) as Value];
+      for (const { key, value } of rows.iterate())
+        yield [key, (typeof value === "string" ? JSON.parse(value) : value) as Value];
     } catch (error) {
       throw this.#failure(error);
     } finally {

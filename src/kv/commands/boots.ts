@@ -7,6 +7,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.t
 import { KvraftError } from "../../lib/error.ts";
 import { type BootRow, decodeBoots, encodeBoots, noteBoots } from "../admitted-boots.ts";
 import { CommandHead } from "../command-head.ts";
+import { incarnationLevel } from "../feature-level.ts";
 import { bootsKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
@@ -35,8 +36,11 @@ export function checkBoots(reader: ByteReader): void {
   reader.skip();
 }
 
-export function executeBoots(state: State, command: BootsCommand): Result {
+export function executeBoots(state: State, command: BootsCommand, isRestored: boolean): Result {
+  const beginsIncarnation = isRestored && state.boots.size === 0 && state.featureLevel >= incarnationLevel;
   noteBoots(state.boots, bootsOrStop(command.boots));
+  // The id of a boot is random, so the incarnation needs no command of its own.
+  if (beginsIncarnation) state.incarnation = [...state.boots.values()][0]?.id;
   state.bootsChanges++;
   state.store.put(bootsKey, encodeBoots(state.boots), state.revision);
   return plainResult("OK", state.revision);

@@ -52,6 +52,7 @@ export function executeCompact(state: State, command: CompactCommand): Result {
 
 export function raiseCompactRevision(state: State, revision: number): void {
   state.events.listener?.compacting(revision);
+  for (const listener of state.compactionListeners) listener(revision);
   state.compactRevision = revision;
   state.store.raiseHistoryFloor(revision);
 }

@@ -4,7 +4,7 @@ import { patiently } from "../../lib/cold-read.ts";
 import type { Steps } from "../execution.ts";
 import { shortRowsLevel, wallRowsLevel } from "../feature-level.ts";
 import type { StateStore } from "../state-store.ts";
-import { type Event, eventsFrom, lastRow, newEventIterator, rowOf } from "./event-reader.ts";
+import { type Event, type EventRow, eventsFrom, lastRow, newEventIterator, rowOf } from "./event-reader.ts";
 import {
   changeBytes,
   type EventKind,
@@ -18,6 +18,7 @@ import {
   unknownWallMs,
   writeRowHead,
 } from "./event-row.ts";
+import { RevisionTimes } from "./revision-times.ts";
 
 /**
  * Events (changes of keys) are stored in batches, called rows, each under one store key. One row holds the events of at most
@@ -97,6 +98,7 @@ export class EventLog {
   #lastChangeMs = 0;
   /** True if all events in `#row` are written to the store. */
   #isSaved = true;
+  #times: RevisionTimes | undefined;
 
   constructor(store: StateStore, clocks: Clocks & { readonly featureLevel: number }) {
     this.#store = store;
@@ -210,8 +212,21 @@ export class EventLog {
    * iteration are not included. Throws a KvraftError (CORRUPTION) when the events of a revision are missing.
    */
   between(first: RowPlace, last: number): Generator<Event, void, undefined> {
-    const open = this.#row.length === 0 ? undefined : { place: this.#place, row: this.#row.copy() };
-    return eventsFrom(newEventIterator(this.#store), open, first, last);
+    return eventsFrom(newEventIterator(this.#store), this.copyOpenRow(), first, last);
+  }
+
+  /** Returns the newest row, if it is still being filled. The store has no copy of it, or an outdated one. */
+  copyOpenRow(): EventRow | undefined {
+    return this.#row.length === 0 ? undefined : { place: this.#place, row: this.#row.copy() };
+  }
+
+  keepExactTimes(): void {
+    this.#times ??= new RevisionTimes();
+  }
+
+  /** Returns the wall time of a recent revision that this process has applied after `keepExactTimes`. */
+  exactTimeOf(revision: number): number | undefined {
+    return this.#times?.get(revision);
   }
 
   #add(revision: number, kind: number, key: Bytes, valueBytes: number): void {
@@ -223,6 +238,7 @@ export class EventLog {
     this.listener?.changed(revision, eventKinds[kind & ~lastFlag]!, key);
     this.#isSaved = false;
     this.#lastChangeMs = this.#clocks.clockMs;
+    this.#times?.set(revision, Math.max(0, this.#clocks.clockMs + this.#clocks.wallOffsetMs));
     this.#bytes += changeBytes(key.length, valueBytes);
     if (kind < lastFlag) this.#unfinished = revision;
     else if (++this.#revisions === rowRevisionsMax || this.#place.part > 0) this.#end(revision);

@@ -36,7 +36,7 @@ export interface EventRow {
  * Returns an iterator over the stored events. The iterator stops at tombstones instead of skipping them. In the store,
  * millions of deleted client keys may follow the last event, and skipping them all could take seconds.
  */
-export function newEventIterator(store: StateStore): StoreIterator {
+export function newEventIterator(store: Pick<StateStore, "newIterator">): StoreIterator {
   return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
 }
 
@@ -96,6 +96,29 @@ export function* eventsFrom(
       problem: error.message,
       advice: replaceNodeAdvice,
     });
+  } finally {
+    iterator.close();
+  }
+}
+
+/**
+ * Returns the events from `place` to the end of their row, and the wall time at which that row was begun. Returns undefined
+ * if the history has no such events. Closes `iterator`. `open` is as for `eventsFrom`. Throws DecodeError.
+ */
+export function restOfRow(
+  iterator: StoreIterator,
+  open: EventRow | undefined,
+  place: RowPlace,
+): { readonly events: readonly Event[]; readonly wallMs: number } | undefined {
+  try {
+    for (const row of rowsFrom(iterator, open, place)) {
+      const events = [...eventsIn(row)].filter(({ revision }) => revision >= place.revision);
+      const [first] = events;
+      if (first === undefined) continue;
+      if (first.revision !== place.revision || first.part !== place.part) break;
+      return { events, wallMs: readRowHead(new ByteReader(row.row)).wallMs };
+    }
+    return undefined;
   } finally {
     iterator.close();
   }

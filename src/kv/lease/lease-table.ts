@@ -64,6 +64,8 @@ export class LeaseTable {
   /** Metrics counters since this process started; not replicated. Each `grant` counts as both `granted` and `extended`. */
   readonly counts = { granted: 0, extended: 0, ended: 0 };
   lastSerial = 0;
+  /** Each hears the id of a lease that is granted or ends, and undefined when all are replaced. Renewals do not count. */
+  readonly listeners = new Set<(id: string | undefined) => void>();
   readonly #store: StateStore;
   readonly #byId = new Map<string, HeldLease>();
   readonly #byKey = new Map<string, HeldLease>();
@@ -145,6 +147,7 @@ export class LeaseTable {
    * DecodeError if the stored leases are damaged.
    */
   *load(): Generator<undefined, void, undefined> {
+    for (const listener of this.listeners) listener(undefined);
     this.#byId.clear();
     this.#byKey.clear();
     this.#pinned.clear();
@@ -168,6 +171,7 @@ export class LeaseTable {
   grant(id: string, ttlMs: number, nowMs: number, revision: number): void {
     const lease = this.#byId.get(id) ?? this.#add(id, { ttlMs, deadlineMs: nowMs + ttlMs });
     this.counts.granted++;
+    for (const listener of this.listeners) listener(id);
     lease.ttlMs = ttlMs;
     this.renew(id, nowMs, revision);
   }
@@ -189,6 +193,7 @@ export class LeaseTable {
     if (lease === undefined) return;
     assert(lease.keyCount === 0, "no key outlives its lease");
     this.counts.ended++;
+    for (const listener of this.listeners) listener(id);
     this.#byId.delete(id);
     this.#deadlines.remove(lease);
     this.#store.delete(leaseRowKey(id), revision);

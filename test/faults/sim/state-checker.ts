@@ -38,6 +38,7 @@ interface Mark {
   readonly revision: number;
   readonly sessions: number;
   readonly compactRevision: number;
+  readonly incarnation?: string | undefined;
 }
 
 /**
@@ -307,8 +308,14 @@ function transactionOf(command: LogCommand): ModelTransaction | undefined {
   }
 }
 
-function markOf({ hash, revision, sessionCount: sessions, compactRevision }: StateMachine): Mark {
-  return { hash, revision, sessions, compactRevision };
+function markOf({
+  hash,
+  revision,
+  sessionCount: sessions,
+  compactRevision,
+  incarnation,
+}: StateMachine): Mark {
+  return { hash, revision, sessions, compactRevision, incarnation };
 }
 
 function isSameRecord(some: ModelRecord | undefined, other: ModelRecord | undefined): boolean {

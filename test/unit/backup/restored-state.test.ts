@@ -3,6 +3,9 @@ import { expect, test } from "bun:test";
 import { restoredRevision, restoredState } from "../../../src/backup/restored-state.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
 import type { BackupRow } from "../../../src/env/tables/sqlite-backup.ts";
+import { encodeBoots } from "../../../src/kv/admitted-boots.ts";
+import { bytesOfCommand, featureLevelCommand } from "../../../src/kv/command.ts";
+import { nobody } from "../../../src/kv/command-head.ts";
 import type { KeyRecord } from "../../../src/kv/key-record.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
@@ -54,4 +57,23 @@ test("a backup whose revision leaves no room below 2^53 is refused", () => {
   expect(restoredRevision({ revision: highest })).toBe(highest + 2 ** 32);
   for (const revision of [highest + 1, Number.MAX_SAFE_INTEGER])
     expect(() => restoredRevision({ revision })).toThrow("there are no revisions above 2^53");
+});
+
+test("from level 7 on, the first boot of a restored cluster gives its incarnation", () => {
+  const incarnationOf = (machine, level) => {
+    machine.applyCommand(2, featureLevelCommand(level));
+    for (const number of [1, 2]) {
+      const boots = encodeBoots(new Map([["00000000000000a1", { number, id: `00000000000000b${number}` }]]));
+      machine.applyCommand(
+        2 + number,
+        bytesOfCommand({ type: "boots", timeMs: 0, session: undefined, ...nobody, boots }),
+      );
+    }
+    machine.save();
+    machine.reload(4);
+    return machine.incarnation;
+  };
+  expect(incarnationOf(machineOf(), 7)).toBe("00000000000000b1");
+  expect(incarnationOf(machineOf(), 6)).toBeUndefined();
+  expect(incarnationOf(new StateMachine(new MapStore(), 1), 7)).toBeUndefined();
 });

@@ -1,0 +1,102 @@
+import { KvraftError } from "../../lib/error.ts";
+import type { State } from "../state.ts";
+import { type ChangeSteps, HistoryView } from "./history-view.ts";
+
+/** The last revision that the reader of a feed has whole. */
+export interface FeedPosition {
+  readonly revision: number;
+  /**
+   * The wall time of the row of events in which the revision begins, which all members know alike. A cluster that was set
+   * back to copies of its folders makes the same revision again, but with another stamp. Absent if it need not be compared.
+   */
+  readonly stamp?: number;
+}
+
+/**
+ * Each view keeps memtables and files. So beyond `viewsMin`, a feed holds more only while they share most of these: while
+ * less than `heldBytesMax` was written since the first one.
+ */
+const [viewsMin, viewsMax] = [3, 256];
+const heldBytesMax = 64 * 1024 * 1024;
+
+/**
+ * Tells one reader what has changed since its last read. It holds up neither writes nor compactions: before a compaction
+ * discards unread revisions, it takes a view of them. A reader that is too slow for the bound on views meets a gap.
+ */
+export class ChangeFeed {
+  /** Set it before the first read. Until then, the feed holds all history. */
+  position: FeedPosition = { revision: 0 };
+  readonly #state: State;
+  readonly #holding: () => void;
+  /** The oldest first. */
+  readonly #views: HistoryView[] = [];
+  /** The leases that were granted or have ended since the last read. Undefined if that is unknown. */
+  #leases: Set<string> | undefined;
+  /** The permission revision at the last read. */
+  #usersRevision: number | undefined;
+
+  constructor(state: State, holding: () => void) {
+    this.#state = state;
+    this.#holding = holding;
+    state.compactionListeners.add(this.#beforeCompaction);
+    state.leases.listeners.add(this.#leaseChanged);
+  }
+
+  /**
+   * Returns the changes from `position` up to the state at this call, in which no large command may be writing. The first
+   * read has all leases and users. Run the steps to their end, or close the feed. They throw COMPACTED at a gap.
+   */
+  read(): ChangeSteps {
+    const [leases, { revision }] = [this.#leases, this.#state.users.meta];
+    const withUsers = revision !== this.#usersRevision;
+    this.#leases = new Set();
+    this.#usersRevision = revision;
+    const present = new HistoryView(this.#state);
+    this.#views.push(present);
+    return this.#changesUpTo(present, leases, withUsers);
+  }
+
+  close(): void {
+    this.#state.compactionListeners.delete(this.#beforeCompaction);
+    this.#state.leases.listeners.delete(this.#leaseChanged);
+    for (const view of this.#views.splice(0)) view.release();
+  }
+
+  *#changesUpTo(present: HistoryView, leases: Set<string> | undefined, withUsers: boolean): ChangeSteps {
+    for (const held of this.#views.slice(0, this.#views.indexOf(present))) {
+      if (held.revision > this.position.revision) yield* this.#keysOf(held);
+      this.#views.shift()!.release();
+    }
+    yield* this.#keysOf(present);
+    yield* leases === undefined ? present.allLeases() : present.leases(leases);
+    if (withUsers) yield* present.users();
+    this.#views.shift()!.release();
+  }
+
+  *#keysOf(view: HistoryView): ChangeSteps {
+    const { revision: after, stamp: wanted } = this.position;
+    if (after < view.compactRevision)
+      throw new KvraftError("COMPACTED", `the history was compacted beyond revision ${after}`);
+    const found = yield* view.stampOf(after);
+    if (after > view.revision || (wanted !== undefined && wanted !== found))
+      throw new KvraftError("COMPACTED", `the cluster was set back to before revision ${after}`);
+    this.position = { revision: after, stamp: found };
+    yield* view.keysAfter(after, (revision, stamp) => {
+      this.position = { revision, stamp };
+    });
+  }
+
+  readonly #beforeCompaction = (revision: number): void => {
+    const views = this.#views;
+    if (revision <= (views.at(-1) ?? this.position).revision) return;
+    const heldBytes = this.#state.events.bytes - (views[0]?.historyBytes ?? 0);
+    if (views.length >= (heldBytes < heldBytesMax ? viewsMax : viewsMin)) return;
+    views.push(new HistoryView(this.#state));
+    this.#holding();
+  };
+
+  readonly #leaseChanged = (id: string | undefined): void => {
+    if (id === undefined) this.#leases = undefined;
+    else this.#leases?.add(id);
+  };
+}
