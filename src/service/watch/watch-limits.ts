@@ -23,6 +23,12 @@ export const objectBytes = 128;
  */
 export const windowBytes = 256 * 1024;
 /**
+ * Watches that begin more than `nearRevisionsMax` revisions back start in groups, `gatherMs` apart. A client may open each
+ * watch only when the last one is confirmed, and each would then read the history alone.
+ */
+export const nearRevisionsMax = 256;
+export const gatherMs = 100;
+/**
  * The interval between cleanups (`Watches.tick`), in ms. A cleanup drops the events that were cached before the previous
  * cleanup. So an event stays cached for one to two intervals.
  */

@@ -23,6 +23,8 @@ import { keptEvent, RecentEvents } from "./recent-events.ts";
 import type { Step } from "./shared-pages.ts";
 import {
   crowdMin,
+  gatherMs,
+  nearRevisionsMax,
   restMs,
   sweepsPerProgress,
   watcherBytes,
@@ -63,6 +65,7 @@ const firstChange = 2;
  * - idle: it has no events to send. It becomes ready when a watched key changes.
  * - ready: it waits for its turn to send a page, and is then paused. If it has no more events, it becomes idle.
  * - paused: it has sent a page. It becomes ready when the client asks for more (`resume`).
+ * - gathering: it is new and far behind, and waits for others that can share its pass over the history.
  * - behind: its next events are not in memory, so it cannot be ready. It waits until they are loaded from the store.
  * - catching up: its events are loaded. It waits for its turn to send a page, and is then paused.
  * - resting: after `resume`, it waits a few ms before it becomes ready. This happens if many watchers share its key prefix,
@@ -78,12 +81,16 @@ export class Watches implements HistoryListener {
   readonly #ready = new LinkedList<Watcher>();
   /** The connections that have blocked watchers, and room again. */
   readonly #drained = new Set<Source>();
+  readonly #gathering = new LinkedList<Watcher>();
   readonly #behind = new LinkedList<Watcher>();
   readonly #catchingUp = new LinkedList<Watcher>();
   readonly #resting = new LinkedList<Watcher>();
   /** The watchers whose pages are larger than usual. */
   readonly #grown = new Set<Watcher>();
   #rest: Timer | undefined;
+  #nextGroup: Timer | undefined;
+  /** See `#nextBehind`. */
+  #isTurnOfFurthest = false;
   #window: HistoryWindow | undefined;
   #wasWindowUsed = false;
   #count = 0;
@@ -113,7 +120,7 @@ export class Watches implements HistoryListener {
    * The number of lagging watches: those whose next events must come from the store, not from the cache of recent events.
    */
   get behindCount(): number {
-    return this.#behind.size + this.#catchingUp.size;
+    return this.#gathering.size + this.#behind.size + this.#catchingUp.size;
   }
 
   /** The number of connections that have opened watches. */
@@ -190,9 +197,19 @@ export class Watches implements HistoryListener {
     watcher.hasBegun = true;
     watcher.toldUpTo = Math.min(first - 1, revision);
     if (first <= revision) this.#options.revisionsInUse.note(first - 1);
-    this.#enqueue(watcher);
+    if (watcher.bucket.since - first <= nearRevisionsMax) this.#enqueue(watcher);
+    else {
+      watcher.moveTo(this.#gathering);
+      if (this.#nextGroup === undefined) this.#startGroup();
+    }
     sink.page(this.#pages.empty(watcher.toldUpTo));
   }
+
+  readonly #startGroup = (): void => {
+    this.#nextGroup =
+      this.#gathering.size === 0 ? undefined : this.#options.clock.after(gatherMs, this.#startGroup);
+    while (this.#gathering.first !== undefined) this.#enqueue(this.#gathering.first);
+  };
 
   /**
    * Resumes a paused watcher when its client asks for more events. A watcher pauses after each page of events that it sends.
@@ -243,6 +260,7 @@ export class Watches implements HistoryListener {
   /** Ends all watches, because the node stops. */
   stop(): void {
     this.#rest?.cancel();
+    this.#nextGroup?.cancel();
     this.#each((watcher) => this.#end(watcher, { status: "ErrWrongLeader", text: "This node stops" }));
   }
 
@@ -259,7 +277,7 @@ export class Watches implements HistoryListener {
     this.#time.restart();
     while (this.#time.hasTime()) {
       if (this.#catchingUp.first !== undefined) this.#serve(this.#catchingUp.first);
-      else if (this.#behind.first !== undefined) this.#readWindow(this.#behind.first);
+      else if (this.#behind.first !== undefined) this.#readWindow(this.#nextBehind(this.#behind.first));
       else break;
     }
     this.#isServing = false;
@@ -453,6 +471,18 @@ export class Watches implements HistoryListener {
   }
 
   /**
+   * Every second window is for the watcher that is furthest behind. It overtakes no other watcher, but takes each along, so
+   * any number of them cost about two passes. The other windows go by the time of waiting, so that no watcher starves.
+   */
+  #nextBehind(first: Watcher): Watcher {
+    if (!this.#isTurnOfFurthest || this.#window?.serves(first)) return first;
+    this.#isTurnOfFurthest = false;
+    let furthest = first;
+    for (const watcher of this.#behind) if (watcher.revision < furthest.revision) furthest = watcher;
+    return furthest;
+  }
+
+  /**
    * Loads from the store the next events for the lagging watcher `first`. These events are too old to be still in memory.
    * Then moves every watcher that needs these events from the queue `#behind` to the queue `#catchingUp`.
    */
@@ -465,6 +495,7 @@ export class Watches implements HistoryListener {
         ? this.#window
         : this.#read((from) => new HistoryWindow(machine, this.#index, from), first);
       if (window instanceof ColdRead) return;
+      if (window !== this.#window) this.#isTurnOfFurthest = first === this.#behind.first;
       this.#window = window;
       this.#wasWindowUsed = true;
     } catch (error) {

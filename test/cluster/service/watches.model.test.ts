@@ -11,7 +11,7 @@ import { ByteWriter } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { Reservation } from "../../../src/rpc/memory/reservation.ts";
 import { Authorizer } from "../../../src/service/access/authorizer.ts";
-import { crowdMin, recentBytesMax, restMs } from "../../../src/service/watch/watch-limits.ts";
+import { crowdMin, gatherMs, recentBytesMax, restMs } from "../../../src/service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../../src/service/watch/watcher.ts";
 import { Watches } from "../../../src/service/watch/watches.ts";
 import { repetitions } from "../../faults/repetitions.ts";
@@ -112,7 +112,7 @@ class Scene {
       this.watches.turnEnds();
       for (const reader of readers) reader.read();
       this.clock.run(restMs);
-    } while (this.isScheduled);
+    } while (this.isScheduled || this.watches.behindCount > 0);
   }
 }
 
@@ -265,6 +265,33 @@ test("many watchers that are behind read the history once, in several turns", ()
   expect(servedCount()).toBeLessThan(100);
   scene.settle(readers);
   expect([servedCount(), reads.mock.calls.length]).toEqual([500, 1]);
+});
+
+test.each([
+  ["a turn", 1, 8],
+  ["a group", gatherMs, 3],
+])("watchers that resume %s apart share their passes over the history", (_, apartMs, passesMax) => {
+  const scene = new Scene();
+  const keys = Array.from({ length: 20 }, (_, at) => `${at}`.padEnd(900));
+  for (let at = 0; at < 400; at++) scene.write([...keys, `k${at}`].map((key) => [key, "v"]));
+  const { machine } = scene.node;
+  const eventsFrom = machine.eventsFrom.bind(machine);
+  const reads = spyOn(machine, "eventsFrom").mockImplementation((...place) => {
+    scene.clock.standStill(shareMs.watchers);
+    return eventsFrom(...place);
+  });
+  scene.settle([new Reader(scene, { key: "k", from: 2 })]);
+  const windowsPerPass = reads.mock.calls.length;
+  reads.mockClear();
+  const readers = Array.from({ length: apartMs === 1 ? 200 : 20 }, (_, at) => {
+    const reader = new Reader(scene, { key: `k${399 - at}`, from: 2 });
+    scene.clock.run(apartMs);
+    for (let turn = 0; turn < 2; turn++) scene.watches.turnEnds();
+    return reader;
+  });
+  scene.settle(readers);
+  for (const reader of readers) reader.check();
+  expect(reads.mock.calls.length).toBeLessThan(passesMax * windowsPerPass);
 });
 
 test("many watchers of one key read its value once, in several turns", () => {
