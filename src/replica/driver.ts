@@ -102,6 +102,11 @@ const applySliceBytesMax = 128 * 1024;
 /** The watches of a follower wait for the commit index. If no entries carry it there within this time, a heartbeat does. */
 const announceMs = 2;
 /**
+ * After such a wait in vain, writes seem to come alone, so the commits of this many entries are announced at once. Doing so
+ * always would cost a caller that writes without a pause a tenth more CPU time.
+ */
+const loneEntries = 32;
+/**
  * Before a memtable flush, the driver saves the changed client sessions to the store. It saves about this many per step, so
  * that it does not block the event loop for long.
  */
@@ -142,6 +147,8 @@ export class Driver {
   #results!: Results;
   #answerer!: Answerer;
   #announcement: Timer | undefined;
+  /** See `loneEntries`. */
+  #loneUpTo: Index = 0;
   #isScheduled = false;
   #isStopped = false;
   #mustEndSegment = false;
@@ -533,6 +540,7 @@ export class Driver {
   }
 
   #sendMessages(): void {
+    if (this.#appliedIndex < this.#loneUpTo) this.#raft.announceCommit();
     for (const message of this.#raft.takeMessages())
       if (!this.#owner.send(message) && message.kind === "append-entries")
         this.#raft.reportUnreachable(message.to);
@@ -549,7 +557,7 @@ export class Driver {
   readonly #announce = (): void => {
     this.#announcement = undefined;
     if (!this.#raft.owesCommit) return;
-    this.#raft.announceCommit();
+    this.#loneUpTo = this.commitIndex + loneEntries;
     this.schedule();
   };
 

@@ -1,8 +1,9 @@
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { clientEndsOf, KVClient, type KVError, type WatchUpdate } from "../../../src/client/kv-client.ts";
 import { defaultHistory, type Limits, type ServerConfig } from "../../../src/config/config.ts";
 import { encodeOrder } from "../../../src/kv/history/watch-messages.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { Raft } from "../../../src/raft/raft.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { ownSource } from "../../../src/service/caller.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
@@ -344,4 +345,21 @@ test("a follower has the last write for its watches without waiting for the next
     await world.run(15);
     expect(db.appliedRevision).toBe(revision);
   }
+});
+
+test("the commit of a lone write is sent to the followers at once", async () => {
+  // With two members, the follower has stored each entry that is committed.
+  await start(2);
+  const { db } = world.leader!.server!.gateway.member!;
+  using sends = spyOn(Raft.prototype, "takeMessages");
+  let lateCount = 0;
+  for (let count = 0; count < 20; count++) {
+    const revision = db.appliedRevision + 1;
+    const written = client.put("a", "v");
+    await world.until(() => db.appliedRevision === revision, "the put is committed");
+    if (sends.mock.contexts.some((raft) => (raft as Raft).owesCommit)) lateCount++;
+    await world.wait(written);
+    await world.run(15);
+  }
+  expect(lateCount).toBeLessThanOrEqual(1);
 });
