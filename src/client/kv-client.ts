@@ -61,6 +61,7 @@ import { type PermittedKeys, Roles } from "./users/client-roles.ts";
 import { Users } from "./users/client-users.ts";
 import { ClientWatches } from "./watch/client-watches.ts";
 import { type FollowUpdate, follow } from "./watch/follow.ts";
+import { type CacheOptions, KeyCache } from "./watch/key-cache.ts";
 import type { Watch } from "./watch/open-watch.ts";
 import type { WatchEvent, WatchUpdate } from "./watch/watch-event.ts";
 import type { FollowOptions, WatchOptions } from "./watch/watch-options.ts";
@@ -91,6 +92,7 @@ export type {
   Activity,
   Auth,
   BatchChange,
+  CacheOptions,
   CallOptions,
   ClientEnv,
   Comparable,
@@ -108,6 +110,7 @@ export type {
   GivenRange,
   GrantOptions,
   HeldLock,
+  KeyCache,
   KeyRecord,
   KeyVersion,
   KVClientOptions,
@@ -258,7 +261,7 @@ export class KVClient extends KeyClient {
    * await client.namespace("app/").put("a", "1"); // writes app/a
    */
   namespace(prefix: GivenBytes): Namespace {
-    return new Namespace(this, prefix);
+    return new Namespace(this, prefix, this.#core.env.clock);
   }
 
   /**
@@ -294,6 +297,18 @@ export class KVClient extends KeyClient {
   follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
     if (isRange(options)) checkOptions("follow", options, optionsOf.follow);
     return follow(this.#reader, options);
+  }
+
+  /**
+   * Loads a range into a map in memory, which follows the cluster through outages and compactions until it is closed.
+   * Rejects as `get` does, and with `ErrTooLarge` if the keys take more than `maxBytes`.
+   *
+   * @example
+   * const settings = await client.cache({ prefix: "settings/" });
+   * settings.onChange(() => console.log(settings.get("settings/colour")));
+   */
+  cache(options: CacheOptions = {}): Promise<KeyCache> {
+    return KeyCache.open(this.#reader, this.#core.env.clock, options);
   }
 
   /**

@@ -1,3 +1,4 @@
+import type { Clock } from "../env/clock.ts";
 import { type Bytes, concatBytes } from "../lib/bytes.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./arguments/given-range.ts";
@@ -18,6 +19,7 @@ import {
 } from "./reads/scanned-record.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import type { FollowUpdate } from "./watch/follow.ts";
+import { type CacheOptions, KeyCache } from "./watch/key-cache.ts";
 import type { Watch } from "./watch/open-watch.ts";
 import { WatchEvent, type WatchUpdate } from "./watch/watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch/watch-options.ts";
@@ -35,15 +37,17 @@ type WholeClient = KeyClient &
 export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> {
   readonly #client: WholeClient;
   readonly #prefix: Bytes;
+  readonly #clock: Clock;
 
-  constructor(client: WholeClient, prefix: GivenBytes) {
+  constructor(client: WholeClient, prefix: GivenBytes, clock: Clock) {
+    this.#clock = clock;
     this.#client = client;
     this.#prefix = keyOf(prefix);
   }
 
   /** Returns a namespace within this one. */
   namespace(prefix: GivenBytes): Namespace {
-    return new Namespace(this.#client, this.#key(prefix));
+    return new Namespace(this.#client, this.#key(prefix), this.#clock);
   }
 
   async get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
@@ -207,6 +211,10 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
 
   follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
     return mapped(this.#client.follow(this.#watched(options)), (update) => this.#update(update));
+  }
+
+  cache(options: CacheOptions = {}): Promise<KeyCache> {
+    return KeyCache.open(this, this.#clock, options);
   }
 
   async leaderOf(name: GivenBytes, options: CallOptions = {}): Promise<ScannedRecord | undefined> {

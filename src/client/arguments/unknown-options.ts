@@ -122,6 +122,12 @@ export const optionsOf = {
   watch: knows([...watch, "from"], trap(startNames, ["from"], "use from"), ...watchTraps),
   // The options of `scan` apply to the keys that exist at the start.
   follow: knows([...watch, ...scan], trap(startNames, ["from"], "use watch with from"), ...watchTraps),
+  cache: knows(
+    [...call, ...bounds, "maxBytes", "onDelay"],
+    trap(/^(max|limit|maxsize|bytesmax)$/, ["maxBytes"], "use maxBytes"),
+    trap(/^(onchange|onupdate|listener)$/, [], "call onChange of the cache"),
+    range,
+  ),
   lease: knows([...write, "ttlMs"], ttl),
   grant: knows([...write, "ttlMs", "id"], ttl),
   lock: knows(

@@ -18,7 +18,8 @@ export interface FollowUpdate extends WatchUpdate {
   readonly isComplete: boolean;
 }
 
-interface Reader {
+/** The calls that following a range needs. */
+export interface RangeReader {
   scan(options: ScanOptions): Scan<ScannedRecord>;
   watch(options: WatchOptions): Watch;
 }
@@ -28,7 +29,7 @@ const initialKeysMax = 1000;
 const initialBytes = 1024 * 1024;
 
 /** Scans a range, and then watches it from the revision after the scan. Throws TypeError when an option is not valid. */
-export function follow(client: Reader, options: FollowOptions): AsyncGenerator<FollowUpdate, undefined> {
+export function follow(client: RangeReader, options: FollowOptions): AsyncGenerator<FollowUpdate, undefined> {
   const { start, end } = selectionOf(options).range;
   const { key: _key, prefix: _prefix, ...others } = options;
   const checked = { ...others, start, ...(end && { end }) };

@@ -1,8 +1,10 @@
 /** Puts a range of keys back as it was. The command line and the HTTP API share this. */
+
 import { parseDuration } from "../../config/units.ts";
 import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
 import type { KVClient } from "../kv-client.ts";
 import { KVError, withoutPromise } from "../kv-error.ts";
+import { presentRevisionOf } from "../reads/present-revision.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import { compare } from "./comparisons.ts";
 import { operations } from "./operations.ts";
@@ -67,10 +69,8 @@ export async function planRollback(
   range: Range,
   target: RollbackTarget,
 ): Promise<RollbackPlan> {
-  // Only a scan tells its revision. It also brings the server up to date, which `revisionBefore` needs.
-  const scan = client.scan({ ...range, limit: 1, keysOnly: true });
-  await scan.toArray();
-  const revision = scan.revision!;
+  // This also brings the server up to date, which `revisionBefore` needs.
+  const revision = await presentRevisionOf(client, range);
   const to =
     "revision" in target ? target.revision : Math.min(revision, await client.revisionBefore(target.ageMs));
   return { range, to, revision };

@@ -5,11 +5,13 @@
  *
  *     bun program.ts SEED PORTS STEPS [MS]
  */
+
 import { clientEndsOf, type KVClient, KVError, makeKVClient } from "../../../src/client/kv-client.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { liveBytes } from "../../unit/live-bytes.ts";
 import { afterRunning } from "../../unit/running-time.ts";
 import type { Operation } from "../history/operation.ts";
+import { CacheModel } from "./cache-model.ts";
 
 /** A call may end this much later than its deadline, in ms of running time. */
 const lateMsMax = 1_500;
@@ -37,6 +39,7 @@ interface Open {
 const clients: Open[] = [];
 const underWay = new Set<Promise<void>>();
 const problems: string[] = [];
+const cached = new CacheModel(`cached${seedText}/`);
 let values = 0;
 let calls = 0;
 
@@ -136,6 +139,28 @@ async function readSnapshot({ name, client }: Open): Promise<void> {
   });
 }
 
+/** Opens a cache beside writes and a compaction. It must reach the last write, or say that it is cut off. */
+async function useCache({ name, client, timeoutMs }: Open): Promise<void> {
+  const call = <T>(what: string, run: () => Promise<T>) =>
+    watch(`${what} of ${name}`, timeoutMs + lateMsMax, run);
+  const write = () => call("batch", () => cached.write(client));
+  const opening = watch(`cache of ${name}`, 2 * otherMsMax, () => client.cache({ prefix: cached.prefix }));
+  const [cache] = await Promise.all([opening, write(), write()]);
+  if (cache instanceof KVError) return;
+  cached.observe(client, cache);
+  const [, , revision] = await Promise.all([
+    write(),
+    write(),
+    write(),
+    prng.chance(1, 2) && call("compact", () => client.compact()),
+  ]);
+  if (revision instanceof KVError) return;
+  await watch(`the catching up of a cache of ${name}`, otherMsMax, async () => {
+    while (cache.isCurrent && cache.revision < revision) await Bun.sleep(5);
+  });
+  if (prng.chance(2, 3)) cache.close();
+}
+
 async function mistake({ name, client }: Open): Promise<void> {
   const wrong = prng.pick([undefined, null, 5, [1], {}, "\ud800", new Date(), Symbol("x")]) as string;
   const call = prng.chance(1, 2) ? client.put(wrong, "v") : client.get(wrong);
@@ -154,7 +179,7 @@ async function close(open: Open): Promise<void> {
 async function step(): Promise<void> {
   const open =
     clients.length === 0 || (clients.length < 8 && prng.chance(1, 12)) ? makeClient() : prng.pick(clients);
-  const draw = prng.int(1, 100);
+  const draw = prng.int(1, 108);
   if (draw <= 70) await operate(open);
   else if (draw <= 76) await watch(`status of ${open.name}`, otherMsMax, () => open.client.status());
   else if (draw <= 82) await watch(`members of ${open.name}`, otherMsMax, () => open.client.members());
@@ -162,7 +187,8 @@ async function step(): Promise<void> {
   else if (draw <= 90) await many(open);
   else if (draw <= 94) await mistake(open);
   else if (draw <= 97) await close(open);
-  else await Bun.sleep(prng.int(0, 300));
+  else if (draw <= 100) await Bun.sleep(prng.int(0, 300));
+  else await useCache(open);
 }
 
 const before = liveBytes();
@@ -181,6 +207,7 @@ await Promise.all(clients.map(close));
 await Promise.all([...underWay]);
 clients.length = 0;
 await Bun.sleep(100);
-say({ end: { calls, problems, grownBytes: liveBytes() - before } });
+problems.push(...cached.problems());
+say({ end: { calls, cacheViews: cached.viewCount, problems, grownBytes: liveBytes() - before } });
 // This runs only if a closed client keeps the process alive.
 afterRunning(5_000, () => process.exit(124)).unref();

@@ -22,6 +22,7 @@ export interface ProgramsReport {
 
 interface End {
   readonly calls: number;
+  readonly cacheViews: number;
   readonly problems: readonly string[];
   readonly grownBytes: number;
 }
@@ -38,7 +39,7 @@ export async function runPrograms(
 ): Promise<ProgramsReport> {
   const prng = new Prng(seed);
   const problems: string[] = [];
-  const counts = { programs: 0, calls: 0, operations: 0, successes: 0 };
+  const counts = { programs: 0, calls: 0, operations: 0, successes: 0, cacheViews: 0 };
   await using cluster = await Cluster.start({ timings });
   const untilMs = performance.now() + durationMs;
   const harm = new Harm(cluster, prng);
@@ -59,6 +60,7 @@ export async function runPrograms(
     counts.programs++;
     counts.operations += operations.length;
     counts.successes += operations.filter(({ outcome }) => outcome === "ok").length;
+    counts.cacheViews += end?.cacheViews ?? 0;
     counts.calls += end?.calls ?? 0;
     const found = [...(end?.problems ?? []), ...problemsOf(operations, end, status)];
     found.push(...(await finalProblems(cluster, harm.ports, operations)));
@@ -68,7 +70,8 @@ export async function runPrograms(
   const { programs, calls, operations, successes } = counts;
   const { kills, replaced, made } = harm;
   const summary =
-    `${programs} programs, ${calls} calls, ${operations} operations checked; ${kills} kills, ${replaced} servers replaced, ` +
+    `${programs} programs, ${calls} calls, ${operations} operations and ${counts.cacheViews} views of caches checked; ` +
+    `${kills} kills, ${replaced} servers replaced, ` +
     `${made} new clusters at the same addresses`;
   return { problems, summary, successes };
 }

@@ -1,0 +1,244 @@
+import type { Clock } from "../../env/clock.ts";
+import { newPromise } from "../../env/new-promise.ts";
+import { warn } from "../../env/warn.ts";
+import { compareBytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
+import { checkWhole } from "../arguments/given-numbers.ts";
+import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import { hasCode, KVError } from "../kv-error.ts";
+import type { ScanOptions } from "../reads/range-reads.ts";
+import { inspect, type ScannedRecord } from "../reads/scanned-record.ts";
+import type { RangeReader } from "./follow.ts";
+import { keepFollowing } from "./keep-following.ts";
+import { WatchEvent, type WatchUpdate } from "./watch-event.ts";
+
+export interface CacheOptions extends GivenRange {
+  /** The most bytes of keys and values, with 256 more for each key. A reload needs as much again. Default: 64 MiB. */
+  readonly maxBytes?: number;
+  /** The time limit of each request, in ms. Only at the start does a timeout end the cache. */
+  readonly timeoutMs?: number;
+  /** Aborting this signal closes the cache. */
+  readonly signal?: AbortSignal;
+  /** Called with the reason when the cache is cut off or fails, and with undefined when it is current again. */
+  readonly onDelay?: (reason: string | undefined) => void;
+}
+
+const defaultMaxBytes = 64 * 1024 * 1024;
+const recordOverheadBytes = 256;
+
+/**
+ * A read-only map of keys to their values as text, which follows the cluster. It always holds one whole revision, and
+ * changes only while the program awaits something. A write shows a moment after it is acknowledged.
+ */
+export class KeyCache implements ReadonlyMap<string, string> {
+  readonly #clock: Clock;
+  readonly #maxBytes: number;
+  readonly #listeners = new Set<(update: WatchUpdate) => void>();
+  readonly #closing = new AbortController();
+  readonly #ended = newPromise<Error | undefined>();
+  readonly #records = new Map<string, ScannedRecord>();
+  #bytes = 0;
+  #revision = 0;
+  #isConnected = false;
+
+  private constructor(clock: Clock, maxBytes: number) {
+    this.#clock = clock;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Programs call `client.cache`. */
+  static async open(client: RangeReader, clock: Clock, options: CacheOptions): Promise<KeyCache> {
+    const { start, end } = rangeOf(options);
+    checkOptions("cache the keys", options, optionsOf.cache);
+    const { maxBytes = defaultMaxBytes, timeoutMs, signal, onDelay } = options;
+    const cache = new KeyCache(clock, checkWhole("maxBytes", maxBytes, 1));
+    const close = (): void => cache.close();
+    if (signal?.aborted) close();
+    signal?.addEventListener("abort", close);
+    void cache.ended.then(() => signal?.removeEventListener("abort", close));
+    await cache.#follow(
+      client,
+      { start, ...(end && { end }), ...(timeoutMs !== undefined && { timeoutMs }) },
+      onDelay,
+    );
+    return cache;
+  }
+
+  /** The revision of the database that the cache shows. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** False while the cache is cut off, which it notices within about 3 seconds, and after its end. It keeps its keys. */
+  get isCurrent(): boolean {
+    return this.#isConnected && !this.#closing.signal.aborted;
+  }
+
+  /**
+   * Resolves when the cache follows no more: with undefined if it or its client was closed, and otherwise with the error,
+   * such as `ErrTooLarge` above `maxBytes`, or `ErrPermission`.
+   */
+  get ended(): Promise<Error | undefined> {
+    return this.#ended.promise;
+  }
+
+  get size(): number {
+    return this.#records.size;
+  }
+
+  has(key: GivenBytes): boolean {
+    return this.#records.has(nameOf(key));
+  }
+
+  /** Returns the value as text. Bytes that are not UTF-8 become U+FFFD. */
+  get(key: GivenBytes): string | undefined {
+    return this.getRecord(key)?.valueText;
+  }
+
+  /** Returns the value as bytes, with its metadata. The program must not change them. */
+  getRecord(key: GivenBytes): ScannedRecord | undefined {
+    return this.#records.get(nameOf(key));
+  }
+
+  /** Returns all records in the order of their keys. Loops over the cache use this, so each sees one revision. */
+  records(): ScannedRecord[] {
+    return [...this.#records.values()].sort((a, b) => compareBytes(a.key, b.key));
+  }
+
+  *entries(): Generator<[string, string], undefined> {
+    for (const { keyText, valueText } of this.records()) yield [keyText, valueText];
+  }
+
+  *keys(): Generator<string, undefined> {
+    for (const { keyText } of this.records()) yield keyText;
+  }
+
+  *values(): Generator<string, undefined> {
+    for (const { valueText } of this.records()) yield valueText;
+  }
+
+  forEach(visit: (value: string, key: string, cache: this) => void, thisArg?: unknown): void {
+    for (const [key, value] of this) visit.call(thisArg, value, key, this);
+  }
+
+  [Symbol.iterator](): Generator<[string, string], undefined> {
+    return this.entries();
+  }
+
+  /**
+   * Calls `listener` after each revision that changes the cache. After a reload, one update has the whole difference.
+   * Returns a function that removes the listener.
+   */
+  onChange(listener: (update: WatchUpdate) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Stops following the cluster. The keys stay readable. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  [inspect](): object {
+    return new Map(this);
+  }
+
+  /** Resolves when the keys are loaded and watched. */
+  #follow(client: RangeReader, range: ScanOptions, onDelay: CacheOptions["onDelay"]): Promise<void> {
+    const opened = newPromise<void>();
+    let isOpen = false;
+    const setDelay = (reason?: string): void => {
+      this.#isConnected = reason === undefined;
+      if (isOpen && onDelay !== undefined) this.#notify(onDelay, reason);
+      isOpen = true;
+      opened.resolve();
+    };
+    const follower = {
+      load: (range: ScanOptions) => this.#load(client, range),
+      update: (update: WatchUpdate) => this.#apply(update),
+      connected: setDelay,
+      cutOff: setDelay,
+    };
+    keepFollowing(client, this.#clock, { ...range, signal: this.#closing.signal }, follower).catch(
+      (error: Error) => {
+        const isWanted = hasCode(error, "Aborted") || hasCode(error, "Closed");
+        this.close();
+        this.#ended.resolve(isWanted ? undefined : error);
+        if (!isOpen) return opened.reject(error);
+        if (isWanted) return;
+        if (onDelay === undefined)
+          warn("KVRAFT_CACHE_ENDED", `A cache of kvraft has ended: ${error.message}`);
+        else setDelay(error.message);
+      },
+    );
+    return opened.promise;
+  }
+
+  /** Reads the range beside the present keys, and then applies the difference as one update. */
+  async #load(client: RangeReader, range: ScanOptions): Promise<number> {
+    const scan = client.scan(range);
+    const gone = new Map(this.#records);
+    const events: WatchEvent[] = [];
+    let bytes = 0;
+    for await (const record of scan) {
+      bytes += sizeOf(record);
+      this.#checkSize(bytes);
+      const known = this.getRecord(record.key);
+      gone.delete(nameOf(record.key));
+      if (known?.modified !== record.modified || !equalBytes(known.value, record.value))
+        events.push(new WatchEvent("put", record.modified, record.key, record));
+    }
+    const revision = scan.revision!;
+    for (const { key } of gone.values()) events.push(new WatchEvent("delete", revision, key));
+    this.#apply({ revision, events });
+    return revision;
+  }
+
+  #apply(update: WatchUpdate): void {
+    if (this.#closing.signal.aborted) return;
+    const { revision, events } = update;
+    let bytes = this.#bytes;
+    for (const { key, record } of events) bytes += sizeOf(record) - sizeOf(this.getRecord(key));
+    this.#checkSize(bytes);
+    for (const { key, record } of events) {
+      if (record === undefined) this.#records.delete(nameOf(key));
+      else this.#records.set(nameOf(key), record);
+    }
+    this.#bytes = bytes;
+    this.#revision = revision;
+    if (events.length > 0) for (const listener of [...this.#listeners]) this.#notify(listener, update);
+  }
+
+  #checkSize(bytes: number): void {
+    if (bytes <= this.#maxBytes) return;
+    const text = `Cannot cache the keys: they take more than ${this.#maxBytes} bytes; raise maxBytes, or cache fewer keys`;
+    throw new KVError("refused", "ErrTooLarge", text);
+  }
+
+  /** An error of the program's listener becomes an uncaught exception, as with an EventTarget, and the cache goes on. */
+  #notify<Argument>(listener: (argument: Argument) => void, argument: Argument): void {
+    try {
+      listener(argument);
+    } catch (error) {
+      this.#clock.soon(() => {
+        throw error;
+      });
+    }
+  }
+}
+
+/** A key that is no text gets a name with a lone surrogate, which the text of no other key has. */
+function nameOf(key: GivenBytes): string {
+  if (typeof key === "string") return key;
+  const bytes = keyOf(key);
+  return fromUtf8Strict(bytes) ?? `\ud800${toHex(bytes)}`;
+}
+
+function sizeOf(record: ScannedRecord | undefined): number {
+  return record === undefined ? 0 : record.key.length + record.value.length + recordOverheadBytes;
+}

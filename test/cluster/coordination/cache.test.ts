@@ -1,0 +1,87 @@
+import { expect, test } from "bun:test";
+import { errorOf, onStage } from "./stage.ts";
+
+const puts = (entries) => Object.entries(entries).map(([key, value]) => ({ type: "put", key, value }));
+
+test(
+  "a cache is a map of its range, and a listener sees only whole revisions",
+  onStage(async ({ client, sleep }) => {
+    await client.batch(puts({ "s/b": "0", "s/a": "0", t: "0" }));
+    const cache = await client.namespace("s/").cache();
+    const seen = [];
+    const stop = cache.onChange(({ revision }) =>
+      seen.push([revision, cache.revision, [...cache].join(" ")]),
+    );
+    const loop = cache.values();
+    loop.next();
+    const revision = await client.batch(puts({ "s/a": "1", "s/b": "1" }));
+    await client.put("t", "1");
+    await sleep(6000);
+    expect(seen).toEqual([[revision, revision, "a,1 b,1"]]);
+    expect([...loop]).toEqual(["0"]);
+    stop();
+    for (const byte of [0xfe, 0xff]) await client.namespace("s/").put(Uint8Array.of(byte), `${byte}`);
+    await client.expire("s/a", 10);
+    await sleep(500);
+    expect([cache.size, cache.has("a"), cache.get(Uint8Array.of(0xfe)), seen.length]).toEqual([
+      3,
+      false,
+      "254",
+      1,
+    ]);
+    cache.close();
+    await client.put("s/b", "2");
+    expect([cache.isCurrent, await cache.ended, cache.get("b")]).toEqual([false, undefined, "1"]);
+  }),
+);
+
+test(
+  "a cache says when it is cut off, and reloads after a compaction, also through a second outage",
+  onStage(async ({ client, program, sleep }) => {
+    await client.batch(puts({ "s/same": "0", "s/gone": "0", "s/changed": "0" }));
+    const reader = await program();
+    const delays = [];
+    let resume;
+    const onDelay = (reason) => delays.push(reason === undefined);
+    const cache = await reader.client.cache({ prefix: "s/", timeoutMs: 500, onDelay });
+    const seen = [];
+    cache.onChange(({ events }) => {
+      seen.push(events.map(({ type, keyText }) => `${type} ${keyText}`));
+      resume = reader.holdAnswers();
+    });
+    resume = reader.holdAnswers();
+    await sleep(4000);
+    await client.delete("s/gone");
+    for (const value of "123") await client.put("s/changed", value);
+    await client.compact();
+    expect([cache.isCurrent, cache.size, delays]).toEqual([false, 3, [false]]);
+    resume();
+    await sleep(5000);
+    expect([cache.isCurrent, seen]).toEqual([false, [["put s/changed", "delete s/gone"]]]);
+    resume();
+    await sleep(4000);
+    expect([cache.isCurrent, delays.at(-1), [...cache.values()]]).toEqual([true, true, ["3", "0"]]);
+    await reader.client.close();
+    expect(await cache.ended).toBeUndefined();
+  }),
+);
+
+test(
+  "above maxBytes a cache is refused, or ends with its last whole revision",
+  onStage(async ({ client }) => {
+    const reasons = [];
+    const cache = await client.cache({ maxBytes: 1000, onDelay: (reason) => reasons.push(reason) });
+    for (const letter of "xyz") await client.put("a", letter.repeat(600));
+    await client.batch(puts({ a: "new", b: "x".repeat(600) }));
+    expect(await cache.ended).toMatchObject({ code: "ErrTooLarge" });
+    expect([cache.isCurrent, [...cache.values()], reasons]).toEqual([
+      false,
+      ["z".repeat(600)],
+      [expect.stringContaining("raise maxBytes")],
+    ]);
+    expect((await errorOf(client.cache({ maxBytes: 1000 }))).code).toBe("ErrTooLarge");
+    expect((await errorOf(client.cache({ signal: AbortSignal.abort() }))).code).toBe("Aborted");
+    for (const wrong of ["a/", { prefx: "a" }, { key: "a" }, { maxBytes: 0 }, { onChange() {} }])
+      expect(await errorOf(client.cache(wrong))).toBeInstanceOf(TypeError);
+  }),
+);
