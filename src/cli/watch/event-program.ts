@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import type { WatchEvent } from "../../client/kv-client.ts";
 import { codeOf } from "../../env/error-code.ts";
-import { emptyBytes, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { cannotStart, notFound } from "../cannot-start.ts";
 import type { Encoding, Output } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -9,10 +9,13 @@ import { encodeText } from "../output/output.ts";
 import { ProcessTree } from "../process-tree.ts";
 import { showBytes } from "../prompt/quoting.ts";
 
-/** When the watch stops, the processes of a running --exec program get SIGTERM, and SIGKILL after this many milliseconds. */
+/** When the watch stops, the processes of a running program get SIGTERM, and SIGKILL after this many milliseconds. */
 const graceMs = 2_000;
 
-/** Runs the program of `watch --exec` once for each event. The program inherits kvraft's stdout and stderr. */
+/** How a run has ended. A number is the status with which kvraft should exit: the program cannot start, or was stopped. */
+type RunResult = "succeeded" | "failed" | number;
+
+/** Runs the program of `watch --exec` or `watch --on-change`. The program inherits kvraft's stdout and stderr. */
 export class EventProgram {
   readonly #words: readonly string[];
   readonly #stderr: Output;
@@ -36,44 +39,58 @@ export class EventProgram {
     return exists ? undefined : notFound(this.#stderr, name);
   }
 
-  /**
-   * Runs the program for one event and waits until it exits. Returns undefined if the watch should continue. If the program
-   * cannot start or `stop` was called, returns the status with which kvraft should exit.
-   */
-  async run({ type, revision, key, record }: WatchEvent): Promise<number | undefined> {
-    if (this.#isStopped) return exitStatus.done;
+  /** Runs the program for one event and waits until it exits. */
+  async runForEvent({ type, revision, key, record }: WatchEvent): Promise<RunResult> {
     const [name, encoding] = [this.#words[0]!, this.#encoding];
     const value = record?.value ?? emptyBytes;
     // An environment variable cannot hold arbitrary bytes, so KVRAFT_KEY is escaped or encoded as in the output of
     // `watch`.
     const shownKey = encoding === "bytes" ? showBytes(key) : encodeText(key, encoding);
+    const stdin = encoding === "bytes" ? value : toUtf8(encodeText(value, encoding));
     try {
-      this.#running = new ProcessTree(
-        this.#words,
-        { KVRAFT_KEY: shownKey, KVRAFT_TYPE: type, KVRAFT_REVISION: `${revision}` },
-        encoding === "bytes" ? value : toUtf8(encodeText(value, encoding)),
-        "shared",
-      );
+      return await this.#run(revision, { KVRAFT_KEY: shownKey, KVRAFT_TYPE: type }, stdin);
     } catch (error) {
       if (codeOf(error) !== "E2BIG") return cannotStart(this.#stderr, name, error);
       const why = `the key has ${key.length} bytes, which do not fit into KVRAFT_KEY`;
       this.#stderr.write(`kvraft: ${JSON.stringify(name)} did not run for revision ${revision}: ${why}\n`);
-      return undefined;
+      return "failed";
     }
+  }
+
+  /** Runs the program for all changes up to a revision, and waits until it exits. */
+  runForRevision(revision: number): Promise<RunResult> {
+    return this.#run(revision, {}, "ignore").catch((error: unknown) =>
+      cannotStart(this.#stderr, this.#words[0]!, error),
+    );
+  }
+
+  /** Stops the program, if it is running, with all that it has started. Later runs start nothing. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#running?.stop(graceMs);
+  }
+
+  /** Rejects with the error of the system if the program cannot start. */
+  async #run(
+    revision: number,
+    variables: Record<string, string>,
+    stdin: Bytes | "ignore",
+  ): Promise<RunResult> {
+    if (this.#isStopped) return exitStatus.done;
+    this.#running = new ProcessTree(
+      this.#words,
+      { ...variables, KVRAFT_REVISION: `${revision}` },
+      stdin,
+      "shared",
+    );
     const status = await this.#running.child.exited;
     // After a signal, `stop` may follow: Ctrl-C reaches the program and kvraft at the same time.
     if (this.#running.child.signalCode === null) this.#running = undefined;
     if (this.#isStopped) return exitStatus.done;
-    if (status !== 0)
-      this.#stderr.write(
-        `kvraft: ${JSON.stringify(name)} ended with status ${status} for revision ${revision}\n`,
-      );
-    return undefined;
-  }
-
-  /** Stops the program, if it is running, with all that it has started. Later calls of `run` start nothing. */
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    await this.#running?.stop(graceMs);
+    if (status === 0) return "succeeded";
+    this.#stderr.write(
+      `kvraft: ${JSON.stringify(this.#words[0])} ended with status ${status} for revision ${revision}\n`,
+    );
+    return "failed";
   }
 }

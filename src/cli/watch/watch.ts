@@ -6,12 +6,17 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Context, Settings } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
+import { durationWithUnit } from "../kv/lifetime-flags.ts";
 import { numberFlag, rangeFlags, rangeOfFlags, rangeOptions } from "../kv/range-flags.ts";
 import { writeField } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { decodeArgument, jsonText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { EventProgram } from "./event-program.ts";
+import { runOnChange } from "./on-change.ts";
+
+const defaultSettle = "200ms";
+const settleMsMax = 3_600_000;
 
 export const watchCommand: Command = {
   name: "watch",
@@ -34,6 +39,17 @@ export const watchCommand: Command = {
       takesProgram: true,
       summary: "run the rest of the line for each change",
     },
+    {
+      name: "settle",
+      value: "DURATION",
+      summary: `the quiet time that ends a burst of changes (default: ${defaultSettle})`,
+    },
+    {
+      name: "on-change",
+      value: "COMMAND...",
+      takesProgram: true,
+      summary: "run the rest of the line at the start, and after each burst",
+    },
   ],
   details: [
     "Prints one line for each change: the revision, put, delete or expired, the key, and the value. --previous adds a",
@@ -43,20 +59,26 @@ export const watchCommand: Command = {
     "--exec runs a command without a shell, for one change after the other. The command gets the value on stdin, and",
     "KVRAFT_KEY, KVRAFT_TYPE and KVRAFT_REVISION in its environment. When it fails, the watch says so and goes on.",
     "",
+    "--on-change prints no changes. It runs a command without a shell, with KVRAFT_REVISION, and never twice at once.",
+    "Steady writes delay a run by at most ten times --settle. A run that fails is repeated after 1 s, and then ever more",
+    "slowly, up to a minute. When the history has lost changes, the command runs, and the watch goes on.",
+    "",
     "Exit status:",
     "  0    Ctrl-C or --limit has ended the watch",
     "  3    no server answered at the start",
     "  4    the next changes are not kept any more; stderr names the oldest revision for --from",
-    "  126  the command of --exec cannot be started; 127 if it was not found",
+    "  126  the command cannot be started; 127 if it was not found",
   ].join("\n"),
   examples: [
     "kvraft watch greeting",
     "kvraft watch --prefix user/ --from 120 -o json",
     "kvraft watch settings --type put --exec sh -c 'cat > settings.txt'",
+    "kvraft watch --prefix web/ --settle 1s --on-change ./reload.sh",
   ],
   run: async (context, call) => {
     const options = optionsOf(call);
     const limit = numberFlag(call, "limit", watchCommand) ?? Number.POSITIVE_INFINITY;
+    const settleMs = settleMsOf(call);
     const program = call.program && new EventProgram(call.program, context.stderr, call.settings.encoding);
     const problem = program?.check();
     if (problem !== undefined) return problem;
@@ -67,21 +89,44 @@ export const watchCommand: Command = {
             ? "kvraft: the watch goes on\n"
             : `kvraft: the watch looks for a server: ${reason}\n`,
         );
-      const watch = client.watch({ ...options, onDelay });
       try {
-        return await untilInterrupted(context, () =>
-          printEvents(context, call.settings, watch, limit, program),
-        );
+        return await untilInterrupted(context, (signal) => {
+          const watched = { ...options, onDelay, signal };
+          return settleMs === undefined
+            ? printEvents(context, call.settings, client.watch(watched), limit, program)
+            : runOnChange(client, watched, program!, settleMs);
+        });
       } catch (error) {
         if (!(error instanceof Interruption)) throw error;
         return error.status === exitStatus.interrupted ? exitStatus.done : error.status;
       } finally {
-        watch.close();
         await program?.stop();
       }
     });
   },
 };
+
+/** Returns undefined without --on-change. */
+function settleMsOf({ flags }: Call): number | undefined {
+  if (!flags.has("on-change")) {
+    if (flags.has("settle"))
+      throw usageError("--settle is for --on-change; add that, or leave it out", watchCommand);
+    return undefined;
+  }
+  const useless = ["from", "previous", "limit"].find((name) => flags.has(name));
+  if (useless !== undefined)
+    throw usageError(
+      `--on-change does not run for single changes; leave out --${useless}, or use --exec`,
+      watchCommand,
+    );
+  const text = String(flags.get("settle") ?? defaultSettle);
+  const settleMs = durationWithUnit(text);
+  if (settleMs !== undefined && settleMs <= settleMsMax) return settleMs;
+  throw usageError(
+    `--settle is ${JSON.stringify(text)}, must be a duration up to 1h with its unit, like 500ms`,
+    watchCommand,
+  );
+}
 
 function optionsOf(call: Call): WatchOptions {
   const from = numberFlag(call, "from", watchCommand);
@@ -134,8 +179,9 @@ async function printEvents(
       writeEvent(lines, event, settings);
       await lines.endLine();
       if (!(await lines.flush())) return exitStatus.done;
-      const status = await program?.run(event);
-      if (status !== undefined || --left === 0) return status ?? exitStatus.done;
+      const result = await program?.runForEvent(event);
+      if (typeof result === "number") return result;
+      if (--left === 0) return exitStatus.done;
     }
   }
   return exitStatus.done;

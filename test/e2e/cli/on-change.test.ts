@@ -1,0 +1,77 @@
+import { afterAll, expect, test } from "bun:test";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { binary, cleanEnvironment } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, track } from "../processes.ts";
+import { until } from "../wait.ts";
+
+// `watch --on-change` on a real server. unit/cli/change-runs.test.ts has its times.
+
+afterAll(cleanUp);
+
+/** Each run that gets past `script` notes its revision. */
+function startWatch(cluster, script = "true") {
+  const command = ["sh", "-c", `${script} && echo $KVRAFT_REVISION >> runs`];
+  const options = {
+    cwd: cluster.folder,
+    env: cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints }),
+    stderr: "ignore",
+  };
+  const child = track(Bun.spawn([binary, "watch", "--prefix", "a/", "--on-change", ...command], options));
+  const path = join(cluster.folder, "runs");
+  const runs = () => (existsSync(path) ? readFileSync(path, "utf8").trim().split("\n").map(Number) : []);
+  return {
+    child,
+    runsUpTo: (revision) => until(`a run for ${revision}`, () => runs().at(-1) === revision && runs()),
+  };
+}
+
+test("a failed run is repeated, 50 keys are one run, and a compaction during an outage loses no deletion", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const client = cluster.client({ timeoutMs: 30_000 });
+  const first = await client.put("other", "");
+  const { child, runsUpTo } = startWatch(cluster, "! mkdir failed");
+  await runsUpTo(first);
+  const second = await client.batch(
+    Array.from({ length: 50 }, (_, at) => ({ type: "put", key: `a/${at}`, value: "" })),
+  );
+  await runsUpTo(second);
+  child.kill("SIGSTOP");
+  await cluster.kill9(0);
+  cluster.restart(0);
+  for (const key of ["a/1", "a/2", "other"]) await client.delete(key);
+  const third = await client.compact();
+  child.kill("SIGCONT");
+  expect(await runsUpTo(third)).toEqual([first, second, third]);
+  child.kill("SIGINT");
+  expect([await child.exited, await child.stdout.text()]).toEqual([0, ""]);
+  for (const [flags, code] of [
+    ["--settle 1s", 2],
+    ["--settle 5 --on-change true", 2],
+    ["--from 1 --on-change true", 2],
+    ["--on-change ./missing", 127],
+    [`--on-change ${cluster.folder}/runs`, 126],
+  ])
+    expect((await cluster.cli(["watch", ...flags.split(" ")])).code).toBe(code);
+});
+
+test("the command and a cache follow a server that was set back to an earlier revision", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const client = cluster.client({ timeoutMs: 30_000 });
+  const [data, copy] = [cluster.dataDir(0), join(cluster.folder, "copy")];
+  const old = await client.put("a/1", "old");
+  await cluster.stop(0);
+  cpSync(data, copy, { recursive: true });
+  cluster.restart(0);
+  const { runsUpTo } = startWatch(cluster);
+  await runsUpTo(await client.put("a/1", "new"));
+  const cache = await client.cache({ prefix: "a/" });
+  await cluster.stop(0);
+  rmSync(data, { recursive: true });
+  renameSync(copy, data);
+  cluster.restart(0);
+  await runsUpTo(old);
+  await until("the cache is set back", () => cache.revision === old);
+  expect(cache.get("a/1")).toBe("old");
+});
