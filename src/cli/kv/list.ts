@@ -1,10 +1,15 @@
+import { FolderScan } from "../../client/reads/folder-scan.ts";
+import type { ScannedRecord } from "../../client/reads/scanned-record.ts";
+import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { folderAtDepth } from "../../lib/key-separators.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { writeLines } from "../output/line-writer.ts";
+import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { decodeArgument, jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import {
+  bytesFlag,
   limitFlag,
   numberFlag,
   rangeFlags,
@@ -27,6 +32,13 @@ export const listCommand: Command = {
     ...rangeFlags,
     { name: "keys", summary: "print only the keys" },
     { name: "count", summary: "print only how many keys there are" },
+    { name: "depth", value: "N", summary: "print N levels, and only the prefixes of the keys below them" },
+    {
+      name: "separator",
+      value: "TEXT",
+      summary: "what ends a level for --depth (default: /)",
+      takesBytes: true,
+    },
     { name: "reverse", summary: "begin with the last key" },
     limitFlag,
     revisionFlag,
@@ -37,25 +49,35 @@ export const listCommand: Command = {
     "",
     "A key or a value is printed in quotes, with escapes such as \\n and \\xff, if it is not UTF-8 text, has control",
     "characters, or begins with a quote. With -o json, each line is one object, as kvraft get -o json prints it.",
+    "",
+    'With --depth, a longer prefix is a line without a value, or {"prefix":"user/"}. The keys below it are not read.',
   ].join("\n"),
   examples: [
     "kvraft list",
     "kvraft list user/ --keys --limit 10",
     "kvraft list --start 2026-01 --end 2026-02 --reverse",
     "kvraft list user/ --count",
+    "kvraft list --depth 1",
     "kvraft list -o json > all.jsonl",
   ],
   run: async (context, call) => {
     const options = optionsOf(call);
+    const folderOf = folderRuleOf(call);
     if (!call.flags.has("count"))
       return withClient(context, call.settings, async (client) => {
         const { settings } = call;
-        const records = client.scan(options);
-        await writeLines(context.stdout, records, (lines, record) =>
+        const print = (lines: LineWriter, record: ScannedRecord): void =>
           options.keysOnly
             ? writeKey(lines, record.key, settings)
-            : printRecord(lines, record.key, record, settings),
-        );
+            : printRecord(lines, record.key, record, settings);
+        if (folderOf === undefined) await writeLines(context.stdout, client.scan(options), print);
+        else
+          await writeLines(
+            context.stdout,
+            new FolderScan(client, options, folderOf),
+            (lines, { record, folder }) =>
+              folder === undefined ? print(lines, record) : writeKey(lines, folder, settings, "prefix"),
+          );
         return exitStatus.done;
       });
     return withClient(context, call.settings, async (client) => {
@@ -67,15 +89,30 @@ export const listCommand: Command = {
   },
 };
 
-function optionsOf(call: Call) {
-  const { flags, settings, positionals } = call;
-  const [text] = positionals;
-  if (text !== undefined && flags.has("prefix"))
+function prefixOf(call: Call): Bytes | undefined {
+  const [text] = call.positionals;
+  if (text === undefined) return bytesFlag(call, "prefix");
+  if (call.flags.has("prefix"))
     throw usageError("list found two prefixes, an argument and --prefix; give only one", listCommand);
-  const useless = ["keys", "reverse", "limit"].find((name) => flags.has(name));
+  return decodeArgument(text, call.settings.encoding, "prefix");
+}
+
+function folderRuleOf(call: Call): ((key: Bytes) => Bytes | undefined) | undefined {
+  const depth = numberFlag(call, "depth", listCommand);
+  if (depth === undefined && call.flags.has("separator"))
+    throw usageError("--separator divides the keys for --depth; add --depth 1", listCommand);
+  const separator = bytesFlag(call, "separator") ?? toUtf8("/");
+  if (separator.length === 0) throw usageError("--separator is empty; give one such as :", listCommand);
+  const prefixBytes = prefixOf(call)?.length ?? 0;
+  return depth === undefined ? undefined : (key) => folderAtDepth(key, prefixBytes, separator, depth);
+}
+
+function optionsOf(call: Call) {
+  const { flags } = call;
+  const prefix = prefixOf(call);
+  const useless = ["keys", "reverse", "limit", "depth"].find((name) => flags.has(name));
   if (flags.has("count") && useless !== undefined)
     throw usageError(`--count prints only a number; leave out --${useless}`, listCommand);
-  const prefix = text === undefined ? undefined : decodeArgument(text, settings.encoding, "prefix");
   const limit = numberFlag(call, "limit", listCommand);
   const revision = numberFlag(call, "revision", listCommand);
   return {

@@ -12,9 +12,9 @@ export function printRecord(lines: LineWriter, key: Bytes, record: KeyRecord, se
   writeField(lines, record.value, settings);
 }
 
-/** Writes a line with only the key. */
-export function writeKey(lines: LineWriter, key: Bytes, settings: Settings): void {
-  if (settings.format === "json") lines.text(jsonText(jsonField("key", key, settings.encoding)));
+/** Writes a line with only the key. `field` is its name in JSON. */
+export function writeKey(lines: LineWriter, key: Bytes, settings: Settings, field = "key"): void {
+  if (settings.format === "json") lines.text(jsonText(jsonField(field, key, settings.encoding)));
   else writeField(lines, key, settings);
 }
 

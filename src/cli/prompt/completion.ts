@@ -1,12 +1,22 @@
+import { FolderScan } from "../../client/reads/folder-scan.ts";
 import { type Bytes, emptyBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { defaultKeySeparators, nextFolderOf } from "../../lib/key-separators.ts";
 import type { Client, Command } from "../context.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
 
 /** The result of a Tab completion for readline: the candidates, and the typed text that a candidate would replace. */
 export type Completion = [candidates: string[], replaced: string];
 
-/** Tab completion lists at most this many keys. */
-const keysMax = 40;
+/** A key or a folder, and how it is typed. */
+interface Choice {
+  readonly name: Bytes;
+  readonly word: string;
+  readonly isFolder?: boolean;
+}
+
+/** Tab completion lists at most this many keys and folders. */
+const choicesMax = 40;
+const separators = toUtf8(defaultKeySeparators);
 /** The timeout, in ms, of each request that fetches keys for Tab completion. */
 const patienceMs = 1000;
 
@@ -38,7 +48,7 @@ export async function complete(
   const keyCount = words.filter((each) => !each.startsWith("--")).length - command.name.split(" ").length;
   const typed = bytesOf(word);
   if (typed === undefined || keyCount >= (command.keyArguments ?? 0)) return [[], word];
-  return [await keysFrom(client, typed).catch(() => []), word];
+  return [await keysFrom(client, typed, word).catch(() => []), word];
 }
 
 /** Completes the name of a command at the start of a line or after `help`. */
@@ -62,19 +72,32 @@ function bytesOf(word: string): Bytes | undefined {
 }
 
 /**
- * Returns the Tab completions for a partly typed key: up to `keysMax` keys that begin with `typed`. If all matching keys
- * share a longer prefix, returns only that prefix: with the keys `user1` and `user2`, `u` completes to `user`.
+ * Returns the Tab completions for a partly typed key. If all matching keys share more than `typed`, that is the only one, up
+ * to the end of the level: with the keys `user/1` and `user/2`, `u` completes to `user/`. Otherwise they are the keys and
+ * folders of this level.
  */
-async function keysFrom(client: Pick<Client, "scan">, typed: Bytes): Promise<string[]> {
+async function keysFrom(client: Pick<Client, "scan">, typed: Bytes, typedWord: string): Promise<string[]> {
   const range = { prefix: typed, keysOnly: true, timeoutMs: patienceMs };
-  const keys: Bytes[] = [];
-  for await (const { key } of client.scan({ ...range, limit: keysMax })) keys.push(key);
-  if (keys.length < 2) return keys.map((key) => `${quoteWord(key)} `);
-  for await (const { key } of client.scan({ ...range, limit: 1, reverse: true })) {
-    const common = commonStart(keys[0]!, key);
-    if (common.length > typed.length) return [openWord(common)];
-  }
-  return keys.map(quoteWord);
+  const read = (limit: number, reverse: boolean): Promise<Choice[]> =>
+    Array.fromAsync(
+      new FolderScan(client, { ...range, limit, reverse }, (key) =>
+        nextFolderOf(key, typed.length, separators),
+      ),
+      ({ record, folder }) =>
+        folder === undefined
+          ? { name: record.key, word: quoteWord(record.key) }
+          : { name: folder, word: openWord(folder), isFolder: true },
+    );
+  const [[first], [last]] = await Promise.all([read(1, false), read(1, true)]);
+  if (first === undefined || last === undefined) return [];
+  if (first.word === last.word) return [first.isFolder ? first.word : `${first.word} `];
+  const common = commonStart(first.name, last.name);
+  if (common.length > typed.length) return [openWord(common)];
+  // readline inserts what all candidates share. So the last match is among them, and so is the typed word if they share half
+  // an escape or half a character.
+  const words = [...(await read(choicesMax - 1, false)), last].map(({ word }) => word);
+  const sharesMore = last.word.startsWith(first.word.slice(0, typedWord.length + 1));
+  return [...new Set(sharesMore ? [typedWord, ...words] : words)];
 }
 
 /** Returns the longest common prefix of two keys. If `first` is valid UTF-8, the prefix does not end inside a character. */

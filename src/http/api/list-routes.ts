@@ -1,8 +1,11 @@
 import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { KeyVersion, ScannedRecord } from "../../client/kv-client.ts";
+import { FolderScan } from "../../client/reads/folder-scan.ts";
+import { presentRevisionOf } from "../../client/reads/present-revision.ts";
 import { jsonField, recordJson, versionJson } from "../../json/records.ts";
-import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
+import type { KeyRange } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes, successorOf, toHex } from "../../lib/bytes.ts";
+import { folderAtDepth, nextFolderOf } from "../../lib/key-separators.ts";
 import { badRequest } from "../../port/http-error.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import { atRevision } from "./key-routes.ts";
@@ -26,6 +29,7 @@ export const listRoutes: readonly Route[] = [
       "limit",
       "keys",
       "separator",
+      "separators",
       "reverse",
       "count",
       "revision",
@@ -47,16 +51,8 @@ export const listRoutes: readonly Route[] = [
   },
 ];
 
-/**
- * The number of keys per scan when a listing groups keys into folders by `separator`. It is small because one key is enough
- * to discover a folder: the next scan skips the rest of that folder.
- */
-const keysPerFolderScan = 32;
-
 async function list(call: ApiCall): Promise<HttpResponse> {
   const { given } = call;
-  if (given.separator?.length === 0)
-    throw badRequest("separator is empty; give one such as /, or leave it out");
   const path = `${pathPrefixOf(call)}/v1/kv`;
   const page = new ListPage<ScannedRecord | Bytes>(call);
   const { revision, rest } = await readRange(call, page);
@@ -67,7 +63,7 @@ async function list(call: ApiCall): Promise<HttpResponse> {
     () => ({
       revision,
       records: records.map((row) => (given.keys ? jsonField("key", row.key) : recordJson(row.key, row))),
-      folders: given.separator && folders.map((key) => jsonField("key", key)),
+      folders: (given.separator ?? given.separators) && folders.map((key) => jsonField("key", key)),
       next: nextQuery && path + nextQuery,
       nextQuery,
     }),
@@ -76,13 +72,12 @@ async function list(call: ApiCall): Promise<HttpResponse> {
 }
 
 async function count({ client, given }: ApiCall): Promise<HttpResponse> {
-  const other = (["limit", "keys", "separator", "reverse"] as const).find((name) => given[name]);
+  const other = (["limit", "keys", "separator", "separators", "reverse"] as const).find(
+    (name) => given[name],
+  );
   if (other !== undefined) throw badRequest(`count and ${other} do not go together; leave one of them out`);
   const range = boundsOf(wantedRange(given));
-  // Only a scan tells its revision.
-  const scan = client.scan({ ...range, ...atRevision(given.revision), limit: 1, keysOnly: true });
-  await Array.fromAsync(scan);
-  const revision = scan.revision!;
+  const revision = await presentRevisionOf(client, { ...range, ...atRevision(given.revision) });
   const json = { revision, count: await client.count({ ...range, revision }), records: [], more: false };
   return jsonResponse(json, 200, { "Kvraft-Revision": `${revision}` });
 }
@@ -104,34 +99,28 @@ async function readRange(
   { client, given }: ApiCall,
   page: ListPage<ScannedRecord | Bytes>,
 ): Promise<{ revision: number; rest?: KeyRange }> {
-  const limit = given.separator === undefined ? page.rowsMax + 1 : keysPerFolderScan;
-  const options = { limit, keysOnly: given.keys === true, reverse: given.reverse === true };
-  let { start, end } = wantedRange(given);
-  let { revision } = given;
-  for (let count = limit; count === limit; ) {
-    const scan = client.scan({ ...options, ...boundsOf({ start, end }), ...atRevision(revision) });
-    count = 0;
-    for await (const record of scan) {
-      const { key, value } = record;
-      count++;
-      if (options.reverse ? end && compareBytes(key, end) >= 0 : compareBytes(key, start) < 0) continue;
-      const folder = folderOf(key, given);
-      if (!page.add(folder ?? record, key.length + value.length))
-        return { revision: scan.revision!, rest: { start: options.reverse ? start : key, end } };
-      const next = folder === undefined ? successorOf(key) : rangeOfPrefix(folder).end;
-      if (options.reverse) end = folder ?? key;
-      else if (next === undefined) return { revision: scan.revision! };
-      else start = next;
-    }
-    revision = scan.revision;
-  }
-  return { revision: revision! };
+  const options = {
+    ...boundsOf(wantedRange(given)),
+    ...atRevision(given.revision),
+    limit: page.rowsMax + 1,
+    keysOnly: given.keys === true,
+    reverse: given.reverse === true,
+  };
+  const scan = new FolderScan(client, options, folderRuleOf(given));
+  for await (const { record, folder, rest } of scan)
+    if (!page.add(folder ?? record, record.key.length + record.value.length))
+      return { revision: scan.revision!, rest };
+  return { revision: scan.revision! };
 }
 
-/** Returns the key up to and including the first separator after the prefix. Undefined if there is no such separator. */
-function folderOf(key: Bytes, { prefix, separator }: GivenParameters): Bytes | undefined {
-  const at = separator === undefined ? -1 : Buffer.from(key).indexOf(separator, prefix?.length ?? 0);
-  return at < 0 ? undefined : new Uint8Array(key.subarray(0, at + separator!.length));
+function folderRuleOf(given: GivenParameters): ((key: Bytes) => Bytes | undefined) | undefined {
+  const { prefix = emptyBytes, separator, separators } = given;
+  if (separator && separators)
+    throw badRequest("separator and separators do not go together; leave one of them out");
+  if ((separator ?? separators)?.length === 0)
+    throw badRequest("separator is empty; give one such as /, or leave it out");
+  if (separator !== undefined) return (key) => folderAtDepth(key, prefix.length, separator, 1);
+  return separators && ((key) => nextFolderOf(key, prefix.length, separators));
 }
 
 function queryOf({ after: _, ...given }: GivenParameters): string {

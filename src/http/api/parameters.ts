@@ -82,6 +82,9 @@ export const parameters = {
   end: bytes("Only keys below this key."),
   after: bytes("Only keys above this key."),
   separator: bytes("Keys that have these bytes after the prefix are listed as folders."),
+  separators: bytes(
+    "Like separator, but each byte is one. A key is divided at the first of them that it contains.",
+  ),
   revision: whole("Reads the database as it was at this revision."),
   from: whole("The first revision whose changes are wanted. Default: the next revision."),
   to: {

@@ -234,6 +234,16 @@ describe("Tab", () => {
     expect(await completed("increment user/1 u")).toEqual([]);
   });
 
+  test("offers nothing that only some matches share, nor half a character", async () => {
+    for (let at = 1000; at < 1050; at++)
+      for (const start of ["session:", "n"]) await client.put(`${start}${at}`, "");
+    for (const key of ["settings/a/b", "nz", "e😀", "e😁"]) await client.put(key, "");
+    expect(await completed("get se")).toEqual(["session:", "settings/"]);
+    expect(await completed("get set")).toEqual(["settings/"]);
+    expect((await completed("get n")).slice(38)).toEqual(["n1038", "nz"]);
+    expect(await completed("get e")).toEqual(["e", "e😀", "e😁"]);
+  });
+
   test("gives up when the servers do not answer", async () => {
     client.failure = new FakeKvError("not-done", "no leader");
     expect(await complete("get u", client, promptCommands)).toEqual([[], "u"]);
