@@ -73,7 +73,8 @@ export function previewOf(record: object): string {
     { value: value.slice(0, decodedCharactersMax), valueBase64: valueBase64?.slice(0, decodedCharactersMax) },
     "value",
   )!;
-  const title = kubernetesTitleOf(bytes);
+  // In JSON, the kind may come after the data.
+  const title = kubernetesTitleOf(value.includes('"Secret"') ? utf8(value) : bytes);
   if (title !== undefined) return title;
   let end = previewBytesMax;
   // Do not cut a character of UTF-8 in two.

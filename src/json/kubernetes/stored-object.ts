@@ -4,8 +4,10 @@
  *     object    = "k8s\0", protobuf { 1: { 1: apiVersion, 2: kind }, 2: { 1: metadata, ... } }
  *     encrypted = "k8s:enc:" provider ":" version ":" name of the key ":" ...
  */
+
 import { type FieldNames, fieldNamesOf, type NamedForm } from "./field-names.ts";
 import { type FieldTree, type FieldValue, shownWord } from "./field-tree.ts";
+import { hiddenSecretTree, jsonSecretOf } from "./json-secret.ts";
 import { type WireField, wireFieldsOf } from "./wire-fields.ts";
 
 const magic = "k8s\0";
@@ -22,13 +24,15 @@ const startOf = (value: Uint8Array, length: number): string =>
 
 /** Also true for a damaged Secret, whose bytes are no less secret. */
 export function isKubernetesSecret(value: Uint8Array): boolean {
-  return startOf(value, magic.length) === magic && startOf(value, 24).includes("\x12\x06Secret");
+  if (startOf(value, magic.length) !== magic) return jsonSecretOf(value) !== undefined;
+  return startOf(value, 24).includes("\x12\x06Secret");
 }
 
 /** Returns a line such as "Pod default/web (v1)". It needs only the first few hundred bytes of the value. */
 export function kubernetesTitleOf(start: Uint8Array): string | undefined {
   const encrypted = encryptedStart.exec(startOf(start, 256));
   if (encrypted !== null) return `Encrypted by Kubernetes (${encrypted[1]}, key ${encrypted[3]})`;
+  if (jsonSecretOf(start) !== undefined) return "Secret (JSON)";
   const envelope = envelopeOf(start);
   if (envelope === undefined) return isKubernetesSecret(start) ? "Secret (malformed)" : undefined;
   const metadata = partOf(envelope.body, 1);
@@ -36,13 +40,15 @@ export function kubernetesTitleOf(start: Uint8Array): string | undefined {
   return `${[envelope.kind, path].filter(Boolean).map(shownWord).join(" ")} (${shownWord(envelope.apiVersion)})`;
 }
 
-/** Returns undefined if the value is not from Kubernetes, or is malformed. */
+/** Returns undefined if the value is not from Kubernetes, is malformed, or is JSON with nothing to hide. */
 export function kubernetesTreeOf(value: Uint8Array, showsSecrets = false): FieldTree | undefined {
   const encrypted = encryptedStart.exec(startOf(value, 256));
   if (encrypted !== null)
     return {
       encrypted: { provider: encrypted[1]!, version: encrypted[2]!, key: encrypted[3]!, bytes: value.length },
     };
+  const secret = showsSecrets ? undefined : jsonSecretOf(value);
+  if (secret !== undefined) return hiddenSecretTree(secret);
   const hides = !showsSecrets && isKubernetesSecret(value);
   const envelope = envelopeOf(value);
   if (envelope?.isWhole) {
