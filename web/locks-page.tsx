@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { read, request } from "./api.ts";
 import { holderOf, keyIn } from "./byte-text.ts";
+import type { Status } from "./cluster/health.ts";
 import { Button, ChangeButton, Dialog } from "./parts/controls.tsx";
 import { Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { useLoad } from "./parts/use-load.ts";
@@ -29,7 +30,8 @@ const everyMs = 2_000;
 const leasesMax = 100;
 const waitersMax = 3;
 
-export function LocksPage() {
+export function LocksPage({ status }: { status: Status | undefined }) {
+  const total = status?.nodes.find(({ nodeId }) => nodeId === status.self)?.leases;
   const locks = useLoad(() => read<{ locks: Lock[]; more: boolean }>("locks"), [], everyMs);
   const leases = useLoad(
     () => read<{ leases: Lease[]; more: boolean }>("leases", { limit: leasesMax }),
@@ -72,7 +74,13 @@ export function LocksPage() {
       </Card>
       <Card
         title="Leases"
-        actions={leases.data?.more && <small>kvraft lease list shows the other leases, too.</small>}
+        actions={
+          leases.data?.more && (
+            <small>
+              {total !== undefined && `There are ${count(total)} leases. `}kvraft lease list shows all.
+            </small>
+          )
+        }
       >
         <Problem error={leases.error} />
         <Table

@@ -148,7 +148,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
         {shown === "Cluster" && <ClusterPage {...cluster} />}
         {shown === "Keys" && <KeysPage query={query} />}
         {shown === "Watch" && <WatchPage prefix={query.get("prefix") ?? ""} />}
-        {shown === "Locks" && <LocksPage />}
+        {shown === "Locks" && <LocksPage status={cluster.data?.status} />}
         {shown === "Users" && <UsersPage usersOn={usersOn} />}
         {shown === "Activity" && (
           <ActivityPage prefix={query.get("prefix") ?? ""} status={cluster.data?.status} />

@@ -109,6 +109,8 @@ export interface ServerConfig extends SecurityConfig {
   readonly logFormat?: LogFormat | undefined;
   /** The server logs each request that takes this many ms or longer. 0 turns this off. Default: `defaultSlowRequestMs`. */
   readonly slowRequestMs?: number | undefined;
+  /** For `top`, `du` and the console, a key is divided at the first of these characters that it contains. Default: `/:`. */
+  readonly keySeparators?: string;
   /**
    * The highest feature level to which this server, as leader, raises the cluster. Undefined means no limit. The feature
    * level decides which commands the Raft log may contain (kv/DESIGN.md).

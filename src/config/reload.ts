@@ -68,6 +68,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "metrics",
     "insecurePeers",
     "bcryptCost",
+    "keySeparators",
     "logTo",
     "notifyWhen",
   ] as const)

@@ -186,6 +186,14 @@ export function readMemberName(from: Mapping, key: string): string | undefined {
   );
 }
 
+/** Reads a few punctuation marks of ASCII. A backslash is none, because it begins the escapes in printed keys. */
+export function readPunctuation(from: Mapping, key: string): string | undefined {
+  if (from.get(key) === undefined) return undefined;
+  return read(from, key, 'up to 8 punctuation marks other than \\, such as "/:"', undefined, ({ scalar }) =>
+    typeof scalar === "string" && /^[!-/:-@[\]-`{-~]{1,8}$/.test(scalar) ? scalar : undefined,
+  );
+}
+
 /** Reads the name of a server, and returns it in lower case. The setting is optional: returns undefined if absent. */
 export function readName(from: Mapping, key: string): string | undefined {
   if (from.get(key) === undefined) return undefined;

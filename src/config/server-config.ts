@@ -1,5 +1,6 @@
 import { type Address, placeOf } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
+import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { tcpUrlsOf } from "../lib/listen-url.ts";
 import { isPeerless, isSocketUrl } from "../lib/member-url.ts";
 import { readBackup } from "./backup-settings.ts";
@@ -40,6 +41,7 @@ import {
   readMemberName,
   readName,
   readPath,
+  readPunctuation,
   readSize,
   readWhole,
   readWord,
@@ -81,6 +83,7 @@ export function parseServerConfig(
   const logging = readLogging(file);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
   if (areForPeers) checkNativeClients(file, servers, levelMax);
+  const separators = readKeySeparators(file);
   const passwords = readBcryptCost(file);
   const repair = { ...readRejoin(file, servers, security), ...readForce(file), ...readScrub(file) };
   const membership = readMembership(file);
@@ -97,6 +100,7 @@ export function parseServerConfig(
       ...listens,
       ...security,
       ...passwords,
+      ...separators,
       ...logging,
       ...held,
       ...repair,
@@ -137,6 +141,7 @@ export const serverKeys = [
   "bcryptCost",
   "logTo",
   "notifyWhen",
+  "keySeparators",
 ] as const;
 
 /** Reads what the server tells, and where. A setting that has its default value is omitted from the result. */
@@ -224,6 +229,11 @@ function checkNativeClients(
     refuse("servers", "a peerPort", "the port for members as port");
   if (!file.mapping("membership").has("peerUrls")) refuse("membership", "no peerUrls", "them");
   if (levelMax < 6) refuse("levelMax", String(levelMax), "at least 6");
+}
+
+function readKeySeparators(file: Mapping): Pick<ServerConfig, "keySeparators"> {
+  const keySeparators = readPunctuation(file, "keySeparators");
+  return keySeparators === undefined || keySeparators === defaultKeySeparators ? {} : { keySeparators };
 }
 
 function readBcryptCost(file: Mapping): Pick<ServerConfig, "bcryptCost"> {

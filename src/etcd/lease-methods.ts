@@ -30,6 +30,7 @@ export const leaseMethods: readonly GrpcMethod[] = [
     output: "Done",
     kind: "transaction",
     async answer(call, { ID }) {
+      call.isWrite = true;
       const { revision } = await call.db.transact(call, always({ type: "revoke", lease: leaseOf(ID) }));
       return { header: call.header(revision) };
     },
@@ -47,6 +48,7 @@ export const leaseMethods: readonly GrpcMethod[] = [
     input: "LeaseTimeToLiveRequest",
     output: "LeaseTimeToLiveResponse",
     async answer(call, { ID, keys }) {
+      call.host.services.counter?.called(call, false);
       const {
         revision,
         leases: [lease],
@@ -71,6 +73,7 @@ export const leaseMethods: readonly GrpcMethod[] = [
     input: "Nothing",
     output: "LeaseLeasesResponse",
     async answer(call) {
+      call.host.services.counter?.called(call, false);
       await call.db.catchUp(call);
       const { revision, leases } = await call.db.leases(asServer(call));
       const parts: Bytes[] = [];
@@ -94,6 +97,8 @@ export async function grant(
   wantedId: bigint,
   wantedTtl: bigint,
 ): Promise<Draft<"LeaseGrantResponse"> & { readonly ID: bigint }> {
+  call.isWrite = true;
+  call.host.services.counter?.askedForLease(call);
   const TTL = wantedTtl < ttlMin ? ttlMin : wantedTtl;
   const ttlMs = Number(TTL) * 1000;
   if (ttlMs > ttlMsMax) throw errors.ttlTooLarge;
@@ -118,6 +123,7 @@ function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"Le
   let count = 0;
   return {
     receive({ ID }) {
+      call.host.services.counter?.called(call, true);
       const renewal = call.db.renew(call, leaseOf(ID));
       count++;
       answered = Promise.all([renewal, answered]).then(

@@ -43,6 +43,7 @@ export const lockMethods: readonly GrpcMethod[] = [
     output: "Done",
     async answer(call, { key }) {
       if (key.length === 0) throw errors.emptyKey;
+      call.host.services.counter?.called(call, true, key);
       const { revision } = await call.db.transact(
         call,
         always({ type: "delete", key, returnsPrevious: false }),
@@ -68,6 +69,7 @@ export const lockMethods: readonly GrpcMethod[] = [
     output: "Done",
     async answer(call, { leader, value }) {
       const { key, rev, lease } = givenLeader(leader);
+      call.host.services.counter?.called(call, true, key);
       const put = {
         type: "put",
         key,
@@ -86,6 +88,7 @@ export const lockMethods: readonly GrpcMethod[] = [
     input: "LeaderRequest",
     output: "LeaderResponse",
     async answer(call, { name }) {
+      call.host.services.counter?.called(call, false, queueOf(name));
       const { revision, row } = await firstOf(call, name, {});
       if (row === undefined) throw new EtcdError(code.unknown, "election: no leader");
       return { header: call.header(revision), kv: keyValueOf(row.key, row.record) };
@@ -97,6 +100,7 @@ export const lockMethods: readonly GrpcMethod[] = [
     input: "LeaderRequest",
     output: "LeaderResponse",
     async stream(call, { name }) {
+      call.host.services.counter?.called(call, false, queueOf(name));
       for (let [at, told] = [0, 0]; ; await call.room()) {
         const { revision, row } = await untilAnswered(call, () => firstOf(call, name, { revision: at }));
         if (row !== undefined && row.record.modified !== told)
@@ -113,6 +117,7 @@ export const lockMethods: readonly GrpcMethod[] = [
     output: "Done",
     async answer(call, { leader }) {
       const { key, rev } = givenLeader(leader);
+      call.host.services.counter?.called(call, true, key);
       return { header: call.header((await call.db.transact(call, leave(key, numberOf(rev)))).revision) };
     },
   }),
@@ -147,6 +152,7 @@ interface Held {
  * Joins the queue, or finds the lease's place in it, and waits until that is the first. Leaves the queue if the call ends.
  */
 async function acquire(call: GrpcCall, name: Bytes, wanted: bigint, value: Bytes | undefined): Promise<Held> {
+  call.host.services.counter?.called(call, true, queueOf(name));
   const lease = wanted === 0n ? (await grant(call, 0n, defaultTtl)).ID : wanted;
   const key = concatBytes([queueOf(name).start, toUtf8(lease.toString(16))]);
   const put = {

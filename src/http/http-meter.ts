@@ -1,6 +1,6 @@
-import { rangeWithin } from "../kv/key-range.ts";
+import { type KeyRange, rangeOfPrefix, rangeWithin } from "../kv/key-range.ts";
 import type { Login } from "../kv/users/login.ts";
-import { emptyBytes } from "../lib/bytes.ts";
+import { concatBytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import type { HttpResponse } from "../port/response.ts";
 import { type MeteredRequest, rangeEndOf } from "../service/activity/metered-request.ts";
 import type { Services } from "../service/services.ts";
@@ -24,6 +24,11 @@ export function meteredOf(
     movedBytes: body.length + (given.key?.length ?? 0),
     otherBytes: 0,
   };
+}
+
+/** Returns the keys of the lock that a request names. */
+export function lockKeysOf({ name }: ApiCall["given"]): KeyRange | undefined {
+  return name && rangeOfPrefix(concatBytes([name, toUtf8("/")]));
 }
 
 /** Counts the bytes of a response: at once, or while they are streamed. */

@@ -14,7 +14,7 @@ import { busy, httpErrorOf, refusedStatusOf } from "./api-errors.ts";
 import { connectionUses, jsonBytesMax, publicBodyBytesMax } from "./api-limits.ts";
 import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
-import { meteredOf, withCountedBody } from "./http-meter.ts";
+import { lockKeysOf, meteredOf, withCountedBody } from "./http-meter.ts";
 import { LocalClients } from "./local-clients.ts";
 import { hasCredentials, RequestGuard } from "./request-guard.ts";
 
@@ -75,7 +75,7 @@ export class HttpServer {
     // Some proxies ask "OPTIONS *" to see whether the server is there.
     if (head.path === "*") return { status: 200, headers: {}, body: "" };
     const access = { usersOn: host.services.usersAreOn, writesAllowed: guard.allowsWrites };
-    const file = consoleFile(head, access);
+    const file = consoleFile(head, access, host.keySeparators);
     if (file !== undefined) return { status: 200, ...file };
     const { route, ofPath } = findRoute(head);
     const login = await guard.admit(head, exchange, route.isPublic === true);
@@ -92,6 +92,7 @@ export class HttpServer {
     if (problem !== undefined) throw busy(problem);
     const release = guard.reserve(counts, body.length);
     const metered = meteredOf({ host, given, body, exchange }, route, login);
+    if (route.isCoordination) host.services.counter?.called(metered, metered.isWrite, lockKeysOf(given));
     const ageMs = given.stale ? host.services.ageMs : undefined;
     const age = ageMs === undefined ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
     let client: KVClient | undefined;

@@ -7,8 +7,15 @@ export function activityJson(activity: Activity, encoding?: Encoding): object {
   return {
     ...activity,
     prefixes: withPrefixes(activity.prefixes, encoding),
+    otherPrefixes: withPrefixes(activity.otherPrefixes, encoding),
     keys: withKeys(activity.keys, encoding),
-    slowRequests: withPrefixes(activity.slowRequests, encoding),
+    slowRequests: withPrefixes(
+      activity.slowRequests.map(({ otherPrefix, ...rest }) => ({
+        ...rest,
+        ...(otherPrefix && jsonField("otherPrefix", otherPrefix, encoding)),
+      })),
+      encoding,
+    ),
   };
 }
 
@@ -16,6 +23,7 @@ export function usageJson(usage: Usage, encoding?: Encoding): object {
   return {
     ...usage,
     prefixes: withPrefixes(usage.prefixes, encoding),
+    otherPrefixes: withPrefixes(usage.otherPrefixes, encoding),
     largestKeys: withKeys(usage.largestKeys, encoding),
   };
 }

@@ -2,6 +2,7 @@ import { defaultSlowRequestMs } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Address } from "../lib/address.ts";
 import type { BackupStatus } from "../lib/backup-status.ts";
+import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { Forwarder } from "../native/forwarder.ts";
 import { NativeRequests } from "../native/native-requests.ts";
 import type { EachClient } from "../native/unauthenticated-clients.ts";
@@ -231,8 +232,12 @@ export class Node implements Answerer {
       meter: this.requestMeter,
       etcdTraffic: this.#etcdTraffic,
       activity: new ClusterActivity(replica, this.requestMeter.activity),
-      usage: new UsagePages(env.clock, replica, db, service.authorizer),
+      usage: new UsagePages(env.clock, replica, db, service.authorizer, this.#keySeparators),
     };
+  }
+
+  get #keySeparators(): string {
+    return this.#options.config.keySeparators ?? defaultKeySeparators;
   }
 
   #makeOwnAddress(): OwnAddress {
@@ -256,7 +261,7 @@ export class Node implements Answerer {
   #makeRequestMeter(): RequestMeter {
     const { env, config, log, level } = this.#options;
     const { driver, jobs, machine } = this.replica;
-    const activity = jobs.add(new ActivityCounter(env.clock, machine.users));
+    const activity = jobs.add(new ActivityCounter(env.clock, machine.users, this.#keySeparators));
     const { name, address } = ownProfile(config, level);
     return new RequestMeter({
       activity,
@@ -309,6 +314,7 @@ export class Node implements Answerer {
     const behind = ageProblemOf(replica, config.timings);
     return {
       ...statusReportOf(ownProfile(config, level), replica),
+      keySeparators: this.#keySeparators,
       ...(this.rejoins.length > 0 && { rejoinedAtMs: 1000 * this.rejoins.at(-1)! }),
       scrubs: passes,
       ...(progress && { scrubbedBytes: progress.done, scrubBytes: progress.total }),

@@ -21,6 +21,7 @@ export function statusReportOf(
     level: machine.featureLevel,
     supportedLevel,
     revision: machine.revision,
+    leases: machine.leases.size,
     firstIndex,
     lastIndex: last.index,
     logBytes: log.bytes,

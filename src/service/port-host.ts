@@ -18,6 +18,7 @@ export interface PortHost<Settings> {
   readonly inEtcdDialect?: (message: string) => string;
   readonly limits: Limits;
   readonly timings: Timings;
+  readonly keySeparators: string;
   readonly log: (level: LogLevel, line: string) => void;
   readonly build: { readonly version: string; readonly commit: string; readonly runtime: string };
   /** The entry of this server in the list of servers. */

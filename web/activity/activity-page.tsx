@@ -29,6 +29,7 @@ interface Activity {
   readonly members: readonly { name?: string; address: string; error?: string }[];
   readonly total: Load;
   readonly prefixes: readonly Load[];
+  readonly otherPrefixes: readonly Load[];
   readonly keys: readonly (Load & { isCut: boolean })[];
   readonly clients: readonly (Load & Sender)[];
   readonly slowRequests: readonly SlowRequest[];
@@ -79,7 +80,7 @@ export function ActivityPage({ prefix, status }: { prefix: string; status: Statu
       {data && (
         <LoadCard
           by="Prefix"
-          rows={data.prefixes}
+          rows={[...data.prefixes.filter(prefixOf), ...data.otherPrefixes]}
           total={data.total}
           idOf={prefixOf}
           nameOf={(row) => <PrefixLink prefix={prefixOf(row)} />}
@@ -132,7 +133,7 @@ function SlowRequests({ rows }: { rows: readonly SlowRequest[] }) {
         columns={{
           Prefix: (row) => (
             <>
-              <PrefixLink prefix={prefixOf(row)} />
+              <PrefixLink prefix={prefixOf(row) || keyIn(row, "otherPrefix")} />
               <small>
                 {row.kind}, {size(row.bytes)}
               </small>

@@ -10,6 +10,8 @@ export interface Load {
   readonly eventsPerSecond: number;
   readonly bytesPerSecond: number;
   readonly latencyMs?: number;
+  readonly serverMsPerSecond: number;
+  readonly grantsPerSecond: number;
   readonly history: readonly number[];
 }
 
@@ -33,7 +35,11 @@ const weights: readonly ((load: Load) => number)[] = [
 export function LoadCard<Row extends Load>({ by, rows, total, idOf, nameOf }: LoadCardProps<Row>) {
   const [showsAll, setShowsAll] = useState(false);
   const shareOf = (row: Row) =>
-    Math.max(...weights.map((weightOf) => weightOf(row) / (weightOf(total) || 1)));
+    Math.max(
+      ...weights.map((weightOf) => weightOf(row) / (weightOf(total) || 1)),
+      // As in `kvraft top`, the client that takes most of the time comes first.
+      by === "Client" ? (2 * row.serverMsPerSecond) / (total.serverMsPerSecond || 1) : 0,
+    );
   const top = Math.max(1, ...rows.map(({ history }) => Math.max(...history)));
   const more = rows.length > firstRows && (
     <Button class="quiet" onClick={() => setShowsAll(!showsAll)}>
@@ -51,6 +57,9 @@ export function LoadCard<Row extends Load>({ by, rows, total, idOf, nameOf }: Lo
           "Reads/s": (row) => rounded(row.readsPerSecond),
           "Writes/s": (row) => rounded(row.writesPerSecond),
           "Events/s": (row) => rounded(row.eventsPerSecond),
+          ...(rows.some((row) => row.grantsPerSecond > 0) && {
+            "New leases/s": (row: Row) => rounded(row.grantsPerSecond),
+          }),
           "Bytes/s": (row) => size(row.bytesPerSecond),
           Latency: ({ latencyMs }) => (latencyMs === undefined ? "–" : `${rounded(latencyMs)} ms`),
         }}

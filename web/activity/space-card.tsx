@@ -6,10 +6,12 @@ import { Card, emptyKey, Facts, KeyLink, Problem, Table } from "../parts/layout.
 import { linkTo } from "../parts/route.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { count, size } from "../quantities.ts";
+import { foldersOf, lastFolderOf } from "../separators.ts";
 import { type Space, type Tile, Treemap, totalOf } from "./treemap.tsx";
 
 interface Usage extends Space {
   readonly prefixes: readonly Space[];
+  readonly otherPrefixes: readonly Space[];
   readonly largestKeys: readonly Space[];
   readonly diskBytes: number;
 }
@@ -32,10 +34,16 @@ export function SpaceCard({ prefix }: { prefix: string }) {
       query: { prefix: hexKey(prefix), encoding: "hex" },
       signal: running.current.signal,
     });
-    return { prefix, round, usage: (await response.json().catch(unreadable)) as Usage };
+    const usage: Usage = await response.json().catch(unreadable);
+    const prefixes = [...usage.prefixes, ...usage.otherPrefixes].sort((a, b) => totalOf(b) - totalOf(a));
+    return { prefix, round, usage: { ...usage, prefixes } };
   }, [prefix, round]);
   const isBusy = !error && (data?.prefix !== prefix || data.round !== round);
   const shown = data?.prefix ?? prefix;
+  // A separator at the very start ends no folder here.
+  const crumbs = [...new Set([...foldersOf(shown).filter(({ length }) => length > 1), shown])].filter(
+    Boolean,
+  );
   const actions = (
     <>
       <a href={linkTo("keys", { prefix: shown || undefined })}>Show these keys</a>
@@ -48,9 +56,9 @@ export function SpaceCard({ prefix }: { prefix: string }) {
     <Card title="Space" actions={actions}>
       <div class="crumbs code">
         <a href={spaceLink("")}>All keys</a>
-        {[...shown.matchAll(/^\/?[^/]*\/|[^/]*\/|[^/]+/g)].map(({ 0: part, index }) => (
-          <a key={index} href={spaceLink(shown.slice(0, index + part.length))}>
-            {part}
+        {crumbs.map((crumb, at) => (
+          <a key={crumb} href={spaceLink(crumb)}>
+            {crumb.slice(crumbs[at - 1]?.length)}
           </a>
         ))}
       </div>
@@ -113,7 +121,7 @@ function tilesOf(prefix: string, usage: Usage): Tile[] {
   });
   const keys = usage.largestKeys.flatMap((row): Tile[] => {
     const key = keyIn(row);
-    if (key.includes("/", Math.max(1, prefix.length))) return [];
+    if (lastFolderOf(key).length > Math.max(1, prefix.length)) return [];
     return [
       {
         ...row,
@@ -129,7 +137,7 @@ function tilesOf(prefix: string, usage: Usage): Tile[] {
   const left = (field: keyof Space) => tiles.reduce((rest, tile) => rest - tile[field], usage[field]);
   const rest: Tile = {
     kind: "rest",
-    label: "smaller ones",
+    label: "other keys",
     href: linkTo("keys", { prefix: prefix || undefined }),
     keys: left("keys"),
     liveBytes: left("liveBytes"),

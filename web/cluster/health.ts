@@ -22,6 +22,7 @@ export interface Node {
   readonly logBytes?: number;
   readonly wallTimeMs?: number;
   readonly watches?: number;
+  readonly leases?: number;
   readonly problems?: readonly string[];
   readonly findings?: readonly string[];
   readonly syncMs?: number;

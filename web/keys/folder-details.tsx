@@ -6,6 +6,7 @@ import { download } from "../parts/download.ts";
 import { emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { keysText } from "../quantities.ts";
+import { lastFolderOf } from "../separators.ts";
 import { RollbackButton } from "./folder-rollback.tsx";
 import { type Listing, pagesOf, queryOf, rowsMax } from "./listing.ts";
 
@@ -30,7 +31,7 @@ export function FolderDetails({ prefix, linkOf }: { prefix: string; linkOf: (key
   const after = passed.length === 0 ? undefined : hexKey(passed.at(-1)!);
   const page = useLoad(() => read<Listing>("kv", { ...queryOf(prefix), after, limit: keysPerPage }), [after]);
   // A count reads the whole range, which is too much for each letter of a search.
-  const isFolder = prefix.endsWith("/");
+  const isFolder = prefix !== "" && lastFolderOf(prefix) === prefix;
   const total = useLoad(async () => (isFolder ? countOf(prefix) : undefined), []);
   const exporting = useAction();
   const records = page.data?.records;
@@ -76,7 +77,7 @@ export function FolderDetails({ prefix, linkOf }: { prefix: string; linkOf: (key
         columns={{
           Key: (record) => (
             <a class="code" href={linkOf(keyIn(record))}>
-              {keyIn(record).slice(prefix.lastIndexOf("/") + 1) || keyIn(record) || emptyKey}
+              {keyIn(record).slice(lastFolderOf(prefix).length) || keyIn(record) || emptyKey}
             </a>
           ),
           Value: (record) => <code>{previewOf(record)}</code>,

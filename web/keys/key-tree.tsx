@@ -4,6 +4,7 @@ import { keyIn } from "../byte-text.ts";
 import { Button } from "../parts/controls.tsx";
 import { emptyKey, Problem } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
+import { foldersOf, lastFolderOf, separators } from "../separators.ts";
 import { type Listing, pagesOf, queryOf } from "./listing.ts";
 
 interface TreeProps {
@@ -19,21 +20,23 @@ const entriesPerPage = 100;
 /** The most lists that one link loads at the same time. */
 const earlyListsMax = 6;
 
-/** Returns the part of a key behind its last folder. A slash at the end belongs to this part. */
-const lastPartOf = (key: string) => key.slice(key.slice(0, -1).lastIndexOf("/") + 1);
+/** Returns what the list of `prefix` shows of a key or a folder. The key that is the folder itself keeps its last part. */
+const labelOf = (name: string, prefix: string) =>
+  name.slice(lastFolderOf(prefix.slice(0, name.length - 1)).length);
 
 /** Returns the folder directly below `prefix` that contains `key`, or an empty list. It ignores a very deep key. */
 function folderToward(key: string | undefined, prefix: string): string[] {
-  if (!key?.startsWith(prefix) || key.split("/").length > earlyListsMax) return [];
-  const slash = key.indexOf("/", prefix.length);
-  return slash < 0 ? [] : [key.slice(0, slash + 1)];
+  const folders = key?.startsWith(prefix) ? foldersOf(key) : [];
+  return folders.length < earlyListsMax
+    ? folders.filter(({ length }) => length > prefix.length).slice(0, 1)
+    : [];
 }
 
 async function list(prefix: string, pageCount: number): Promise<Listing[]> {
   const pages: Listing[] = [];
   for await (const page of pagesOf({
     ...queryOf(prefix),
-    separator: hexKey("/"),
+    separators: hexKey(separators),
     keys: 1,
     limit: entriesPerPage,
   }))
@@ -49,7 +52,9 @@ export function KeyTree(props: TreeProps) {
   if (hasStatus(error, 403))
     return <p class="empty">You may not read all of these keys. Enter a prefix that your roles allow.</p>;
   if (error) return <Problem error={error} />;
-  const folderOf = (name: string) => <Folder key={`folder ${name}`} {...props} prefix={name} />;
+  const folderOf = (name: string) => (
+    <Folder key={`folder ${name}`} {...props} prefix={name} label={labelOf(name, prefix)} />
+  );
   // Until the list arrives, show the folder of the selected key. That folder then loads its own list at the same time.
   const entries =
     pages === undefined
@@ -61,7 +66,7 @@ export function KeyTree(props: TreeProps) {
             .map((key) => (
               <li key={`key ${key}`}>
                 <a href={linkOf(key)} aria-current={key === selected}>
-                  {lastPartOf(key) || emptyKey}
+                  {labelOf(key, prefix) || emptyKey}
                 </a>
               </li>
             )),
@@ -82,7 +87,7 @@ export function KeyTree(props: TreeProps) {
   );
 }
 
-function Folder(props: TreeProps) {
+function Folder({ label, ...props }: TreeProps & { readonly label: string }) {
   const { prefix, selected, folder, showFolder } = props;
   const shown = selected ?? folder;
   const [isOpen, setOpen] = useState(shown?.startsWith(prefix) === true);
@@ -97,7 +102,7 @@ function Folder(props: TreeProps) {
   return (
     <li>
       <Button aria-expanded={isOpen} aria-current={folder === prefix} onClick={clicked}>
-        {lastPartOf(prefix)}
+        {label}
       </Button>
       {isOpen && <KeyTree {...props} />}
     </li>

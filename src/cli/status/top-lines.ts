@@ -19,7 +19,11 @@ const noPrefix = "(no prefix)";
 
 /** Returns the text of `kvraft top`, with at most `rowsMax` rows in each table. */
 export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: number): string[] {
-  const { members, total, prefixes, keys, clients, slowRequests } = activity;
+  const { members, total, keys, clients, slowRequests } = activity;
+  const prefixes = [
+    ...activity.prefixes.filter(({ prefix }) => prefix.length > 0),
+    ...activity.otherPrefixes,
+  ];
   const missing = members.filter(({ error }) => error !== undefined);
   const [reads, writes, events, bytes] = cellsOf(total);
   const named = {
@@ -27,13 +31,15 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
     key: keys.map((row) => ({ ...row, name: keyCell(row, encoding) })),
     client: clients.map((row) => ({ ...row, name: senderText(row) })),
   };
-  // A few huge lists can be the cause as well as many small requests.
-  const shareOf = (row: LoadRates): number =>
-    Math.max(
-      operationsOf(row) / (operationsOf(total) || 1),
-      row.bytesPerSecond / (total.bytesPerSecond || 1),
-    );
   const tables = (by === undefined ? topTables : [by]).flatMap((table) => {
+    // A few huge lists can be the cause as well as many small requests. Time counts double, so that the client that takes
+    // most of it stands above one that has nearly all operations.
+    const shareOf = (row: LoadRates): number =>
+      Math.max(
+        operationsOf(row) / (operationsOf(total) || 1),
+        row.bytesPerSecond / (total.bytesPerSecond || 1),
+        table === "client" ? (2 * row.serverMsPerSecond) / (total.serverMsPerSecond || 1) : 0,
+      );
     const rows = named[table]
       .filter((row) => shareOf(row) > 0)
       .sort((a, b) => shareOf(b) - shareOf(a))
@@ -43,7 +49,7 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
   });
   const slow = slowRequests.slice(0, by === undefined ? Math.ceil(rowsMax / 2) : 0).flatMap((request) => {
     const { timeMs, kind, prefix, member, durationMs, stages } = request;
-    const what = `${kind} ${nameCell(prefix, encoding, noPrefix)} ${roundedSize(request.bytes)}`;
+    const what = `${kind} ${nameCell(request.otherPrefix ?? prefix, encoding, noPrefix)} ${roundedSize(request.bytes)}`;
     return [
       `${new Date(timeMs).toISOString().slice(0, 19)}Z ${what} from ${senderText(request)}`,
       `  ${member}: ${durationMs} ms = ${stages.map(({ name, ms }) => `${name} ${ms}`).join(" + ")}`,
@@ -52,6 +58,7 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
   return [
     `${members.length - missing.length} of ${members.length} members: ` +
       `${reads} reads/s, ${writes} writes/s, ${events} events/s, ${bytes}/s`,
+    ...leaseLines(activity),
     ...missing.map(({ name, address, error }) => `${name || address} is not counted: ${error}`),
     ...nodes.flatMap(({ name, address, problems = [], findings = [] }) =>
       [...problems, ...findings].map((text) => `${name || address}: ${text}`),
@@ -59,6 +66,17 @@ export function topLines({ activity, nodes, by, encoding }: TopView, rowsMax: nu
     ...tables,
     ...(slow.length === 0 ? [] : ["", "SLOW REQUESTS", ...slow]),
   ].map(printableQuote);
+}
+
+function leaseLines({ leases = 0, total, clients }: Activity): string[] {
+  const [most] = clients
+    .filter((row) => row.grantsPerSecond > 0)
+    .sort((a, b) => b.grantsPerSecond - a.grantsPerSecond);
+  const count = leases === 1 ? "1 lease" : `${leases} leases`;
+  if (most === undefined) return leases === 0 ? [] : [count];
+  return [
+    `${count}, ${short(total.grantsPerSecond)} grants/s, of which ${short(most.grantsPerSecond)} by ${senderText(most)}`,
+  ];
 }
 
 function keyCell({ key, isCut }: Activity["keys"][number], encoding: Encoding): string {
@@ -78,12 +96,15 @@ function cellsOf({
   bytesPerSecond,
   latencyMs,
 }: LoadRates): string[] {
-  const short = (value: number): string => value.toFixed(value > 0 && value < 10 ? 1 : 0);
   return [
     ...[readsPerSecond, writesPerSecond, eventsPerSecond].map(short),
     roundedSize(Math.round(bytesPerSecond)),
     latencyMs === undefined ? "-" : `${short(latencyMs)}ms`,
   ];
+}
+
+function short(value: number): string {
+  return value.toFixed(value > 0 && value < 10 ? 1 : 0);
 }
 
 function senderText({ user, certificate, address, protocol }: RequestSender): string {

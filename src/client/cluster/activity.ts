@@ -6,6 +6,7 @@ import {
   loadSteps,
   type RequestSender,
   type SlowFacts,
+  withOtherPrefixes,
 } from "../../kv/reports/activity-report.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { emptyBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
@@ -28,6 +29,10 @@ export interface LoadRates {
   readonly bytesPerSecond: number;
   /** The mean time of a request in the server. Undefined without requests. */
   readonly latencyMs: number | undefined;
+  /** The time of all requests in the server together. Requests overlap, so it may exceed 1,000. */
+  readonly serverMsPerSecond: number;
+  /** Requests for a new lease, which are also writes. Only clients and the total have them. */
+  readonly grantsPerSecond: number;
   /** Reads, writes and events per second over the last 3 minutes, in steps of 5 seconds, oldest first. */
   readonly history: readonly number[];
 }
@@ -36,8 +41,12 @@ export interface LoadRates {
 export interface Activity {
   readonly members: readonly CountedMember[];
   readonly total: LoadRates;
+  /** The number of leases. Undefined if the server is older than 0.8.0. */
+  readonly leases: number | undefined;
   /** A prefix ends with `/`, and includes the longer ones. The empty one stands for keys and ranges without a prefix. */
   readonly prefixes: readonly (LoadRates & { readonly prefix: Uint8Array; readonly prefixText: string })[];
+  /** Divides the empty item of `prefixes` by the servers' other `keySeparators`, as in `session:`. */
+  readonly otherPrefixes: Activity["prefixes"];
   /** With `isCut`, the item stands for all keys that begin with these 256 bytes. */
   readonly keys: readonly (LoadRates & {
     readonly key: Uint8Array;
@@ -49,6 +58,8 @@ export interface Activity {
   readonly slowRequests: readonly (SlowFacts & {
     readonly prefix: Uint8Array;
     readonly prefixText: string;
+    /** Where `prefix` is empty: the prefix that ends with another separator, if there is one. */
+    readonly otherPrefix?: Uint8Array;
   })[];
 }
 
@@ -89,29 +100,53 @@ export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]
 
 function read(payload: ByteReader): Activity {
   try {
-    return activityOf(JSON.parse(fromUtf8(payload.bytes())));
+    return activityOf(withOtherPrefixes(JSON.parse(fromUtf8(payload.bytes()))));
   } catch (error) {
     throw new DecodeError(`the activity has a wrong form: ${messageOf(error)}`);
   }
 }
 
-function activityOf({ members, total, prefixes, keys, clients, slow }: ClusterLoad): Activity {
+function activityOf({
+  members,
+  total,
+  leases,
+  prefixes,
+  otherPrefixes,
+  keys,
+  clients,
+  slow,
+}: ClusterLoad): Activity {
   const bytesOf = (digits: string): Uint8Array => fromHex(digits) ?? emptyBytes;
   const prefixOf = (digits: string) => ({ prefix: bytesOf(digits), prefixText: fromUtf8(bytesOf(digits)) });
   return {
     members,
     total: ratesOf(total[0] ?? {}),
+    leases,
     prefixes: prefixes.map((row) => ({ ...prefixOf(row.name), ...ratesOf(row) })),
+    otherPrefixes: otherPrefixes.map((row) => ({ ...prefixOf(row.name), ...ratesOf(row) })),
     keys: keys.map((row) => {
       const key = bytesOf(row.name);
       return { key, keyText: fromUtf8(key), isCut: key.length >= countedNameBytesMax, ...ratesOf(row) };
     }),
     clients: clients.map((row) => ({ ...JSON.parse(fromUtf8(bytesOf(row.name))), ...ratesOf(row) })),
-    slowRequests: slow.map((request) => ({ ...request, ...prefixOf(request.prefix) })),
+    slowRequests: slow.map(({ otherPrefix, ...request }) => ({
+      ...request,
+      ...prefixOf(request.prefix),
+      ...(otherPrefix && { otherPrefix: bytesOf(otherPrefix) }),
+    })),
   };
 }
 
-function ratesOf({ reads, writes, events, bytes, timed, sumMs = 0, history }: Partial<LoadRow>): LoadRates {
+function ratesOf({
+  reads,
+  writes,
+  events,
+  bytes,
+  timed,
+  sumMs = 0,
+  grants,
+  history,
+}: Partial<LoadRow>): LoadRates {
   const rounded = (value = 0): number => Math.round(100 * value) / 100;
   return {
     readsPerSecond: rounded(reads),
@@ -119,6 +154,8 @@ function ratesOf({ reads, writes, events, bytes, timed, sumMs = 0, history }: Pa
     eventsPerSecond: rounded(events),
     bytesPerSecond: rounded(bytes),
     latencyMs: timed ? rounded(sumMs / timed) : undefined,
+    serverMsPerSecond: rounded(sumMs),
+    grantsPerSecond: rounded(grants),
     history: Array.from({ length: loadSteps }, (_, at) => rounded(history?.[at])),
   };
 }

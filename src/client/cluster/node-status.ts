@@ -95,6 +95,9 @@ export interface NodeStatus {
   readonly logBytes?: number;
   /** The number of open watches on this node. */
   readonly watches?: number;
+  /** The number of leases in the cluster. Servers before 0.8.0 tell neither this nor their setting `keySeparators`. */
+  readonly leases?: number;
+  readonly keySeparators?: string;
   /** When the server last replaced a lost data folder, in ms since 1970. Absent if that is more than a day ago. */
   readonly rejoinedAtMs?: number;
   /** The number of complete checks of all files since the start of the node. */
@@ -126,7 +129,17 @@ export interface NodeStatus {
   readonly leader?: string;
 }
 
-const textKeys = ["name", "peerAddress", "nodeId", "clusterId", "state", "role", "leader", "behind"] as const;
+const textKeys = [
+  "name",
+  "peerAddress",
+  "nodeId",
+  "clusterId",
+  "state",
+  "role",
+  "leader",
+  "behind",
+  "keySeparators",
+] as const;
 const numberKeys = [
   "term",
   "commit",
@@ -142,6 +155,7 @@ const numberKeys = [
   "wallTimeMs",
   "logBytes",
   "watches",
+  "leases",
   "rejoinedAtMs",
   "scrubs",
   "scrubbedBytes",

@@ -10,7 +10,7 @@ import {
   type UsagePlace,
   usageDepthMax,
 } from "../../kv/reports/usage-page.ts";
-import { type Bytes, compareBytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { compareBytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { method } from "../../rpc/method.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkWhole } from "../arguments/given-numbers.ts";
@@ -24,7 +24,7 @@ import type { LeaderRequest } from "../leader/leader-call.ts";
 export interface UsageOptions extends CallOptions {
   /** Measures only the keys that begin with these bytes. Default: all keys. */
   readonly prefix?: GivenBytes | undefined;
-  /** How many levels of prefixes below `prefix` are listed, from 0 to 32. A level ends with `/`. Default: 1. */
+  /** How many levels of prefixes below `prefix` are listed, from 0 to 32. A level ends with a separator. Default: 1. */
   readonly depth?: number | undefined;
   /** Called several times a second with what has been measured so far. */
   readonly onProgress?: (sum: Space) => void;
@@ -40,10 +40,13 @@ export interface Space {
 }
 
 export interface Usage extends Space {
-  /** The 1,000 largest prefixes, largest first. Each includes the longer ones. */
+  /** The 1,000 largest prefixes that end with `/`, largest first. Each includes the longer ones. */
   readonly prefixes: readonly (Space & { readonly prefix: Uint8Array; readonly prefixText: string })[];
   /** How many smaller prefixes are left out. */
   readonly omittedPrefixes: number;
+  /** The same for keys that another of the servers' `keySeparators` divides, such as `session:42`. */
+  readonly otherPrefixes: Usage["prefixes"];
+  readonly omittedOtherPrefixes: number;
   /** The 20 keys that take the most space with their history. `keys` is 0 for a deleted one. */
   readonly largestKeys: readonly (Space & { readonly key: Uint8Array; readonly keyText: string })[];
   /** The size of the whole store and log of the server that has answered. The quota limits this. */
@@ -59,7 +62,8 @@ export async function measureUsage(core: ClientCore, options: UsageOptions): Pro
   checkWhole("depth", depth, 0);
   if (depth > usageDepthMax) throw new TypeError(`depth is ${depth}, must be at most ${usageDepthMax}`);
   const prefix = bytesOf(keepBytes("key", given));
-  const tree = new FolderSums(prefix);
+  const total: NamedSize = { name: prefix, keys: 0, liveBytes: 0, historyBytes: 0 };
+  const [bySlash, byOthers] = [new FolderSums(prefix.length), new FolderSums(prefix.length)];
   let largest: NamedSize[] = [];
   for (let place: UsagePlace | undefined; ; ) {
     const request: LeaderRequest<UsagePage> = {
@@ -79,20 +83,23 @@ export async function measureUsage(core: ClientCore, options: UsageOptions): Pro
           `Cannot ${action}: a server is older than version 0.7.0; upgrade it`,
         );
       });
-    for (const folder of page.folders) tree.add(folder);
+    for (const folder of page.folders) {
+      addSize(total, folder);
+      (folder.name.at(-1) === slashByte ? bySlash : byOthers).add(folder);
+    }
     largest = largestOf([...largest, ...page.largest], largestKeysMax);
-    const { name: _, ...sum } = tree.root;
+    const { name: _, ...sum } = total;
     onProgress?.(sum);
     place = page.next;
     if (place !== undefined) continue;
-    const prefixes = tree
-      .largest()
-      .map(({ name, ...size }) => ({ prefix: name, prefixText: fromUtf8(name), ...size }));
+    const [prefixes, otherPrefixes] = [bySlash.largest(), byOthers.largest()];
     const largestKeys = largest.map(({ name, ...size }) => ({ key: name, keyText: fromUtf8(name), ...size }));
     return {
       ...sum,
       prefixes,
-      omittedPrefixes: tree.count - prefixes.length,
+      omittedPrefixes: bySlash.count - prefixes.length,
+      otherPrefixes,
+      omittedOtherPrefixes: byOthers.count - otherPrefixes.length,
       largestKeys,
       diskBytes: page.diskBytes,
     };
@@ -103,34 +110,41 @@ function largestOf(sizes: NamedSize[], count: number): NamedSize[] {
   return sizes.sort((a, b) => spaceOf(b) - spaceOf(a) || compareBytes(a.name, b.name)).slice(0, count);
 }
 
-/** Adds each folder to those above it. Folders come in the order of their keys, so only one path is unfinished. */
+/** Adds each folder to those above it. Folders come in the order of their keys, so each separator has one open path. */
 class FolderSums {
-  readonly root: NamedSize;
   count = 0;
-  readonly #path: NamedSize[] = [];
+  readonly #prefixBytes: number;
+  readonly #paths = new Map<number, NamedSize[]>();
   #finished: NamedSize[] = [];
 
-  constructor(prefix: Bytes) {
-    this.root = { name: prefix, keys: 0, liveBytes: 0, historyBytes: 0 };
+  constructor(prefixBytes: number) {
+    this.#prefixBytes = prefixBytes;
   }
 
   add(folder: NamedSize): void {
-    const path = this.#path;
     const { name } = folder;
+    if (name.length <= this.#prefixBytes) return;
+    const separator = name.at(-1)!;
+    const path = this.#paths.get(separator) ?? [];
+    this.#paths.set(separator, path);
     const contains = (above: NamedSize): boolean =>
       equalBytes(name.subarray(0, above.name.length), above.name);
     while (path.length > 0 && !contains(path.at(-1)!)) this.#finished.push(path.pop()!);
     if (this.#finished.length > 2 * prefixesMax) this.#finished = largestOf(this.#finished, prefixesMax);
-    for (let at = Math.max(1, (path.at(-1) ?? this.root).name.length); at < name.length; at++) {
-      if (name[at] !== slashByte) continue;
+    for (let at = Math.max(1, path.at(-1)?.name.length ?? this.#prefixBytes); at < name.length; at++) {
+      if (name[at] !== separator) continue;
       path.push({ name: name.slice(0, at + 1), keys: 0, liveBytes: 0, historyBytes: 0 });
       this.count++;
     }
-    addSize(this.root, folder);
     for (const above of path) addSize(above, folder);
   }
 
-  largest(): NamedSize[] {
-    return largestOf([...this.#finished, ...this.#path], prefixesMax);
+  largest(): Usage["prefixes"] {
+    const all = [this.#finished, ...this.#paths.values()].flat();
+    return largestOf(all, prefixesMax).map(({ name, ...size }) => ({
+      prefix: name,
+      prefixText: fromUtf8(name),
+      ...size,
+    }));
   }
 }

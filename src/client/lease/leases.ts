@@ -79,6 +79,14 @@ export class Leases {
       yield* page.rows;
   }
 
+  /** Yields the keys that have a lease, in the order of the leases. It needs the right to read all keys. */
+  async *keys(options: CallOptions = {}): AsyncGenerator<Bytes, undefined> {
+    const name = "list the keys with leases";
+    checkOptions(name, options, optionsOf.call);
+    for await (const page of this.#ranges.pagesOf({ name, decode: readKeys }, leaseKeysRead(), options))
+      for (const { key } of page.rows) yield key;
+  }
+
   /** Returns the remaining time and the keys of a lease, or undefined when the lease does not exist. */
   async show(
     lease: GivenLease,
@@ -87,13 +95,16 @@ export class Leases {
     const [id, name] = [leaseIdOf(lease), "show the lease"];
     checkOptions(name, options, optionsOf.call);
     const keys: Bytes[] = [];
-    const decode = (payload: ByteReader) => readRecords(payload, "keys");
-    for await (const page of this.#ranges.pagesOf({ name, decode }, leaseKeysRead(id), options))
+    for await (const page of this.#ranges.pagesOf({ name, decode: readKeys }, leaseKeysRead(id), options))
       for (const { key } of page.rows) keys.push(key);
     for await (const page of this.#ranges.pagesOf({ name, decode: readLeases }, leasesRead(id), options))
       for (const status of page.rows) if (status.id === id) return { ...status, keyCount: keys.length, keys };
     return undefined;
   }
+}
+
+function readKeys(payload: ByteReader) {
+  return readRecords(payload, "keys");
 }
 
 function readLeases(payload: ByteReader) {

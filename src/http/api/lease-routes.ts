@@ -12,6 +12,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/leases",
     name: "listLeases",
+    isCoordination: true,
     summary: "List the leases in the order of their ids",
     query: ["limit"],
     responses: { 200: "Leases" },
@@ -25,12 +26,14 @@ export const leaseRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/leases",
     name: "grantLease",
+    isCoordination: true,
     summary: "Make a lease",
     query: ["ttl"],
     required: { ttl: leaseTtl },
     responses: { 201: "Lease" },
-    answer: async ({ client, given: { ttl: ttlMs } }) => {
+    answer: async ({ client, host, metered, given: { ttl: ttlMs } }) => {
       if (typeof ttlMs !== "number") throw badRequest("a lease needs a time to live, such as ?ttl=30s");
+      host.services.counter?.askedForLease(metered);
       return jsonResponse({ id: await client.leases.grant({ ttlMs }), ttlMs }, 201);
     },
   },
@@ -38,6 +41,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/leases/{id}",
     name: "showLease",
+    isCoordination: true,
     summary: "Show a lease with its keys",
     responses: { 200: "Lease" },
     answer: async (call) => {
@@ -52,6 +56,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/v1/leases/{id}",
     name: "revokeLease",
+    isCoordination: true,
     summary: "End a lease, and delete its keys",
     responses: { 200: "Done" },
     answer: async ({ client, given }) =>
@@ -61,6 +66,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/leases/{id}/renew",
     name: "renewLease",
+    isCoordination: true,
     summary: "Start the time to live of a lease again",
     responses: { 200: "Lease" },
     answer: async ({ client, given: { id } }) =>

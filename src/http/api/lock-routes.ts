@@ -1,5 +1,6 @@
+import { isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { compare, type KVClient, operations, type ScannedRecord } from "../../client/kv-client.ts";
-import { isQueueName, LockQueue } from "../../client/lock/lock-queue.ts";
+import { LockQueue } from "../../client/lock/lock-queue.ts";
 import { jsonField, recordJson } from "../../json/records.ts";
 import { type Bytes, compareBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { badRequest, HttpError } from "../../port/http-error.ts";
@@ -10,13 +11,14 @@ import { LockRequest } from "./lock-request.ts";
 import { lockLease } from "./parameters.ts";
 import type { ApiCall, Route } from "./route.ts";
 
-const ofLock = { path: "/v1/locks/{name}", required: { lease: lockLease } } as const;
+const ofLock = { path: "/v1/locks/{name}", required: { lease: lockLease }, isCoordination: true } as const;
 
 export const lockRoutes: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/locks",
     name: "listLocks",
+    isCoordination: true,
     summary: "List the locks and elections, each with its holder and its waiters",
     query: ["limit"],
     responses: { 200: "Locks" },
@@ -68,32 +70,15 @@ async function unlock(call: ApiCall): Promise<HttpResponse> {
   throw new HttpError(404, "ErrNoKey", text, "done");
 }
 
-/**
- * `listLocks` examines at most this many leases. Each lease can cost two reads: one to list its keys, and one to list the
- * holder and the waiters of its lock.
- */
-const searchedLeasesMax = 1_000;
 const slash = 0x2f;
 
-/**
- * Lists the locks with their holders and waiters. It finds them among the keys that have a lease: such a key belongs to a
- * lock if it ends in "/" and a lease id (client/lock/lock-queue.ts).
- */
 async function listLocks(call: ApiCall): Promise<HttpResponse> {
   const page = new ListPage<ScannedRecord[]>(call);
-  const seen = new Set<string>();
-  let searched = 0;
-  for await (const { id, keyCount } of call.client.leases.list()) {
-    page.more ||= ++searched > searchedLeasesMax;
+  for await (const name of lockNames(call.client)) {
+    const queue = await readQueue(call.client, name);
+    if (queue === undefined) page.more = true;
+    else if (queue.length > 0) page.add(queue, sizeOf(queue));
     if (page.more) break;
-    const lease = keyCount === 0 ? undefined : await call.client.leases.show(id);
-    for (const name of lease?.keys.filter((key) => isLockKey(key, id)).map(nameOf) ?? []) {
-      if (page.more || seen.has(toHex(name))) continue;
-      seen.add(toHex(name));
-      const queue = await readQueue(call.client, name);
-      if (queue === undefined) page.more = true;
-      else if (queue.length > 0) page.add(queue, sizeOf(queue));
-    }
   }
   return page.response(() => ({
     locks: page.rows
@@ -103,6 +88,25 @@ async function listLocks(call: ApiCall): Promise<HttpResponse> {
         return { ...jsonField("name", nameOf(queue[0]!.key)), holder, waiters };
       }),
   }));
+}
+
+/** Finds the locks among the keys that have a lease: theirs end in "/" and a lease id (client/lock/lock-queue.ts). */
+async function* lockNames({ leases }: KVClient): AsyncGenerator<Bytes, undefined> {
+  // etcd's clients leave out the leading zeros of an id. Such ids come first.
+  const paddedIds = new Set<string>();
+  for await (const { id } of leases.list()) {
+    if (!id.startsWith("0")) break;
+    paddedIds.add(id);
+  }
+  const seen = new Set<string>();
+  for await (const key of leases.keys()) {
+    const at = key.lastIndexOf(slash);
+    const id = fromUtf8(key.subarray(at + 1));
+    if (at <= 0 || !(isLeaseId(id) || paddedIds.has(id.padStart(16, "0")))) continue;
+    const name = nameOf(key);
+    if (!seen.has(toHex(name))) yield name;
+    seen.add(toHex(name));
+  }
 }
 
 /**
@@ -123,11 +127,6 @@ async function readQueue(client: KVClient, name: Bytes): Promise<ScannedRecord[]
 
 function sizeOf(records: readonly ScannedRecord[]): number {
   return records.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-}
-
-function isLockKey(key: Bytes, lease: string): boolean {
-  const at = key.lastIndexOf(slash);
-  return at > 0 && isQueueName(fromUtf8(key.subarray(at + 1)), lease);
 }
 
 function nameOf(key: Bytes): Bytes {

@@ -49,6 +49,8 @@ export interface Route {
   readonly counts?: ConnectionShare;
   /** The label under which the metrics count this route's requests. Only routes that read or write keys have one. */
   readonly kind?: "get" | "range" | "put" | "delete" | "transaction";
+  /** Whether it is a call for leases or locks, which `top` counts although the route has no `kind`. */
+  readonly isCoordination?: true;
   /** Handles a request to this route. Fails with an HttpError or a KVError. */
   readonly answer: (call: ApiCall) => HttpResponse | Promise<HttpResponse>;
 }

@@ -32,6 +32,8 @@ const rates = {
   eventsPerSecond: real,
   bytesPerSecond: real,
   latencyMs: Type.Optional(real),
+  serverMsPerSecond: real,
+  grantsPerSecond: real,
   history: listOf(real),
 };
 const sender = { protocol: text, address: text, user: Type.Optional(text), certificate: Type.Optional(text) };
@@ -125,7 +127,9 @@ export const schemas = {
   Activity: open({
     members: listOf(open({ address: text }, { name: text, error: text })),
     total: open(rates),
+    leases: whole,
     prefixes: listOf(open(rates, bytes("prefix"))),
+    otherPrefixes: listOf(open(rates, bytes("prefix"))),
     keys: listOf(open({ ...rates, isCut: truth }, bytes("key"))),
     clients: listOf(open({ ...rates, ...sender })),
     slowRequests: listOf(
@@ -148,6 +152,8 @@ export const schemas = {
     ...space,
     prefixes: listOf(open(space, bytes("prefix"))),
     omittedPrefixes: whole,
+    otherPrefixes: listOf(open(space, bytes("prefix"))),
+    omittedOtherPrefixes: whole,
     largestKeys: listOf(open(space, bytes("key"))),
     diskBytes: whole,
   }),

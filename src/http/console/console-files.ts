@@ -37,6 +37,7 @@ const files = new Map([
 export function consoleFile(
   { method, path, query }: HttpRequestHead,
   access: { usersOn: boolean; writesAllowed: boolean },
+  keySeparators: string,
 ): { body: string; headers: Record<string, string> } | undefined {
   const file = files.get(path);
   if (file === undefined) return undefined;
@@ -51,5 +52,9 @@ export function consoleFile(
     "Content-Security-Policy": policy,
     "Referrer-Policy": "same-origin",
   };
-  return { body: path === "/" ? page.replace("ACCESS", JSON.stringify(access)) : file.body, headers };
+  if (path !== "/") return { body: file.body, headers };
+  const body = page
+    .replace("ACCESS", JSON.stringify(access))
+    .replace("SEPARATORS", encodeURIComponent(keySeparators));
+  return { body, headers };
 }

@@ -46,8 +46,8 @@ export function leasesRead(id = ""): RangeRead {
   };
 }
 
-/** Builds a request that lists the keys attached to the lease `id`. */
-export function leaseKeysRead(id: string): RangeRead {
+/** Builds a request that lists the keys attached to the lease `id`, or without it to any lease. */
+export function leaseKeysRead(id = ""): RangeRead {
   return { ...leasesRead(id), reads: "lease-keys" };
 }
 

@@ -6,8 +6,8 @@ export const loadStepMs = 5_000;
 export const loadSteps = 36;
 export const slowRequestsMax = 20;
 
-/** Reads, writes, watch events and bytes, and the sum of the durations of `timed` requests. */
-export const loadMeasures = ["reads", "writes", "events", "bytes", "timed", "sumMs"] as const;
+/** Reads, writes, watch events and bytes, the sum of the durations of `timed` requests, and requests for a new lease. */
+export const loadMeasures = ["reads", "writes", "events", "bytes", "timed", "sumMs", "grants"] as const;
 export type LoadCounts = Record<(typeof loadMeasures)[number], number>;
 
 /** In a report, the counts are those of one second. */
@@ -17,8 +17,11 @@ export interface LoadRow extends LoadCounts {
   readonly history: number[];
 }
 
-/** The table `total` has at most one row. The name of a client is the JSON of a `RequestSender`. */
-export const loadTables = ["total", "prefixes", "keys", "clients"] as const;
+/**
+ * The table `total` has at most one row. `otherPrefixes` divides the row of `prefixes` that has the empty name. The name of
+ * a client is the JSON of a `RequestSender`.
+ */
+export const loadTables = ["total", "prefixes", "otherPrefixes", "keys", "clients"] as const;
 export type LoadTables<Table> = Record<(typeof loadTables)[number], Table>;
 
 /** Who has sent requests. */
@@ -49,7 +52,7 @@ export interface SlowFacts extends RequestSender {
 }
 
 export interface MemberLoad extends LoadTables<LoadRow[]> {
-  readonly slow: (SlowFacts & { readonly prefix: string })[];
+  readonly slow: (SlowFacts & { readonly prefix: string; readonly otherPrefix?: string })[];
 }
 
 /** A member, and whether its load is in the figures. */
@@ -62,4 +65,10 @@ export interface CountedMember {
 
 export interface ClusterLoad extends MemberLoad {
   readonly members: CountedMember[];
+  readonly leases?: number;
+}
+
+/** Before 0.8.0 a member divided keys only at slashes, so all others had no prefix. */
+export function withOtherPrefixes<Load extends MemberLoad>(load: Load): Load {
+  return { ...load, otherPrefixes: load.otherPrefixes ?? load.prefixes.filter(({ name }) => name === "") };
 }

@@ -35,7 +35,7 @@ export interface UsageRequest {
 
 export interface UsagePage {
   readonly diskBytes: number;
-  /** The sums of neighbouring keys that have the same folder, in the order of the keys. */
+  /** The sums of neighbouring keys that have the same folder, in the order of the keys. Its last byte is its separator. */
   readonly folders: readonly NamedSize[];
   readonly largest: readonly NamedSize[];
   readonly next: UsagePlace | undefined;

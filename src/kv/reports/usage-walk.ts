@@ -2,6 +2,7 @@ import type { ShownRow } from "../../leveldb/read/shown-row.ts";
 import type { VersionVisitor } from "../../leveldb/read/version-walk.ts";
 import type { Store } from "../../leveldb/store.ts";
 import { type Bytes, compareBytes, compareRange, copyBetween } from "../../lib/bytes.ts";
+import { keySeparatorOf } from "../../lib/key-separators.ts";
 import { isInRange, rangeWithin } from "../key-range.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import { GrantedRights } from "../users/granted-rights.ts";
@@ -10,7 +11,6 @@ import {
   addSize,
   largestKeysMax,
   type NamedSize,
-  slashByte,
   spaceOf,
   type UsagePage,
   type UsageRequest,
@@ -29,6 +29,7 @@ export class UsageWalk implements VersionVisitor {
   end = userKeysEnd;
   readonly #size = { keys: 0, liveBytes: 0, historyBytes: 0 };
   readonly #request: UsageRequest;
+  readonly #separators: Bytes;
   readonly #folders: NamedSize[] = [];
   readonly #largest: NamedSize[] = [];
   #isDone = false;
@@ -36,9 +37,10 @@ export class UsageWalk implements VersionVisitor {
   #rowsLeft = 0;
   #pageBytes = 0;
 
-  constructor(request: UsageRequest) {
+  constructor(request: UsageRequest, separators: Bytes) {
     const { prefix, place } = request;
     this.#request = request;
+    this.#separators = separators;
     this.key = userKey(place?.name ?? prefix);
     this.below = place?.below ?? newest;
     if (place !== undefined)
@@ -110,9 +112,10 @@ export class UsageWalk implements VersionVisitor {
   #folder(): NamedSize {
     const { key } = this;
     let end = Math.min(key.length, 1 + this.#request.prefix.length);
-    // A slash at the very start of a key ends no folder.
+    const separator = keySeparatorOf(key, this.#separators, 1);
+    // A separator at the very start of a key ends no folder.
     for (let at = Math.max(2, end), left = this.#request.depth; left > 0 && at < key.length; at++) {
-      if (key[at] !== slashByte) continue;
+      if (key[at] !== separator) continue;
       end = at + 1;
       left--;
     }

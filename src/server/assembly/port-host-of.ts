@@ -2,13 +2,19 @@ import type { ServerConfig } from "../../config/config.ts";
 import { isFlat } from "../../env/disk/member-layout.ts";
 import { buildOfProgram } from "../../env/program-version.ts";
 import { inEtcdDialect } from "../../lib/advice.ts";
+import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import type { PortHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
 
 /** Returns what every port gets from a running server. */
 export function portHostOf(
   { gateway, monitor, address, security, dataDir }: KVServer,
-  { limits, timings, etcd }: Pick<ServerConfig, "etcd" | "limits" | "timings">,
+  {
+    limits,
+    timings,
+    etcd,
+    keySeparators = defaultKeySeparators,
+  }: Pick<ServerConfig, "keySeparators" | "etcd" | "limits" | "timings">,
 ): Omit<PortHost<never>, "settings" | "env" | "log"> {
   return {
     services: gateway,
@@ -19,6 +25,7 @@ export function portHostOf(
     ...(etcd?.dialect && { inEtcdDialect: inEtcdDialect(isFlat(dataDir)) }),
     limits,
     timings,
+    keySeparators,
     build: buildOfProgram(),
   };
 }

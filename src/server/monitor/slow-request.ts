@@ -1,4 +1,5 @@
 import type { SlowFacts } from "../../kv/reports/activity-report.ts";
+import { slashByte } from "../../kv/reports/usage-page.ts";
 import { printableKey } from "../../leveldb/printable-key.ts";
 import { toHex } from "../../lib/bytes.ts";
 import type { DriverMeter } from "../../replica/driver-meter.ts";
@@ -34,12 +35,16 @@ export function noteSlowRequests(
     return { name, ms };
   });
   const request = group.largest!;
-  const [sender, prefix, bytes] = [activity.describe(request), folderOfRequest(request), request.movedBytes];
+  const [sender, bytes] = [activity.describe(request), request.movedBytes];
+  // Only a slash counts for the log: the middle of `session:TOKEN:user` is secret, too.
+  const prefix = folderOfRequest(request, Uint8Array.of(slashByte));
+  const otherPrefix = folderOfRequest(request, activity.separators);
   activity.wasSlow({
     ...origin,
     ...sender,
     kind,
     prefix: toHex(prefix),
+    ...(prefix.length === 0 && otherPrefix.length > 0 && { otherPrefix: toHex(otherPrefix) }),
     requests: count,
     bytes,
     durationMs: passedMs,

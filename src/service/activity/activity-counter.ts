@@ -11,6 +11,7 @@ import { slashByte } from "../../kv/reports/usage-page.ts";
 import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { type Bytes, emptyBytes, toHex, toUtf8 } from "../../lib/bytes.ts";
+import { defaultKeySeparators, keySeparatorOf } from "../../lib/key-separators.ts";
 import { abridged } from "../../lib/text.ts";
 import { HeavyHitters, hashStart, mixHigh, mixLow, operationsIn, Tally } from "./heavy-hitters.ts";
 import { LoadHistory, type LoadStep, notableRows } from "./load-history.ts";
@@ -36,10 +37,12 @@ interface SentEvent {
 
 /** Counts the load that this member's own clients cause, by prefix, key and client. */
 export class ActivityCounter {
+  readonly separators: Bytes;
   readonly #clock: Clock;
   readonly #users: Pick<ReadonlyUserTable, "withPrincipal">;
   readonly #total = new Tally();
   readonly #prefixes = Array.from({ length: upperLevels + 1 }, () => new HeavyHitters());
+  readonly #otherPrefixes = this.#prefixes.map(() => new HeavyHitters());
   readonly #keys = new HeavyHitters();
   readonly #clients = new HeavyHitters();
   readonly #names = new WeakMap<object, ClientName>();
@@ -51,7 +54,12 @@ export class ActivityCounter {
   readonly #slow: MemberLoad["slow"] = [];
   #stepBeganMs: number;
 
-  constructor(clock: Clock, users: Pick<ReadonlyUserTable, "withPrincipal">) {
+  constructor(
+    clock: Clock,
+    users: Pick<ReadonlyUserTable, "withPrincipal">,
+    keySeparators = defaultKeySeparators,
+  ) {
+    this.separators = toUtf8(keySeparators);
     this.#clock = clock;
     this.#users = users;
     this.#stepBeganMs = clock.monotonicMs();
@@ -62,6 +70,19 @@ export class ActivityCounter {
     counts.timed = 1;
     counts.sumMs = nowMs - request.arrivedMs;
     this.#add(request, request.key, request.rangeEnd);
+  }
+
+  /** Counts a call for a lease, or for the lock with these keys. It is not timed, because waiting for a lock is no load. */
+  called(sender: MeteredSender, isWrite: boolean, keys?: Bytes | KeyRange): void {
+    this.#one(isWrite, 0);
+    if (keys === undefined || keys instanceof Uint8Array) this.#add(sender, keys, emptyBytes);
+    else this.#add(sender, keys.start, rangeEndOf(keys));
+  }
+
+  /** Notes that a request asks for a new lease. The request itself is counted as any other. */
+  askedForLease(sender: MeteredSender): void {
+    this.#counts.clear().grants = 1;
+    this.#add(sender, undefined, emptyBytes);
   }
 
   /** Counts a part of an answer that is sent after `ended`. */
@@ -88,7 +109,9 @@ export class ActivityCounter {
   touchAll(request: MeteredRequest, { comparisons, ifTrue, ifFalse }: Transaction): void {
     this.#touchEach(request, ifTrue);
     if (request.key === undefined) this.#touchEach(request, ifFalse);
-    if (request.key === undefined) for (const { keys } of comparisons) this.touch(request, keys, false);
+    if (request.key !== undefined) return;
+    const changesLease = ifTrue.some(({ type }) => type === "grant" || type === "revoke");
+    for (const { keys } of comparisons) this.touch(request, keys, changesLease);
   }
 
   sentEvents(receiver: MeteredSender, events: readonly SentEvent[]): void {
@@ -132,7 +155,8 @@ export class ActivityCounter {
     const step = this.#step();
     this.#history.add(step);
     this.#stepBeganMs += step.ms;
-    for (const table of [this.#total, this.#keys, this.#clients, ...this.#prefixes]) table.clear();
+    for (const table of [this.#total, this.#keys, this.#clients, ...this.#prefixes, ...this.#otherPrefixes])
+      table.clear();
   }
 
   report(): MemberLoad {
@@ -154,6 +178,7 @@ export class ActivityCounter {
       ms: this.#clock.monotonicMs() - this.#stepBeganMs,
       total: new Map(operationsIn(total) + total.bytes > 0 ? [["", total]] : []),
       prefixes: copy(...this.#prefixes),
+      otherPrefixes: copy(...this.#otherPrefixes),
       keys: copy(this.#keys),
       clients: copy(this.#clients),
     };
@@ -163,6 +188,7 @@ export class ActivityCounter {
     for (const each of operations) {
       if (each.type === "transaction") this.#touchEach(request, each.transaction.ifTrue);
       else if (each.type === "put") this.touch(request, each.key, true, each.value?.length);
+      else if (each.type === "grant") this.askedForLease(request);
       else if (each.type === "query") this.touch(request, each.query.range, false);
       else if ("key" in each) this.touch(request, each.key, each.type !== "get");
       else if ("range" in each) this.touch(request, each.range, each.type !== "range");
@@ -203,6 +229,8 @@ export class ActivityCounter {
   #addKey(key: Bytes, shared: number): void {
     const counts = this.#counts;
     const length = Math.min(countedNameBytesMax, shared < 0 ? key.length : shared);
+    const separator = keySeparatorOf(key, this.separators, 0, length);
+    const tables = separator === slashByte ? this.#prefixes : this.#otherPrefixes;
     let high = hashStart;
     let low = hashStart;
     let folderHigh = high;
@@ -213,15 +241,17 @@ export class ActivityCounter {
       const byte = key[at]!;
       high = mixHigh(high, byte);
       low = mixLow(low, byte);
-      if (byte !== slashByte || at === 0) continue;
-      if (level < upperLevels) this.#prefixes[level]!.add(key, at + 1, high, low, counts);
+      if (byte !== separator || at === 0) continue;
+      if (level < upperLevels) tables[level]!.add(key, at + 1, high, low, counts);
       level++;
       folderHigh = high;
       folderLow = low;
       folderLength = at + 1;
     }
-    if (level === 0 || level > upperLevels)
-      this.#prefixes[upperLevels]!.add(key, folderLength, folderHigh, folderLow, counts);
+    if (level > upperLevels) tables[upperLevels]!.add(key, folderLength, folderHigh, folderLow, counts);
+    if (level === 0 || separator !== slashByte)
+      this.#prefixes[upperLevels]!.add(key, 0, hashStart, hashStart, counts);
+    if (level === 0) this.#otherPrefixes[upperLevels]!.add(key, 0, hashStart, hashStart, counts);
     if (shared < 0) this.#keys.add(key, length, high, low, counts);
   }
 }

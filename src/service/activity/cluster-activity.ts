@@ -4,6 +4,7 @@ import {
   type LoadRow,
   type MemberLoad,
   slowRequestsMax,
+  withOtherPrefixes,
 } from "../../kv/reports/activity-report.ts";
 import { statusOf } from "../../kv/result-status.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
@@ -56,8 +57,8 @@ export class ClusterActivity {
     );
     const sum = sumOf(loads);
     const tables = trimmedLoad(sum);
-    const prefixes = tables.prefixes.filter((row) => !tables.prefixes.some((other) => explains(other, row)));
-    return { ...sum, ...tables, prefixes, members };
+    const [prefixes, otherPrefixes] = [unexplained(tables.prefixes), unexplained(tables.otherPrefixes)];
+    return { ...sum, ...tables, prefixes, otherPrefixes, members, leases: this.#replica.machine.leases.size };
   }
 
   /** Resolves with the load of a member, or with why it is missing. */
@@ -76,7 +77,7 @@ export class ClusterActivity {
     decodeAnswerHead(reader);
     const { load, role } = JSON.parse(fromUtf8(reader.bytes())) as { load?: MemberLoad; role?: string };
     // The sum throws at a wrong form, here and not among the sound answers.
-    if (load !== undefined) return sumOf([load]);
+    if (load !== undefined) return sumOf([withOtherPrefixes(load)]);
     return role === "waiting" ? "it waits to join the cluster" : "it is older than version 0.7.0; upgrade it";
   }
 }
@@ -92,6 +93,10 @@ function sumOf(loads: readonly MemberLoad[]): MemberLoad {
   });
   const slow = loads.flatMap((load) => load.slow.map((each) => ({ ...each, timeMs: Number(each.timeMs) })));
   return { ...tables, slow: slow.sort((a, b) => b.timeMs - a.timeMs).slice(0, slowRequestsMax) };
+}
+
+function unexplained(rows: readonly LoadRow[]): LoadRow[] {
+  return rows.filter((row) => !rows.some((other) => explains(other, row)));
 }
 
 function explains(longer: LoadRow, row: LoadRow): boolean {

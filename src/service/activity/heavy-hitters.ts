@@ -15,6 +15,7 @@ export class Tally implements LoadCounts {
   bytes = 0;
   timed = 0;
   sumMs = 0;
+  grants = 0;
 
   add(other: LoadCounts): void {
     this.reads += other.reads;
@@ -23,10 +24,11 @@ export class Tally implements LoadCounts {
     this.bytes += other.bytes;
     this.timed += other.timed;
     this.sumMs += other.sumMs;
+    this.grants += other.grants;
   }
 
   clear(): this {
-    this.reads = this.writes = this.events = this.bytes = this.timed = this.sumMs = 0;
+    this.reads = this.writes = this.events = this.bytes = this.timed = this.sumMs = this.grants = 0;
     return this;
   }
 }

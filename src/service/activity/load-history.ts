@@ -23,14 +23,17 @@ export function eachLoadTable<Table>(make: (table: (typeof loadTables)[number]) 
   return Object.fromEntries(loadTables.map((table) => [table, make(table)])) as LoadTables<Table>;
 }
 
-/** Returns the busiest rows, and all others with a notable share of the operations or of the bytes, busiest first. */
+/** Returns the busiest rows, and all others with a notable share of the operations, bytes, time or grants, busiest first. */
 export function notableRows<Row>(
   rows: readonly Row[],
   countsOf: (row: Row) => LoadCounts,
   total: LoadCounts,
 ): Row[] {
   const isNotable = (counts: LoadCounts): boolean =>
-    operationsIn(counts) > notableShare * operationsIn(total) || counts.bytes > notableShare * total.bytes;
+    operationsIn(counts) > notableShare * operationsIn(total) ||
+    (["bytes", "sumMs", "grants"] as const).some(
+      (measure) => counts[measure] > notableShare * total[measure],
+    );
   return rows
     .toSorted((a, b) => operationsIn(countsOf(b)) - operationsIn(countsOf(a)))
     .filter((row, at) => at < notableRowsMin || isNotable(countsOf(row)));
@@ -60,7 +63,8 @@ export function trimmedLoad(tables: LoadTables<LoadRow[]>): LoadTables<LoadRow[]
 export function addLoad(rows: Map<string, LoadRow>, name: string, counts: LoadCounts, factor = 1): LoadRow {
   const row = rows.get(name) ?? { name, ...new Tally(), history: new Array<number>(loadSteps).fill(0) };
   rows.set(name, row);
-  for (const measure of loadMeasures) row[measure] += factor * counts[measure];
+  // An older member lacks the newer measures.
+  for (const measure of loadMeasures) row[measure] += factor * (counts[measure] ?? 0);
   return row;
 }
 

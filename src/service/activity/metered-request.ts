@@ -1,9 +1,9 @@
 import type { Socket } from "../../env/net/net.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import { countedNameBytesMax } from "../../kv/reports/activity-report.ts";
-import { slashByte } from "../../kv/reports/usage-page.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { keySeparatorOf } from "../../lib/key-separators.ts";
 
 export interface MeteredSender {
   readonly protocol: string;
@@ -45,9 +45,10 @@ export function sharedLengthOf(start: Bytes, end: Bytes): number {
   return end[length] === start[length]! + 1 ? length + 1 : length;
 }
 
-/** Returns the request's key up to its last slash. */
-export function folderOfRequest({ key = emptyBytes, rangeEnd }: MeteredRequest): Bytes {
+/** Returns the request's key up to its last separator. */
+export function folderOfRequest({ key = emptyBytes, rangeEnd }: MeteredRequest, separators: Bytes): Bytes {
   const shared = sharedLengthOf(key, rangeEnd);
   const start = key.subarray(0, Math.min(countedNameBytesMax, shared < 0 ? key.length : shared));
-  return start.subarray(0, start.lastIndexOf(slashByte) + 1);
+  const separator = keySeparatorOf(start, separators);
+  return separator < 0 ? emptyBytes : start.subarray(0, start.lastIndexOf(separator) + 1);
 }

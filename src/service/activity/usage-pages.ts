@@ -2,7 +2,7 @@ import type { Clock } from "../../env/clock.ts";
 import { DiskWaits } from "../../kv/disk-waits.ts";
 import type { UsagePage, UsageRequest } from "../../kv/reports/usage-page.ts";
 import { UsageWalk } from "../../kv/reports/usage-walk.ts";
-import { equalBytes } from "../../lib/bytes.ts";
+import { type Bytes, equalBytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
@@ -21,14 +21,16 @@ export class UsagePages {
   readonly #replica: Replica;
   readonly #db: KeyValues;
   readonly #authorizer: Authorizer;
+  readonly #separators: Bytes;
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
-  constructor(clock: Clock, replica: Replica, db: KeyValues, authorizer: Authorizer) {
+  constructor(clock: Clock, replica: Replica, db: KeyValues, authorizer: Authorizer, keySeparators: string) {
     this.#clock = clock;
     this.#replica = replica;
     this.#db = db;
     this.#authorizer = authorizer;
+    this.#separators = toUtf8(keySeparators);
   }
 
   /** Rejects with a ServiceError. */
@@ -38,7 +40,9 @@ export class UsagePages {
       throw new ServiceError("ErrBusy", "Too many clients measure the space; try again in a moment");
     this.#waiting++;
     const untilMs = this.#clock.monotonicMs() + pageMsMax;
-    const page = this.#last.then(() => this.#measure(caller, new UsageWalk(request), untilMs));
+    const page = this.#last.then(() =>
+      this.#measure(caller, new UsageWalk(request, this.#separators), untilMs),
+    );
     this.#last = page.catch(() => {}).then(() => this.#waiting--);
     return page;
   }

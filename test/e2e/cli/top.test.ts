@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { topLines } from "../../../src/cli/status/top-lines.ts";
 import { Cluster } from "../cluster.ts";
 import { etcd3Of, GrpcClient, prefix } from "../etcd/clients.ts";
 import { startWithHttp } from "../http-cluster.ts";
@@ -40,6 +41,97 @@ test("requests and events of the HTTP port and of the etcd port count once, with
   expect(JSON.parse(await http("usage?prefix=etcd/"))).toMatchObject({ keys: 2, liveBytes: 200_012 });
   stop.abort();
   await watcher.cancel();
+});
+
+test("calls for leases and locks count as reads or writes on every port, and top names who asks for leases", async () => {
+  await using cluster = new Cluster({ nodes: 1, etcd: {} });
+  const [url] = await startWithHttp(cluster);
+  const client = cluster.client({ timeoutMs: 30_000 });
+  const http = async (method, path) => (await fetch(`${url}/v1/${path}`, { method })).json();
+  const etcd = async (path, body) =>
+    (await fetch(`${cluster.etcdUrls[0]}/v3/${path}`, { method: "POST", body: JSON.stringify(body) })).json();
+
+  const { id } = await http("POST", "leases?ttl=1h");
+  await http("POST", `leases/${id}/renew`);
+  for (const method of ["POST", "DELETE"]) await http(method, `locks/http?lease=${id}`);
+  for (const method of ["GET", "DELETE"]) await http(method, `leases/${id}`);
+
+  const { ID } = await etcd("lease/grant", { TTL: 3600 });
+  await etcd("lock/unlock", { key: (await etcd("lock/lock", { name: btoa("etcd"), lease: ID })).key });
+  for (const call of ["keepalive", "timetolive", "revoke"]) await etcd(`lease/${call}`, { ID });
+
+  const lease = await client.leases.grant({ ttlMs: 3_600_000 });
+  await client.leases.renew(lease);
+  await Array.fromAsync(client.leases.list());
+  await client.leases.revoke(lease);
+
+  const { clients, prefixes } = await client.activity();
+  const countsOf = (row) =>
+    [row.readsPerSecond, row.writesPerSecond].map((rate) => Math.round(rate / row.grantsPerSecond));
+  expect(Object.fromEntries(clients.map((row) => [row.protocol, countsOf(row)]))).toEqual({
+    http: [1, 5],
+    etcd: [1, 5],
+    native: [1, 3],
+  });
+  expect(prefixes.map(({ prefixText }) => prefixText).sort()).toEqual(["etcd/", "http/"]);
+  for (let at = 0; at < 5; at++) await etcd("lease/grant", { TTL: 3600 });
+  expect((await cluster.cli(["top"])).stdout).toMatch(
+    /^5 leases, .* grants\/s, of which .* by 127.0.0.1 \(etcd\)$/m,
+  );
+});
+
+test("the client that takes most of the server's time stands above one with nearly all reads", () => {
+  const row = (address, readsPerSecond, serverMsPerSecond) => ({
+    address,
+    readsPerSecond,
+    serverMsPerSecond,
+    writesPerSecond: 0,
+    eventsPerSecond: 0,
+    bytesPerSecond: readsPerSecond,
+  });
+  const clients = [row("reader", 999, 300), row("sorter", 1, 700)];
+  const activity = {
+    members: [],
+    prefixes: [],
+    otherPrefixes: [],
+    keys: [],
+    slowRequests: [],
+    clients,
+    total: row("", 1000, 1000),
+  };
+  expect(topLines({ activity, nodes: [], by: "client" }, 1).at(-1)).toContain("sorter");
+});
+
+test("keySeparators divides keys for top, du and a sync, but not for the log", async () => {
+  await using cluster = await Cluster.start({
+    nodes: 1,
+    settings: { keySeparators: '"/.:"', slowRequest: "1ms" },
+  });
+  const client = cluster.client({ timeoutMs: 30_000 });
+  await until(
+    "a slow request",
+    async () =>
+      (await client.put("a:token:1", "v".repeat(1e6))) && (await client.activity()).slowRequests.length > 0,
+  );
+  for (const key of ["a:u.1", "a:v", "a:w/x.1", "a:x", "plain"]) await client.put(key, "v");
+  const names = (rows) => rows.map(({ prefixText }) => prefixText).sort();
+  const [activity, usage] = [await client.activity(), await client.usage()];
+  expect([activity.prefixes, activity.otherPrefixes].map(names)).toEqual([
+    ["", "a:w/"],
+    ["", "a:", "a:token:", "a:u."],
+  ]);
+  expect([usage.prefixes, usage.otherPrefixes].map(names)).toEqual([["a:w/"], ["a:", "a:u."]]);
+  expect(usage.otherPrefixes[0].keys).toBe(3);
+  expect(activity.slowRequests.at(-1)).toMatchObject({
+    prefixText: "",
+    otherPrefix: new TextEncoder().encode("a:token:"),
+  });
+  expect((await cluster.cli(["top"])).stdout.match(/ (a:|\(no prefix\))$/gm)).toEqual([
+    " a:",
+    " (no prefix)",
+  ]);
+  expect(cluster.logOf(0)).not.toContain("a:token");
+  expect((await cluster.cli(["import", "-", "--sync", "--prefix", "app."], { stdin: "A=1" })).code).toBe(0);
 });
 
 test("odd keys cannot control a terminal or forge a line, and the live view outlasts a restart", async () => {
