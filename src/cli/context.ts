@@ -11,7 +11,7 @@ import type { InterruptStatus } from "./exit-status.ts";
  *
  * - `server` and `dev` run servers.
  * - `lock`, `elect` and `watch --exec` run another program.
- * - `doctor`, `snapshot`, `export`, `init`, `cert` and `auth reset` read or write files.
+ * - `doctor`, `snapshot`, `export`, `import`, `init`, `cert` and `auth reset` read or write files.
  * - The interactive prompt of `repl` and `dev` reads the keyboard, and keeps its history in a file.
  */
 export interface Context {

@@ -18,6 +18,9 @@ import { yamlEntries } from "./yaml-reader.ts";
 /** The format must show within this many bytes. */
 const headBytes = 64 * 1024;
 
+/** The first carriage return lies in the quoted value of a variable, so it may be data. */
+const returnInQuotes = /^\w+='([^'\r]|'\\'')*\r/;
+
 /** The first bytes of files that people mistake for an export, and the way out. */
 const otherFiles: readonly [RegExp, string][] = [
   [/^(504b0304|d0cf11e0)/, "it is a spreadsheet or a ZIP archive; save it as CSV, or unpack it"],
@@ -68,7 +71,7 @@ async function plainInput(chunks: AsyncIterable<Bytes>, { from }: ReadingOptions
   let plain = input;
   if (fenceAtStart.test(start))
     plain = new Peeked(chunksOf(await plainContent(await readAll({ chunks: () => input.all() }, "text"))));
-  else if (/^[^\n\r]*\r[^\n]+$/.test(start) && !isRecord(start))
+  else if (/^[^\n\r]*\r[^\n]+$/.test(start) && !isRecord(start) && !returnInQuotes.test(start))
     plain = new Peeked(withLineFeeds(input.all()));
   if (plain !== input) await plain.until(({ length }) => length >= headBytes);
   return plain;

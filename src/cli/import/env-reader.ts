@@ -4,7 +4,7 @@
  *     line  := ("export" blank)? name "=" value (blank "#" comment)?
  *     value := plain text | 'literal text' | `literal text` | "text with \n \r \t \" \\ \$"
  *
- * Text in quotes may have several lines.
+ * Text in quotes may have several lines. As in a shell, literal text goes on after '\'' (a quote) and '' (nothing).
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { LongText, replaceEscapes } from "./long-text.ts";
@@ -30,6 +30,11 @@ export async function* envEntries(
     let after = "";
     if (quote === undefined) written.add(rest.split(/\s#/, 1)[0]!.trim());
     else after = await quoted(rest.trimStart().slice(1), quote, lines, line, written);
+    while (quote === "'" && /^(\\')?'/.test(after)) {
+      const hasQuote = after.startsWith("\\");
+      if (hasQuote) written.add("'");
+      after = await quoted(after.slice(hasQuote ? 3 : 1), quote, lines, line, written);
+    }
     const read = () => {
       // The messages quote nothing, because these files hold secrets.
       if (name === undefined) throw damaged("wanted NAME=value, or a comment that begins with #");

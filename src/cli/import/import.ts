@@ -6,15 +6,25 @@ import type { Call, Command, Context, Settings } from "../context.ts";
 import { exitStatus, exitStatusOf, failedOutcomeOf, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { bytesFlag, numberFlag } from "../kv/range-flags.ts";
-import { tellError } from "../output/messages.ts";
+import { tellError, tellWarning } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { chosen } from "./chosen.ts";
 import { entriesOf } from "./entries.ts";
+import { folderPuts, namesFolder } from "./folder-reader.ts";
 import { ImportJob } from "./import-job.ts";
-import { DamagedLine, formats, type ImportEntry, Reading, type ReadingOptions } from "./reading.ts";
+import {
+  DamagedLine,
+  formats,
+  type ImportEntry,
+  type ImportedPut,
+  Reading,
+  type ReadingOptions,
+} from "./reading.ts";
+import { syncPrefix } from "./sync.ts";
+import { wantedKeys } from "./sync-plan.ts";
 import { isTimeZone } from "./time.ts";
 
 const shownKeysMax = 10;
@@ -23,13 +33,17 @@ export const importCommand: Command = {
   name: "import",
   foreignNames: ["load", "ingest", "bulk"],
   summary: "Store the keys of an export, or of a JSON, YAML, CSV or .env file",
-  usage: "<file> | -",
+  usage: "<file> | <folder> | -",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: [
     { name: "format", value: "NAME", summary: `${formats.join(", ")} (default: by the content)` },
     { name: "prefix", value: "P", summary: "write P before each key", takesBytes: true },
-    { name: "dry-run", summary: "store nothing; print the format, the number of keys and the first ones" },
+    { name: "sync", summary: "make the keys of --prefix equal to the file or folder, and delete the others" },
+    {
+      name: "dry-run",
+      summary: "store nothing; print the format and the first keys, or what --sync would do",
+    },
     { name: "from", value: "LINE", summary: "begin with this line, to continue an import that ended early" },
     { name: "header", summary: "the first row of a table of two columns is a header" },
     { name: "no-header", summary: "the first row of a table of two columns is a key and its value" },
@@ -65,10 +79,16 @@ export const importCommand: Command = {
     "An import overwrites the values of keys that exist. It can be repeated: the result is the same. When it ends early,",
     "also by Ctrl-C, stderr names the line from which --from continues.",
     "",
+    "--sync writes only what differs, in one transaction, and leaves keys with a lease alone. The prefix must end with a",
+    "separator, such as / or :. In a folder, each file is a key with its exact bytes, and .git is skipped. An empty source,",
+    "an unreadable file and a link out of the folder are refused. The present keys and the changes may be 10,000 together.",
+    "",
     "Exit status:",
     "  0  all lines are stored",
+    "  1  somebody changed the prefix during --sync, which has changed nothing",
     "  2  a line is damaged or ambiguous; stderr names it, and the lines that are stored",
     "  4  the key or the value of a line is too large; stderr names the line, and the lines before it are stored",
+    "     or --sync does not fit into one transaction",
     "  5  the import ended early, after some lines were stored",
   ].join("\n"),
   examples: [
@@ -76,8 +96,15 @@ export const importCommand: Command = {
     "kvraft import --dry-run --prefix app/ settings.csv",
     "etcdctl get '' --prefix -w json | kvraft import -",
     "kvraft import --from 40001 all.jsonl",
+    "kvraft import settings/ --prefix app/ --sync",
   ],
   run: async (context, call) => {
+    if (call.flags.has("sync")) return sync(context, call);
+    if (namesFolder(call.positionals[0]!))
+      throw new KvraftError(
+        "IO_ERROR",
+        `Cannot read ${JSON.stringify(call.positionals[0])}: it is a folder, not an ordinary file; --sync reads a folder`,
+      );
     const reading = new Reading(optionsOf(call));
     const source = sourceOf(context, call);
     async function* entries(): AsyncGenerator<ImportEntry> {
@@ -86,7 +113,7 @@ export const importCommand: Command = {
     const progress = new ProgressLine(context.stderr);
     const endProgress = () => {
       progress.clear();
-      for (const warning of reading.warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
+      for (const warning of reading.warnings) tellWarning(context, warning);
     };
     if (call.flags.has("dry-run")) {
       const show = (count: number) => progress.show(() => `reading: ${source.share()}${count} keys`);
@@ -114,6 +141,36 @@ export const importCommand: Command = {
     });
   },
 };
+
+async function sync(context: Context, call: Call): Promise<number> {
+  const { prefix, ...options } = optionsOf(call);
+  const [path] = call.positionals as [string];
+  if (prefix === undefined) throw usageError("--sync needs --prefix P, such as --prefix app/", importCommand);
+  if (call.flags.has("from"))
+    throw usageError("--sync needs the whole source; leave out --from", importCommand);
+  const useless = [...call.flags.keys()].find((name) => !["sync", "prefix", "dry-run"].includes(name));
+  if (useless !== undefined && namesFolder(path))
+    throw usageError(`The files of a folder are stored as they are; leave out --${useless}`, importCommand);
+  const puts = namesFolder(path) ? folderPuts(path) : wholeFilePuts(context, call, new Reading(options));
+  return syncPrefix(context, call, prefix, await wantedKeys(puts, prefix));
+}
+
+async function* wholeFilePuts(context: Context, call: Call, reading: Reading): AsyncGenerator<ImportedPut> {
+  const entries = await entriesOf(sourceOf(context, call).chunks(), call.positionals[0]!, reading);
+  let skipped = 0;
+  for await (const entry of chosen(entries, reading)) {
+    const put = entry.read();
+    if (put.hasLease) skipped++;
+    else yield put;
+  }
+  for (const warning of reading.warnings) tellWarning(context, warning);
+  tellSkipped(context, skipped);
+  if (reading.isPartial)
+    throw new KvraftError(
+      "INVALID_ARGUMENT",
+      "Cannot sync: the file lacks keys, which would be deleted; export all of them",
+    );
+}
 
 function optionsOf(call: Call): ReadingOptions {
   const flag = <T>(name: string, wanted: string, read: (text: string) => T | undefined): T | undefined => {

@@ -180,6 +180,7 @@ async function* etcdAnswer(window: JsonWindow, reading: Reading): AsyncGenerator
     if (!etcdMembers.includes(name))
       reading.warn(line, "a member that is no part of etcd's answer to a get is ignored");
   }
+  reading.isPartial ||= missing > 0;
   if (missing > 0)
     reading.warn(
       first,

@@ -53,6 +53,8 @@ export class Reading {
   format: Format | undefined;
   /** The number of lines, once the file has been read. */
   lineCount = 0;
+  /** Whether the file itself says that it lacks keys. */
+  isPartial = false;
   readonly #warnings = new Map<string, { line: number; count: number }>();
   readonly #withdrawn = new Set<string>();
 

@@ -41,6 +41,11 @@ export function tellProblem({ stderr }: WithStderr, code: string, text: string, 
   else stderr.plain.write(jsonLine({ error: { code, message: bare(text), outcome } }));
 }
 
+/** Tells of a result that is probably not what the user wanted. */
+export function tellWarning({ stderr }: WithStderr, text: string): void {
+  stderr.write(`kvraft: warning: ${text}\n`);
+}
+
 /** Reports a missing key, and returns the exit status for it. */
 export function keyNotFound(context: WithStderr, shownKey?: string): number {
   tellProblem(context, "ErrNoKey", shownKey === undefined ? "key not found" : `key not found: ${shownKey}`);

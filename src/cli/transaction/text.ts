@@ -17,13 +17,15 @@ import { LineError, TransactionSource, tooDeep } from "../../json/transaction-so
 import { transactionDepthMax } from "../../kv/state-limits.ts";
 import type { TxnComparison } from "../../kv/transaction/comparison.ts";
 import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { parseCommandLine, UsageError } from "../args.ts";
 import { escapeBytes } from "../argument-bytes.ts";
 import type { Call, Settings } from "../context.ts";
 import { splitWords } from "../prompt/quoting.ts";
 import { type Statement, statements } from "./statements.ts";
+
+type Warn = (text: string) => void;
 
 const lineFeed = 0x0a;
 const numberSign = 0x23;
@@ -32,8 +34,13 @@ const numberSign = 0x23;
 const allStatements = [...new Set(statements.map(({ name }) => name.split(" ")[0]))].join(", ");
 
 /** Parses a transaction with one statement on each line. Throws a KvraftError with the number of the first invalid line. */
-export function parseText(text: Bytes, settings: Settings, path: string | undefined): Transaction {
-  const reader = new TextReader(settings, new TransactionSource(path));
+export function parseText(
+  text: Bytes,
+  settings: Settings,
+  path: string | undefined,
+  warn?: Warn,
+): Transaction {
+  const reader = new TextReader(settings, new TransactionSource(path), warn);
   let line = 0;
   for (let start = 0; start <= text.length; ) {
     line++;
@@ -78,9 +85,11 @@ interface Level {
 class TextReader {
   readonly #settings: Settings;
   readonly #source: TransactionSource;
+  readonly #warn: Warn | undefined;
   readonly #levels: Level[] = [{ parts: new Parts(1), section: "if" }];
 
-  constructor(settings: Settings, source: TransactionSource) {
+  constructor(settings: Settings, source: TransactionSource, warn: Warn | undefined) {
+    this.#warn = warn;
     this.#settings = settings;
     this.#source = source;
   }
@@ -94,6 +103,15 @@ class TextReader {
       if (parsed.kind !== "call") throw this.#source.error(line, "found no statement");
       const call = { ...parsed.call, settings: { ...this.#settings } };
       this.#add(parsed.command, call, line);
+      // In a shell, `kvraft put KEY @FILE` reads the file.
+      if (
+        parsed.command.name === "put" &&
+        call.positionals[1]!.startsWith("@") &&
+        !/\s["']@/.test(fromUtf8(text))
+      )
+        this.#warn?.(
+          `line ${line}: a value with @ is stored as it is written, and no file is read; quotes say that this is meant`,
+        );
     } catch (error) {
       if (!(error instanceof KvraftError) || error instanceof LineError) throw error;
       throw this.#source.error(line, error instanceof UsageError ? withUsage(error) : error.message);

@@ -7,7 +7,7 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { inputBytesMax, plainContent, readAll } from "../input.ts";
-import { tellProblem } from "../output/messages.ts";
+import { tellProblem, tellWarning } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { printResults } from "./results.ts";
@@ -79,7 +79,8 @@ async function readTransaction(context: Context, { positionals, settings }: Call
   if (content === undefined)
     throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
   const text = await plainContent(content);
-  if (text[endOfBlanks(text, 0)] !== 0x7b) return parseText(text, settings, path);
+  if (text[endOfBlanks(text, 0)] !== 0x7b)
+    return parseText(text, settings, path, (warning) => tellWarning(context, warning));
   eraseComments(text);
   const { parseTransaction } = await import("../../json/transaction.ts");
   return parseTransaction(text, path);

@@ -1,17 +1,7 @@
 import { expect, test } from "bun:test";
-import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { World as Shell } from "../../unit/cli/world.ts";
-import { onStage, type Stage } from "./stage.ts";
-
-/** Returns a function that runs a command line against the servers of the stage. */
-function shellOf({ world }: Stage) {
-  return (line: string, stdin = "") => {
-    const shell = new Shell();
-    shell.openClient = async () => world.client();
-    shell.input = [toUtf8(stdin)];
-    return shell.run(...line.split(" "));
-  };
-}
+import { shellOf } from "./shell.ts";
+import { onStage } from "./stage.ts";
 
 const ok = { status: 0, out: "OK\n", err: "" };
 const id = "00000000000000ab";

@@ -1,0 +1,55 @@
+/** Reads a folder in which each file is a key. What cannot be read is an error, because a sync would delete its key. */
+import { readdirSync, realpathSync, statSync } from "node:fs";
+import { join, relative, sep } from "node:path";
+import { readGivenFile } from "../../env/disk/read-given-file.ts";
+import { changedBytesMax } from "../../kv/state-limits.ts";
+import { toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import type { ImportedPut } from "./reading.ts";
+
+const gitFolder = ".git";
+
+/** False also for a path that cannot be examined. Opening it as a file then tells why. */
+export function namesFolder(path: string): boolean {
+  try {
+    return path !== "-" && statSync(path).isDirectory();
+  } catch {
+    return false;
+  }
+}
+
+/** Yields each file with its exact bytes. The key is its path below the folder. */
+export function folderPuts(folder: string): Generator<ImportedPut> {
+  const root = realpathSync(folder);
+  /** `above` has the real paths of the folders that lead to `names`. */
+  function* putsAt(names: readonly string[], above: readonly string[]): Generator<ImportedPut> {
+    const path = join(folder, ...names);
+    const real = attempt(path, () => realpathSync(path));
+    const steps = relative(root, real).split(sep);
+    if (steps[0] === ".." || steps.includes(gitFolder))
+      throw unreadable(path, `it is a link out of the folder or into ${gitFolder}; put a copy in its place`);
+    if (above.includes(real))
+      throw unreadable(path, "it is a link to a folder that contains it; remove the link");
+    if (namesFolder(real)) {
+      for (const name of attempt(path, () => readdirSync(real)))
+        if (name !== gitFolder) yield* putsAt([...names, name], [...above, real]);
+      return;
+    }
+    const value = readGivenFile(real, changedBytesMax);
+    if (value === undefined) throw unreadable(path, "it was removed meanwhile; try again");
+    yield { type: "put", key: toUtf8(names.join("/")), value };
+  }
+  return putsAt([], []);
+}
+
+function attempt<Result>(path: string, read: () => Result): Result {
+  try {
+    return read();
+  } catch (error) {
+    throw unreadable(path, `${messageOf(error)}; make it readable, or remove it`);
+  }
+}
+
+function unreadable(path: string, problem: string): KvraftError {
+  return new KvraftError("IO_ERROR", `Cannot read ${JSON.stringify(path)}: ${problem}`);
+}
