@@ -73,7 +73,7 @@ dist/console: $(STAMP) $(wildcard web/*.* web/*/* src/json/kubernetes/*)
 dist/notices: $(CODE) dist/console ops/package/notices.ts
 	ops/package/build.sh notices
 
-dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json
+dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json ops/package/commonjs.ts
 	ops/package/build.sh library
 	@touch $@
 
