@@ -28,16 +28,18 @@ beforeAll(async () => {
 afterAll(cleanUp);
 
 /** The marked programs of the documentation. The block after each one has its output. */
-const documented = ["README.md", "docs/library.md", "docs/cluster-level.md"].flatMap((page) => {
-  const text = readFileSync(join(root, page), "utf8");
-  return text
-    .split("<!-- program on a cluster -->\n")
-    .slice(1)
-    .map((rest) => {
-      const [, source, output] = /^```js\n(.*?)```\s+```text\n(.*?)```/s.exec(rest)!;
-      return { page, source: source!, output: output! };
-    });
-});
+const documented = ["README.md", "docs/library.md", "docs/cluster-level.md", "docs/recipes.md"].flatMap(
+  (page) => {
+    const text = readFileSync(join(root, page), "utf8");
+    return text
+      .split("<!-- program on a cluster -->\n")
+      .slice(1)
+      .map((rest) => {
+        const [, source, output] = /^```js\n(.*?)```\s+```text\n(.*?)```/s.exec(rest)!;
+        return { page, source: source!, output: output! };
+      });
+  },
+);
 
 test("the package holds no tests and no binary, its pages have no dead links, and publint finds nothing", async () => {
   const folder = join(project.folder, "node_modules/kvraft");
@@ -85,14 +87,13 @@ test("without the optional Bun, the command says what it needs, or takes a Bun o
   }
 });
 
-test("arethetypeswrong finds no problem for ES modules and for bundlers", async () => {
+test("arethetypeswrong finds no problem for ES modules, for bundlers, and for a require of the client", async () => {
   const analysis = await checkPackage(createPackageFromTarballData(await Bun.file(project.tarball).bytes()));
   if (analysis.types === false) throw new Error("the package has no types");
   expect(Object.keys(analysis.entrypoints)).toEqual(Object.keys(exports));
-  // The profile `esm-only` of the tool leaves out the same two ways to resolve a module.
-  const problems = analysis.problems.filter(
-    (problem) => !("resolutionKind" in problem && ["node10", "node16-cjs"].includes(problem.resolutionKind)),
-  );
+  const isSupported = ({ resolutionKind, entrypoint }) =>
+    resolutionKind === "node16-cjs" ? "require" in exports[entrypoint] : resolutionKind !== "node10";
+  const problems = analysis.problems.filter(isSupported);
   expect(problems).toEqual([]);
 });
 
@@ -207,6 +208,23 @@ describe("with abstract-level", () => {
   beforeAll(async () => {
     project.link("abstract-level", "tape", "y-leveldb", "@types/node");
     smallUrl = `kvraft://${(await Cluster.start({ nodes: 1 })).endpoints}`;
+  });
+
+  test("require gives one set of classes, which is that of import where Node.js can require ES modules", async () => {
+    const program = project.write(
+      "required.cjs",
+      `const kvraft = require("kvraft");
+      const { KvraftClusterLevel } = require("kvraft/cluster-level");
+      import("kvraft").then(async (imported) => {
+        const client = kvraft.makeKVClient("${smallUrl}", { timeoutMs: 60_000 });
+        console.log(await new KvraftClusterLevel(client).get("required"), Object.keys(imported).every((name) => name in kvraft));
+        console.log((imported.KVError === kvraft.KVError) === Boolean(process.features.require_module));
+        await client.close();
+      });`,
+    );
+    const canRequire = (await project.run(node, "-p", "process.features.require_module")) === "true\n";
+    for (const flags of canRequire ? [[], ["--no-experimental-require-module"]] : [[]])
+      expect(await project.run(node, ...flags, program)).toBe("undefined true\ntrue\n");
   });
 
   test.each([
