@@ -133,6 +133,7 @@ servers:
 # - to: s3://bucket/prefix   or a folder. Credentials come from AWS_ACCESS_KEY_ID and so on, or from ~/.aws/credentials
 # - every: 1h
 # - keep: 48                 older ones are removed after a new one was verified
+# - continuous: 5s           also save the changes, after at most this long. By default there are only full backups
 # - endpoint: URL            the S3 server, if it is not AWS
 # - region: NAME
 # - ca: FILE                 a private CA of the S3 server

@@ -2,7 +2,7 @@
 // start-up time.
 if (!Bun.isMainThread) void runThread();
 else if (process.argv[2] === "--backup-job" && process.send !== undefined)
-  void import("./backup/schedule/job-process.ts").then(({ serveBackupJob }) => serveBackupJob());
+  void import("./backup/schedule/job-helper.ts").then(({ serveBackupJob }) => serveBackupJob());
 else void import("./cli/program.ts").then(({ runProgram }) => runProgram());
 
 /**

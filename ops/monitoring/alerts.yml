@@ -214,6 +214,15 @@ groups:
           description: "kvraft status says why the attempts fail."
           runbook: "docs/backup.md#automatic-backups"
 
+      - alert: KvraftBackupLagging
+        expr: min by (job) (kvraft_backup_lag_seconds) > 3 * max by (job) (kvraft_backup_continuous_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has saved no changes for {{ $value | humanizeDuration }}."
+          description: "kvraft status says why the attempts fail."
+          runbook: "docs/backup.md#continuous-backups"
+
       - alert: KvraftRevocationListExpires
         expr: kvraft_crl_expiry_timestamp_seconds - time() < 2 * 86400
         for: 10m

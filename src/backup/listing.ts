@@ -1,9 +1,11 @@
 import { BunDisk } from "../env/disk/bun-disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import type { BackupStorage } from "../env/storage/storage.ts";
+import type { BackupStorage, StoredFile } from "../env/storage/storage.ts";
 import { KvraftError } from "../lib/error.ts";
-import { type BackupName, compareBackups, parseBackupName } from "./backup-name.ts";
+import { type BackupName, clusterKeyOf, compareMoments, parseBackupName } from "./backup-name.ts";
 import { BackupReader } from "./backup-reader.ts";
+import { type Chain, chainsOf } from "./chain/chains.ts";
+import { incrementEnding, parseIncrementName } from "./chain/increment-name.ts";
 
 export interface ListedBackup {
   readonly name: string;
@@ -12,30 +14,37 @@ export interface ListedBackup {
   readonly origin: BackupName | undefined;
 }
 
+export interface BackupListing {
+  /** The files `*.kvraft`. Both lists are by cluster, and the oldest first. */
+  readonly backups: readonly ListedBackup[];
+  readonly chains: readonly Chain[];
+}
+
 /**
- * Lists the files `*.kvraft`: by cluster, and the oldest first. A name that a person gave says nothing, so such a file is
+ * Lists what a storage has. A name that a person gave says nothing, so such a file is
  * read, if it is local or `downloads` is true. No content is checked.
  */
-export async function listBackups(storage: BackupStorage, downloads: boolean): Promise<ListedBackup[]> {
+export async function listBackups(storage: BackupStorage, downloads: boolean): Promise<BackupListing> {
+  const files = await storage.list();
   const found: ListedBackup[] = [];
   const mayRead = downloads || storage.folder !== undefined;
-  for (const { name, bytes } of await storage.list()) {
+  for (const { name, bytes } of files) {
     if (!name.endsWith(".kvraft")) continue;
-    const origin = parseBackupName(name) ?? (mayRead ? await storage.withFile(name, originOf) : undefined);
+    const origin = parseBackupName(name) ?? (mayRead ? await readOrigin(storage, name, files) : undefined);
     found.push({ name, bytes, origin });
   }
   if (found.length === 0 && storage.folder !== undefined)
     refuseEtcdFolder(new BunDisk(), storage.folder, "find backups in");
   const unknown = { clusterId: "", timeMs: 0, revision: 0 };
-  return found.sort(
+  found.sort(
     ({ origin: a = unknown, name }, { origin: b = unknown, name: other }) =>
-      a.clusterId.localeCompare(b.clusterId) || compareBackups(a, b) || name.localeCompare(other),
+      clusterKeyOf(a).localeCompare(clusterKeyOf(b)) || compareMoments(a, b) || name.localeCompare(other),
   );
+  return { backups: found, chains: chainsOf([...files, ...found]) };
 }
 
 /** Returns the name of the newest backup. Throws a KvraftError unless all backups are known to be of one cluster. */
-export async function newestBackup(storage: BackupStorage): Promise<string> {
-  const all = await listBackups(storage, true);
+export function newestBackup(storage: BackupStorage, all: readonly ListedBackup[]): string {
   const cannot = `Cannot choose a backup in "${storage.addressOf("")}"`;
   if (all.length === 0) throw new KvraftError("NOT_FOUND", `${cannot}: there is no file *.kvraft`);
   const unknown = all.find(({ origin }) => origin === undefined);
@@ -44,7 +53,7 @@ export async function newestBackup(storage: BackupStorage): Promise<string> {
       "INVALID_ARGUMENT",
       `${cannot}: ${JSON.stringify(unknown.name)} cannot be read, and may be the newest; move it away, or name a file`,
     );
-  const newest = [...new Map(all.map(({ name, origin }) => [origin!.clusterId, name])).values()];
+  const newest = [...new Map(all.map(({ name, origin }) => [clusterKeyOf(origin!), name])).values()];
   if (newest.length > 1)
     throw new KvraftError(
       "INVALID_ARGUMENT",
@@ -59,6 +68,30 @@ export async function newestBackup(storage: BackupStorage): Promise<string> {
     "INVALID_ARGUMENT",
     `${cannot}: ${last.name} has the highest revision, but ${later.name} has a later time; name a file`,
   );
+}
+
+/** Returns the chain that begins with the file `name`, as a list of one. The list is empty if the file is no backup. */
+export async function chainsBeginningWith(storage: BackupStorage, name: string): Promise<Chain[]> {
+  const files = await storage.list();
+  const origin = parseBackupName(name) ?? (await readOrigin(storage, name, files));
+  const increments = files.filter((file) => file.name.endsWith(incrementEnding));
+  return chainsOf([...increments, { name, bytes: 0, origin }]).filter((chain) => chain.name === name);
+}
+
+/** Only automatic names tell an incarnation. A file gets that of its cluster's last automatic backup before it. */
+async function readOrigin(
+  storage: BackupStorage,
+  name: string,
+  files: readonly StoredFile[],
+): Promise<BackupName | undefined> {
+  const origin = await storage.withFile(name, originOf);
+  if (origin === undefined) return undefined;
+  const automatic = files
+    .flatMap((file) => parseBackupName(file.name) ?? parseIncrementName(file.name)?.full ?? [])
+    .filter(({ clusterId }) => clusterId === origin.clusterId)
+    .sort((a, b) => a.timeMs - b.timeMs);
+  const near = automatic.findLast(({ timeMs }) => timeMs <= origin.timeMs) ?? automatic[0];
+  return { ...origin, incarnation: near?.incarnation };
 }
 
 async function originOf(path: string): Promise<BackupName | undefined> {

@@ -23,7 +23,7 @@ export interface BackupSettings extends S3Service {
   readonly continuousMs?: number;
 }
 
-const keys = ["to", "every", "keep", "endpoint", "region", "ca"];
+const keys = ["to", "every", "keep", "continuous", "endpoint", "region", "ca"];
 const hourMs = 3_600_000;
 
 /** Reads the section `backup`. Returns undefined if there is none. */
@@ -40,11 +40,21 @@ export function readBackup(file: Mapping): BackupSettings | undefined {
   const to = readTarget(from);
   const everyMs = readDuration(from, "every", { min: 1_000, max: 31 * 24 * hourMs }, hourMs);
   const keep = readWhole(from, "keep", { min: 1, max: 100_000 }, 48);
+  const continuousMs =
+    from.get("continuous") && readDuration(from, "continuous", { min: 100, max: hourMs }, 0);
   const endpoint = readOfS3(from, "endpoint", to, textIf(isEndpoint), wantedEndpoint);
   const region = readOfS3(from, "region", to, textIf(isRegion), wantedRegion);
   const ca = readOfS3(from, "ca", to, (located) => pathIn(from, located), "the path of a PEM file");
   if (to === undefined || everyMs === undefined || keep === undefined) return undefined;
-  return { to, everyMs, keep, ...(endpoint && { endpoint }), ...(region && { region }), ...(ca && { ca }) };
+  return {
+    to,
+    everyMs,
+    keep,
+    ...(continuousMs && { continuousMs }),
+    ...(endpoint && { endpoint }),
+    ...(region && { region }),
+    ...(ca && { ca }),
+  };
 }
 
 function readTarget(from: Mapping): string | undefined {

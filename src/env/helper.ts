@@ -23,7 +23,7 @@ export interface HelperOptions {
   readonly entry: URL;
   /** Answers the helper's questions, which come one at a time. If it rejects, the helper is ended. */
   readonly answer: (question: unknown) => Promise<unknown>;
-  /** A helper that says nothing for this long is ended. */
+  /** A helper that says nothing for this long is ended, unless it waits for an answer. */
   readonly silenceMsMax: number;
 }
 
@@ -50,14 +50,18 @@ export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOpt
       if (message === "moved") return;
       if ("result" in message) resolve(message.result);
       else if ("problem" in message) reject(new Error(message.problem));
-      else
-        answer(message.question)
-          .then((reply) => child.send({ reply }))
-          .catch(reject);
+      else reply(message.question).catch(reject);
     },
   });
+  let isWaiting = false;
+  const reply = async (question: unknown): Promise<void> => {
+    isWaiting = true;
+    child.send({ reply: await answer(question) });
+    isWaiting = false;
+    silence.refresh();
+  };
   const silence = setTimeout(
-    () => reject(new Error(`it made no progress for ${silenceMsMax / 1000} s`)),
+    () => isWaiting || reject(new Error(`it made no progress for ${silenceMsMax / 1000} s`)),
     silenceMsMax,
   );
   let hasExited = false;

@@ -4,7 +4,15 @@ import { download } from "../parts/download.ts";
 import { Badge, Card, Facts, PageHead, Problem, Table } from "../parts/layout.tsx";
 import { count, size } from "../quantities.ts";
 import { Chart } from "./chart.tsx";
-import { backupHealthOf, leaderOf, type Node, nodeHealthOf, progressOf, type Status } from "./health.ts";
+import {
+  backupHealthOf,
+  backupLagOf,
+  leaderOf,
+  type Node,
+  nodeHealthOf,
+  progressOf,
+  type Status,
+} from "./health.ts";
 import type { Cluster, Size } from "./use-cluster.ts";
 
 export function ClusterPage({ data, error }: Cluster) {
@@ -65,6 +73,7 @@ function Summary({ status, held }: { status: Status; held: Size }) {
     );
   const { revision, term, level, clusterId } = leader;
   const backup = backupHealthOf(status);
+  const lag = backupLagOf(status);
   return (
     <div class="card summary">
       <Facts
@@ -73,6 +82,7 @@ function Summary({ status, held }: { status: Status; held: Size }) {
           Keys: count(held.keys),
           "Size on disk": size(held.dataBytes),
           "Last backup": backup && <Badge tone={backup.tone}>{backup.text}</Badge>,
+          "Backup lag": lag && <Badge tone={lag.tone}>{lag.text}</Badge>,
           Revision: count(revision),
           Term: count(term),
           "Feature level": level,

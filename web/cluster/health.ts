@@ -29,7 +29,15 @@ export interface Node {
   readonly roundTripMs?: number;
   readonly loopDelayMs?: number;
   readonly behind?: string;
-  readonly backup?: { everyMs: number; ageMs: number; last?: string; problem?: string };
+  readonly backup?: {
+    everyMs: number;
+    ageMs: number;
+    last?: string;
+    problem?: string;
+    continuousMs?: number;
+    lagMs?: number;
+    savedRevision?: number;
+  };
   readonly reserved?: readonly { nodeId: string; address: string; role: string }[];
   readonly followers?: readonly { address?: string; role?: string; state?: string; lag?: number }[];
 }
@@ -72,6 +80,18 @@ export function backupHealthOf({ nodes }: Status): Health | undefined {
   return known.ageMs > 2 * known.everyMs
     ? { tone: "warn", text: `${age}, overdue` }
     : { tone: "good", text: age };
+}
+
+/** Returns the lowest lag of the continuous backup that a member knows. Undefined if none has the setting. */
+export function backupLagOf({ nodes }: Status): Health | undefined {
+  const all = nodes.flatMap(({ backup }) => (backup?.continuousMs === undefined ? [] : backup));
+  if (all.length === 0) return undefined;
+  const [known] = all.filter((each) => each.savedRevision !== undefined).sort((a, b) => a.lagMs! - b.lagMs!);
+  if (known === undefined) return { tone: "warn", text: "Nothing saved yet" };
+  const text = duration(known.lagMs!);
+  return known.lagMs! > 3 * known.continuousMs!
+    ? { tone: "warn", text: `${text}, overdue` }
+    : { tone: "good", text };
 }
 
 export function healthOf(status: Status | undefined, error: Error | undefined): Health {

@@ -10,17 +10,19 @@ import { messageOf } from "../../lib/error.ts";
 import {
   type BackupName,
   backupsOf,
-  compareBackups,
+  type ClusterName,
+  compareMoments,
   formatBackupName,
   lastBackupOf,
 } from "../backup-name.ts";
 import { BackupReader } from "../backup-reader.ts";
+import { chainPrefix, parseIncrementName } from "../chain/increment-name.ts";
 import { type SnapshotSource, saveSnapshot } from "../save.ts";
 import type { JobResult } from "./backup-schedule.ts";
+import type { ChainTip } from "./chain-writer.ts";
 
-export interface Job {
+export interface Job extends ClusterName {
   readonly settings: BackupSettings;
-  readonly clusterId: string;
   readonly spool: SpoolNeed;
   /** The version of the program. */
   readonly version: string;
@@ -34,6 +36,8 @@ export interface JobHost {
   open(check: (chunk: Bytes) => void): Promise<SnapshotSource & { readonly revision: number }>;
   /** Says that the job is not stuck. */
   moved(): void;
+  /** If present, the backup is made although there is a recent one, and old ones stay until its chain has begun. */
+  readonly beginChain?: ((tip: ChainTip) => Promise<unknown>) | undefined;
 }
 
 /** A file has this after its name until it is verified, and `.part` after that while it is written. */
@@ -41,47 +45,68 @@ const unverified = ".unverified";
 
 /** Makes one backup, unless the storage has a recent one, and then removes old ones. It blocks: see `job-process.ts`. */
 export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
-  const { settings, clusterId, spool, nowMs } = job;
-  const storage = await openStorage(settings.to, settings, host.moved);
-  if (storage.folder !== undefined) new BunDisk().createFolder(storage.folder, "private");
+  const { settings, spool, nowMs } = job;
+  const storage = await openJobStorage(settings, host.moved);
   const names = (await storage.list()).map(({ name }) => name);
-  const last = lastBackupOf(names, clusterId, nowMs);
-  if (last !== undefined && nowMs - last.timeMs < settings.everyMs) return { name: last.name };
+  const last = lastBackupOf(names, job, nowMs);
+  if (host.beginChain === undefined && last !== undefined && nowMs - last.timeMs < settings.everyMs)
+    return { name: last.name };
   // What killed jobs have left goes first, because it may be the reason why the disk is full.
   clearSpool(spool.dataDir, "upload");
-  for (const name of names) if (isLeftOver(name, clusterId)) await storage.remove(name);
+  for (const name of names) if (isLeftOver(name, job)) await storage.remove(name);
   const write = (folder: string) => writeBackup(job, host, storage, folder);
-  const { made, bytes } = await (storage.folder === undefined
+  const { made, bytes, checksum } = await (storage.folder === undefined
     ? chooseSpool(spool, "upload").then(({ parent, prefix }) => inTemporaryFolder(write, prefix, parent))
     : write(storage.folder));
   const result = { name: formatBackupName(made), bytes };
+  await host.beginChain?.({ full: made, chain: checksum, checksum, number: 0, revision: made.revision });
   try {
-    const older = backupsOf(names, clusterId).filter((each) => compareBackups(each, made) < 0);
-    for (const { name } of older.slice(0, Math.max(0, older.length + 1 - settings.keep))) {
-      await storage.remove(name);
-      host.moved();
-    }
+    const older = backupsOf(names, job).filter((each) => compareMoments(each, made) < 0);
+    for (const full of older.slice(0, Math.max(0, older.length + 1 - settings.keep)))
+      await removeChain(storage, full, host);
     return result;
   } catch (error) {
     return { ...result, warning: messageOf(error) };
   }
 }
 
-function isLeftOver(name: string, clusterId: string): boolean {
+/** Opens the storage of the automatic backups. A folder is made if it is missing. */
+export async function openJobStorage(settings: BackupSettings, moved: () => void): Promise<BackupStorage> {
+  const storage = await openStorage(settings.to, settings, moved);
+  if (storage.folder !== undefined) new BunDisk().createFolder(storage.folder, "private");
+  return storage;
+}
+
+/** Removes a chain from its end, so that an interrupted removal leaves a shorter chain, which the next job finds. */
+async function removeChain(
+  storage: BackupStorage,
+  full: BackupName & { readonly name: string },
+  host: JobHost,
+): Promise<void> {
+  const increments = (await storage.list(chainPrefix(full)))
+    .map(({ name }) => name)
+    .filter((name) => parseIncrementName(name.replace(/\.part$/, "")) !== undefined);
+  for (const name of [...increments.sort().reverse(), full.name]) {
+    await storage.remove(name);
+    host.moved();
+  }
+}
+
+function isLeftOver(name: string, cluster: ClusterName): boolean {
   const ending = [unverified, `${unverified}.part`].find((each) => name.endsWith(each));
-  return ending !== undefined && backupsOf([name.slice(0, -ending.length)], clusterId).length > 0;
+  return ending !== undefined && backupsOf([name.slice(0, -ending.length)], cluster).length > 0;
 }
 
 async function writeBackup(
-  { clusterId, version, nowMs }: Job,
+  { clusterId, incarnation, version, nowMs }: Job,
   host: JobHost,
   storage: BackupStorage,
   folder: string,
-): Promise<{ made: BackupName; bytes: number }> {
+): Promise<{ made: BackupName; bytes: number; checksum: string }> {
   const disk = new BunDisk();
   const checkRoom = roomCheckOf(folder);
   const source = await host.open((chunk) => checkRoom(chunk.length));
-  const made = { clusterId, timeMs: nowMs, revision: source.revision };
+  const made = { clusterId, incarnation, timeMs: nowMs, revision: source.revision };
   const name = formatBackupName(made);
   const path = `${folder}/${name}${unverified}`;
   await saveSnapshot(path, async () => source, {
@@ -90,18 +115,26 @@ async function writeBackup(
     progress: () => {},
   });
   try {
-    const reader = new BackupReader(path);
-    try {
-      for (const _ of reader.check()) host.moved();
-    } finally {
-      reader.close();
-    }
+    const checksum = verify(path, host);
     const file = disk.open(path, "read");
     const bytes = file.size();
     file.close();
     await storage.put(path, name);
-    return { made, bytes };
+    return { made, bytes, checksum };
   } finally {
     disk.remove(path);
+  }
+}
+
+/** Reads the whole file, and returns its checksum. */
+function verify(path: string, host: JobHost): string {
+  const reader = new BackupReader(path);
+  try {
+    for (const steps = reader.check(); ; host.moved()) {
+      const step = steps.next();
+      if (step.done) return step.value.checksum;
+    }
+  } finally {
+    reader.close();
   }
 }

@@ -2,9 +2,10 @@ import type { BackupSettings } from "../../config/backup-settings.ts";
 import type { LogLevel } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
+import { type FeatureLevel, incarnationLevel } from "../../kv/feature-level.ts";
 import type { BackupStatus } from "../../lib/backup-status.ts";
 import { messageOf } from "../../lib/error.ts";
-import { lastBackupOf } from "../backup-name.ts";
+import { type ClusterName, lastBackupOf } from "../backup-name.ts";
 
 /** What one attempt has found or made. */
 export interface JobResult {
@@ -16,6 +17,17 @@ export interface JobResult {
   readonly warning?: string;
 }
 
+/** What the member that saves continuously tells its schedule. Times are on the monotonic clock. */
+export interface Shift {
+  backedUp(result: JobResult): void;
+  /** Reports a failed full backup, and returns when to try again. */
+  failed(error: unknown): number;
+  /** The storage has every write that was acknowledged before `atMs`. */
+  saved(revision: number, atMs: number): void;
+  /** Resolves with false if another member is at work, too. */
+  isAlone(): Promise<boolean>;
+}
+
 export interface ScheduleOptions {
   readonly clock: Clock;
   /** Returns a number from 0 to below 1. */
@@ -23,31 +35,42 @@ export interface ScheduleOptions {
   readonly settings: BackupSettings;
   readonly log: (level: LogLevel, line: string) => void;
   /** Returns the present member of this server, or undefined while there is none. */
-  readonly member: () => { readonly clusterId: string; readonly isLeader: boolean } | undefined;
+  readonly member: () =>
+    | (ClusterName & { readonly isLeader: boolean; readonly level: FeatureLevel })
+    | undefined;
   /** Returns the status of each other member that answers and has the setting. No answer is older than the call. */
   readonly askPeers: () => Promise<BackupStatus[]>;
   /** Resolves with true when this member has every write that was acknowledged before the call. */
   readonly catchUp: () => Promise<boolean>;
   readonly runJob: () => Promise<JobResult>;
+  /** Saves changes and makes the full backups, for as long as this member can. It takes the place of `runJob`. */
+  readonly runShift: (shift: Shift, continuousMs: number) => Promise<void>;
 }
 
 /** A member looks about this often whether a backup is due. */
 const checkMs = 500;
+/** While another member saves continuously, it looks only this often in each round of that member. */
+const looksPerRound = 3;
 /** A leader makes a due backup itself when it has looked this often in a row, and no follower was at work. */
 const leaderPatience = 6;
 const retryMsMin = 2_000;
 const retryMsMax = 300_000;
+const levelProblem = `backup.continuous needs level ${incarnationLevel}; upgrade all members, and check levelMax`;
 
 /** Decides when this member makes a backup of the cluster. DESIGN.md has the rules. */
 export class BackupSchedule {
   readonly #options: ScheduleOptions;
   readonly #startedAtMs: number;
   #last: ReturnType<typeof lastBackupOf>;
+  /** The last `Shift.saved` of any member. */
+  #saved: { readonly revision: number; readonly atMs: number } | undefined;
+  /** Whether another member was at work at the last look. */
+  #isTaken = false;
   #isRunning = false;
   #idleChecks = 0;
   #failures = 0;
-  /** Set from a failed attempt until the next good backup. `retryAtMs` is on the monotonic clock. */
-  #trouble: { readonly problem: string; readonly pauseMs: number; readonly retryAtMs: number } | undefined;
+  /** Set from a failed attempt until the next good backup. Its times are on the monotonic clock. */
+  #trouble: { readonly problem: string; readonly pauseMs: number; readonly atMs: number } | undefined;
   /** Undefined after `stop`. */
   #timer: Timer | undefined;
 
@@ -61,6 +84,10 @@ export class BackupSchedule {
     const { clock, settings } = this.#options;
     const last = this.#last;
     const ageMs = last === undefined ? clock.monotonicMs() - this.#startedAtMs : clock.wallMs() - last.timeMs;
+    const { continuousMs } = settings;
+    const lagMs = Math.ceil(clock.monotonicMs() - (this.#saved?.atMs ?? this.#startedAtMs));
+    const problem =
+      this.#trouble?.problem ?? (continuousMs === this.#continuousMs ? undefined : levelProblem);
     return {
       to: settings.to,
       everyMs: settings.everyMs,
@@ -68,7 +95,9 @@ export class BackupSchedule {
       ageMs: Math.max(0, Math.round(ageMs)),
       isRunning: this.#isRunning,
       failures: this.#failures,
-      ...(this.#trouble && { problem: this.#trouble.problem }),
+      ...(problem !== undefined && { problem }),
+      ...(continuousMs !== undefined && { continuousMs, lagMs }),
+      ...(this.#saved && { savedRevision: this.#saved.revision }),
     };
   }
 
@@ -79,29 +108,53 @@ export class BackupSchedule {
 
   #checkLater(): void {
     const { clock, random } = this.#options;
-    this.#timer = clock.after(Math.round(checkMs * (0.5 + random())), () => void this.#checkNow());
+    const ms = Math.max(checkMs, this.#isTaken ? (this.#continuousMs ?? 0) / looksPerRound : 0);
+    this.#timer = clock.after(Math.round(ms * (0.5 + random())), () => void this.#checkNow());
   }
 
   async #checkNow(): Promise<void> {
-    await this.#check().catch((error: unknown) => this.#failed(error));
+    // A shift is cheap to try, and changes wait for it. So its pauses do not grow beyond one round.
+    await this.#check().catch((error: unknown) => this.#failed(error, this.#continuousMs));
     this.#isRunning = false;
     if (this.#timer !== undefined) this.#checkLater();
   }
 
   async #check(): Promise<void> {
-    const { clock, member, catchUp, askPeers, runJob } = this.#options;
+    const { clock, member, catchUp, runJob, runShift } = this.#options;
     // Drops a backup that lies in the future since the clock was set back.
     this.#learn([]);
-    if (member() === undefined || !this.#isDue) return;
-    const peers = await askPeers();
-    if (!this.#isLeftToMe(peers)) return;
-    if (member()?.isLeader && peers.length > 0 && ++this.#idleChecks < leaderPatience) return;
-    if (clock.monotonicMs() < (this.#trouble?.retryAtMs ?? 0) || !(await catchUp())) return;
+    if (member() === undefined || !this.#hasWork) return;
+    const peers = await this.#askPeers();
+    if (!this.#isLeftToMe()) return;
+    const hasHelp = peers.some(({ problem }) => problem === undefined);
+    if (member()?.isLeader && hasHelp && ++this.#idleChecks < leaderPatience) return;
+    if (clock.monotonicMs() < this.#retryAtMs || !(await catchUp())) return;
     // Claim first, then look. Of two members that do so at the same time, at least one sees the other's claim.
     this.#isRunning = true;
-    if (!this.#isLeftToMe(await askPeers()) || this.#timer === undefined) return;
+    await this.#askPeers();
+    if (!this.#isLeftToMe() || this.#timer === undefined) return;
     this.#idleChecks = 0;
-    this.#succeeded(await runJob());
+    if (this.#continuousMs === undefined) this.#succeeded(await runJob());
+    else await runShift(this.#shift, this.#continuousMs);
+  }
+
+  readonly #shift: Shift = {
+    backedUp: (result) => this.#succeeded(result),
+    failed: (error) => {
+      this.#failed(error);
+      return this.#retryAtMs;
+    },
+    saved: (revision, atMs) => {
+      this.#noteSaved(revision, atMs);
+      this.#learn([]);
+    },
+    isAlone: () => this.#askPeers().then(() => !this.#isTaken),
+  };
+
+  /** Undefined while only full backups are made. Older members would remove these without their increments. */
+  get #continuousMs(): number | undefined {
+    const { settings, member } = this.#options;
+    return (member()?.level ?? incarnationLevel) < incarnationLevel ? undefined : settings.continuousMs;
   }
 
   get #isDue(): boolean {
@@ -109,37 +162,64 @@ export class BackupSchedule {
     return this.#last === undefined || clock.wallMs() - this.#last.timeMs >= settings.everyMs;
   }
 
-  #isLeftToMe(peers: readonly BackupStatus[]): boolean {
+  get #hasWork(): boolean {
+    return this.#isDue || this.#continuousMs !== undefined;
+  }
+
+  get #retryAtMs(): number {
+    return this.#trouble === undefined ? 0 : this.#trouble.atMs + this.#trouble.pauseMs;
+  }
+
+  async #askPeers(): Promise<BackupStatus[]> {
+    const { clock, askPeers } = this.#options;
+    // Counting from before the question keeps a lag from shrinking as members pass it around.
+    const askedAtMs = clock.monotonicMs();
+    const peers = await askPeers();
+    for (const { savedRevision, lagMs } of peers)
+      if (savedRevision !== undefined && lagMs !== undefined)
+        this.#noteSaved(savedRevision, askedAtMs - lagMs);
     this.#learn(peers.map(({ last }) => last));
-    const isLeft = this.#isDue && !peers.some(({ isRunning }) => isRunning);
+    this.#isTaken = peers.some(({ isRunning }) => isRunning);
+    return peers;
+  }
+
+  #isLeftToMe(): boolean {
+    const isLeft = this.#hasWork && !this.#isTaken;
     if (!isLeft) this.#idleChecks = 0;
     return isLeft;
   }
 
+  #noteSaved(revision: number, atMs: number): void {
+    if (atMs >= (this.#saved?.atMs ?? -Infinity)) this.#saved = { revision, atMs };
+  }
+
   #learn(names: readonly (string | undefined)[]): void {
     const { clock, member } = this.#options;
-    const clusterId = member()?.clusterId;
-    if (clusterId === undefined) return;
-    this.#last = lastBackupOf([this.#last?.name, ...names], clusterId, clock.wallMs());
-    if (!this.#isDue) this.#trouble = undefined;
+    const cluster = member();
+    if (cluster === undefined) return;
+    this.#last = lastBackupOf([this.#last?.name, ...names], cluster, clock.wallMs());
+    const isSaved = this.#continuousMs === undefined || (this.#saved?.atMs ?? 0) > (this.#trouble?.atMs ?? 0);
+    if (!this.#isDue && isSaved) this.#trouble = undefined;
   }
 
   #succeeded({ name, bytes, warning }: JobResult): void {
     const { log, settings } = this.#options;
-    this.#trouble = undefined;
+    if (bytes !== undefined) {
+      this.#trouble = undefined;
+      log("info", `made the backup ${name} (${bytes} bytes) in ${settings.to}`);
+    }
     this.#learn([name]);
-    if (bytes !== undefined) log("info", `made the backup ${name} (${bytes} bytes) in ${settings.to}`);
     if (warning !== undefined) log("warn", `old backups stay: ${warning}`);
   }
 
-  #failed(error: unknown): void {
+  #failed(error: unknown, pauseMsMax = retryMsMax): void {
     if (this.#timer === undefined) return;
     const { clock, log, settings } = this.#options;
     const doubledMs = 2 * (this.#trouble?.pauseMs ?? retryMsMin / 2);
-    const pauseMs = Math.min(doubledMs, retryMsMax, settings.everyMs);
+    const pauseMs = Math.min(doubledMs, pauseMsMax, settings.everyMs);
     const problem = messageOf(error);
     this.#failures++;
-    this.#trouble = { problem, pauseMs, retryAtMs: clock.monotonicMs() + pauseMs };
+    this.#trouble = { problem, pauseMs, atMs: clock.monotonicMs() };
     log("warn", `the backup failed, and is tried again in ${formatDuration(pauseMs)}: ${problem}`);
   }
 }

@@ -1,4 +1,4 @@
 /** The entry file of the backup process, for a server that runs inside another program. */
-import { serveBackupJob } from "./job-process.ts";
+import { serveBackupJob } from "./job-helper.ts";
 
 void serveBackupJob();

@@ -1,69 +1,102 @@
-/** Runs a backup job in a helper process, and feeds it with the rows of a snapshot. */
-import { type Helper, serveHelper, startHelper } from "../../env/helper.ts";
+/** Runs all that touches the storage in helper processes. `job-helper.ts` is their side. */
+import { type Helper, startHelper } from "../../env/helper.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Job, JobHost } from "./backup-job.ts";
 import type { JobResult } from "./backup-schedule.ts";
+import type { ChainCalls, ChainTip } from "./chain-writer.ts";
 
 type Snapshot = Awaited<ReturnType<JobHost["open"]>>;
-type Head = Pick<Snapshot, "clusterId" | "index" | "term" | "bytes" | "revision">;
+export type JobSnapshot = Pick<Snapshot, "clusterId" | "index" | "term" | "bytes" | "revision">;
 /** The next chunk, or the number of rows after the last one. */
-type Piece = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
+export type JobPiece = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
+
+/** The answer to a helper's first question. */
+export interface HelperTask {
+  readonly kind: "backup" | "backup for a chain" | "increments";
+  readonly job: Job;
+}
+
+export interface WriterCall {
+  readonly method: keyof ChainCalls;
+  readonly args: unknown[];
+}
 
 /** It is longer than the time limit of a request to S3, whose message says more. */
 const silenceMsMax = 120_000;
 
+/** Runs one helper at a time. */
 export class JobProcess {
   #helper: Helper | undefined;
 
-  async run(job: Job, open: () => Promise<Snapshot>): Promise<JobResult> {
-    if (this.#helper?.hasExited === false)
-      throw new Error(
-        `the process of the last attempt cannot be ended; check whether ${job.settings.to} hangs`,
-      );
+  /** Makes a full backup from the rows of a snapshot. */
+  async run(job: Job, open: () => Promise<Snapshot>, beginChain?: JobHost["beginChain"]): Promise<JobResult> {
     let snapshot: Snapshot;
     let chunks: AsyncIterator<Bytes>;
-    const answer = async (question: unknown): Promise<Job | Head | Piece> => {
-      if (question === "job") return job;
+    const answer = async (question: unknown): Promise<unknown> => {
       if (question === "open") {
         snapshot = await open();
         chunks = snapshot[Symbol.asyncIterator]();
         const { clusterId, index, term, bytes, revision } = snapshot;
-        return { clusterId, index, term, bytes, revision };
+        return { clusterId, index, term, bytes, revision } satisfies JobSnapshot;
       }
+      if (question !== "next") return beginChain?.(question as ChainTip);
       const { done, value } = await chunks.next();
       // A view would be sent with its whole buffer.
-      return done ? { rowCount: snapshot.rowCount } : { chunk: new Uint8Array(value) };
+      return (done ? { rowCount: snapshot.rowCount } : { chunk: new Uint8Array(value) }) satisfies JobPiece;
     };
-    const entry = new URL("job-main.ts", import.meta.url);
-    this.#helper = startHelper({ argument: "--backup-job", entry, answer, silenceMsMax });
-    return (await this.#helper.result) as JobResult;
+    return (await this.#start(
+      { kind: beginChain ? "backup for a chain" : "backup", job },
+      answer,
+    )) as JobResult;
   }
 
-  stop(): void {
+  /** Starts a ChainWriter, which stays until `stop` or until a call fails. It asks for each call with the last result. */
+  openWriter(job: Job): ChainCalls {
+    let nextCall = Promise.withResolvers<WriterCall>();
+    let result: PromiseWithResolvers<unknown> | undefined;
+    let failure: unknown;
+    const answer = async (question: unknown): Promise<WriterCall> => {
+      if (question !== "ready") result!.resolve((question as { value: unknown }).value);
+      const call = await nextCall.promise;
+      nextCall = Promise.withResolvers();
+      return call;
+    };
+    this.#start({ kind: "increments", job }, answer).catch((error: unknown) => {
+      failure = error;
+      result?.reject(error);
+    });
+    const remote = <Method extends keyof ChainCalls>(method: Method) =>
+      (async (...args: unknown[]) => {
+        if (failure !== undefined) throw failure;
+        result = Promise.withResolvers();
+        nextCall.resolve({ method, args });
+        return result.promise;
+      }) as ChainCalls[Method];
+    return {
+      findTip: remote("findTip"),
+      isWhole: remote("isWhole"),
+      addBlock: remote("addBlock"),
+      append: remote("append"),
+    };
+  }
+
+  /** Resolves when the helper has ended, or was given up. */
+  async stop(): Promise<void> {
     this.#helper?.stop();
+    await this.#helper?.result.catch(() => {});
   }
-}
 
-/** The entry point of the helper process. */
-export function serveBackupJob(): Promise<void> {
-  return serveHelper(async ({ ask, moved }) => {
-    const { runJob } = await import("./backup-job.ts");
-    const open = async (check: (chunk: Bytes) => void) => {
-      const snapshot = {
-        ...((await ask("open")) as Head),
-        rowCount: undefined as number | undefined,
-        async *[Symbol.asyncIterator]() {
-          for (;;) {
-            const { chunk, rowCount } = (await ask("next")) as Piece;
-            snapshot.rowCount = rowCount;
-            if (chunk === undefined) return;
-            check(chunk);
-            yield chunk;
-          }
-        },
-      };
-      return snapshot;
-    };
-    return runJob((await ask("job")) as Job, { open, moved });
-  });
+  async #start(task: HelperTask, answer: (question: unknown) => Promise<unknown>): Promise<unknown> {
+    if (this.#helper?.hasExited === false)
+      throw new Error(
+        `the process of the last attempt cannot be ended; check whether ${task.job.settings.to} hangs`,
+      );
+    this.#helper = startHelper({
+      argument: "--backup-job",
+      entry: new URL("job-main.ts", import.meta.url),
+      answer: async (question) => (question === "task" ? task : answer(question)),
+      silenceMsMax,
+    });
+    return this.#helper.result;
+  }
 }

@@ -1,3 +1,6 @@
+import { clusterKeyOf } from "../../backup/backup-name.ts";
+import { type Stretch, stretchesOf } from "../../backup/chain/spans.ts";
+import type { ListedBackup } from "../../backup/listing.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
@@ -18,6 +21,9 @@ export const snapshotListCommand: Command = {
     "Lists the files *.kvraft by cluster, the oldest first. It checks no content: kvraft snapshot inspect does that.",
     "A - stands for what is unknown: the file is no backup, or it is in S3 under a name that a person gave it.",
     "",
+    "With backup.continuous, a second table has the spans in which --to reaches every moment, and the gaps between them.",
+    'In JSON, these lines have a "kind".',
+    "",
     "Exit status:",
     "  0  there are backups",
     "  1  there are none",
@@ -28,32 +34,47 @@ export const snapshotListCommand: Command = {
     const [place] = call.positionals as [string];
     if (place === "") throw usageError('snapshot list found "", wanted a folder', snapshotListCommand);
     const { listBackups } = await import("../../backup/listing.ts");
-    const backups = await withStorage(
-      context,
-      place,
-      serviceOf(call, place, snapshotListCommand),
-      async (storage) =>
-        (await listBackups(storage, false)).map(({ name, bytes, origin }) => ({
-          name,
-          file: storage.addressOf(name),
-          fileBytes: bytes,
-          clusterId: origin?.clusterId,
-          revision: origin?.revision,
-          createdAt: origin && new Date(origin.timeMs).toISOString().replace(/\.\d+/, ""),
-        })),
-    );
-    if (backups.length === 0) {
-      if (call.settings.format !== "json") context.stderr.write("no backups\n");
-      return exitStatus.negative;
-    }
-    const rows = backups.map(({ name, fileBytes, clusterId, revision, createdAt }) =>
-      [createdAt, clusterId, revision, roundedSize(fileBytes), showBytes(toUtf8(name))].map(cellOf),
-    );
-    context.stdout.write(
-      call.settings.format === "json"
-        ? backups.map(jsonLine).join("")
-        : alignColumns([["MADE", "CLUSTER", "REVISION", "SIZE", "NAME"], ...rows]),
-    );
-    return exitStatus.done;
+    return withStorage(context, place, serviceOf(call, place, snapshotListCommand), async (storage) => {
+      const { backups, chains } = await listBackups(storage, false);
+      const files = backups.map((backup) => fileOf(backup, storage.addressOf(backup.name)));
+      const spans = stretchesOf(chains).map(spanOf);
+      if (call.settings.format === "json") context.stdout.write([...files, ...spans].map(jsonLine).join(""));
+      else {
+        context.stdout.write([fileTable(files), spanTable(spans)].filter(Boolean).join("\n"));
+        if (files.length === 0) context.stderr.write("no backups\n");
+      }
+      return files.length === 0 ? exitStatus.negative : exitStatus.done;
+    });
   },
 };
+
+function fileOf({ name, bytes, origin }: ListedBackup, file: string) {
+  const { clusterId, incarnation, revision } = origin ?? {};
+  const createdAt = origin && new Date(origin.timeMs).toISOString().replace(/\.\d+/, "");
+  return { name, file, fileBytes: bytes, clusterId, revision, createdAt, incarnation };
+}
+
+function spanOf({ from, to, ...rest }: Stretch) {
+  const [fromTime, toTime] = [from, to].map(({ timeMs }) => new Date(timeMs).toISOString());
+  return { ...rest, fromTime, toTime, fromRevision: from.revision, toRevision: to.revision };
+}
+
+function fileTable(files: readonly ReturnType<typeof fileOf>[]): string {
+  const rows = files.map(({ name, fileBytes, clusterId, revision, createdAt }) =>
+    [createdAt, clusterId, revision, roundedSize(fileBytes), showBytes(toUtf8(name))].map(cellOf),
+  );
+  return rows.length === 0 ? "" : alignColumns([["MADE", "CLUSTER", "REVISION", "SIZE", "NAME"], ...rows]);
+}
+
+function spanTable(spans: readonly ReturnType<typeof spanOf>[]): string {
+  const rows = spans.map((span) =>
+    [
+      span.kind,
+      span.fromTime,
+      span.toTime,
+      `${span.fromRevision} to ${span.toRevision}`,
+      clusterKeyOf(span),
+    ].map(cellOf),
+  );
+  return rows.length === 0 ? "" : alignColumns([["CHANGES", "FROM", "TO", "REVISIONS", "CLUSTER"], ...rows]);
+}

@@ -6,8 +6,9 @@ import { folderFlag } from "../folder-flag.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
-import { withBackup } from "./inspect.ts";
 import { s3Flags, serviceOf } from "./places.ts";
+import { pointFlag, pointOf } from "./point-flag.ts";
+import { withBackup } from "./with-backup.ts";
 
 export const snapshotRestoreCommand: Command = {
   name: "snapshot restore",
@@ -22,6 +23,7 @@ export const snapshotRestoreCommand: Command = {
       summary: "the data folder to make (default: dataDir in the configuration)",
     },
     { name: "token", value: "TEXT", summary: "not needed: each restore makes a cluster with a new id" },
+    pointFlag,
     ...s3Flags,
   ],
   details: [
@@ -33,6 +35,10 @@ export const snapshotRestoreCommand: Command = {
     "Of a folder or a prefix in S3 it takes the newest file *.kvraft, if all are of one cluster. backup.endpoint and",
     "backup.region of the configuration apply. A backup from S3 needs room in $TMPDIR or /tmp.",
     "",
+    "With --to it adds the changes that backup.continuous has saved, up to that moment. A time needs its zone. A duration",
+    "is another moment on each machine, so the command prints the --to for the other servers. Every lease gets its full",
+    "time to live. This needs room for three times the data in $TMPDIR or /tmp.",
+    "",
     "Do not use this command for one server of a running cluster. Empty the data folder of that server instead, start it",
     "with --join, and run kvraft member replace.",
     "",
@@ -42,16 +48,19 @@ export const snapshotRestoreCommand: Command = {
     "",
     "Exit status:",
     "  0  the folder is ready",
-    "  1  the backup is damaged",
+    "  1  the backup is damaged, or the moment lies behind a gap or a damaged increment",
     "  2  the folder is not empty, or the configuration cannot be used; nothing was changed",
   ].join("\n"),
   examples: [
     "kvraft snapshot restore monday.kvraft config/server1.yml",
     "kvraft snapshot restore monday.kvraft config/server1.yml --data-dir data/new1",
     "kvraft snapshot restore s3://bucket/kvraft config/server1.yml",
+    "kvraft snapshot restore backups config/server1.yml --to latest",
+    "kvraft snapshot restore backups config/server1.yml --to 2026-11-25T08:00:00Z",
   ],
   run: async (context, call) => {
     const [path, configPath] = call.positionals as [string, string?];
+    const point = pointOf(call, snapshotRestoreCommand);
     checkSource(context, call, { path: configPath }, snapshotRestoreCommand);
     const given = await readConfig(context, configPath, folderFlag(call, "data-dir", snapshotRestoreCommand));
     const { checkRestorable, restore } = await import("../../backup/restore.ts");
@@ -62,7 +71,7 @@ export const snapshotRestoreCommand: Command = {
     // Check the target folder first, to fail early: verifying the backup may take minutes.
     checkRestorable(env, config.dataDir);
     const service = serviceOf(call, path, snapshotRestoreCommand, config.backup);
-    return withBackup(context, path, service, async (reader, checked) => {
+    return withBackup(context, { place: path, service, point }, async ({ reader, checked, folded }) => {
       reader.checkSizes?.(config.limits.keyBytes);
       const line = new ProgressLine(context.stderr);
       try {
@@ -75,9 +84,11 @@ export const snapshotRestoreCommand: Command = {
         line.clear();
         const { dataDir, me, servers } = config;
         const { keys, checksum } = checked;
+        if (folded !== undefined && servers.length > 1 && folded.to !== call.flags.get("to"))
+          context.stderr.write(`restore the other servers with --to ${folded.to}\n`);
         context.stdout.write(
           call.settings.format === "json"
-            ? jsonLine({ dataDir, me, servers: servers.length, keys, revision, checksum })
+            ? jsonLine({ dataDir, me, servers: servers.length, keys, revision, checksum, point: folded })
             : `prepared ${JSON.stringify(dataDir)} with ${keysText(keys)} at revision ${revision}, for place ${me} of ` +
                 `${servers.length}; ${nextStep(servers.length)}\n`,
         );

@@ -234,7 +234,7 @@ function backupOf(fields: Fields): BackupStatus {
     ageMs: 0,
     failures: 0,
     ...textsOf(fields, ["to", "last", "problem"]),
-    ...numbersOf(fields, ["everyMs", "ageMs", "failures"]),
+    ...numbersOf(fields, ["everyMs", "ageMs", "failures", "continuousMs", "lagMs", "savedRevision"]),
     isRunning: fields.get("isRunning") === true,
   };
 }

@@ -1,6 +1,8 @@
 import { appendFileSync } from "node:fs";
+import { type Bytes, concatBytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { S3Address } from "../../lib/s3-address.ts";
+import { codeOf } from "../error-code.ts";
 import { AwsFailure } from "./aws-http.ts";
 import type { S3Access } from "./s3-access.ts";
 import { S3Bucket } from "./s3-bucket.ts";
@@ -26,8 +28,8 @@ export class S3Storage implements BackupStorage {
     return `s3://${this.#bucket.name}/${this.#prefix}${name}`;
   }
 
-  async list(): Promise<StoredFile[]> {
-    const sizes = await listObjects(this.#bucket, this.#prefix).catch(this.#fail("list", ""));
+  async list(prefix = ""): Promise<StoredFile[]> {
+    const sizes = await listObjects(this.#bucket, this.#prefix + prefix).catch(this.#fail("list", ""));
     sizes.delete(this.#prefix);
     return [...sizes].map(([key, bytes]) => ({ name: key.slice(this.#prefix.length), bytes }));
   }
@@ -75,6 +77,18 @@ export class S3Storage implements BackupStorage {
         );
       });
     });
+  }
+
+  write(name: string, content: Bytes): Promise<void> {
+    const file = new Blob([content as Uint8Array<ArrayBuffer>]);
+    return putObject(this.#bucket, this.#prefix + name, file, () => {}).catch(this.#fail("write", name));
+  }
+
+  read(name: string): Promise<Bytes | undefined> {
+    const parts = Array.fromAsync(objectParts(this.#bucket, this.#prefix + name), ({ bytes }) => bytes);
+    return parts.then(concatBytes, (error: unknown) =>
+      codeOf(error) === "NoSuchKey" ? undefined : this.#fail("read", name)(error),
+    );
   }
 
   remove(name: string): Promise<void> {

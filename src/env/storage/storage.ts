@@ -1,3 +1,4 @@
+import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 
 /** A place that keeps whole files by name: a folder, or a prefix of an S3 bucket. Its methods reject with KvraftErrors. */
@@ -6,8 +7,8 @@ export interface BackupStorage {
   readonly folder: string | undefined;
   /** Returns the path or the `s3://` address of a file. */
   addressOf(name: string): string;
-  /** Lists the files. Those of subfolders are left out. */
-  list(): Promise<StoredFile[]>;
+  /** Lists the files whose names begin with `prefix`. Those of subfolders are left out. */
+  list(prefix?: string): Promise<StoredFile[]>;
   has(name: string): Promise<boolean>;
   /**
    * Stores the local file `path` durably. The name appears only when the file is whole. If the storage is a folder, `path`
@@ -16,6 +17,10 @@ export interface BackupStorage {
   put(path: string, name: string): Promise<void>;
   /** Calls `use` with the path of the file, or of a temporary copy. */
   withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T>;
+  /** Like `put`, for a small file whose name follows from its content. So it may replace a file, and reads nothing back. */
+  write(name: string, content: Bytes): Promise<void>;
+  /** Returns the content of a small file, or undefined if there is none. */
+  read(name: string): Promise<Bytes | undefined>;
   remove(name: string): Promise<void>;
 }
 

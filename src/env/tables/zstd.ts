@@ -2,6 +2,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
+import { nodeZlib } from "../node-modules.ts";
 
 /** Returns one zstd frame. `level` goes from 1 (fastest) to 22 (smallest). */
 export function compress(bytes: Bytes, level: number): Bytes {
@@ -13,6 +14,19 @@ export function decompress(frame: Bytes): Bytes {
   try {
     return Bun.zstdDecompressSync(frame);
   } catch (error) {
-    throw new DecodeError(`compressed bytes cannot be read: ${messageOf(error)}`, { cause: error });
+    throw unreadable(error);
   }
+}
+
+/** Like `decompress`, for a frame from outside. It also throws if the content has more than `bytesMax` bytes. */
+export function decompressWithin(frame: Bytes, bytesMax: number): Bytes {
+  try {
+    return nodeZlib().zstdDecompressSync(frame, { maxOutputLength: bytesMax });
+  } catch (error) {
+    throw unreadable(error);
+  }
+}
+
+function unreadable(cause: unknown): DecodeError {
+  return new DecodeError(`compressed bytes cannot be read: ${messageOf(cause)}`, { cause });
 }

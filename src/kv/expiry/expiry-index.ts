@@ -157,6 +157,11 @@ export function rowCovers(row: Bytes, value: Bytes, expires: number | undefined)
   return afterMs >= 0 && afterMs < 2 ** value[0]!;
 }
 
+/** Returns the key and the value of a row that covers exactly the time `expires`. */
+export function exactExpiryRow(key: Bytes, expires: number): [Bytes, Bytes] {
+  return [expiryRowKey(expires, key), Uint8Array.of(0)];
+}
+
 function expiryRowKey(timeMs: number, key: Bytes): Bytes {
   const row = new Uint8Array(keyOffset + key.length);
   row[0] = expiryPrefix;

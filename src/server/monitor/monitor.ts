@@ -189,6 +189,13 @@ export class Monitor {
       status && status.ageMs / 1000,
     );
     out.gauge("backup_interval_seconds", "The setting backup.every.", status && status.everyMs / 1000);
+    const seconds = (ms: number | undefined) => ms && ms / 1000;
+    out.gauge(
+      "backup_lag_seconds",
+      "Every write that is older than this is in the continuous backup.",
+      seconds(status?.lagMs),
+    );
+    out.gauge("backup_continuous_seconds", "The setting backup.continuous.", seconds(status?.continuousMs));
     out.counter(
       "backup_failures_total",
       "Backups that this server began and could not finish.",

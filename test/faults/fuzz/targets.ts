@@ -10,6 +10,7 @@ import { httpHeadTarget } from "./http-head.ts";
 import { http2Target } from "./http2.ts";
 import { identityTarget } from "./identity.ts";
 import { impostorTarget } from "./impostor.ts";
+import { incrementTarget } from "./increment.ts";
 import { kubernetesTarget } from "./kubernetes.ts";
 import { messagesTarget } from "./messages.ts";
 import { raftLogTarget } from "./raft-log.ts";
@@ -34,6 +35,7 @@ export const targets: readonly FuzzTarget[] = [
   sqliteTarget,
   tableBlocksTarget,
   etcdSnapshotTarget,
+  incrementTarget,
   http2Target,
   kubernetesTarget,
   configTarget,

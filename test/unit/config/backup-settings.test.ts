@@ -14,6 +14,7 @@ test("there are no backups by default, and variables can set each key", () => {
       KVRAFT_BACKUP_TO: "s3://bucket/a/b",
       KVRAFT_BACKUP_EVERY: "10m",
       KVRAFT_BACKUP_KEEP: "3",
+      KVRAFT_BACKUP_CONTINUOUS: "5s",
       KVRAFT_BACKUP_ENDPOINT: "http://127.0.0.1:1",
       KVRAFT_BACKUP_REGION: "eu-west-1",
     }),
@@ -21,6 +22,7 @@ test("there are no backups by default, and variables can set each key", () => {
     to: "s3://bucket/a/b",
     everyMs: 600_000,
     keep: 3,
+    continuousMs: 5_000,
     endpoint: "http://127.0.0.1:1",
     region: "eu-west-1",
   });
@@ -38,6 +40,8 @@ test.each([
   ],
   ["{to: 's3://bucket', endpoint: '127.0.0.1:1'}", "a URL without credentials"],
   ["{to: b, region: r}", "only with an s3:// address"],
+  ["{continuous: 5s}", "backup.to: found nothing"],
+  ["{to: b, continuous: true}", "a duration from 100ms to 1h"],
   ["{to: b, keep: 0}", "from 1 to"],
   ["{to: b, every: 0s}", "from 1s to"],
 ])("backup: %s is refused", (text, problem) => expect(() => backupOf(`backup: ${text}`)).toThrow(problem));

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { backupHealthOf, nodeHealthOf } from "../../../web/cluster/health.ts";
+import { backupHealthOf, backupLagOf, nodeHealthOf } from "../../../web/cluster/health.ts";
 
 test("a member that is behind is not healthy, also while the leader does not know its lag", () => {
   const node = { address: "b:1", reachable: true, leader: "a:1" };
@@ -17,4 +17,14 @@ test("the last backup is the newest that any member knows", () => {
   const old = { everyMs, ageMs: 180_000, last };
   expect(healthOf({ everyMs, ageMs: 1 }, old)).toEqual({ tone: "warn", text: "3 min ago, overdue" });
   expect(healthOf(old, { everyMs, ageMs: 5_000, last })).toEqual({ tone: "good", text: "5 s ago" });
+});
+
+test("the lag of the backup is the lowest among the members that know of saved changes", () => {
+  const lagOf = (...backups) => backupLagOf({ nodes: backups.map((backup) => ({ backup })) });
+  const started = { continuousMs: 5_000, lagMs: 1 };
+  const late = { ...started, lagMs: 180_000, savedRevision: 7 };
+  expect(lagOf(undefined, {})).toBeUndefined();
+  expect(lagOf(started)).toEqual({ tone: "warn", text: "Nothing saved yet" });
+  expect(lagOf(started, late)).toEqual({ tone: "warn", text: "3 min, overdue" });
+  expect(lagOf(late, { ...late, lagMs: 5_000 })).toEqual({ tone: "good", text: "5 s" });
 });

@@ -1,0 +1,120 @@
+import type { BackupStorage } from "../../env/storage/storage.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import type { ExaminationProgress } from "../../lib/examination.ts";
+import type { StateMark } from "../../replica/history/change-source.ts";
+import type { Backup } from "../backup.ts";
+import type { Moment } from "../backup-name.ts";
+import type { BackupReader, CheckedBackup } from "../backup-reader.ts";
+import { BackupWriter } from "../backup-writer.ts";
+import type { ListedIncrement } from "./chains.ts";
+import { hasReached, isBeyond, outOfReach, type RestorePoint } from "./choice.ts";
+import { FoldedState } from "./folded-state.ts";
+import { changesOfIncrement, type Increment } from "./increment.ts";
+import { decodeListed, fetchAhead } from "./read-chain.ts";
+
+/** The last file of a chain that was applied whole. */
+type Link = Moment & { readonly checksum: string };
+
+/**
+ * Folds a full backup and its increments into an ordinary backup: first `read`, then `write`. The result depends only on the
+ * chain and the point, so that each server of a new cluster can make it by itself.
+ */
+export class Fold implements Disposable {
+  /** The last revision that was applied, and when it was made. */
+  moment: Moment;
+  incrementCount = 0;
+  /** Whether a fold to the revision of `moment` may have later users than this fold to a time. */
+  hasSkippedUsers = false;
+  readonly #full: CheckedBackup;
+  readonly #point: RestorePoint;
+  readonly #state: FoldedState;
+  #link: Link;
+  /** That of the last file from which anything was applied. */
+  #mark: StateMark;
+
+  /** `folder` takes temporary files. */
+  constructor(reader: BackupReader, full: CheckedBackup, point: RestorePoint, folder: string) {
+    this.moment = { revision: full.revision, timeMs: Date.parse(full.createdAt) || 0 };
+    this.#full = full;
+    this.#point = point;
+    this.#state = new FoldedState(reader, folder);
+    this.#link = { ...this.moment, checksum: full.checksum };
+    this.#mark = full;
+  }
+
+  /** Applies the increments up to the point. Throws CORRUPTION if one that the point needs is gone, damaged or foreign. */
+  async *read(
+    storage: Pick<BackupStorage, "read" | "addressOf">,
+    path: readonly ListedIncrement[],
+  ): AsyncGenerator<ExaminationProgress> {
+    const total = path.findIndex((each) => isBeyond(each, this.#point)) + 1 || path.length;
+    for (const [file, content] of fetchAhead(storage, path)) {
+      const before = this.#mark;
+      try {
+        if (!this.#apply(decodeListed(file, await content))) return;
+      } catch (error) {
+        if (!(error instanceof DecodeError)) throw error;
+        // The way out that the error below names must not fail at the same file.
+        if (this.#mark === before && hasReached(this.#link, this.#point)) return;
+        const problem = `the increment "${storage.addressOf(file.name)}" cannot be used (${error.message})`;
+        throw outOfReach(this.#point, problem, this.#link);
+      }
+      yield { done: Math.min(this.incrementCount, total), total };
+    }
+  }
+
+  /** Writes the backup. `expiredKeys` counts its keys whose time to live is over at `nowMs`. */
+  *write(
+    path: string,
+    nowMs: number,
+  ): Generator<ExaminationProgress, { backup: Backup; expiredKeys: number }> {
+    const [{ index, term, level, clockMs }, { revision, timeMs }] = [this.#mark, this.moment];
+    const { clusterId, version, keys } = this.#full;
+    const { changeCount, lastEvents } = this.#state;
+    const total = 2 * (keys + changeCount);
+    let [done, expiredKeys] = [0, 0];
+    const writer = new BackupWriter(path);
+    try {
+      for (const row of this.#state.rows({ level, revision, clockMs })) {
+        if (row !== undefined) writer.add(row);
+        if ((row?.expires ?? Infinity) <= nowMs) expiredKeys++;
+        yield { done: Math.min(++done, total), total };
+      }
+      const backup = writer.finish({
+        clusterId,
+        index,
+        term,
+        version,
+        createdAt: new Date(timeMs).toISOString(),
+      });
+      return { backup: { ...backup, lastEvents: () => lastEvents }, expiredKeys };
+    } finally {
+      writer.abandon();
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#state[Symbol.dispose]();
+  }
+
+  /** Returns false if the point lies before one of the increment's revisions. */
+  #apply(increment: Increment): boolean {
+    const { chain, previous, after } = increment;
+    if (chain !== this.#full.checksum || previous !== this.#link.checksum || after !== this.#link.revision)
+      throw new DecodeError("it belongs to another chain");
+    for (const change of changesOfIncrement(increment)) {
+      if (change.kind === "revision") {
+        const moment = { revision: change.revision, timeMs: change.wallMs };
+        if (isBeyond(moment, this.#point)) return false;
+        this.moment = moment;
+      }
+      if (this.#mark !== increment) this.incrementCount++;
+      this.#mark = increment;
+      // A change of users makes no revision. Only a time can lie before it.
+      if (change.kind === "users" && isBeyond(increment, this.#point)) this.hasSkippedUsers = true;
+      else this.#state.apply(change);
+    }
+    this.#link = increment;
+    return true;
+  }
+}

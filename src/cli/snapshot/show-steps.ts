@@ -1,0 +1,18 @@
+import type { ExaminationProgress } from "../../lib/examination.ts";
+import type { Context } from "../context.ts";
+import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
+
+/** Runs the steps to their end or until `signal`, and shows their progress after `verb`. */
+export async function showSteps<T>(
+  context: Context,
+  verb: string,
+  steps: Generator<ExaminationProgress, T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  using running = steps;
+  const line = new ProgressLine(context.stderr);
+  return await runInTurns(running, (progress) => {
+    signal?.throwIfAborted();
+    line.show(() => `${verb}: ${percentOf(progress)}`);
+  }).finally(() => line.clear());
+}

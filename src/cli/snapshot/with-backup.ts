@@ -1,0 +1,84 @@
+import type { CheckedBackup } from "../../backup/backup-reader.ts";
+import type { RestorePoint } from "../../backup/chain/choice.ts";
+import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { S3Service } from "../../lib/s3-address.ts";
+import type { Context } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { untilInterrupted } from "../interruption.ts";
+import { tellError } from "../output/messages.ts";
+import type { FoldReport } from "./fold-to-point.ts";
+import type { OpenBackup } from "./open-backup.ts";
+import { withBackupFile } from "./places.ts";
+import { showSteps } from "./show-steps.ts";
+
+export interface WantedBackup {
+  /** A file, a folder or an `s3://` address. */
+  readonly place: string;
+  readonly service: S3Service;
+  readonly point: RestorePoint | undefined;
+  /** Where the backup of `point` is made. The default is the temporary folder of the system. */
+  readonly room?: string;
+}
+
+interface FoundBackup {
+  readonly reader: OpenBackup;
+  readonly checked: CheckedBackup;
+  readonly path: string;
+  /** Present if the backup was made from a chain. `path` is then a temporary file. */
+  readonly folded?: FoldReport;
+}
+
+type Use = (found: FoundBackup) => Promise<number>;
+
+/** Verifies the whole backup, and calls `use`. If it is damaged, prints the problem and returns exit status 1. */
+export function withBackup(
+  context: Context,
+  { place, service, point, room }: WantedBackup,
+  use: Use,
+): Promise<number> {
+  if (point === undefined)
+    return withBackupFile(context, place, service, (path, shown) =>
+      withCheckedFile(context, path, shown, use),
+    );
+  const useFolded = async (folder: string, signal: AbortSignal): Promise<number> => {
+    const { foldToPoint } = await import("./fold-to-point.ts");
+    return foldToPoint(context, { place, service, point, folder, signal }).then(
+      ({ path, backup, report }) =>
+        withCheckedFile(context, path, path, (found) => {
+          signal.throwIfAborted();
+          return use({ ...found, checked: { ...backup, ...found.checked }, folded: report });
+        }),
+      (error: unknown) => tellDamage(context, error, (message) => message),
+    );
+  };
+  return inTemporaryFolder(
+    (folder) => untilInterrupted(context, (signal) => useFolded(folder, signal)),
+    "kvraft-fold-",
+    room,
+  );
+}
+
+async function withCheckedFile(context: Context, path: string, shown: string, use: Use): Promise<number> {
+  const { openBackup } = await import("./open-backup.ts");
+  let reader: OpenBackup | undefined;
+  let checked: CheckedBackup;
+  try {
+    try {
+      reader = await openBackup(path);
+      checked = await showSteps(context, "checking", reader.check());
+    } catch (error) {
+      return tellDamage(context, error, (message) => message.replaceAll(path, () => shown));
+    }
+    return await use({ reader, checked, path });
+  } finally {
+    reader?.close();
+  }
+}
+
+/** Throws any other error than CORRUPTION again. */
+function tellDamage(context: Context, error: unknown, reword: (message: string) => string): number {
+  if (!(error instanceof KvraftError) || error.code !== "CORRUPTION") throw error;
+  tellError(context, new KvraftError(error.code, reword(error.message)));
+  return exitStatus.negative;
+}

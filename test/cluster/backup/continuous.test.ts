@@ -1,0 +1,210 @@
+import { afterAll, expect, test } from "bun:test";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { formatBackupName } from "../../../src/backup/backup-name.ts";
+import { decodeIncrement } from "../../../src/backup/chain/increment.ts";
+import { chainPrefix, formatIncrementName } from "../../../src/backup/chain/increment-name.ts";
+import { ChainWriter } from "../../../src/backup/schedule/chain-writer.ts";
+import { attachedPrefix } from "../../../src/kv/keys.ts";
+import { cleanUp } from "../../unit/backup/folders.ts";
+import { continuousMs, Site } from "./site.ts";
+
+afterAll(cleanUp);
+
+/** Returns a site whose chain has one increment for each of the revisions 1 to 4. */
+async function withChain(seed = 1, settings = {}) {
+  const site = new Site(seed, settings);
+  await site.settle();
+  for (const key of "abc") await site.put(key).then(() => site.settle());
+  const [chain] = await site.chains();
+  const paths = chain.path.map(({ name }) => site.storage.addressOf(name));
+  return { site, world: site.world, client: site.client, chain, paths };
+}
+
+const revisionAt = async (site, point = {}) => (await site.restore(point)).backup.revision;
+const refusalOf = (site, point = {}) =>
+  site.restore(point).then(
+    () => "restored",
+    (error) => error.message,
+  );
+
+test("a write is saved within two rounds, also beside full backups, and every member knows the lag", async () => {
+  const { site, world } = await withChain(1, { everyMs: 2_000 });
+  for (let round = 0; round < 12; round++) {
+    const revision = await site.put("a");
+    await world.run(2 * continuousMs);
+    expect(await site.stretches()).toEqual([["span", 1, revision]]);
+  }
+  expect((await site.chains()).length).toBeGreaterThan(2);
+  for (const { lagMs } of site.statuses) expect(lagMs).toBeLessThan(1_000);
+});
+
+test("a cluster that only renews leases writes nothing, and a lock stays pinned", async () => {
+  const { site, world, client } = await withChain();
+  await world.wait(client.lock("door", { ttlMs: 1_000 }));
+  await site.settle();
+  const names = readdirSync(site.settings.to);
+  await world.run(3_000);
+  expect(readdirSync(site.settings.to)).toEqual(names);
+  const attached = (await site.restore()).rows.filter(({ storeKey }) => storeKey?.[0] === attachedPrefix);
+  expect(attached.map(({ value }) => [...value])).toEqual([[1]]);
+});
+
+test("a time parts writes that are milliseconds apart, and gives the same backup as its revision", async () => {
+  const { site, world } = await withChain();
+  const revision = await site.put("good");
+  await world.run(20);
+  const timeMs = world.clock.wallMs();
+  await world.run(20);
+  await site.put("bad");
+  await site.settle();
+  expect((await site.restore({ timeMs })).backup).toEqual((await site.restore({ revision })).backup);
+  expect(await refusalOf(site, { timeMs: 5 })).toContain("the first saved state is revision 1");
+  expect(await refusalOf(site, { revision: 99 })).toContain("the last saved state is revision 6");
+});
+
+test("a time brings back a user whose deletion has made no revision, but no signing key", async () => {
+  const { site, world, client } = await withChain();
+  await world.wait(client.users.add("root", "long-enough-password"));
+  await world.wait(client.users.add("anna", null));
+  await site.settle();
+  const timeMs = world.clock.wallMs();
+  await world.wait(client.users.delete("anna"));
+  await world.wait(client.users.grant("root", "admin"));
+  await world.wait(client.auth.enable());
+  await site.settle();
+  expect([...(await site.restore({ timeMs })).machine.users.byName.keys()]).toEqual(["anna", "root"]);
+  const { byName, meta, signingKeys } = (await site.restore()).machine.users;
+  expect([byName.size, meta.isEnabled, signingKeys]).toEqual([1, true, []]);
+});
+
+test("a missing, damaged or foreign increment ends a restore with the last moment that can be reached", async () => {
+  const [{ site, chain, paths }, other] = [await withChain(), await withChain(2)];
+  const [path, whole] = [paths[2], readFileSync(paths[2])];
+  const { timeMs, checksum } = other.chain.path[2];
+  const disguised = site.storage.addressOf(formatIncrementName({ ...chain.path[2], timeMs, checksum }));
+  const cases = [
+    ["checksum fails", () => writeFileSync(path, whole.subarray(0, -1))],
+    ["checksum fails", () => writeFileSync(path, "")],
+    ["content of another", () => writeFileSync(path, readFileSync(other.paths[2]))],
+    ["increment 3 of .* is missing", () => rmSync(path)],
+    ["another chain", () => [rmSync(paths[3]), renameSync(other.paths[2], disguised)]],
+  ];
+  for (const [why, harm] of cases) {
+    harm();
+    expect(await refusalOf(site)).toMatch(new RegExp(`${why}.*use --to 2$`));
+    expect(await revisionAt(site, { revision: 2 })).toBe(2);
+  }
+});
+
+test("where two members have saved the same revisions, a restore takes the branch that reaches furthest", async () => {
+  const { site, chain, paths } = await withChain();
+  const [second, third] = [1, 2].map((at) => decodeIncrement(readFileSync(paths[at])));
+  const rival = new ChainWriter(site.storage, () => {});
+  await rival.addBlock(0, Bun.zstdDecompressSync(third.blocks[0]));
+  await rival.append({ ...second, full: chain.full }, { ...third, timeMs: third.timeMs + 9_000 });
+  expect([await revisionAt(site), await site.stretches()]).toEqual([4, [["span", 1, 4]]]);
+  for (const path of paths.slice(2)) rmSync(path);
+  expect(await revisionAt(site)).toBe(3);
+});
+
+test("a lease of the full backup that has long run out takes no change from a restore", async () => {
+  const { site, world, client } = await withChain(1, { everyMs: 3_000 });
+  const lease = await world.wait(client.leases.grant({ ttlMs: 4_000 }));
+  await world.wait(client.put("leased", "1", { lease }));
+  await world.until(() => site.saver.server.monitor.backups.status.last.includes("-r5."), "a full backup");
+  const revision = await site.put("later");
+  await world.run(5_000);
+  expect((await site.restore({ revision })).backup).toMatchObject({ revision, keys: 5, leases: 1 });
+  expect((await site.restore()).backup).toMatchObject({ revision: revision + 1, keys: 4 });
+});
+
+test("a renamed full backup keeps its increments, and a missing one is a gap", async () => {
+  const { site, chain } = await withChain();
+  renameSync(site.storage.addressOf(chain.name), site.storage.addressOf("kept.kvraft"));
+  expect(await revisionAt(site)).toBe(4);
+  await site.storage.remove("kept.kvraft");
+  expect(await refusalOf(site)).toContain("the full backup of");
+  expect(await site.stretches()).toEqual([["gap", 1, 4]]);
+});
+
+test("a saver notices that a file of its chain was removed, and begins a new chain", async () => {
+  const { site, paths } = await withChain();
+  rmSync(paths[2]);
+  for (let round = 0; round < 10; round++) await site.put("a").then(() => site.settle());
+  expect(await site.stretches()).toEqual([
+    ["span", 1, 2],
+    ["gap", 2, 12],
+    ["span", 12, 14],
+  ]);
+});
+
+test("a member does not continue after a damaged increment", async () => {
+  const { site, paths } = await withChain();
+  site.saver.crash();
+  writeFileSync(paths[3], "");
+  await site.put("d");
+  await site.settle();
+  expect(await revisionAt(site)).toBe(5);
+});
+
+test("a member that stops saves the last writes", async () => {
+  const { site } = await withChain();
+  const revision = await site.put("last");
+  await site.saver.stop();
+  expect(await revisionAt(site)).toBe(revision);
+});
+
+test("rotation removes whole chains, and none of another incarnation", async () => {
+  const { site, world, chain } = await withChain(1, { everyMs: 3_000, keep: 1 });
+  const full = { ...chain.full, incarnation: "00000000000000ee" };
+  const foreign = [formatBackupName(full), formatIncrementName({ ...chain.path[0], full })];
+  for (const name of [...foreign, `${chain.path[0].name}.part`])
+    writeFileSync(site.storage.addressOf(name), "");
+  await world.run(4_000);
+  expect(await site.storage.list(chainPrefix(chain.full))).toEqual([]);
+  expect(await refusalOf(site)).toContain("the backups are of 2 clusters");
+  for (const name of foreign) rmSync(site.storage.addressOf(name));
+  expect(await revisionAt(site)).toBe(4);
+});
+
+test("a cluster that was set back to copies of its folders does not continue the chain of its lost future", async () => {
+  const { site, world } = await withChain();
+  const restart = async (disks) => {
+    await world.stop();
+    const copies = world.machines.map(({ disk }) => disk.crash("lost", world.prng));
+    await world.run(2_000);
+    for (const machine of world.machines) {
+      machine.disk = disks?.[machine.place] ?? copies[machine.place].crash("lost", world.prng);
+      site.start(machine);
+    }
+    return copies.map((disk) => disk.crash("lost", world.prng));
+  };
+  const copies = await restart();
+  await site.put("lost");
+  await site.settle();
+  site.fault = "refused";
+  await restart(copies);
+  const client = world.client();
+  for (const key of "xy") await world.wait(client.put(key, "1"));
+  site.fault = undefined;
+  await site.settle();
+  expect((await site.restore()).rows.map(({ key }) => Buffer.from(key).toString()).join("")).toBe("abcxy");
+});
+
+test("a storage that hangs holds up no compaction, and a saver that falls too far behind begins anew", async () => {
+  const { site, world, client } = await withChain();
+  site.fault = "slow";
+  for (let round = 0; round < 300; round++)
+    expect(await site.put("a")).toBe(await world.wait(client.compact()));
+  site.fault = undefined;
+  await site.settle();
+  expect(site.lines.join()).toContain("the history was compacted");
+  expect(await revisionAt(site)).toBe(304);
+});
+
+test("below level 7 there are only full backups, and the status says why", async () => {
+  const site = new Site(1, {}, { levelMax: 6 });
+  await site.world.until(() => site.statuses[0].last !== undefined, "a backup");
+  expect(readdirSync(site.settings.to)).toHaveLength(1);
+  expect(site.statuses[0].problem).toContain("needs level 7");
+});

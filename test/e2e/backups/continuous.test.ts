@@ -1,0 +1,135 @@
+// The setting `backup.continuous` and the flag `--to`, with the binary. test/cluster/backup has the faults.
+import { afterAll, expect, test } from "bun:test";
+import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { kvraft } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { planMembers } from "../etcd/as-etcd.ts";
+import { startWithHttp } from "../http-cluster.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { whileServing } from "../recovery/members.ts";
+import { MockStore, s3Error } from "../s3/mock-store.ts";
+import { until } from "../wait.ts";
+import { awaitSaved } from "./saved.ts";
+
+afterAll(cleanUp);
+
+const snapshot = (...words) => kvraft(["snapshot", ...words.map(String)]);
+const says = (code, pattern) => ({ code, stderr: expect.stringMatching(pattern) });
+const incrementsIn = (to) =>
+  readdirSync(to)
+    .filter((name) => name.endsWith(".kvraft-log"))
+    .sort();
+
+test("three servers come back at the moment before a mistake, after their saver and then all were lost", async () => {
+  const backup = { to: temporaryFolder(), continuous: "200ms" };
+  await using cluster = await Cluster.start({ backup });
+  const client = cluster.client({ timeoutMs: 60_000 });
+  await awaitSaved(client, await client.put("a", "1"));
+  const saver = (await cluster.status()).findIndex((node) => node.backup.isRunning);
+  await cluster.kill9(saver);
+  const lease = await client.leases.grant({ ttlMs: 3_600_000 });
+  const good = await client.put("a", "2", { lease, ttlMs: 3_600_000 });
+  const { remainingMs: _, ...record } = await client.getRecord("a");
+  await awaitSaved(client, good);
+  await client.delete("a");
+  await awaitSaved(client, await client.compact());
+  for (const index of [0, 1, 2]) if (index !== saver) await cluster.kill9(index);
+
+  expect((await snapshot("list", backup.to)).stdout).toMatch(
+    /^MADE.*\n.*kvraft\n\nCHANGES.*\nspan .* to 4 .*\n$/,
+  );
+  expect(await snapshot("inspect", backup.to)).toMatchObject(
+    says(0, "later changes exist, up to revision 4"),
+  );
+  const { point } = JSON.parse((await snapshot("inspect", backup.to, "--to", good, "-o", "json")).stdout);
+  await using next = new Cluster({ backup });
+  const restore = (index, to) => snapshot("restore", backup.to, next.servers[index].configPath, "--to", to);
+  const first = await restore(0, point.time);
+  expect(first).toMatchObject(says(0, /chose revision 3 of .* ago.*; 0 keys expired since/));
+  const [, forOthers] = /the other servers with --to (\S+)/.exec(first.stderr) ?? ["", point.time];
+  for (const index of [1, 2]) expect((await restore(index, forOthers)).code).toBe(0);
+  for (const server of next.servers) server.start();
+  const again = next.client({ timeoutMs: 60_000 });
+  expect(await again.getRecord("a")).toMatchObject(record);
+  await again.leases.revoke(lease);
+  expect(await again.get("a")).toBeUndefined();
+
+  // The new cluster saves into the same folder, from its first write on.
+  const revision = await again.put("b", "1");
+  await awaitSaved(again, revision);
+  const asked = await snapshot("inspect", backup.to, "--to", "latest");
+  expect(asked).toMatchObject(says(2, "the backups are of 2 clusters; name a file"));
+  const [file] = /\S+-i\w+\.kvraft/.exec(asked.stderr);
+  expect((await snapshot("inspect", file, "--to", "latest")).stdout).toContain(`revision ${revision},`);
+});
+
+test("the lag is shown, a moment becomes a file, and a broken chain changes nothing", async () => {
+  const [to, out] = [temporaryFolder(), temporaryFolder()];
+  await using cluster = new Cluster({ nodes: 1, backup: { to, continuous: "100ms" } });
+  const [url] = await startWithHttp(cluster);
+  const client = cluster.client({ timeoutMs: 60_000 });
+  await awaitSaved(client, 1);
+  await awaitSaved(client, await client.put("a", "1"));
+  await awaitSaved(client, 1 + (await client.put("brief", "1", { ttlMs: 50 })));
+  await awaitSaved(client, await client.put("b", "1"));
+  expect((await cluster.cli(["status"])).stdout).toMatch(/continuous backup: up to revision 5, lag \d+s/);
+  expect(await (await fetch(`${url}/metrics`)).text()).toMatch(/^kvraft_backup_lag_seconds [\d.]+$/m);
+  expect(await cluster.stop(0)).toBe(0);
+
+  expect(await snapshot("convert", to, `${out}/3.kvraft`, "--to", 3)).toMatchObject(says(0, "1 key expired"));
+  expect((await snapshot("inspect", `${out}/3.kvraft`)).stdout).toMatch(/revision 3,.*content: 2 keys/s);
+  const forEtcd = await snapshot("convert", to, `${out}/5.db`, "--to", "latest", "--format", "etcd");
+  expect(forEtcd.stdout).toContain("at revision 5,");
+  expect(await snapshot("inspect", to, "--to", "24h")).toMatchObject(says(2, "the first saved state is"));
+
+  const third = `${to}/${incrementsIn(to)[2]}`;
+  expect(statSync(third).mode & 0o777).toBe(0o600);
+  expect(await snapshot("inspect", third)).toMatchObject(says(2, "it is an increment"));
+  const restore = [
+    "restore",
+    to,
+    cluster.servers[0].configPath,
+    "--data-dir",
+    `${out}/data`,
+    "--to",
+    "latest",
+  ];
+  writeFileSync(third, "damaged");
+  expect(await snapshot(...restore)).toMatchObject(says(1, /checksum fails.*use --to 2\n/));
+  rmSync(third);
+  expect(await snapshot("convert", to, `${out}/x`, "--to", 5)).toMatchObject(
+    says(1, /is missing.*use --to 2\n/),
+  );
+  expect((await snapshot("list", to)).stdout).toMatch(/span .* 1 to 2 .*\ngap .* 2 to 5 /);
+  expect(readdirSync(out).sort()).toEqual(["3.kvraft", "5.db"]);
+});
+
+test("a bucket that refuses for a while costs no change, and a restore says when rotation takes its files", async () => {
+  using store = new MockStore();
+  const env = { AWS_ENDPOINT_URL: store.url, AWS_ACCESS_KEY_ID: "key", AWS_SECRET_ACCESS_KEY: "secret" };
+  const settings = { ...env, KVRAFT_BACKUP_TO: "s3://bucket/a", KVRAFT_BACKUP_CONTINUOUS: "100ms" };
+  const write = async (client) => {
+    await awaitSaved(client, 1);
+    store.fault = ({ method }) => method === "PUT" && s3Error(403, "AccessDenied");
+    await client.put("a", "1");
+    await until("the problem", async () =>
+      (await client.status())[0].backup.problem?.includes("AccessDenied"),
+    );
+    store.fault = undefined;
+    for (const key of "bcd") await awaitSaved(client, await client.put(key, "1"));
+    expect((await client.status())[0].backup.problem).toBeUndefined();
+  };
+  await whileServing(planMembers(["a"]), write, {}, settings);
+  const inspect = () => kvraft(["snapshot", "inspect", "s3://bucket/a", "--to", "latest"], { env });
+
+  // No increment is answered until three were asked for, so a restore that reads them in turn would hang.
+  const [asked, enough] = [[], Promise.withResolvers()];
+  store.fault = ({ url }, pass) => {
+    if (!url.endsWith(".kvraft-log") || url.includes("?")) return false;
+    if (asked.push(url) === 3) enough.resolve();
+    return enough.promise.then(pass);
+  };
+  expect((await inspect()).stdout).toContain("content: 4 keys");
+  store.fault = ({ url }) => url === asked.sort().at(-1) && s3Error(404, "NoSuchKey");
+  expect(await inspect()).toMatchObject(says(1, /was removed meanwhile.*use --to 4\n/));
+});
