@@ -12,7 +12,7 @@ import type { DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { namesIn } from "../env/disk/names-in.ts";
 import type { Env } from "../env/env.ts";
-import { checkFeatureLevel, headsLevel, supportedLevel } from "../kv/feature-level.ts";
+import { allowFilesOf, checkFeatureLevel, supportedLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { Store } from "../leveldb/store.ts";
 import { formatAddresses } from "../lib/address.ts";
@@ -161,7 +161,7 @@ async function makeStore(
     failed: outcome.reject,
   });
   try {
-    if (level >= headsLevel) store.keepHeads();
+    allowFilesOf(level, store);
     let [waiting, done] = [0, 0];
     let consumed = Promise.withResolvers<void>();
     const install = store.beginInstall({

@@ -22,7 +22,7 @@ export const overdueLevel = 5;
 export const wideLevel = 5;
 
 /** From this level on, the files of the store may have heads, which older builds cannot read. */
-export const headsLevel = 5;
+const headsLevel = 5;
 
 /** From this level on, every member that may lead knows the permits to set a data folder aside. */
 export const permitLevel = 5;
@@ -57,8 +57,17 @@ export const tokensEndLevel = 7;
 /** From this feature level on, a restored cluster has an incarnation, and every member knows continuous backups. */
 export const incarnationLevel = 7;
 
+/** From this level on, the files of the store may keep their history apart, which older builds cannot read. */
+const splitLevel = 7;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
+
+/** Lets the store write the forms of files that every build of this level can read. */
+export function allowFilesOf(level: FeatureLevel, store: { keepHeads(): void; splitFiles(): void }): void {
+  if (level >= headsLevel) store.keepHeads();
+  if (level >= splitLevel) store.splitFiles();
+}
 
 /**
  * Throws a KvraftError (LEVEL) if the feature level `level` is above `supported`. `what` is the subject for the error

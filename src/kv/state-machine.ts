@@ -26,7 +26,7 @@ import { ExpireExecution } from "./expiry/expire-execution.ts";
 import type { OutdatedRows } from "./expiry/expiry-index.ts";
 import { Overdue } from "./expiry/overdue.ts";
 import type { FeatureLevel } from "./feature-level.ts";
-import { headsLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
+import { allowFilesOf, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
 import { ChangeFeed } from "./history/change-feed.ts";
 import type { HistoryListener } from "./history/event-log.ts";
 import { type Event, MissingEvents } from "./history/event-reader.ts";
@@ -145,7 +145,7 @@ export class StateMachine {
     try {
       const meta = readMeta(store, state.supportedLevel);
       state.featureLevel = meta.level;
-      if (meta.level >= headsLevel) store.keepHeads();
+      allowFilesOf(meta.level, store);
       loadGaps(store, meta.revision);
       state.revision = meta.revision;
       state.clockMs = meta.clockMs;

@@ -19,6 +19,7 @@ export interface StateStore {
   releaseSnapshot(snapshot: StoreSnapshot): void;
   readonly historyFloor: number;
   keepHeads(): void;
+  splitFiles(): void;
   readonly gaps: readonly Gap[];
   addGap(gap: Gap): void;
   /** Returns the versions of a key that the store still has, newest first. */

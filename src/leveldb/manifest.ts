@@ -4,8 +4,8 @@
  *
  *     manifest = magic[8] format:u16 length:u32 checksum:u32 body[length]
  *     magic    = "kvraftMF"
- *     format   = 6 if a file has heads; else 5 if a file is packed or the store was repaired; else 4 if a file has aging
- *                rows; else 3
+ *     format   = 7 if a file is split; else 6 if a file has heads; else 5 if a file is packed or the store was repaired;
+ *                else 4 if a file has aging rows; else 3
  *     checksum = CRC-32 of magic, format, length and body, seeded with 0x6d616e66
  *     body     = nextNumber:varint sequence:varint appliedIndex:varint appliedTerm:varint historyFloor:varint
  *                logStartIndex:varint logStartTerm:varint
@@ -18,6 +18,7 @@
  *                [agingCount:varint (floor:varint bytes:varint)[agingCount]], from format 4 on
  *                [isPacked:u8], from format 5 on
  *                [headBlocks:varint], from format 6 on
+ *                [splitBlocks:varint], from format 7 on
  *     merge    = inputCount:varint id:varint[inputCount] output:varint isBottom:u8
  *
  * `isCut` is 1 if `from` is present, and 0 otherwise. The interfaces in this file document the remaining fields.
@@ -26,7 +27,7 @@
  * sequence number, rises (run/aging.ts). Only a store with history has them.
  *
  * kvraft 0.2.0 reads only format 3, which is enough for a store without history. kvraft 0.3.0 reads formats 3 and 4, and
- * 0.5.0 also format 5, which no server writes. A server writes format 6 only from feature level 5 on.
+ * 0.5.0 also format 5, which no server writes. A server writes format 6 only from feature level 5 on, and 7 from level 7 on.
  *
  * Magic, format, length and checksum have the same place in every format. So a program can tell a file of a newer format
  * from a damaged file. Example: a new store without runs (next number 1, everything else 0):
@@ -74,6 +75,8 @@ export interface TableFile {
   readonly isPacked?: true;
   /** How many of `blocks` hold heads (run/heads.ts). Absent if the file has none. */
   readonly headBlocks?: number;
+  /** How many of `blocks` hold the indexes and heads of its history (run/split.ts). Absent if the file is not split. */
+  readonly splitBlocks?: number;
 }
 
 /**
@@ -142,6 +145,7 @@ const plainFormat = 3;
 const agingFormat = 4;
 const flagsFormat = 5;
 const headsFormat = 6;
+const splitFormat = 7;
 const checksumSeed = 0x6d616e66;
 const magic = new Uint8Array([0x6b, 0x76, 0x72, 0x61, 0x66, 0x74, 0x4d, 0x46]);
 const checksumOffset = 14;
@@ -204,6 +208,7 @@ export function encodeManifest(manifest: Manifest): Bytes {
 /** Returns the oldest MANIFEST format that can describe the store, so that older releases can open it if possible. */
 function formatOf(manifest: Manifest): number {
   const files = filesOf(manifest);
+  if (files.some(({ splitBlocks }) => splitBlocks !== undefined)) return splitFormat;
   if (files.some(({ headBlocks }) => headBlocks !== undefined)) return headsFormat;
   if (manifest.isRepaired === true || files.some(({ isPacked }) => isPacked)) return flagsFormat;
   return files.some(({ aging }) => aging.length > 0) ? agingFormat : plainFormat;
@@ -223,6 +228,7 @@ function encodeRun(writer: ByteWriter, { id, parts }: RunState, format: number):
     if (format >= agingFormat) encodeAging(writer, file.aging);
     if (format >= flagsFormat) writer.u8(file.isPacked === true ? 1 : 0);
     if (format >= headsFormat) writer.varint(file.headBlocks ?? 0);
+    if (format >= splitFormat) writer.varint(file.splitBlocks ?? 0);
     writer.u8(from === undefined ? 0 : 1);
     if (from !== undefined) writer.bytes(from);
   }
@@ -250,10 +256,10 @@ export function decodeManifest(bytes: Bytes, path: string): Manifest {
   if (length !== reader.remaining)
     throw new DecodeError(`${reader.remaining} bytes follow its header, which names ${length}`);
   if (checksum !== checksumOf(bytes)) throw new DecodeError("its checksum does not match");
-  if (format < plainFormat || format > headsFormat)
+  if (format < plainFormat || format > splitFormat)
     throw new KvraftError("FORMAT", {
       action: `read "${path}"`,
-      problem: `it has format ${format}, this program knows formats ${plainFormat} to ${headsFormat}`,
+      problem: `it has format ${format}, this program knows formats ${plainFormat} to ${splitFormat}`,
       advice: "use the version of kvraft that wrote it",
     });
   return decodeBody(reader, format);
@@ -304,8 +310,12 @@ function decodeRun(reader: ByteReader, format: number): RunState {
       ...(format >= flagsFormat && reader.u8() !== 0 && { isPacked: true }),
     };
     const headBlocks = format >= headsFormat ? reader.varint() : 0;
+    const splitBlocks = format >= splitFormat ? reader.varint() : 0;
     const from = reader.u8() === 0 ? undefined : reader.bytes();
-    parts.push({ file: headBlocks === 0 ? file : { ...file, headBlocks }, from });
+    parts.push({
+      file: { ...file, ...(headBlocks > 0 && { headBlocks }), ...(splitBlocks > 0 && { splitBlocks }) },
+      from,
+    });
   }
   return { id, parts };
 }

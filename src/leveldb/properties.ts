@@ -82,10 +82,13 @@ export function approximateSize(runs: readonly Run[], range: StoreRange): number
       const isOutside =
         compareBytes(range.start, file.largest) > 0 || compareBytes(range.limit, file.smallest) <= 0;
       if (isOutside || compareBytes(range.start, range.limit) >= 0) continue;
-      const from = compareBytes(range.start, file.smallest) <= 0 ? 0 : table.rows.blockOf(range.start);
       const isToEnd = compareBytes(range.limit, file.largest) > 0;
-      const to = isToEnd ? footer.dataBlocks : table.rows.blockOf(range.limit);
-      bytes += Math.round((file.bytes * (to - from)) / footer.dataBlocks);
+      for (const section of Object.values(table.rows)) {
+        if (section.blocks === 0) continue;
+        const from = compareBytes(range.start, file.smallest) <= 0 ? 0 : section.blockOf(range.start);
+        const to = isToEnd ? section.blocks : section.blockOf(range.limit);
+        bytes += Math.round((file.bytes * (to - from)) / footer.dataBlocks);
+      }
     }
   return bytes;
 }

@@ -24,6 +24,7 @@ import type { FileScrub } from "../lib/file-scrub.ts";
 import { filesPerMemtable, pauseEveryBytes, pauseMsMax, pressureOf, sealedMax } from "./backpressure.ts";
 import { scrubTable } from "./check/scrub-table.ts";
 import { CompactorThread } from "./compaction/compactor-thread.ts";
+import { HiddenRows } from "./compaction/hidden-rows.ts";
 import { DurableScan, type DurableScanOptions } from "./install/durable-scan.ts";
 import type { Install, InstallHooks } from "./install/install.ts";
 import type { Applied } from "./manifest.ts";
@@ -84,6 +85,7 @@ export class Store {
    * next flush saves the value in MANIFEST.
    */
   #raisedFloor = 0;
+  #hiddenRows: HiddenRows | undefined;
   #stalls = 0;
   #pausedAtBytes = 0;
   #isClosed = false;
@@ -180,7 +182,8 @@ export class Store {
   get isFull(): boolean {
     const { bytes, isNearLimit } = this.#memtable;
     const usualBytes = Math.max(this.#memtableBytesMin, this.#compactor.runs.fileBytes / filesPerMemtable);
-    return isNearLimit || bytes >= this.#memtableBytesMax || (bytes >= usualBytes && !this.isSealed);
+    const isDue = bytes >= usualBytes || this.#hiddenRows?.wantsFlush === true;
+    return isNearLimit || bytes >= this.#memtableBytesMax || (isDue && !this.isSealed);
   }
 
   /** Whether `seal` may be called now: fewer than two sealed (immutable) memtables wait for the worker to flush them. */
@@ -299,7 +302,12 @@ export class Store {
 
   /** From now on, new files with large values get heads. kvraft 0.5.0 cannot open a store with such a file. */
   keepHeads(): void {
-    this.#compactor.keepHeads();
+    this.#compactor.changeLayout({ keepsHeads: true, fillsPages: true });
+  }
+
+  /** From now on, new files with history are split, and scans cause merges. kvraft 0.7.0 cannot open a split file. */
+  splitFiles(): void {
+    this.#compactor.changeLayout({ splits: true });
   }
 
   /** Returns the checks of the present table files. */
@@ -420,6 +428,8 @@ export class Store {
     assert(applied.index >= this.applied.index, "the applied entry never goes back");
     const [sequence, historyFloor] = [this.#sequence, this.historyFloor];
     this.#compactor.seal({ memtable: this.#memtable, sequence, applied, historyFloor });
+    const oldest = this.#hiddenRows?.afterSeal();
+    if (oldest !== undefined) this.#compactor.mergeDownTo(oldest);
     this.#memtable = this.#newMemtable();
     this.#pausedAtBytes = 0;
   }
@@ -651,9 +661,22 @@ export class Store {
     } = options ?? {};
     const { changes } = options?.snapshot ?? this.#gaps;
     const what = { sequence, range, showsDeletions, reusesMemory, fillCache, readsHeads, gaps, changes };
-    const iterator = new MergingIterator(view, what, (closed) => this.#readers.delete(closed));
+    const iterator = new MergingIterator(view, what, (closed) => {
+      this.#readers.delete(closed);
+      // No merge spares a survey or a read of the past its tombstones.
+      this.#afterScan(view, gaps === undefined || sequence < view.sequence ? 0 : closed.tombstones);
+    });
     this.#readers.add(iterator);
     return iterator;
+  }
+
+  #afterScan({ runs }: View, tombstones: number): void {
+    const { layout, runs: folder } = this.#compactor;
+    if (layout.splits !== true || this.#isClosed || runs !== folder.runs || folder.manifest.merges.length > 0)
+      return;
+    if (this.#hiddenRows?.runs !== runs) this.#hiddenRows = new HiddenRows(runs, this.#memtableBytesMin);
+    const oldest = this.#hiddenRows.afterScan(tombstones);
+    if (oldest !== undefined) this.#compactor.mergeDownTo(oldest);
   }
 
   /** A write must not fail or wait for the sake of a count, so trouble gives undefined. */

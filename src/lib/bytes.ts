@@ -25,6 +25,23 @@ export function compareRange(source: Bytes, start: number, end: number, other: B
   return end - start - other.length;
 }
 
+/** Like `compareRange`, for a[aStart, aEnd) and b[bStart, bEnd). */
+export function compareRanges(
+  a: Bytes,
+  aStart: number,
+  aEnd: number,
+  b: Bytes,
+  bStart: number,
+  bEnd: number,
+): number {
+  const limit = Math.min(aEnd - aStart, bEnd - bStart);
+  for (let at = 0; at < limit; at++) {
+    const difference = a[aStart + at]! - b[bStart + at]!;
+    if (difference !== 0) return difference;
+  }
+  return aEnd - aStart - (bEnd - bStart);
+}
+
 export function equalBytes(a: Bytes, b: Bytes): boolean {
   return a.length === b.length && Buffer.compare(a, b) === 0;
 }

@@ -1,6 +1,6 @@
 import type { Clock } from "../env/clock.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
-import { askAheadLevel, headsLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
+import { allowFilesOf, askAheadLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import type { Install } from "../leveldb/install/install.ts";
 import type { Store } from "../leveldb/store.ts";
@@ -208,7 +208,7 @@ class Transfer {
     }
     if (this.isStopped || head.index <= driver.applied.index) return undefined;
     log(`Fetching the state after entry ${head.index}, about ${head.bytes} bytes, from ${this.#from}`);
-    if (head.level >= headsLevel) store.keepHeads();
+    allowFilesOf(head.level, store);
     this.#install = store.beginInstall({
       consumed: (bytes) => this.#consumed(bytes),
       installed: () => this.#installed(),

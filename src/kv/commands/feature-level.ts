@@ -6,7 +6,7 @@
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import type { FeatureLevel } from "../feature-level.ts";
-import { checkFeatureLevel, headsLevel, historyLevel } from "../feature-level.ts";
+import { allowFilesOf, checkFeatureLevel, historyLevel } from "../feature-level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { raiseCompactRevision } from "./compact.ts";
@@ -38,7 +38,7 @@ export function executeFeatureLevel(state: State, { level }: FeatureLevelCommand
   checkFeatureLevel("the state of the cluster", level, state.supportedLevel);
   if (state.featureLevel < historyLevel && level >= historyLevel) raiseCompactRevision(state, state.revision);
   state.featureLevel = Math.max(state.featureLevel, level);
-  if (level >= headsLevel) state.store.keepHeads();
+  allowFilesOf(level, state.store);
   return plainResult("OK", state.revision);
 }
 

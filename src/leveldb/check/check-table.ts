@@ -8,11 +8,18 @@ import { hashRange } from "../key-hash.ts";
 import type { TableFile } from "../manifest.ts";
 import { printableKey } from "../printable-key.ts";
 import { decodeRecord } from "../record.ts";
-import { checkBlock, checksumBytes, RowPointer } from "../run/block.ts";
+import { checkBlock, checksumBytes, RowPointer, seedOfAppendix } from "../run/block.ts";
 import { BlockIndex, sharedBytesOf } from "../run/block-index.ts";
 import { mayContain } from "../run/bloom-filter.ts";
-import { seedOfHeads } from "../run/heads.ts";
 import { rowsOf } from "../run/packed-block.ts";
+import { placeOfIndex } from "../run/section-places.ts";
+import {
+  type SectionName,
+  sectionByChecksum,
+  sectionNames,
+  sectionsOfBlocks,
+  seedOfSection,
+} from "../run/split.ts";
 import { chainSeed, dataBlocksOf, decodeFooter, type TableFooter } from "../run/table-footer.ts";
 
 /** `checkTable` yields its progress after this many blocks, which take about a millisecond to check. */
@@ -27,6 +34,18 @@ interface RowProblem {
   readonly place: DamageLocation;
   readonly found: string;
   readonly wanted: string;
+}
+
+/** How far the check of one section has got. */
+interface SectionState {
+  readonly name: SectionName;
+  readonly index: BlockIndex | undefined;
+  /** The number of its blocks that were passed. */
+  blocks: number;
+  /** Whether the block before could not be read. Its last key may go on in this one. */
+  followsDamage?: boolean;
+  last: Bytes | undefined;
+  lastSequence: number;
 }
 
 /**
@@ -56,7 +75,6 @@ class TableCheck {
   readonly #problems = new Map<string, RowProblem>();
   readonly #pointer = new RowPointer(emptyBytes);
   #filter: Bytes | undefined;
-  #index: BlockIndex | undefined;
   #chain = chainSeed;
   /** Running totals of the rows read. After the last row they are compared with the totals in the file's footer. */
   #rows = 0;
@@ -65,8 +83,8 @@ class TableCheck {
   #sequenceLow = Number.MAX_SAFE_INTEGER;
   #sequenceHigh = 0;
   #smallest: Bytes | undefined;
-  #last: Bytes | undefined;
-  #lastSequence = 0;
+  #largest: Bytes | undefined;
+  #deletedMax = 0;
 
   constructor(path: string, file: TableFile, sequenceMax: number, findings: Finding[]) {
     this.#path = path;
@@ -95,18 +113,24 @@ class TableCheck {
     this.#reportBadRange();
     const decoded = this.#footer(footer);
     this.#filter = filter && payloadOf(filter);
-    this.#index = index && this.#decodeIndex(payloadOf(index));
-    for (let number = 0; number < dataBlocks; number++) {
-      const block = this.#block(number);
-      if (block !== undefined) this.#blockOfRows(number, block);
-      if (number % blocksPerStep === blocksPerStep - 1) yield number + 1;
-    }
+    const appendixSeed = seedOfAppendix(this.#file.number);
+    const isSplit = this.#file.splitBlocks !== undefined;
+    const further = (isSplit ? sectionNames.slice(1) : []).map((name) =>
+      this.#block(placeOfIndex(this.#file, name).number, () => appendixSeed),
+    );
+    const names = isSplit
+      ? decoded?.split && decoded.dataBlocks === dataBlocks
+        ? sectionsOfBlocks(decoded.split)
+        : undefined
+      : new Array<SectionName>(dataBlocks).fill("newest");
+    yield* this.#blocksOfRows(names, [index, ...further]);
     this.#reportBadRange();
     for (const block of [filter, index]) this.#addToChain(block);
-    for (let number = dataBlocks + 2; number < this.#file.blocks - 1; number++) {
-      this.#addToChain(this.#block(number, seedOfHeads(this.#file.number)));
+    for (let number = dataBlocks + 2; number < this.#file.blocks - 1 - further.length; number++) {
+      this.#addToChain(this.#block(number, () => appendixSeed));
       if (number % blocksPerStep === blocksPerStep - 1) yield number + 1;
     }
+    for (const block of further) this.#addToChain(block);
     this.#reportBadRange();
     this.#reportRowProblems();
     if (this.#badBlocks === 0 && decoded !== undefined) this.#compareFooter(decoded);
@@ -119,10 +143,10 @@ class TableCheck {
    * Reads a block and returns all its bytes, including its checksum. If the block is damaged, adds a finding and
    * returns undefined.
    */
-  #block(number: number, seed = this.#file.number): Bytes | undefined {
+  #block(number: number, seedOf = (_: Bytes) => this.#file.number): Bytes | undefined {
     try {
       const bytes = this.#blocks!.block(number);
-      checkBlock(bytes, seed, number);
+      checkBlock(bytes, seedOf(bytes), number);
       return bytes;
     } catch (error) {
       if (error instanceof DecodeError) this.#badBlock(number, error.message, "CORRUPTION");
@@ -155,10 +179,9 @@ class TableCheck {
     if (block !== undefined) this.#chain = crc32(block.subarray(block.length - checksumBytes), this.#chain);
   }
 
-  #decodeIndex(payload: Bytes): BlockIndex | undefined {
+  #decodeIndex(payload: Bytes, name: SectionName, dataBlocks: number): BlockIndex | undefined {
     const { smallest, largest } = this.#file;
-    const dataBlocks = dataBlocksOf(this.#file);
-    const place = { block: dataBlocks + 1 };
+    const place = { block: placeOfIndex(this.#file, name).number };
     try {
       const index = new BlockIndex(payload, sharedBytesOf(smallest, largest));
       if (index.blocks === dataBlocks) return index;
@@ -205,13 +228,37 @@ class TableCheck {
 
   // ---- Checking the rows in the data blocks ----
 
-  #blockOfRows(number: number, bytes: Bytes): void {
+  /** `names` has the section of each block. Without it, the checksums tell the sections, and no index is checked. */
+  *#blocksOfRows(
+    names: readonly SectionName[] | undefined,
+    indexes: readonly (Bytes | undefined)[],
+  ): Generator<number> {
+    const file = this.#file.number;
+    const sections = sectionNames.map((name, at): SectionState => {
+      const [block, count] = [indexes[at], names?.filter((other) => other === name).length ?? 0];
+      const index =
+        block !== undefined && count > 0 ? this.#decodeIndex(payloadOf(block), name, count) : undefined;
+      return { name, index, blocks: 0, last: undefined, lastSequence: 0 };
+    });
+    for (let number = 0; number < dataBlocksOf(this.#file); number++) {
+      const nameOf = (bytes = emptyBytes) =>
+        names?.[number] ?? sectionByChecksum(bytes, file, number) ?? "newest";
+      const block = this.#block(number, (bytes) => seedOfSection(file, nameOf(bytes)));
+      const section = sections[sectionNames.indexOf(nameOf(block))]!;
+      if (block !== undefined) this.#blockOfRows(number, block, section);
+      section.blocks++;
+      section.followsDamage = block === undefined;
+      if (number % blocksPerStep === blocksPerStep - 1) yield number + 1;
+    }
+  }
+
+  #blockOfRows(number: number, bytes: Bytes, section: SectionState): void {
     this.#addToChain(bytes);
     try {
       const block = rowsOf(bytes);
       for (let row = 0; row < block.count; row++) {
         this.#pointer.load(block, row);
-        this.#row(number);
+        this.#row(number, section);
       }
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -220,13 +267,15 @@ class TableCheck {
     }
   }
 
-  #row(block: number): void {
+  #row(block: number, section: SectionState): void {
     const { sequence, bytes, keyStart, keyEnd, recordEnd } = this.#pointer;
     const key = this.#pointer.key();
-    const order = this.#last === undefined ? 1 : compareBytes(key, this.#last);
-    if (order < 0 || (order === 0 && sequence >= this.#lastSequence))
+    const order = section.last === undefined ? 1 : compareBytes(key, section.last);
+    if (order < 0 || (order === 0 && sequence >= section.lastSequence))
       this.#wrongRow(block, key, "a row out of order", "rows by key, and the newest version of a key first");
-    if (order !== 0) this.#newKey(block, key, hashRange(bytes, keyStart, keyEnd));
+    if (order !== 0) this.#newKey(block, key, hashRange(bytes, keyStart, keyEnd), section);
+    else if (this.#file.splitBlocks !== undefined && section.name !== "older")
+      this.#wrongRow(block, key, "an older version among the newest ones", "one row for each key");
     if (sequence > this.#sequenceMax)
       this.#wrongRow(
         block,
@@ -235,7 +284,8 @@ class TableCheck {
         `at most ${this.#sequenceMax}, as MANIFEST says`,
       );
     try {
-      decodeRecord(this.#pointer.record());
+      if (!decodeRecord(this.#pointer.record()).isTombstone && section.name === "deleted")
+        this.#wrongRow(block, key, "a value among the deleted keys", "a tombstone");
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.#wrongRow(block, key, error.message, "a record");
@@ -244,22 +294,29 @@ class TableCheck {
     this.#contentBytes += recordEnd - keyStart;
     this.#sequenceLow = Math.min(this.#sequenceLow, sequence);
     this.#sequenceHigh = Math.max(this.#sequenceHigh, sequence);
-    this.#smallest ??= key;
-    this.#last = key;
-    this.#lastSequence = sequence;
+    if (section.name === "deleted") this.#deletedMax = Math.max(this.#deletedMax, sequence);
+    if (section.last === undefined && compareBytes(key, this.#smallest ?? key) <= 0) this.#smallest = key;
+    if (order !== 0 && compareBytes(key, this.#largest ?? key) >= 0) this.#largest = key;
+    section.last = key;
+    section.lastSequence = sequence;
   }
 
   /** Checks that a lookup would find `key`: the Bloom filter must match it, and the block index must point to `block`. */
-  #newKey(block: number, key: Bytes, hash: number): void {
-    this.#keys++;
+  #newKey(
+    block: number,
+    key: Bytes,
+    hash: number,
+    { name, index, blocks, followsDamage }: SectionState,
+  ): void {
+    if (name !== "older") this.#keys++;
     const { smallest, largest } = this.#file;
     if (compareBytes(key, smallest) < 0 || compareBytes(key, largest) > 0)
       return this.#wrongRow(block, key, "a key outside of its file", `keys from ${rangeOf(this.#file)}`);
     if (this.#filter !== undefined && (this.#filter.length === 0 || !mayContain(this.#filter, hash)))
       this.#wrongRow(block, key, "a key that is missing in the filter", "a filter with all keys");
-    if (this.#index === undefined) return;
-    const indexed = equalBytes(key, smallest) ? 0 : this.#index.blockOf(key);
-    if (indexed !== block)
+    if (index === undefined || followsDamage) return;
+    const indexed = equalBytes(key, smallest) ? 0 : index.blockOf(key);
+    if (indexed !== blocks)
       this.#wrongRow(
         block,
         key,
@@ -294,11 +351,12 @@ class TableCheck {
       ["bytes of rows", footer.contentBytes, this.#contentBytes],
       ["as the lowest sequence number", footer.sequenceMin, this.#sequenceLow],
       ["as the highest sequence number", footer.sequenceMax, this.#sequenceHigh],
+      ["as the last deletion", footer.split?.deletedMax ?? 0, this.#deletedMax],
     ];
     for (const [what, said, there] of facts)
       if (said !== there)
         this.#find(place, `a footer that says ${said} ${what}`, `${there}, as in its blocks`);
-    const there = { smallest: this.#smallest ?? emptyBytes, largest: this.#last ?? emptyBytes };
+    const there = { smallest: this.#smallest ?? emptyBytes, largest: this.#largest ?? emptyBytes };
     if (!equalBytes(there.smallest, footer.smallest) || !equalBytes(there.largest, footer.largest))
       this.#find(place, `a footer of keys from ${rangeOf(footer)}`, `${rangeOf(there)}, as in its blocks`);
   }

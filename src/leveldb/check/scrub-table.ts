@@ -3,8 +3,8 @@ import { DecodeError } from "../../lib/codec.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
 import { scrubStepBytes } from "../../lib/file-scrub.ts";
 import { damagedRun } from "../corruption.ts";
-import { checkBlock } from "../run/block.ts";
-import { seedOfHeads } from "../run/heads.ts";
+import { checkBlock, seedOfAppendix } from "../run/block.ts";
+import { sectionsOfBlocks, seedOfSection } from "../run/split.ts";
 import type { Table } from "../run/table.ts";
 import { dataBlocksOf } from "../run/table-footer.ts";
 import type { CheckEnv } from "./check-store.ts";
@@ -14,8 +14,11 @@ export function* scrubTable({ disk, tables }: CheckEnv, table: Table): Generator
   const { path, file } = table;
   disk.forgetCached?.(path);
   const opened = tables.open(path);
-  // The heads stand between the index of the rows and the footer.
-  const headsFrom = dataBlocksOf(file) + 2;
+  const sections = table.footer.split === undefined ? [] : sectionsOfBlocks(table.footer.split);
+  const seedAt = (number: number): number =>
+    number >= dataBlocksOf(file) + 2 && number < file.blocks - 1
+      ? seedOfAppendix(file.number)
+      : seedOfSection(file.number, sections[number] ?? "newest");
   let number = 0;
   const checkSome = (): number | ColdRead => {
     tables.cold.mayWait = false;
@@ -26,8 +29,7 @@ export function* scrubTable({ disk, tables }: CheckEnv, table: Table): Generator
           number,
           Math.min(scrubStepBytes / sqlitePageBytes, file.blocks - number),
         )) {
-          const isOfHeads = number >= headsFrom && number < file.blocks - 1;
-          checkBlock(block, isOfHeads ? seedOfHeads(file.number) : file.number, number++);
+          checkBlock(block, seedAt(number), number++);
           bytes += block.length;
         }
       return bytes;

@@ -45,6 +45,8 @@ export type CompactorOrder =
   | { readonly kind: "remove"; readonly number: number }
   /** Merge all rows of the range into one run. The worker answers with "compacted". */
   | { readonly kind: "compact"; readonly range: CompactedRange }
+  /** Merge the run with this id and all newer ones, because scans pass many hidden rows there. */
+  | { readonly kind: "merge"; readonly oldest: number }
   /** Says whether the write load is low. Under low load, the worker merges more eagerly to reclaim disk space. */
   | { readonly kind: "rest"; readonly isResting: boolean }
   /** Write files with this layout from now on. */

@@ -9,7 +9,9 @@ import { Install, type InstallHooks } from "../install/install.ts";
 import type { InstallReport, InstallState } from "../install/install-messages.ts";
 import type { Applied, TableFile } from "../manifest.ts";
 import type { Memtable } from "../memtable/memtable.ts";
+import type { Run } from "../run/run.ts";
 import type { RunFolder, StoreEnv } from "../run/run-folder.ts";
+import type { TableLayout } from "../run/table-layout.ts";
 import { type CompactedRange, touchesRange } from "./compacted-range.ts";
 import {
   type CompactorOptions,
@@ -150,11 +152,19 @@ export class CompactorThread {
     this.#send({ kind: "flush", parts: memtable.parts(), ...state });
   }
 
-  keepHeads(): void {
-    if (this.#options.layout.keepsHeads === true) return;
-    const layout = { ...this.#options.layout, keepsHeads: true, fillsPages: true };
+  get layout(): TableLayout {
+    return this.#options.layout;
+  }
+
+  changeLayout(changes: Partial<TableLayout>): void {
+    const layout = { ...this.#options.layout, ...changes };
     this.#options = { ...this.#options, layout };
     if (this.#thread !== undefined) this.#send({ kind: "layout", layout });
+  }
+
+  /** Has a run merged with all newer ones, also those of the memtables that are sealed by now. */
+  mergeDownTo({ id }: Run): void {
+    if (this.failure === undefined) this.#send({ kind: "merge", oldest: id });
   }
 
   rest(isResting: boolean): void {

@@ -100,6 +100,8 @@ export class Compactor implements WorkerService {
   /** The install in progress, if any. An install replaces this store's whole content with a copy of another store. */
   #incoming: InstallBuild | undefined;
   #isResting = false;
+  /** The run of the last order to merge. Any merge of that run settles the order, because its id is gone then. */
+  #oldestWanted: number | undefined;
   /** Whether there is so much garbage that flushes must wait for merges. Always false in a small store. */
   #isShortOfSpace = false;
   /**
@@ -171,6 +173,9 @@ export class Compactor implements WorkerService {
         return this.#remove(order.number);
       case "compact":
         this.#compaction = { range: order.range };
+        return;
+      case "merge":
+        this.#oldestWanted = order.oldest;
         return;
       case "rest":
         this.#isResting = order.isResting;
@@ -369,6 +374,7 @@ export class Compactor implements WorkerService {
     return pickMerge(sizes, {
       runsMax: this.#options.runsMax,
       spaceRatio: this.#spaceRatio,
+      wantedRuns: runs.findIndex(({ id }) => id === this.#oldestWanted) + 1,
       spaceRatioMax: this.#isResting ? spaceRatioResting : spaceRatioBusy,
     });
   }

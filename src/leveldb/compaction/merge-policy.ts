@@ -15,6 +15,8 @@ export interface MergeGoals {
   readonly spaceRatio: number;
   /** If `spaceRatio` is above this value, all runs are merged into one, to free the space of the garbage. */
   readonly spaceRatioMax: number;
+  /** How many of the newest runs scans want merged (hidden-rows.ts). */
+  readonly wantedRuns?: number;
 }
 
 /** A group of adjacent runs: index `from` is included, index `to` is not. Index 0 is the newest run. */
@@ -40,8 +42,9 @@ const largestPart = 1 / 4;
  * 1. Too much garbage: merge all runs, even if there is only one.
  * 2. Eight or more adjacent runs, none larger than a quarter of their total size: merge these.
  * 3. More than `runsMax` runs: merge enough adjacent runs to get down to `runsMax`. Choose those with the fewest bytes.
+ * 4. Scans pass many hidden rows: merge the runs that they want.
  *
- * Rules 1 and 3 apply only while no merge is running, because a running merge may solve the problem.
+ * Rules 1, 3 and 4 apply only while no merge is running, because a running merge may solve the problem.
  *
  * Write amplification: if the store is S times the size of a memtable, rule 2 rewrites each row about log8(S) times, and at
  * worst log4(S) times.
@@ -55,8 +58,9 @@ export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRang
       if (to !== undefined) return { from, to };
     }
   }
-  if (!isQuiet || runs.length <= aims.runsMax) return undefined;
-  return cheapest(runs, Math.max(2, runs.length - aims.runsMax + 1));
+  if (!isQuiet) return undefined;
+  if (runs.length > aims.runsMax) return cheapest(runs, Math.max(2, runs.length - aims.runsMax + 1));
+  return aims.wantedRuns ? { from: 0, to: aims.wantedRuns } : undefined;
 }
 
 /** Returns the ranges of adjacent runs that are not being merged. Each range is as long as possible. */

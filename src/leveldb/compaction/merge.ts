@@ -5,7 +5,7 @@
  * Each record says how many versions its key has had. If the record is not marked as complete (record.ts), this count leaves
  * out the versions in older sources. The merge then adds the counts from those sources.
  */
-import { type Bytes, concatBytes, copyBetween, copyRange } from "../../lib/bytes.ts";
+import { type Bytes, compareRanges, concatBytes, copyBetween, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { headOf } from "../key-head.ts";
 import {
@@ -343,16 +343,7 @@ function isBefore(a: HeapEntry, b: HeapEntry): boolean {
 }
 
 function compareKeys(a: RowSource, b: RowSource): number {
-  const { bytes: aBytes, keyStart: aStart } = a;
-  const { bytes: bBytes, keyStart: bStart } = b;
-  const aLength = a.keyEnd - aStart;
-  const bLength = b.keyEnd - bStart;
-  const limit = Math.min(aLength, bLength);
-  for (let at = 0; at < limit; at++) {
-    const difference = aBytes[aStart + at]! - bBytes[bStart + at]!;
-    if (difference !== 0) return difference;
-  }
-  return aLength - bLength;
+  return compareRanges(a.bytes, a.keyStart, a.keyEnd, b.bytes, b.keyStart, b.keyEnd);
 }
 
 function isSameKey({ source }: HeapEntry, bytes: Bytes, keyStart: number, keyEnd: number): boolean {

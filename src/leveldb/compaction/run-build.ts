@@ -39,7 +39,7 @@ export class RunBuild {
   constructor(env: WorkerEnv, options: RunBuildOptions) {
     this.#env = env;
     this.#options = options;
-    this.#writer = new RunWriter(env, options);
+    this.#writer = new RunWriter(env, { ...options, isBottom: options.rules.isBottom });
     this.#merge = this.#withSourceNames(() => new Merge(options.newestFirst, options.rules));
   }
 

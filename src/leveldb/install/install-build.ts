@@ -62,6 +62,7 @@ export class InstallBuild {
       nextNumber,
       dropped,
       layout,
+      isBottom: true,
       built: (file) => {
         this.#filesBytes += file.bytes;
         send({ step: "built", install, file });

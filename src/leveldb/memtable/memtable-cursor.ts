@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import type { Cursor } from "../read/cursor.ts";
+import type { RowCursor } from "../read/cursor.ts";
 import type { ShownRow } from "../read/shown-row.ts";
 import type { MutableLife } from "../record.ts";
 import type { Memtable } from "./memtable.ts";
@@ -11,7 +11,7 @@ import type { LeafPosition } from "./memtable-index.ts";
  * versions written after that call, and versions with a sequence number above `sequence`. The cursor keeps its position when
  * the memtable gets more writes.
  */
-export class MemtableCursor implements Cursor {
+export class MemtableCursor implements RowCursor {
   hasNewer = false;
   readonly #memtable: Memtable;
   readonly #stamp: number;

@@ -33,8 +33,8 @@ export interface Cursor {
   readLife(life: MutableLife): void;
   /** Moves to the next older version of the same key. If there is none, returns false, and the next call must be a seek. */
   nextVersion(): boolean;
-  /** Moves to the next stored version of any key, even one above the snapshot. Requires no write since the last seek. */
-  nextRow(): void;
+  /** Tells a cursor of a run that a newer run hides its row. */
+  noteHidden?(): void;
   next(): void;
   prev(): void;
   seekToFirst(): void;
@@ -48,4 +48,10 @@ export interface Cursor {
   seekAfter(target: Bytes): void;
   /** Moves to the last key before `target`. */
   seekBefore(target: Bytes): void;
+}
+
+/** A cursor over a memtable, or over one section of a run. */
+export interface RowCursor extends Cursor {
+  /** Moves to the next stored version of any key, even one above the snapshot. Requires no write since the last seek. */
+  nextRow(): void;
 }

@@ -12,6 +12,7 @@ import {
   withLifetime,
 } from "../record.ts";
 import type { Run } from "../run/run.ts";
+import type { Section } from "../run/section.ts";
 import { ShownRow } from "./shown-row.ts";
 
 /** The memtables and runs of one state, newest first. Without a `stamp`, all writes of a memtable count. */
@@ -97,13 +98,20 @@ function find(
   for (let at = Math.max(0, from - memory.length); at < runs.length; at++) {
     const table = runs[at]!.tableOf(key, hash);
     if (table === undefined || table.footer.sequenceMin > sequence) continue;
-    const section = reads === "rows" ? table.rows : table.heads;
-    const pointer = section.find(key, sequence, fillCache);
-    if (pointer === undefined) continue;
-    section.show(pointer, row);
-    return memory.length + at;
+    const { newest, deleted, older } = reads === "rows" ? table.rows : table.heads;
+    const isFound =
+      show(newest, key, sequence, fillCache) ||
+      (sequence < table.footer.sequenceMax &&
+        (show(deleted, key, sequence, fillCache) || show(older, key, sequence, fillCache)));
+    if (isFound) return memory.length + at;
   }
   return -1;
+}
+
+function show(section: Section, key: Bytes, sequence: number, fillCache: boolean): boolean {
+  const pointer = section.find(key, sequence, fillCache);
+  if (pointer !== undefined) section.show(pointer, row);
+  return pointer !== undefined;
 }
 
 /** Memtables and single pages are used again, so their bytes are copied. A larger block belongs to its reader. */

@@ -37,6 +37,8 @@ const tombstonesBeforeJump = 8;
  * no version remains, the key counts as deleted.
  */
 export class MergingIterator {
+  /** How many tombstones it has passed. A jump counts as several. */
+  tombstones = 0;
   readonly #view: View;
   /** Whether the iterator also stops on deleted keys. Otherwise it skips them. */
   readonly #showsDeletions: boolean;
@@ -68,6 +70,8 @@ export class MergingIterator {
   /** The looks in a row that have found no gap. Each one doubles the pause. */
   #vainLooks = 0;
   #jumpedSince = 0;
+  /** The sequence number of the newest tombstone that the cursors leave out. */
+  readonly #leftOutSince: number = 0;
 
   /**
    * Creates an iterator over `view` that ignores versions above `sequence` and keys outside `range`. `close` releases
@@ -83,7 +87,14 @@ export class MergingIterator {
     this.#showsDeletions = showsDeletions;
     this.#closed = closed;
     if (reusesMemory) this.#memory = new ScanMemory();
-    this.#cursors = view.cursors(sequence, { memoryFor: this.#memory?.take, fillCache, readsHeads });
+    const deletedAfter = gaps === undefined ? 0 : sequence;
+    this.#cursors = view.cursors(
+      sequence,
+      { memoryFor: this.#memory?.take, fillCache, readsHeads },
+      deletedAfter,
+    );
+    for (const { deletedMax } of view.runs)
+      if (deletedMax <= deletedAfter) this.#leftOutSince = Math.max(this.#leftOutSince, deletedMax);
     this.#gaps = gaps;
     this.#moment = { changes, sequence };
   }
@@ -171,11 +182,11 @@ export class MergingIterator {
     );
   }
 
-  /** Returns the sequence number of the newest deletion in the gaps that it has jumped over since the last call, or 0. */
+  /** Returns a sequence number by which all keys were deleted that it has passed without a stop since the last call. */
   takeJumpedSince(): number {
     const since = this.#jumpedSince;
     this.#jumpedSince = 0;
-    return since;
+    return Math.max(since, this.#leftOutSince);
   }
 
   /** The current value. The caller may keep it and must not change its bytes. */
@@ -300,6 +311,7 @@ export class MergingIterator {
       return true;
     }
     const gap = this.#gapAround(current);
+    if (!current.isBlind) this.tombstones += gap === undefined ? 1 : tombstonesBeforeJump;
     if (gap === undefined) {
       if (!this.#showsDeletions) this.#leave(current, direction);
       return this.#showsDeletions;
@@ -387,9 +399,13 @@ export class MergingIterator {
   #leave(current: Cursor, direction: 1 | -1): void {
     if (this.#isShared) {
       const { key } = current;
-      for (const cursor of this.#openCursors())
-        if (cursor !== current && cursor.isValid && equalBytes(cursor.key, key))
-          this.#advance(cursor, direction);
+      let isBelowRun = false;
+      for (const cursor of this.#openCursors()) {
+        if (cursor !== current && !(cursor.isValid && equalBytes(cursor.key, key))) continue;
+        if (isBelowRun) cursor.noteHidden?.();
+        isBelowRun = cursor.noteHidden !== undefined;
+        if (cursor !== current) this.#advance(cursor, direction);
+      }
     }
     this.#advance(current, direction);
   }

@@ -1,6 +1,6 @@
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import type { BlockReading } from "../run/run-cursor.ts";
-import type { Cursor } from "./cursor.ts";
+import type { RowCursor } from "./cursor.ts";
 import { ScanMemory } from "./scan-memory.ts";
 import { ShownRow } from "./shown-row.ts";
 import type { View } from "./view.ts";
@@ -32,23 +32,23 @@ export function walkVersionsIn(view: View, visitor: VersionVisitor): boolean {
 
 function walk(view: View, visitor: VersionVisitor, reading: BlockReading): boolean {
   const row = new ShownRow();
-  const visit = (cursor: Cursor): boolean => {
+  const visit = (cursor: RowCursor): boolean => {
     cursor.readRow(row);
     if (!visitor.version(row, cursor.sequence)) return false;
     cursor.nextRow();
     return true;
   };
   const { key: first, below, end } = visitor;
-  const older = view.cursors(below - 1, reading);
+  const older = view.rowCursors(below - 1, reading);
   for (const cursor of older) cursor.seek(first);
   for (const cursor of older)
     while (cursor.isValid && !cursor.isBlind && cursor.compareKey(first) === 0)
       if (!visit(cursor)) return false;
-  const cursors = view.cursors(view.sequence, reading);
+  const cursors = view.rowCursors(view.sequence, reading);
   for (const cursor of cursors) cursor.seekAfter(first);
   // The cursor with the next row comes last. It mostly stays there, so a row costs the same with any number of runs.
-  const queue: Cursor[] = [];
-  const enqueue = (cursor: Cursor): void => {
+  const queue: RowCursor[] = [];
+  const enqueue = (cursor: RowCursor): void => {
     if (!cursor.isValid) return;
     let at = queue.length;
     for (; at > 0; at--) {

@@ -3,9 +3,11 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { hashKey } from "../key-hash.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import { MemtableCursor } from "../memtable/memtable-cursor.ts";
+import { HistoryCursor } from "../run/history-cursor.ts";
 import type { Run } from "../run/run.ts";
 import { type BlockReading, RunCursor } from "../run/run-cursor.ts";
-import type { Cursor } from "./cursor.ts";
+import { type SectionName, sectionNames } from "../run/split.ts";
+import type { Cursor, RowCursor } from "./cursor.ts";
 
 /** A memtable at one moment. `stamp` is its write counter at that moment (`Memtable.pin`). Readers ignore later writes. */
 export interface PinnedMemtable {
@@ -49,23 +51,45 @@ export class View {
     return new View(this.memory, this.runs, this.sequence);
   }
 
-  /** Returns one cursor for each memtable and each run, newest first. The cursors see no version above `sequence`. */
-  cursors(sequence: number, reading?: BlockReading): Cursor[] {
+  /**
+   * Returns the cursors of all layers, newest first, which see no version above `sequence`. Only one cursor of a layer has
+   * any given key. Keys that the oldest run has deleted by `deletedAfter` may be left out.
+   */
+  cursors(sequence: number, reading: BlockReading, deletedAfter: number): Cursor[] {
+    const cursors: Cursor[] = this.#memoryCursors(sequence);
+    for (const run of this.runs) {
+      const isPast = sequence < run.splitMax;
+      cursors.push(
+        isPast ? withHistory(run, sequence, reading, "newest") : new RunCursor(run, sequence, reading),
+      );
+      if (deletedAfter < run.deletedMax) cursors.push(withHistory(run, sequence, reading, "deleted"));
+    }
+    return cursors;
+  }
+
+  /** Returns cursors for the layers that may contain `key`, newest first. They reach all its versions. */
+  cursorsOf(key: Bytes, sequence: number): Cursor[] {
+    const hash = hashKey(key);
+    const runs = this.runs.filter((run) => run.tableOf(key, hash) !== undefined);
     return [
-      ...this.memory.map(({ memtable, stamp }) => new MemtableCursor(memtable, stamp, sequence)),
-      ...this.runs.map((run) => new RunCursor(run, sequence, reading)),
+      ...this.#memoryCursors(sequence),
+      ...runs.flatMap((run) => [
+        withHistory(run, sequence, {}, "newest"),
+        withHistory(run, sequence, {}, "deleted"),
+      ]),
     ];
   }
 
-  /** Returns cursors for all memtables and for the runs that may contain `key`, newest first. */
-  cursorsOf(key: Bytes, sequence: number): Cursor[] {
-    const hash = hashKey(key);
+  /** Returns cursors that have all rows between them. The versions of a key descend from cursor to cursor. */
+  rowCursors(sequence: number, reading: BlockReading): RowCursor[] {
     return [
-      ...this.memory.map(({ memtable, stamp }) => new MemtableCursor(memtable, stamp, sequence)),
-      ...this.runs
-        .filter((run) => run.tableOf(key, hash) !== undefined)
-        .map((run) => new RunCursor(run, sequence)),
+      ...this.#memoryCursors(sequence),
+      ...this.runs.flatMap((run) => sectionNames.map((name) => new RunCursor(run, sequence, reading, name))),
     ];
+  }
+
+  #memoryCursors(sequence: number): RowCursor[] {
+    return this.memory.map(({ memtable, stamp }) => new MemtableCursor(memtable, stamp, sequence));
   }
 
   release(): void {
@@ -74,4 +98,11 @@ export class View {
     for (const { memtable, stamp } of this.memory) memtable.unpin(stamp);
     for (const run of this.runs) for (const { table } of run.parts) table.release();
   }
+}
+
+function withHistory(run: Run, sequence: number, reading: BlockReading, name: SectionName): Cursor {
+  return new HistoryCursor(
+    new RunCursor(run, sequence, reading, name),
+    new RunCursor(run, sequence, reading, "older"),
+  );
 }

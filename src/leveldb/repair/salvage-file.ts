@@ -7,14 +7,19 @@ import type { CheckEnv } from "../check/check-store.ts";
 import { runPath } from "../folder-names.ts";
 import type { RunPart, TableFile } from "../manifest.ts";
 import { decodeRecord } from "../record.ts";
-import { checksumBytes, openBlock, type RowBlock, RowPointer } from "../run/block.ts";
+import { checksumBytes, type RowBlock, RowPointer } from "../run/block.ts";
 import { rowsOf } from "../run/packed-block.ts";
 import type { RunRowSink } from "../run/row-stream.ts";
+import { type SectionName, sectionByChecksum, sectionNames } from "../run/split.ts";
 import { chainSeed, dataBlocksOf, decodeFooter } from "../run/table-footer.ts";
 import type { DamagedFile, LostKeys } from "./repair-report.ts";
 
 /** The facts about a table file that a repair takes from MANIFEST or from the file's footer. */
 type Description = Pick<TableFile, "rows" | "checksum" | "smallest" | "largest">;
+
+interface ValidBlock extends FoundBlock {
+  readonly section: SectionName;
+}
 
 interface Version {
   readonly key: Bytes;
@@ -41,44 +46,78 @@ export function salvageFile(
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = part === undefined ? (footer?.dataBlocks ?? Infinity) : dataBlocksOf(part.file);
   const lostKeys: LostKeys[] = [];
+  const names = new Set<SectionName>(["newest"]);
+  for (const { section } of isForeign ? [] : blocks()) names.add(section);
+  const sections = sectionNames
+    .filter((name) => names.has(name))
+    .map((name) => readableRows(isForeign ? [] : blocks(), name, dataBlocks, file, lostKeys));
+  let rowsRead = 0;
+  for (const row of inOrder(sections)) {
+    rowsRead++;
+    if (part?.from === undefined || row.compareKey(part.from) >= 0)
+      sink.add(row.bytes, row.keyStart, row.keyEnd, row.recordEnd, row.sequence);
+  }
+  return { rowsRead, rowsLost: file && file.rows - rowsRead, lostKeys };
+}
+
+/** Yields the rows of one section. An unreadable block may be of any section, so each adds its keys around it to `lostKeys`. */
+function* readableRows(
+  blocks: Iterable<ValidBlock>,
+  section: SectionName,
+  dataBlocks: number,
+  file: Description | undefined,
+  lostKeys: LostKeys[],
+): Generator<RowPointer, undefined> {
   const pointer = new RowPointer(emptyBytes);
   let last: Version | undefined;
-  let [next, rowsRead] = [0, 0];
-  for (const block of isForeign ? [] : blocks()) {
-    const rows =
-      block.number < dataBlocks ? unlessDamaged(() => checkedRows(block.bytes, last, file)) : undefined;
+  let next = 0;
+  for (const block of blocks) {
+    if (block.section !== section && block.number === next) next++;
+    if (block.section !== section || block.number >= dataBlocks) continue;
+    const rows = unlessDamaged(() => checkedRows(block.bytes, last, file));
     if (rows === undefined) continue;
     pointer.load(rows, 0);
     if (block.number > next)
       lostKeys.push({ first: last?.key ?? file?.smallest, last: copyBytes(pointer.key()) });
     for (let row = 0; row < rows.count; row++) {
       pointer.load(rows, row);
-      if (part?.from === undefined || pointer.compareKey(part.from) >= 0)
-        sink.add(pointer.bytes, pointer.keyStart, pointer.keyEnd, pointer.recordEnd, pointer.sequence);
+      yield pointer;
     }
     last = { key: copyBytes(pointer.key()), sequence: pointer.sequence };
     next = block.number + 1;
-    rowsRead += rows.count;
   }
   if (next < dataBlocks) lostKeys.push({ first: last?.key ?? file?.smallest, last: file?.largest });
-  return { rowsRead, rowsLost: file && file.rows - rowsRead, lostKeys };
+}
+
+function* inOrder(sections: readonly Generator<RowPointer, undefined>[]): Generator<RowPointer> {
+  try {
+    const rows = sections.map((section) => section.next().value);
+    for (;;) {
+      const first = rows.reduce((first, row) =>
+        first === undefined || row?.hasSmallerKey(first) ? row : first,
+      );
+      if (first === undefined) return;
+      yield first;
+      const at = rows.indexOf(first);
+      rows[at] = sections[at]!.next().value;
+    }
+  } finally {
+    for (const section of sections) section.return(undefined);
+  }
 }
 
 /**
  * Yields the valid blocks of a file. Skips a block if its checksum is wrong, or if it has the same number as the block that
  * was yielded last.
  */
-function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): IterableIterator<FoundBlock> {
+function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): IterableIterator<ValidBlock> {
   if (!disk.exists(path)) return;
   let last = -1;
-  for (const block of tables.salvage(path)) {
-    if (
-      block.number === last ||
-      unlessDamaged(() => openBlock(block.bytes, file, block.number)) === undefined
-    )
-      continue;
-    last = block.number;
-    yield block;
+  for (const { number, bytes } of tables.salvage(path)) {
+    const section = sectionByChecksum(bytes, file, number);
+    if (number === last || section === undefined) continue;
+    last = number;
+    yield { number, bytes, section };
   }
 }
 

@@ -26,7 +26,7 @@ const sparseBytes = 3072;
 const overflowingBytesMax = 6100;
 
 /** Callback that receives a finished block. The payload ends at `end`, and is followed by room for the checksum. */
-type BlockSink = (block: Bytes, end: number) => void;
+export type BlockSink = (block: Bytes, end: number) => void;
 
 /**
  * Splits sorted rows into the blocks of one file, and builds the block index.

@@ -15,7 +15,7 @@
  *
  *     07 01 02 6B 01 03  00 00 00 00  01 00 00 00  8E F5 C5 6A
  */
-import { type Bytes, compareRange } from "../../lib/bytes.ts";
+import { type Bytes, compareRange, compareRanges } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
 
@@ -40,8 +40,17 @@ const residue = 0x2144df1c;
 /** Verifies a block's checksum. Throws DecodeError if the block is damaged or belongs to another file or position. */
 export function checkBlock(bytes: Bytes, file: number, block: number): void {
   if (bytes.length < checksumBytes) throw new DecodeError(`block ${block} has ${bytes.length} bytes`);
-  if (crc32(bytes, seedOf(file, block)) !== residue)
+  if (!hasRightChecksum(bytes, file, block))
     throw new DecodeError(`the checksum of block ${block} does not match`);
+}
+
+export function hasRightChecksum(bytes: Bytes, file: number, block: number): boolean {
+  return bytes.length >= checksumBytes && crc32(bytes, seedOf(file, block)) === residue;
+}
+
+/** Stands for the file's number in the blocks between the first index and the footer, so that a repair takes none for rows. */
+export function seedOfAppendix(file: number): number {
+  return ~file;
 }
 
 /** Verifies a block's checksum as `checkBlock` does, and returns its payload without copying it. */
@@ -144,6 +153,12 @@ export class RowPointer {
   isBefore(key: Bytes, sequence: number): boolean {
     const order = this.compareKey(key);
     return order < 0 || (order === 0 && this.sequence > sequence);
+  }
+
+  hasSmallerKey(other: RowPointer): boolean {
+    return (
+      compareRanges(this.bytes, this.keyStart, this.keyEnd, other.bytes, other.keyStart, other.keyEnd) < 0
+    );
   }
 
   /** Whether this row's key equals the bytes at [start, end) of `other`. */

@@ -2,7 +2,7 @@ import type { MemoryFor, TableReader } from "../../env/tables/tables.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
 /** Maximum number of blocks in one read-ahead. Reading them together is about three times faster than one by one. */
-const aheadMax = 8;
+export const aheadMax = 8;
 
 /** A read-ahead buffer for one reader that goes through the blocks of a file in order. */
 export class BlocksAhead {

@@ -1,11 +1,8 @@
 /**
- * A **head** is a row without its value. A file with large values repeats all its rows as heads, in blocks of their own with
+ * A **head** is a row without its value. A section with large values repeats all its rows as heads, in blocks of their own with
  * an index of their own. Reads that need only keys and revisions use these blocks, and so read no values.
  *
  *     head = a row (block.ts) whose record (record.ts) has the length of the value, as a varint, in place of the value
- *
- * The checksum of these blocks and of their index is seeded with the complement of the file's number, so that a repair
- * cannot take heads for rows.
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
@@ -19,17 +16,13 @@ const smallValueBytesMax = 512;
 /** A file gets no heads if they would take more than this many times the bytes of the large values that they spare. */
 const headsPerLargeByteMax = 4;
 
-export function seedOfHeads(file: number): number {
-  return ~file;
-}
-
 /** Collects the heads of a file while its rows are written. */
 export class HeadsBuilder {
   /**
    * Each head as `sequence keyLength length key header [valueLength]`. Most files need none, so blocks are made only at the
    * end.
    */
-  readonly #heads = new ByteWriter(64 * 1024);
+  readonly #heads = new ByteWriter(4096);
   #largeBytes = 0;
 
   /** `mayBeLarge` is false for a row that nobody reads without its value. */
@@ -53,7 +46,7 @@ export class HeadsBuilder {
   }
 
   get isWorthIt(): boolean {
-    return this.#heads.length <= headsPerLargeByteMax * this.#largeBytes;
+    return this.#largeBytes > 0 && this.#heads.length <= headsPerLargeByteMax * this.#largeBytes;
   }
 
   /** Hands the blocks to `sink`, and returns their index. */

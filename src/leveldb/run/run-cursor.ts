@@ -1,14 +1,16 @@
-import type { MemoryFor } from "../../env/tables/tables.ts";
+import { type MemoryFor, sqlitePageBytes } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import type { Cursor } from "../read/cursor.ts";
+import { rowCostBytes } from "../compaction/hidden-rows.ts";
+import type { RowCursor } from "../read/cursor.ts";
 import type { ShownRow } from "../read/shown-row.ts";
 import { isTombstoneRecord, type MutableLife, readLife, valueBetween } from "../record.ts";
 import { type RowBlock, RowPointer } from "./block.ts";
 import { BlocksAhead } from "./blocks-ahead.ts";
 import type { Run } from "./run.ts";
 import type { Section } from "./section.ts";
+import type { SectionName } from "./split.ts";
 
 /**
  * To skip a key's versions, a cursor steps over at most this many rows before it switches to a binary search. A key may
@@ -25,10 +27,10 @@ export interface BlockReading {
 }
 
 /**
- * A cursor over the keys of a run, giving the newest version of each key at or below `sequence`. It holds no SQLite
- * transaction on the run's files between calls, so it may stay open indefinitely.
+ * A cursor over one section of a run's files, giving the newest version of each key at or below `sequence`. It holds no
+ * SQLite transaction on the run's files between calls, so it may stay open indefinitely.
  */
-export class RunCursor implements Cursor {
+export class RunCursor implements RowCursor {
   hasNewer = false;
   readonly #run: Run;
   readonly #sequence: number;
@@ -38,6 +40,7 @@ export class RunCursor implements Cursor {
    */
   #part = -1;
   #section: Section | undefined;
+  #hasOneRowPerKey = false;
   #blockNumber = 0;
   #block: RowBlock | undefined;
   readonly #pointer = new RowPointer(emptyBytes);
@@ -51,12 +54,15 @@ export class RunCursor implements Cursor {
   /** Whether the blocks that the cursor reads go into the cache. */
   readonly #fillCache: boolean;
   readonly #readsHeads: boolean;
+  readonly #name: SectionName;
 
   constructor(
     run: Run,
     sequence: number,
     { memoryFor, fillCache = false, readsHeads = false }: BlockReading = {},
+    name: SectionName = "newest",
   ) {
+    this.#name = name;
     this.#fillCache = fillCache;
     this.#readsHeads = readsHeads;
     this.#run = run;
@@ -126,6 +132,19 @@ export class RunCursor implements Cursor {
     }
   }
 
+  noteHidden(): void {
+    this.#run.hiddenBytes += rowCostBytes + this.#pointer.recordEnd - this.#pointer.keyStart;
+  }
+
+  /** Moves to the version of `key` that the cursor can see, and returns whether there is one. The run must have the key. */
+  find(key: Bytes): boolean {
+    const at = this.#run.partOf(key);
+    const { blocks, table } = this.#sectionOf(at);
+    if (blocks === 0 || table.footer.sequenceMin > this.#sequence) return false;
+    this.#seekInPart(at, key, this.#sequence);
+    return this.#isOnKey(key, 0, key.length);
+  }
+
   next(): void {
     this.#checkValid();
     this.#leaveForward();
@@ -167,7 +186,11 @@ export class RunCursor implements Cursor {
   seekBefore(target: Bytes): void {
     const at = this.#run.partOf(target);
     const part = this.#run.parts[at];
-    if (part === undefined || compareBytes(target, part.from ?? part.table.file.smallest) <= 0)
+    if (
+      part === undefined ||
+      this.#isEmpty(at) ||
+      compareBytes(target, part.from ?? part.table.file.smallest) <= 0
+    )
       this.#enterPartBackward(at - 1);
     else {
       const block = this.#enter(at, this.#sectionOf(at).blockOf(target));
@@ -185,6 +208,7 @@ export class RunCursor implements Cursor {
 
   /** Skips the remaining versions of the current key, and stops at the first row of the next key. */
   #leaveForward(): void {
+    if (this.#hasOneRowPerKey) return this.#stepForward();
     const { bytes, keyStart, keyEnd } = this.#pointer;
     for (let steps = 0; steps < stepsMax; steps++) {
       // The next block may have only older versions. The index tells that without a read.
@@ -192,7 +216,9 @@ export class RunCursor implements Cursor {
         break;
       this.#stepForward();
       if (!this.#isOnKey(bytes, keyStart, keyEnd)) return;
+      this.noteHidden();
     }
+    this.#run.hiddenBytes += sqlitePageBytes;
     this.#seekRow(bytes.subarray(keyStart, keyEnd), afterAllVersions);
   }
 
@@ -218,7 +244,7 @@ export class RunCursor implements Cursor {
    */
   #settleForward(): void {
     this.hasNewer = this.#block !== undefined && this.isBlind;
-    if (!this.hasNewer) return;
+    if (!this.hasNewer || this.#hasOneRowPerKey) return;
     const { bytes, keyStart, keyEnd, row } = this.#pointer;
     const [part, blockNumber] = [this.#part, this.#blockNumber];
     for (let steps = 1; this.#isOnKey(bytes, keyStart, keyEnd); steps++) {
@@ -235,7 +261,7 @@ export class RunCursor implements Cursor {
    * true.
    */
   #settleBackward(): void {
-    if (this.#block === undefined || this.isBlind) return;
+    if (this.#block === undefined || this.isBlind || this.#hasOneRowPerKey) return;
     const { bytes, keyStart, keyEnd } = this.#pointer;
     for (let steps = 0; steps < stepsMax; steps++) {
       const { row } = this.#pointer;
@@ -255,6 +281,7 @@ export class RunCursor implements Cursor {
     const at = this.#run.partOf(target);
     const part = this.#run.parts[at];
     if (part === undefined) return this.#invalidate();
+    if (this.#isEmpty(at)) return this.#enterPartForward(at + 1);
     const isCut = part.from !== undefined && compareBytes(target, part.from) < 0;
     if (isCut) this.#seekInPart(at, part.from!, Infinity);
     else this.#seekInPart(at, target, sequence);
@@ -286,6 +313,10 @@ export class RunCursor implements Cursor {
     if (row >= 0) this.#loadRow(row);
     else if (this.#blockNumber > 0) this.#loadLast(this.#part, this.#blockNumber - 1);
     else return this.#enterPartBackward(this.#part - 1);
+    this.#leaveMergedRows();
+  }
+
+  #leaveMergedRows(): void {
     const { from } = this.#run.parts[this.#part]!;
     if (from !== undefined && this.#pointer.compareKey(from) < 0) this.#enterPartBackward(this.#part - 1);
   }
@@ -294,17 +325,21 @@ export class RunCursor implements Cursor {
    * Moves to the first row of a part (a file of the run). Skips the rows that a merge has already copied to another
    * run.
    */
-  #enterPartForward(at: number): void {
+  #enterPartForward(first: number): void {
+    let at = first;
+    while (at < this.#run.parts.length && this.#isEmpty(at)) at++;
     const part = this.#run.parts[at];
     if (part === undefined) return this.#invalidate();
     if (part.from !== undefined) return this.#seekInPart(at, part.from, Infinity);
     this.#load(at, 0, 0);
   }
 
-  #enterPartBackward(at: number): void {
-    const part = this.#run.parts[at];
-    if (part === undefined) return this.#invalidate();
+  #enterPartBackward(last: number): void {
+    let at = last;
+    while (at >= 0 && this.#isEmpty(at)) at--;
+    if (at < 0) return this.#invalidate();
     this.#loadLast(at, this.#sectionOf(at).blocks - 1);
+    this.#leaveMergedRows();
   }
 
   #load(part: number, blockNumber: number, row: number): void {
@@ -331,6 +366,8 @@ export class RunCursor implements Cursor {
     const isLast = last !== undefined && last.part === part && last.blockNumber === blockNumber;
     const section = this.#sectionOf(part);
     const entered = isLast ? last.block : this.#read(section, blockNumber);
+    const { rows, keys, split } = section.table.footer;
+    this.#hasOneRowPerKey = split === undefined ? rows === keys : this.#name !== "older";
     this.#section = section;
     this.#part = part;
     this.#blockNumber = blockNumber;
@@ -352,8 +389,10 @@ export class RunCursor implements Cursor {
     const table = this.#run.parts[at]?.table;
     if (table === undefined || compareBytes(table.file.smallest, end) >= 0) return true;
     const section = this.#sectionOf(at);
+    if (section.blocks === 0) return false;
     const blockNumber = section.blockOf(start);
-    if (section.blockOf(end) > blockNumber) return false;
+    // A section may end before its file does, and then the next file may have keys of the range.
+    if (section.blockOf(end) > blockNumber || compareBytes(table.file.largest, end) < 0) return false;
     const block = this.#enter(at, blockNumber);
     return section.lowerBound(block, this.#pointer, start, Infinity) === block.count;
   }
@@ -365,7 +404,11 @@ export class RunCursor implements Cursor {
 
   #sectionOf(part: number): Section {
     const { table } = this.#run.parts[part]!;
-    return this.#readsHeads ? table.heads : table.rows;
+    return (this.#readsHeads ? table.heads : table.rows)[this.#name];
+  }
+
+  #isEmpty(part: number): boolean {
+    return this.#sectionOf(part).blocks === 0;
   }
 
   /** Converts a DecodeError into a CORRUPTION error that names the current file. Returns other errors unchanged. */

@@ -1,9 +1,11 @@
 import type { MemoryFor } from "../../env/tables/tables.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import type { RunPart, TableFile } from "../manifest.ts";
-import { type RowBlock, RowPointer } from "./block.ts";
+import { RowPointer } from "./block.ts";
 import { BlocksAhead } from "./blocks-ahead.ts";
 import type { RowSource } from "./row-stream.ts";
+import type { Section } from "./section.ts";
+import { sectionNames } from "./split.ts";
 import type { Table } from "./table.ts";
 
 /**
@@ -16,12 +18,12 @@ export class RunSource implements RowSource {
   isValid = true;
   readonly #parts: readonly RunPart[];
   readonly #open: (file: TableFile) => Table;
-  readonly #pointer = new RowPointer(emptyBytes);
+  #pointer = new RowPointer(emptyBytes);
   #part = -1;
   #table: Table | undefined;
-  #blockNumber = 0;
-  #block: RowBlock | undefined;
-  #ahead = new BlocksAhead();
+  /** The sections of the file that have rows left, and the one with the current row. */
+  #sections: SectionRows[] = [];
+  #current = 0;
   /** Number of rows read so far from the current file. */
   #rows = 0;
 
@@ -57,12 +59,9 @@ export class RunSource implements RowSource {
   }
 
   advance(): void {
-    const table = this.#table!;
-    const row = this.#pointer.row + 1;
     this.#rows++;
-    if (row < this.#block!.count) table.rows.load(this.#pointer, this.#block!, row);
-    else if (this.#blockNumber + 1 < table.footer.dataBlocks) this.#load(table, this.#blockNumber + 1);
-    else this.#endPart(table);
+    if (!this.#sections[this.#current]!.advance()) this.#sections.splice(this.#current, 1);
+    this.#choose();
   }
 
   /** Releases the file that is being read, and ends the iteration. */
@@ -86,18 +85,55 @@ export class RunSource implements RowSource {
     this.isValid = part !== undefined;
     if (part === undefined) return;
     this.#rows = 0;
-    this.#ahead = new BlocksAhead(alternatingMemory());
     const table = this.#open(part.file);
     this.#table = table;
-    const { from } = part;
-    this.#load(table, from === undefined ? 0 : table.rows.blockOf(from));
-    while (from !== undefined && this.#pointer.compareKey(from) < 0) this.advance();
+    this.#sections = sectionNames
+      .map((name) => new SectionRows(table.rows[name]))
+      .filter((rows) => rows.begin(part.from));
+    this.#choose();
   }
 
-  #load(table: Table, blockNumber: number): void {
+  #choose(): void {
+    const sections = this.#sections;
+    if (sections.length === 0) return this.#endPart(this.#table!);
+    let first = 0;
+    for (let at = 1; at < sections.length; at++)
+      if (sections[at]!.pointer.hasSmallerKey(sections[first]!.pointer)) first = at;
+    this.#current = first;
+    this.#pointer = sections[first]!.pointer;
+  }
+}
+
+/** Goes through one section. Each method returns whether `pointer` is on a row. */
+class SectionRows {
+  readonly pointer = new RowPointer(emptyBytes);
+  readonly #section: Section;
+  readonly #ahead = new BlocksAhead(alternatingMemory());
+  #blockNumber = 0;
+
+  constructor(section: Section) {
+    this.#section = section;
+  }
+
+  begin(from: Bytes | undefined): boolean {
+    if (from === undefined || this.#section.blocks === 0) return this.#enter(0);
+    this.#enter(this.#section.blockOf(from));
+    while (this.pointer.compareKey(from) < 0) if (!this.advance()) return false;
+    return true;
+  }
+
+  advance(): boolean {
+    const { block, row } = this.pointer;
+    if (row + 1 === block!.count) return this.#enter(this.#blockNumber + 1);
+    this.#section.load(this.pointer, block!, row + 1);
+    return true;
+  }
+
+  #enter(blockNumber: number): boolean {
+    if (blockNumber === this.#section.blocks) return false;
     this.#blockNumber = blockNumber;
-    this.#block = table.rows.rowsAhead(blockNumber, this.#ahead);
-    table.rows.load(this.#pointer, this.#block, 0);
+    this.#section.load(this.pointer, this.#section.rowsAhead(blockNumber, this.#ahead), 0);
+    return true;
   }
 }
 

@@ -26,6 +26,8 @@ export interface RunWriterOptions {
    */
   readonly dropped: DroppedRows | undefined;
   readonly layout: TableLayout;
+  /** Whether no older run has any of the keys. */
+  readonly isBottom?: boolean;
   /** Called for each file when it is complete. */
   readonly built: (file: TableFile) => void;
 }
@@ -80,7 +82,7 @@ export class RunWriter implements RunRowSink {
   #beginFile(): TableWriter {
     const number = this.#options.nextNumber();
     this.#path = runPath(this.#options.folder, number);
-    const { dropped, layout } = this.#options;
-    return new TableWriter(number, this.#env.tables.begin(this.#path), dropped, layout);
+    const { dropped, layout, isBottom } = this.#options;
+    return new TableWriter(number, this.#env.tables.begin(this.#path), dropped, layout, isBottom);
   }
 }

@@ -15,10 +15,25 @@ export interface OpenPart {
 export class Run {
   readonly id: number;
   readonly parts: readonly OpenPart[];
+  readonly bytes: number = 0;
+  readonly rows: number = 0;
+  /** Only a read below these sequence numbers needs the section `older` of a file, or the section `deleted`. */
+  readonly splitMax: number = 0;
+  readonly deletedMax: number = 0;
+  /** What scans have read of it in vain (compaction/hidden-rows.ts). */
+  hiddenBytes = 0;
 
   constructor(state: RunState, tableOf: (number: number) => Table) {
     this.id = state.id;
     this.parts = state.parts.map(({ file, from }) => ({ table: tableOf(file.number), from }));
+    for (const { table } of this.parts) {
+      const { rows, split, sequenceMax } = table.footer;
+      this.bytes += table.file.bytes;
+      this.rows += rows;
+      if (split === undefined) continue;
+      this.splitMax = Math.max(this.splitMax, sequenceMax);
+      this.deletedMax = Math.max(this.deletedMax, split.deletedMax);
+    }
   }
 
   /** Returns the file that may have the key; undefined if the run certainly has no version of it. */

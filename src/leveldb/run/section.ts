@@ -9,9 +9,10 @@ import { isTombstoneRecord, readStored } from "../record.ts";
 import { checkBlock, openBlock, type RowBlock, RowPointer } from "./block.ts";
 import type { BlockCache } from "./block-cache.ts";
 import { BlockIndex, sharedBytesOf } from "./block-index.ts";
-import type { BlocksAhead } from "./blocks-ahead.ts";
-import { readHead, seedOfHeads } from "./heads.ts";
+import { aheadMax, type BlocksAhead } from "./blocks-ahead.ts";
+import { readHead } from "./heads.ts";
 import { rowsOf } from "./packed-block.ts";
+import type { SectionPlace } from "./section-places.ts";
 import type { TableFooter } from "./table-footer.ts";
 
 /**
@@ -20,6 +21,7 @@ import type { TableFooter } from "./table-footer.ts";
  */
 const sharedPage = new Uint8Array(sqlitePageBytes);
 const lendSharedPage = (): Bytes => sharedPage;
+const noIndex = new BlockIndex(new Uint8Array(4), 0);
 
 /** What a section needs of its `TableReader`. */
 interface SectionOwner extends Pick<TableBlocks, "block" | "blocks"> {
@@ -29,45 +31,51 @@ interface SectionOwner extends Pick<TableBlocks, "block" | "blocks"> {
   damaged(what: string, cause?: unknown): Error;
 }
 
-/** The sorted blocks of one file that hold its rows, or those that hold its heads. Here they are numbered from 0. */
+/** The sorted blocks of one file that hold some of its rows (split.ts), or their heads. Here they are numbered from 0. */
 export class Section {
   readonly table: SectionOwner;
+  /** May be 0. Then only `find` may be called. */
   readonly blocks: number;
   readonly #cache: BlockCache | undefined;
   readonly #hasHeads: boolean;
-  /** The number of its first block in the file. */
-  readonly #first: number;
+  readonly #numbers: Uint32Array;
   readonly #seed: number;
-  readonly #index: BlockIndex;
+  readonly #index = noIndex;
   /** Scratch row pointer, reused by every lookup to avoid an allocation. */
   readonly #pointer = new RowPointer(emptyBytes);
 
   /** Reads the index. Throws CORRUPTION if it is damaged. */
-  constructor(table: SectionOwner, cache: BlockCache | undefined, kind: "rows" | "heads") {
-    const { number, smallest, largest, headBlocks = 0 } = table.file;
-    const { dataBlocks } = table.footer;
+  constructor(
+    table: SectionOwner,
+    cache: BlockCache | undefined,
+    { numbers, seed, index, hasHeads }: SectionPlace,
+  ) {
+    const { smallest, largest } = table.file;
     this.table = table;
     this.#cache = cache;
-    this.#hasHeads = kind === "heads";
-    this.#first = this.#hasHeads ? dataBlocks + 2 : 0;
-    this.#seed = this.#hasHeads ? seedOfHeads(number) : number;
-    this.blocks = this.#hasHeads ? headBlocks : dataBlocks;
-    const indexAt = this.#hasHeads ? this.#first + headBlocks : dataBlocks + 1;
+    this.#hasHeads = hasHeads;
+    this.#numbers = numbers;
+    this.#seed = seed;
+    this.blocks = numbers.length;
+    if (this.blocks === 0) return;
     const readIndex = (): BlockIndex =>
-      new BlockIndex(openBlock(table.block(indexAt), this.#seed, indexAt), sharedBytesOf(smallest, largest));
+      new BlockIndex(
+        openBlock(table.block(index.number), index.seed, index.number),
+        sharedBytesOf(smallest, largest),
+      );
     this.#index = table.decoding(readIndex);
     if (this.#index.blocks !== this.blocks)
       throw table.damaged(`its index is of ${this.#index.blocks} blocks, not ${this.blocks}`);
   }
 
-  /** Whether most rows are older versions. */
+  /** Whether most rows are older versions that lie between the newest ones. */
   get hasMostlyVersions(): boolean {
-    const { rows, keys } = this.table.footer;
-    return rows > 2 * keys;
+    const { rows, keys, split } = this.table.footer;
+    return split === undefined && rows > 2 * keys;
   }
 
   get indexBytes(): number {
-    return this.#index.bytes;
+    return this.#index.bytes + this.#numbers.byteLength;
   }
 
   /** Makes `row` show the row at `pointer`, without a copy. */
@@ -89,6 +97,7 @@ export class Section {
    * For damaged data, throws CORRUPTION and names the key.
    */
   find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
+    if (this.blocks === 0) return undefined;
     try {
       const row = this.#find(key, sequence, fillCache);
       // `isTombstoneRecord` throws if the record's header is damaged. Call it here, where the error can still name the file.
@@ -113,10 +122,10 @@ export class Section {
 
   /** Returns a block of rows, from the cache if possible. With `fillCache`, a block from the file goes into the cache. */
   rows(block: number, fillCache = true): RowBlock {
-    const cached = this.#cache?.get(this.table.file.number, this.#first + block);
+    const cached = this.#cache?.get(this.table.file.number, this.#numbers[block]!);
     if (cached !== undefined) return cached;
-    const rows = this.#checkRows(block, this.table.block(this.#first + block));
-    if (fillCache) this.#cache?.add(this.table.file.number, this.#first + block, rows);
+    const rows = this.#checkRows(block, this.table.block(this.#numbers[block]!));
+    if (fillCache) this.#cache?.add(this.table.file.number, this.#numbers[block]!, rows);
     return rows;
   }
 
@@ -125,9 +134,10 @@ export class Section {
    * evict the blocks of point reads.
    */
   rowsAhead(block: number, ahead: BlocksAhead): RowBlock {
-    const cached = this.#cache?.get(this.table.file.number, this.#first + block);
+    const cached = this.#cache?.get(this.table.file.number, this.#numbers[block]!);
     return (
-      cached ?? this.#checkRows(block, ahead.read(this.table, this.#first + block, this.#first + this.blocks))
+      cached ??
+      this.#checkRows(block, ahead.read(this.table, this.#numbers[block]!, this.#endOfAdjacent(block)))
     );
   }
 
@@ -183,9 +193,17 @@ export class Section {
     return from;
   }
 
+  /** Returns the number in the file at which reading ahead from `block` must stop. */
+  #endOfAdjacent(block: number): number {
+    const first = this.#numbers[block]!;
+    let count = Math.min(aheadMax, this.blocks - block);
+    while (this.#numbers[block + count - 1] !== first + count - 1) count--;
+    return first + count;
+  }
+
   #checkRows(block: number, bytes: Bytes): RowBlock {
     try {
-      checkBlock(bytes, this.#seed, this.#first + block);
+      checkBlock(bytes, this.#seed, this.#numbers[block]!);
       return rowsOf(bytes);
     } catch (error) {
       throw error instanceof DecodeError ? this.table.damaged(error.message, error) : error;
@@ -212,7 +230,7 @@ export class Section {
    */
   #borrowRows(block: number, fillCache: boolean): RowBlock {
     const { number } = this.table.file;
-    const place = this.#first + block;
+    const place = this.#numbers[block]!;
     const cached = this.#cache?.borrow(number, place);
     if (cached !== undefined) return cached;
     const page = fillCache ? this.#cache?.admit(number, place) : undefined;

@@ -2,9 +2,9 @@
  * The footer is the last block of a table file. It summarizes the file's content, in this format:
  *
  *     footer = magic[8] format:u16 rows:varint keys:varint dataBlocks:varint sequenceMin:varint sequenceMax:varint
- *              contentBytes:varint smallest:bytes largest:bytes chain:u32 sample
+ *              contentBytes:varint smallest:bytes largest:bytes chain:u32 sample [split]
  *     magic  = "kvraftRN"
- *     format = 1
+ *     format = 2 in a split file (split.ts), else 1
  *     chain  = CRC-32 of the checksums of all blocks before, in order, 4 bytes each, seeded with 0x72756e73
  *     sample = count:varint (hash:u32 bytes:varint)[count]
  *
@@ -14,8 +14,6 @@
  * - `chain` detects a block that comes from an older file with the same file number. The block's own checksum would not
  *   reveal that.
  * - `sample` lists some keys with their sizes, to estimate how much garbage the store has (key-sample.ts).
- *
- * A file begins with the blocks of rows. The filter, the index, perhaps heads with their index, and the footer follow.
  *
  * Example: file 1 contains only the row of the example in block.ts. This is its footer, followed by the footer block's
  * checksum:
@@ -27,6 +25,7 @@ import { type Bytes, equalBytes, toUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { TableFile } from "../manifest.ts";
 import { decodeSample, encodeSample, type KeySample } from "./key-sample.ts";
+import { decodeSplit, encodeSplit, type Split } from "./split.ts";
 
 export interface TableFooter {
   readonly rows: number;
@@ -39,24 +38,26 @@ export interface TableFooter {
   readonly largest: Bytes;
   readonly chain: number;
   readonly sample: KeySample;
+  readonly split?: Split;
 }
 
 export const chainSeed = 0x72756e73;
-/** Number of blocks after the blocks of rows in a file without heads: filter, index and footer. */
+/** Number of blocks after the blocks of rows in a file without an appendix: filter, index and footer. */
 export const metaBlocks = 3;
 
 /** Returns how many blocks of rows a file has. */
-export function dataBlocksOf({ blocks, headBlocks }: Pick<TableFile, "blocks" | "headBlocks">): number {
-  return blocks - metaBlocks - (headBlocks === undefined ? 0 : headBlocks + 1);
+export function dataBlocksOf({ blocks, headBlocks, splitBlocks = 0 }: TableFile): number {
+  return blocks - metaBlocks - splitBlocks - (headBlocks === undefined ? 0 : headBlocks + 1);
 }
 
 const magic = toUtf8("kvraftRN");
-const footerFormat = 1;
+const plainFormat = 1;
+const splitFormat = 2;
 
 export function encodeFooter(footer: TableFooter): Bytes {
   const writer = new ByteWriter(512);
   writer.raw(magic);
-  writer.u16(footerFormat);
+  writer.u16(footer.split === undefined ? plainFormat : splitFormat);
   writer.varint(footer.rows);
   writer.varint(footer.keys);
   writer.varint(footer.dataBlocks);
@@ -67,6 +68,7 @@ export function encodeFooter(footer: TableFooter): Bytes {
   writer.bytes(footer.largest);
   writer.u32(footer.chain);
   encodeSample(writer, footer.sample);
+  if (footer.split !== undefined) encodeSplit(writer, footer.split);
   return writer.take();
 }
 
@@ -76,8 +78,8 @@ export function decodeFooter(payload: Bytes): TableFooter {
   if (!equalBytes(reader.raw(magic.length), magic))
     throw new DecodeError("its footer does not begin with the right bytes");
   const format = reader.u16();
-  if (format !== footerFormat)
-    throw new DecodeError(`its footer has format ${format}, ${footerFormat} is known`);
+  if (format !== plainFormat && format !== splitFormat)
+    throw new DecodeError(`its footer has format ${format}, ${plainFormat} and ${splitFormat} are known`);
   const footer = {
     rows: reader.varint(),
     keys: reader.varint(),
@@ -90,6 +92,7 @@ export function decodeFooter(payload: Bytes): TableFooter {
     chain: reader.u32(),
     sample: decodeSample(reader),
   };
+  const split = format === splitFormat ? decodeSplit(reader, footer.dataBlocks) : undefined;
   reader.end();
-  return footer;
+  return { ...footer, ...(split && { split }) };
 }

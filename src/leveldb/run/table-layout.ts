@@ -15,6 +15,8 @@ export interface TableLayout {
   readonly compressionLevel: number;
   /** Whether files with large values get heads (heads.ts). */
   readonly keepsHeads?: boolean;
+  /** Whether files with history are split (split.ts). */
+  readonly splits?: boolean;
   /** Whether a block overflows instead of leaving much of its page empty. A bad sector may then cost eight blocks. */
   readonly fillsPages?: boolean;
 }

@@ -7,11 +7,11 @@ import type { TableFile } from "../manifest.ts";
 import { isTombstoneAt } from "../record.ts";
 import type { DroppedRows } from "../retention.ts";
 import { AgingCounter } from "./aging.ts";
-import { checksumBytes, sealBlock } from "./block.ts";
-import { BlockBuilder } from "./block-builder.ts";
+import { checksumBytes, sealBlock, seedOfAppendix } from "./block.ts";
 import { buildFilter } from "./bloom-filter.ts";
-import { HeadsBuilder, seedOfHeads } from "./heads.ts";
 import { type FileSample, KeySampler } from "./key-sample.ts";
+import { SectionWriter } from "./section-writer.ts";
+import { type Extent, type SectionName, seedOfSection } from "./split.ts";
 import { chainSeed, encodeFooter } from "./table-footer.ts";
 import { defaultLayout } from "./table-layout.ts";
 
@@ -22,8 +22,13 @@ import { defaultLayout } from "./table-layout.ts";
 export class TableWriter {
   readonly #number: number;
   readonly #table: TableBuilder;
-  readonly #builder: BlockBuilder;
-  readonly #heads: HeadsBuilder | undefined;
+  readonly #newest: SectionWriter;
+  readonly #deleted: SectionWriter;
+  readonly #older: SectionWriter;
+  readonly #splits: boolean;
+  readonly #isBottom: boolean;
+  readonly #extents: Extent[] = [];
+  #deletedMax = 0;
   readonly #filterBitsPerKey: number;
   readonly #sampler = new KeySampler();
   readonly #aging = new AgingCounter();
@@ -46,11 +51,22 @@ export class TableWriter {
   /**
    * `number` is the file's number. `dropped` gives the key prefix of temporary rows: rows that a merge drops once they are
    * older than the oldest readable sequence number. The writer counts their bytes, so that the store can predict how much
-   * space a merge will free.
+   * space a merge will free. `isBottom` says that no older run has any of the keys.
    */
-  constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
-    this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));
-    if (layout.keepsHeads === true) this.#heads = new HeadsBuilder();
+  constructor(
+    number: number,
+    table: TableBuilder,
+    dropped?: DroppedRows,
+    layout = defaultLayout,
+    isBottom = false,
+  ) {
+    const writerOf = (section: SectionName) =>
+      new SectionWriter(layout, (block, end) => this.#addRows(section, block, end));
+    this.#newest = writerOf("newest");
+    this.#deleted = writerOf("deleted");
+    this.#older = writerOf("older");
+    this.#splits = layout.splits === true;
+    this.#isBottom = isBottom;
     this.#filterBitsPerKey = layout.filterBitsPerKey;
     this.#dropped = dropped;
     this.#number = number;
@@ -59,7 +75,7 @@ export class TableWriter {
 
   /** Size of all blocks so far, in bytes. */
   get bytes(): number {
-    return this.#bytes + this.#builder.waitingBytes;
+    return this.#bytes + this.#newest.waitingBytes + this.#deleted.waitingBytes + this.#older.waitingBytes;
   }
 
   get rows(): number {
@@ -84,8 +100,18 @@ export class TableWriter {
     // its bytes as future garbage: a merge can drop it once the store discards the history before that sequence number.
     else this.#aging.add(this.#lastSequence, recordEnd - keyStart);
     this.#noteRow(recordEnd - keyStart, sequence);
-    this.#builder.add(bytes, keyStart, keyEnd, recordEnd, sequence);
-    this.#heads?.add(bytes, keyStart, keyEnd, recordEnd, sequence, bytes[keyStart] !== this.#dropped?.prefix);
+    const section = this.#sectionFor(order !== 0, isTombstoneAt(bytes, keyEnd));
+    if (section !== this.#newest) section.takesTurns = this.#newest.takesTurns = true;
+    if (section === this.#deleted) this.#deletedMax = Math.max(this.#deletedMax, sequence);
+    section.builder.add(bytes, keyStart, keyEnd, recordEnd, sequence);
+    section.heads?.add(
+      bytes,
+      keyStart,
+      keyEnd,
+      recordEnd,
+      sequence,
+      bytes[keyStart] !== this.#dropped?.prefix,
+    );
   }
 
   /**
@@ -94,14 +120,17 @@ export class TableWriter {
    */
   finish(): Omit<TableFile, "bytes"> & { readonly sample: FileSample } {
     assert(this.#rows > 0, "a run has rows");
-    const index = this.#builder.finish();
+    const sections = [this.#newest, this.#deleted, this.#older];
+    const [index, ...furtherIndexes] = sections.map((section) => section.finish());
     // `#aging` has counted the bytes that later merges can free, but before compression. `shrunk` is the file's compression
     // ratio. It is used below to convert those counts into bytes on disk.
-    const shrunk = this.#bytes / this.#builder.plainBytes;
+    const shrunk = this.#bytes / sections.reduce((sum, { builder }) => sum + builder.plainBytes, 0);
     const dataBlocks = this.#blocks;
     this.#addMeta(buildFilter(this.#hashes.subarray(0, this.#keys), this.#filterBitsPerKey));
-    this.#addMeta(index);
-    const headBlocks = this.#addHeads();
+    this.#addMeta(index!);
+    const headBlocks = this.#addHeads(this.#newest);
+    const isSplit = this.#extents.some(({ section }) => section !== "newest");
+    const splitBlocks = isSplit ? this.#addSplit(furtherIndexes) : 0;
     const footer = {
       rows: this.#rows,
       keys: this.#keys,
@@ -113,6 +142,7 @@ export class TableWriter {
       largest: this.lastKey(),
       chain: this.#chain,
       sample: this.#sampler.take(),
+      ...(isSplit && { split: { deletedMax: this.#deletedMax, extents: this.#extents } }),
     };
     const checksum = this.#addMeta(encodeFooter(footer));
     this.#table.finish();
@@ -125,8 +155,9 @@ export class TableWriter {
       checksum,
       smallest,
       largest,
-      ...(this.#builder.hasPacked && { isPacked: true }),
+      ...(sections.some(({ builder }) => builder.hasPacked) && { isPacked: true }),
       ...(headBlocks > 0 && { headBlocks }),
+      ...(isSplit && { splitBlocks }),
       aging: this.#aging.take().map(({ floor, bytes }) => ({ floor, bytes: Math.floor(bytes * shrunk) })),
       sample: { ...sample, sequenceMin, sequenceMax },
     };
@@ -134,6 +165,12 @@ export class TableWriter {
 
   abandon(): void {
     this.#table.abandon();
+  }
+
+  #sectionFor(isNewest: boolean, isTombstone: boolean): SectionWriter {
+    if (!this.#splits) return this.#newest;
+    if (!isNewest) return this.#older;
+    return isTombstone && this.#isBottom ? this.#deleted : this.#newest;
   }
 
   #compareLast(bytes: Bytes, keyStart: number, keyEnd: number): number {
@@ -171,11 +208,25 @@ export class TableWriter {
     if (sequence > this.#sequenceMax) this.#sequenceMax = sequence;
   }
 
+  #addRows(section: SectionName, block: Bytes, end: number): void {
+    const before = this.#extents.at(-1)?.section === section ? this.#extents.pop()!.blocks : 0;
+    this.#extents.push({ section, blocks: before + 1 });
+    this.#addSealed(block, end, seedOfSection(this.#number, section));
+  }
+
+  /** Writes the blocks that only a split file has, and returns their number. */
+  #addSplit(indexes: readonly Bytes[]): number {
+    const first = this.#blocks;
+    this.#addHeads(this.#older);
+    for (const index of indexes) this.#addMeta(index, seedOfAppendix(this.#number));
+    return this.#blocks - first;
+  }
+
   /** Writes the heads and their index, if they are worth their space. Returns the number of blocks with heads. */
-  #addHeads(): number {
-    if (this.#heads?.isWorthIt !== true) return 0;
-    const [first, seed] = [this.#blocks, seedOfHeads(this.#number)];
-    const index = this.#heads.finish((block, end) => this.#addSealed(block, end, seed));
+  #addHeads({ heads }: SectionWriter): number {
+    if (heads?.isWorthIt !== true) return 0;
+    const [first, seed] = [this.#blocks, seedOfAppendix(this.#number)];
+    const index = heads.finish((block, end) => this.#addSealed(block, end, seed));
     const count = this.#blocks - first;
     this.#addMeta(index, seed);
     return count;

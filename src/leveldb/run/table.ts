@@ -11,7 +11,11 @@ import { openBlock } from "./block.ts";
 import type { BlockCache } from "./block-cache.ts";
 import { mayContain } from "./bloom-filter.ts";
 import { Section } from "./section.ts";
+import { placeOfHeads, placeOfRows } from "./section-places.ts";
+import type { SectionName } from "./split.ts";
 import { dataBlocksOf, decodeFooter, type TableFooter } from "./table-footer.ts";
+
+type Sections = Readonly<Record<SectionName, Section>>;
 
 /** Gets each damage that a read meets, and returns the error that the read throws. */
 export type DamageListener = (error: KvraftError) => KvraftError;
@@ -24,9 +28,9 @@ export class Table {
   readonly file: TableFile;
   readonly path: string;
   readonly footer: TableFooter;
-  readonly rows: Section;
-  /** For reads that need no values. In a file without heads, this is `rows`. */
-  readonly heads: Section;
+  readonly rows: Sections;
+  /** For reads that need no values. A section without heads is that of `rows`. */
+  readonly heads: Sections;
   onDamage: DamageListener = (error) => error;
   readonly #blocks: TableBlocks;
   /** The Bloom filter of the keys. The first call of `mayContain` reads it from the file. */
@@ -51,8 +55,14 @@ export class Table {
     this.#blocks = tables.open(this.path);
     try {
       this.footer = this.#readFooter();
-      this.rows = new Section(this, cache, "rows");
-      this.heads = file.headBlocks === undefined ? this.rows : new Section(this, cache, "heads");
+      const rowsOf = (name: SectionName) =>
+        new Section(this, cache, placeOfRows(file, this.footer.split, name));
+      const headsOf = (name: "newest" | "older") => {
+        const place = placeOfHeads(file, name);
+        return place === undefined ? this.rows[name] : new Section(this, cache, place);
+      };
+      this.rows = { newest: rowsOf("newest"), deleted: rowsOf("deleted"), older: rowsOf("older") };
+      this.heads = { newest: headsOf("newest"), deleted: this.rows.deleted, older: headsOf("older") };
     } catch (error) {
       this.#blocks.close();
       throw error;
@@ -61,11 +71,8 @@ export class Table {
 
   /** Memory that the open file uses for its filter and its index, in bytes. */
   get residentBytes(): number {
-    return (
-      (this.#filter?.length ?? 0) +
-      this.rows.indexBytes +
-      (this.heads === this.rows ? 0 : this.heads.indexBytes)
-    );
+    const sections = new Set([...Object.values(this.rows), ...Object.values(this.heads)]);
+    return [...sections].reduce((sum, { indexBytes }) => sum + indexBytes, this.#filter?.length ?? 0);
   }
 
   /** Adds a reference, which keeps the file open until a matching `release`. */
@@ -108,13 +115,6 @@ export class Table {
     return this.decoding(() => openBlock(this.block(block), this.file.number, block));
   }
 
-  /** Reads and checks a block, and returns the checksum at its end. */
-  checksumOf(block: number): Bytes {
-    const bytes = this.block(block);
-    this.decoding(() => openBlock(bytes, this.file.number, block));
-    return bytes.subarray(bytes.length - 4);
-  }
-
   /** Calls `run`, and turns its DecodeError into a CORRUPTION error that names the file. */
   decoding<T>(run: () => T): T {
     try {
@@ -140,6 +140,7 @@ export class Table {
     const isKnown =
       readU32(bytes, bytes.length - 4) === checksum &&
       footer.rows === rows &&
+      (footer.split === undefined) === (this.file.splitBlocks === undefined) &&
       footer.dataBlocks === dataBlocksOf(this.file) &&
       equalBytes(footer.smallest, smallest) &&
       equalBytes(footer.largest, largest);

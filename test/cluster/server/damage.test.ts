@@ -59,7 +59,8 @@ function kindOf(file, number) {
   const rest = number - dataBlocksOf(file);
   if (number === file.blocks - 1) return "footer";
   if (rest < 2) return ["filter", "index"][rest] ?? "rows";
-  return number === file.blocks - 2 ? "index of heads" : "heads";
+  if (number >= file.blocks - 1 - (file.splitBlocks ?? 0)) return "appendix of the history";
+  return rest === 2 + file.headBlocks ? "index of heads" : "heads";
 }
 
 const faults = {

@@ -18,6 +18,7 @@ import { BlockIndex, BlockIndexBuilder } from "../../../src/leveldb/run/block-in
 import { buildFilter, mayContain } from "../../../src/leveldb/run/bloom-filter.ts";
 import { estimateGarbage } from "../../../src/leveldb/run/key-sample.ts";
 import { packRows, rowsOf } from "../../../src/leveldb/run/packed-block.ts";
+import { sectionNames } from "../../../src/leveldb/run/split.ts";
 import { Table } from "../../../src/leveldb/run/table.ts";
 import {
   decodeFooter,
@@ -211,7 +212,7 @@ function readKey(table: Table, key: Bytes): void {
   table.mayContain(hashKey(key));
   const found = versionIn(table, key, Infinity);
   ensure(found === undefined || found.sequence >= 0, "a version has a sequence number");
-  const at = table.rows.blockOf(key);
+  const at = table.rows.newest.blockOf(key);
   ensure(at >= 0 && at < table.footer.dataBlocks, "a key is looked for inside of the file");
 }
 
@@ -270,6 +271,8 @@ function sortedKeys(prng: Prng, count: number): Bytes[] {
 
 function randomFooter(prng: Prng): TableFooter {
   const hashes = Array.from({ length: prng.int(0, 6) }, () => prng.u32());
+  const extents = sectionNames.map((section) => ({ section, blocks: prng.int(1, 500) }));
+  const dataBlocks = extents.reduce((sum, { blocks }) => sum + blocks, 0);
   return {
     rows: randomNumber(prng),
     keys: randomNumber(prng),
@@ -281,6 +284,7 @@ function randomFooter(prng: Prng): TableFooter {
     largest: randomBytes(prng, 20),
     chain: prng.u32(),
     sample: { hashes, bytes: hashes.map(() => randomNumber(prng)) },
+    ...(prng.chance(1, 2) && { dataBlocks, split: { deletedMax: randomNumber(prng), extents } }),
   };
 }
 
@@ -315,6 +319,7 @@ function randomRun(prng: Prng): RunState {
         floor: randomNumber(prng),
         bytes: randomNumber(prng),
       })),
+      ...(prng.chance(1, 4) && { splitBlocks: prng.int(2, 9) }),
     },
     from: prng.chance(1, 2) ? undefined : randomBytes(prng, 20),
   }));

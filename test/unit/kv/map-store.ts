@@ -50,6 +50,7 @@ export class MapStore implements StateStore {
   readonly gaps = [];
   addGap(): void {}
   keepHeads(): void {}
+  splitFiles(): void {}
 
   versions(key: Bytes): ReturnType<StateStore["versions"]> {
     const record = this.getRecord(key);

@@ -156,7 +156,7 @@ test("counts, lists of keys, comparisons of revisions and deletions read no larg
   replica.db.close();
 });
 
-test("files get heads only from level 5 on", () => {
+test("files get heads only from level 5 on, and are split only from level 7 on", () => {
   const replica = withLargeValues(4, 3, 1000);
   const format = () => replica.disk.read("data/MANIFEST")[8];
   expect(format()).toBe(4);
@@ -164,8 +164,67 @@ test("files get heads only from level 5 on", () => {
   replica.run(put("k", { value: new Uint8Array(1000) }));
   replica.flush();
   expect(format()).toBe(6);
+  for (const level of [6, 7]) {
+    replica.propose(featureLevelCommand(level));
+    replica.run(put("k"));
+    replica.run(put("k"));
+    replica.flush();
+    expect(format()).toBe(level);
+  }
   replica.db.close();
 });
+
+const putValue = (name) => put(name, { value: new Uint8Array(300) });
+const agings = {
+  versions(replica, times) {
+    for (let round = 1; round <= 8 * times; round++) {
+      runForAll(replica, 1, 301, putValue);
+      if (round % 8 === 0) replica.flush();
+    }
+  },
+  "deleted keys"(replica, times) {
+    runForAll(replica, 0, 300, putValue);
+    for (const operationOf of [putValue, remove]) {
+      for (let round = 0; round < 4 * times; round++)
+        runForAll(replica, 1, 300, (name) => operationOf(`${name}/${round}`));
+      replica.flush();
+    }
+  },
+};
+
+test.each(Object.keys(agings))(
+  "with ten times the %s, reads of a range take at most twice the bytes",
+  (aging) => {
+    const comparisons = [{ subject: "modified", relation: "greater", operand: 0, keys: queue }];
+    const transaction = { ...transactionOf([]), comparisons };
+    const reads = [
+      (replica) => expect(read(replica, { reads: "records" }).names).toHaveLength(300),
+      (replica) => expect(read(replica, { reads: "count" }).count).toBe(300),
+      (replica) =>
+        expect(replica.propose(bytesOf({ type: "transaction", ...head, transaction })).payload[0]).toBe(1),
+    ];
+    const [young, aged] = [1, 10].map((times) => {
+      const replica = new TimedReplica(7);
+      replica.runsMax = 16;
+      replica.restart(replica.log);
+      agings[aging](replica, times);
+      for (let lists = 0; lists < 60; lists++) {
+        reads[0](replica);
+        if (replica.db.isFull) replica.flush();
+        replica.workers.settle();
+      }
+      return reads.map((work) => {
+        // This empties the caches.
+        replica.restart(replica.log);
+        return costOf(replica, () => work(replica)).bytes;
+      });
+    });
+    for (const [at, bytes] of aged.entries()) {
+      expect(bytes).toBeLessThanOrEqual(2 * young[at]);
+      expect(bytes).toBeWithin(1, 3 * 300 * 300);
+    }
+  },
+);
 
 test("paging with an exact count on each page visits each row a few times, also beside writes", () => {
   const replica = new TimedReplica(5);

@@ -19,7 +19,8 @@ export function applyWhole(machine: StateMachine, index: number, data: Bytes): R
 export class Replica {
   readonly disk = new MemoryDisk();
   readonly tables = new MemoryTables(this.disk);
-  readonly #workers = new MemoryWorkers({ disk: this.disk, tables: this.tables });
+  readonly workers = new MemoryWorkers({ disk: this.disk, tables: this.tables });
+  runsMax = 2;
   db = this.#open();
   machine = new StateMachine(this.db, 0);
   applied = 0;
@@ -69,7 +70,7 @@ export class Replica {
     for (let rows = scan.read(4096); rows !== undefined; rows = scan.read(4096)) install.add(rows);
     const { sequence, applied, historyFloor } = scan;
     install.finish({ sequence, applied, historyFloor });
-    this.#workers.settle();
+    this.workers.settle();
     if (!isInstalled) throw new Error("the state was not installed");
     this.applied = scan.applied.index;
     scan.close();
@@ -77,8 +78,13 @@ export class Replica {
   }
 
   #open(): Store {
-    const options = { ...stateRetention, createIfMissing: true, runsMax: 2, memtableBytesMax: 1 << 20 };
-    const env = { disk: this.disk, tables: this.tables, workers: this.#workers };
+    const options = {
+      ...stateRetention,
+      createIfMissing: true,
+      runsMax: this.runsMax,
+      memtableBytesMax: 1 << 20,
+    };
+    const env = { disk: this.disk, tables: this.tables, workers: this.workers };
     return Store.open(env, "data", options);
   }
 }

@@ -69,6 +69,7 @@ class Side {
       },
     };
     this.store = Store.open(env, folder, this.#options);
+    if (prng.chance(1, 2)) this.store.splitFiles();
   }
 
   write(): void {
@@ -180,6 +181,7 @@ class Side {
     const { index } = this.store.applied;
     this.close();
     this.store = Store.open(this.#env, this.#folder, this.#options);
+    if (this.#prng.chance(1, 2)) this.store.splitFiles();
     const applied = this.store.applied.index;
     expect(applied).toBeGreaterThanOrEqual(index);
     this.become(coming?.index === applied ? coming : this.storedAt(applied));

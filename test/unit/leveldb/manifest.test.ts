@@ -117,18 +117,18 @@ test.each([
 ])("a valid MANIFEST of format %d is refused as an unknown format", (format, hex) => {
   const failure = failureOf(fromHex(hex)!);
   expect(failure.code).toBe("FORMAT");
-  expect(failure.message).toContain(`it has format ${format}, this program knows formats 3 to 6`);
+  expect(failure.message).toContain(`it has format ${format}, this program knows formats 3 to 7`);
 });
 
 test("a valid MANIFEST of a newer format is refused as an unknown format, and not as damage", () => {
   const bytes = encodeManifest(manifest);
-  bytes[8] = 7;
+  bytes[8] = 8;
   const checksum = crc32(bytes.subarray(18), crc32(bytes.subarray(0, 14), 0x6d616e66));
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(14, checksum, true);
   const failure = failureOf(bytes);
   expect(failure.code).toBe("FORMAT");
   expect(failure.message).toBe(
-    `Cannot read "${path}": it has format 7, this program knows formats 3 to 6; use the version of kvraft that wrote it`,
+    `Cannot read "${path}": it has format 8, this program knows formats 3 to 7; use the version of kvraft that wrote it`,
   );
 });
 

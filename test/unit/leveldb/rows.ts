@@ -78,6 +78,6 @@ export class RunFiles {
 
 /** Returns a copy of the newest version of `key` in a file, at or below `sequence`. */
 export function versionIn(table, key, sequence) {
-  const row = table?.rows.find(key, sequence, true);
+  const row = table?.rows.newest.find(key, sequence, true);
   return row && { sequence: row.sequence, record: row.record().slice() };
 }

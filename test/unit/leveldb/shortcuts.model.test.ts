@@ -4,7 +4,7 @@ import { ColdRead } from "../../../src/lib/cold-read.ts";
 import { eachSeed } from "./seed.ts";
 import { TextStore } from "./text-store.ts";
 
-// Goal: heads, gaps and remembered counts change no result, in the present, in the past, or in a snapshot.
+// Goal: heads, split files, gaps and remembered counts change no result, in the present, in the past, or in a snapshot.
 // Method: long rows of keys are put and deleted, and every read is compared with a list of all versions.
 
 const keyCount = 1500;
@@ -57,7 +57,7 @@ function scan(store, from, to, isReverse, options) {
 }
 
 test("reads with heads, gaps and remembered counts agree with a list of all versions", () => {
-  const seen = { gaps: 0, heads: 0, cold: 0 };
+  const seen = { gaps: 0, heads: 0, cold: 0, deleted: 0 };
   eachSeed(10, (prng) => {
     const text = new TextStore({
       versioned: { start: toUtf8("k"), end: toUtf8("l") },
@@ -81,6 +81,7 @@ test("reads with heads, gaps and remembered counts agree with a list of all vers
       return found instanceof ColdRead ? work() : found;
     };
     for (let step = 0; step < 250; step++) {
+      if (step === 80) store.splitFiles();
       const [from, to] = drawSpan(prng.pick([1, 1, 3, 40, 900]));
       const [isPut, isOneRevision] = [prng.chance(3, 5), prng.chance(1, 2)];
       for (let at = from, first = store.sequence + 1; at < to; at++) {
@@ -117,9 +118,10 @@ test("reads with heads, gaps and remembered counts agree with a list of all vers
       expect(read(() => store.getWholeHead(keyOf(start), { sequence: past }))).toEqual(
         model.head(start, past),
       );
+      seen.deleted += store.state.runs.runs.filter(({ deletedMax }) => deletedMax > 0).length;
       seen.gaps += store.gaps.length;
       seen.heads += store.state.runs.runs.filter(({ parts }) =>
-        parts.some(({ table }) => table.heads !== table.rows),
+        parts.some(({ table }) => table.heads.newest !== table.rows.newest),
       ).length;
     }
     store.close();

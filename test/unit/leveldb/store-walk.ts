@@ -75,6 +75,7 @@ export class StoreWalk {
     this.#versioned = prng.pick([undefined, { start: new Uint8Array(0) }, { start: start!, end }]);
     this.#options = this.#randomOptions();
     this.#store = Store.open(env, folder, this.#options);
+    if (prng.chance(1, 2)) this.#store.splitFiles();
   }
 
   async run(steps: number): Promise<void> {
@@ -337,6 +338,7 @@ export class StoreWalk {
     this.#iterators.length = 0;
     this.#options = this.#randomOptions();
     this.#store = Store.open(this.#env, this.#folder, this.#options);
+    if (this.#prng.chance(1, 2)) this.#store.splitFiles();
     const applied = this.#store.applied.index;
     expect(applied).toBeGreaterThanOrEqual(known);
     const found = this.#flushed.find((flushed) => flushed.applied === applied);

@@ -75,7 +75,7 @@ test("a footer that is cut or has an unknown kind or format is a DecodeError", (
     expect(() => decodeFooter(bytes.slice(0, length))).toThrow(DecodeError);
   expect(() => decodeFooter(new Uint8Array([...bytes, 0]))).toThrow(DecodeError);
   expect(() => decodeFooter(bytes.with(0, 0x4b))).toThrow("its footer does not begin with the right bytes");
-  expect(() => decodeFooter(bytes.with(8, 2))).toThrow("its footer has format 2, 1 is known");
+  expect(() => decodeFooter(bytes.with(8, 3))).toThrow("its footer has format 3, 1 and 2 are known");
 });
 
 test("a block fills one page, unless a single row is larger, and the next block has the usual size", () => {
@@ -119,11 +119,11 @@ test("reads of single keys fill the cache and scans do not, but both use it", ()
   const rows = Array.from({ length: 2000 }, (_, place) => put(`key${1000 + place}`, 1));
   const table = files.open(files.build(rows));
   const ahead = new BlocksAhead();
-  table.rows.rowsAhead(1, ahead);
+  table.rows.newest.rowsAhead(1, ahead);
   expect(files.cache.bytes).toBe(0);
   versionIn(table, rows[0]!.key, Infinity);
   expect(files.cache.bytes).toBe(pageBlockBytes);
-  expect(table.rows.rowsAhead(0, ahead)).toBe(table.rows.rows(0));
+  expect(table.rows.newest.rowsAhead(0, ahead)).toBe(table.rows.newest.rows(0));
 });
 
 test("a file closes when its last holder releases it, and reports this once", () => {

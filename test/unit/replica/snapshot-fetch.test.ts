@@ -301,7 +301,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
     level,
     call,
     driver,
-    store: { sequence: 50, keepHeads() {}, beginInstall },
+    store: { sequence: 50, keepHeads() {}, splitFiles() {}, beginInstall },
     log() {},
   } as never).offered(one);
   for (let turn = 0; turn < 3000 && !seen.isFinished; turn++) {

@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/leveldb/run/run-source.ts",
-      from: "    while (from !== undefined && this.#pointer.compareKey(from) < 0) this.advance();\n",
+      from: "    while (this.pointer.compareKey(from) < 0) if (!this.advance()) return false;\n",
       to: "",
     },
   ],

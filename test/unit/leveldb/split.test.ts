@@ -1,0 +1,89 @@
+import { expect, test } from "bun:test";
+import { checkStore } from "../../../src/leveldb/check/check-store.ts";
+import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
+import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { failureOf, folder, TextStore } from "./text-store.ts";
+
+const versioned = { start: toUtf8("k"), end: toUtf8("l") };
+
+/** One file with all sections and their heads. */
+function splitStore() {
+  const db = new TextStore({ versioned, cacheBytesMax: 0 });
+  db.store.keepHeads();
+  db.store.splitFiles();
+  for (let at = 0; at < 60; at++) db.put(`k${at % 20}`, `${at}`.padEnd(600));
+  for (const key of ["k0", "k5", "k9"]) db.delete(key);
+  db.flush();
+  return { db, table: db.store.state.runs.runs[0].parts[0].table };
+}
+
+function findingsOf(db) {
+  const steps = checkStore(db, folder);
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value.findings;
+}
+
+function flipBit(db, path, number) {
+  const blocks = [...db.tables.salvage(path)].map(({ bytes }) => bytes.slice());
+  blocks[number][1] ^= 1;
+  const builder = db.tables.begin(path);
+  for (const block of blocks) builder.add(block);
+  builder.finish();
+}
+
+test("the check and the scrub find damage in each block, and a repair keeps the rows of all others", () => {
+  const sound = splitStore();
+  const { file, footer, path, rows, heads } = sound.table;
+  expect(footer.split.extents.map(({ section }) => section)).toEqual(["newest", "deleted", "older"]);
+  expect(heads.older).not.toBe(rows.older);
+  const counts = Object.values(rows).flatMap((section) =>
+    Array.from({ length: section.blocks }, (_, at) => section.rows(at).count),
+  );
+  const scrub = (db) => [...db.store.scrubs(db)[0].steps];
+  const content = sound.db.all();
+  scrub(sound.db);
+  sound.db.store.close();
+  expect(findingsOf(sound.db)).toEqual([]);
+  for (let number = 0; number < file.blocks; number++) {
+    const { db } = splitStore();
+    flipBit(db, path, number);
+    expect(failureOf(() => scrub(db)).code).toBe("CORRUPTION");
+    db.store.close();
+    expect(findingsOf(db).map(({ block }) => block)).toEqual([number]);
+    expect(repairStore(db, folder).damagedFiles).toMatchObject([{ rowsLost: counts[number] ?? 0 }]);
+    db.store = db.open({ acceptsRepaired: true });
+    if (number >= rows.newest.blocks + rows.deleted.blocks) expect(db.all()).toBe(content);
+  }
+});
+
+test("a read of the past touches older versions only for a key that has changed since", () => {
+  const db = new TextStore({ versioned, cacheBytesMax: 0 });
+  db.store.splitFiles();
+  for (let at = 0; at < 5000; at++) db.put(`k${at % 100}`, "".padEnd(300));
+  db.put("k7", "later");
+  db.flush();
+  const [present, past] = [5001, 5000].map((sequence) => {
+    db.tables.blocksRead = 0;
+    expect(db.all(db.store.newIterator({ sequence })).includes("later")).toBe(sequence === 5001);
+    return db.tables.blocksRead;
+  });
+  expect(present).toBeLessThan(12);
+  expect(past - present).toBeLessThan(8);
+});
+
+test("scans have a file of an earlier release rewritten, and then cause no more merges", () => {
+  const db = new TextStore({ versioned, memtableBytesMax: 100_000 });
+  for (let at = 0; at < 5000; at++) db.put(`k${at % 100}`, "".padEnd(300));
+  db.flush();
+  const mergesAfterScans = () => {
+    for (let scans = 0; scans < 200; scans++) {
+      db.put(`k${scans % 100}`, "new");
+      db.all();
+      db.workers.settle();
+    }
+    return db.store.state.work.merges;
+  };
+  expect(mergesAfterScans()).toBe(0);
+  db.store.splitFiles();
+  expect([mergesAfterScans(), mergesAfterScans()]).toEqual([1, 1]);
+  expect(db.store.state.runs.runs[0].splitMax).toBe(5000);
+});
