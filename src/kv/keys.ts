@@ -9,7 +9,7 @@
  *     k  keys of clients                                   u  users, roles and the keys that sign tokens
  *                                                          x  local
  */
-import { type Bytes, copyRange, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
+import { type Bytes, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 
 /** The first byte of the keys of events: see history/event-row.ts. */
@@ -42,7 +42,7 @@ export const gapsKey: Bytes = toUtf8("xg");
 export function userKey(key: Bytes): Bytes {
   const prefixed = new Uint8Array(key.length + 1);
   prefixed[0] = userByte;
-  copyRange(key, 0, key.length, prefixed, 1);
+  prefixed.set(key, 1);
   return prefixed;
 }
 

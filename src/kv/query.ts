@@ -156,8 +156,11 @@ export class Selector {
     const { sortBy, isDescending, limit } = this.#query;
     if (this.#isPlain) return;
     const sign = isDescending ? -1 : 1;
-    this.#rows.sort((one, other) => sign * orderOf(sortBy, one, other));
-    if (limit > 0) for (const row of this.#rows.splice(limit)) this.bytes -= bytesOf(row);
+    const rows = this.#rows;
+    // A lock asks for one row, and so gets here for each of its contenders.
+    if (rows.length !== 2) rows.sort((one, other) => sign * orderOf(sortBy, one, other));
+    else if (sign * orderOf(sortBy, rows[0]!, rows[1]!) > 0) rows.reverse();
+    while (limit > 0 && rows.length > limit) this.bytes -= bytesOf(rows.pop()!);
   }
 }
 
@@ -182,7 +185,7 @@ function isWithin(number: number, min: number, max: number): boolean {
 }
 
 function headOf(record: KeyRecord): KeyRecord {
-  return { ...record, value: emptyBytes };
+  return record.value.length === 0 ? record : { ...record, value: emptyBytes };
 }
 
 function bytesOf({ key, record }: SelectedRow): number {

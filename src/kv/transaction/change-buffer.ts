@@ -1,8 +1,8 @@
-import { type Bytes, compareBytes, successorOf } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
 import type { OnChange } from "../execution.ts";
 import type { KeyRange } from "../key-range.ts";
 import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
-import { userKey, userKeysEnd } from "../keys.ts";
+import { userKey } from "../keys.ts";
 import { effortOf } from "../state-limits.ts";
 import type { StateStore } from "../state-store.ts";
 import type { Parts, StoredKeys } from "./stored-keys.ts";
@@ -80,6 +80,7 @@ export class ChangeBuffer {
   readonly #undo: (Undo | "clearance")[] = [];
   #readBytes = 0;
   #changesMade = 0;
+  #lastPlace = 0;
 
   constructor(revision: number, owner: BufferOwner) {
     this.#revision = revision;
@@ -92,18 +93,18 @@ export class ChangeBuffer {
   }
 
   get(key: Bytes): Bytes | undefined {
-    const change = this.#find(userKey(key));
+    const change = this.#find(key);
     return change === undefined ? this.#read(key, "record")?.value : change.value;
   }
 
   has(key: Bytes): boolean {
-    const change = this.#find(userKey(key));
+    const change = this.#find(key);
     return (change === undefined ? this.#read(key, "head") : change.value) !== undefined;
   }
 
   /** Returns the `part` of a key, or more. */
   getPart<Part extends keyof Parts>(key: Bytes, part: Part): Parts[Part] | KeyRecord | undefined {
-    const change = this.#find(userKey(key));
+    const change = this.#find(key);
     if (change === undefined) return this.#read(key, part);
     if (change.value === undefined) return undefined;
     const older = change.isNewLife ? undefined : this.#readStored(key, "wholeHead");
@@ -118,7 +119,7 @@ export class ChangeBuffer {
 
   /** Whether a read of this key leaves its stored value alone. */
   hidesStored(key: Bytes): boolean {
-    return this.#find(userKey(key)) !== undefined || this.isCleared(key) || this.#owner.isOverdue(key);
+    return this.#find(key) !== undefined || this.isCleared(key) || this.#owner.isOverdue(key);
   }
 
   getRecord(key: Bytes): KeyRecord | undefined {
@@ -127,34 +128,40 @@ export class ChangeBuffer {
 
   /** Returns the lease and expiry that the transaction has given to a key; undefined when it has not changed the key. */
   changedLifetime(key: Bytes): HeldLifetime | undefined {
-    return this.#find(userKey(key))?.lifetime;
+    return this.#find(key)?.lifetime;
   }
 
   /** Sets the value of a key. The bytes of `value` must not change until `write` was called. */
   put(key: Bytes, value: Bytes, lifetime: HeldLifetime): void {
-    const stored = userKey(key);
-    const before = this.#find(stored);
+    const before = this.#find(key);
     const wasCleared = before === undefined && this.isCleared(key) && this.#isStored(key);
     const isNewLife =
       wasCleared || (before !== undefined && (before.value === undefined || before.isNewLife));
-    this.#become(
-      { key: stored, userKey: key, value, lifetime, isNewLife, isStored: wasCleared || before?.isStored },
-      before,
-    );
+    const isStored = wasCleared || before?.isStored;
+    const order = ++this.#changesMade;
+    this.#become({ key: userKey(key), userKey: key, value, lifetime, isNewLife, isStored, order }, before);
   }
 
   /** Deletes a key. The key has to exist. */
   delete(key: Bytes): void {
-    const stored = userKey(key);
-    const before = this.#find(stored);
+    const before = this.#find(key);
     // Find out whether the key existed before this transaction. The caller guarantees that it exists now. So if the
     // transaction has not changed it yet (`before` is undefined), it must be in the store, and no lookup is needed.
     const isStored =
       before === undefined ||
       (before.isStored ??
         (this.isCleared(key) ? this.#isStored(key) : this.#read(key, "head") !== undefined));
+    const order = ++this.#changesMade;
     this.#become(
-      { key: stored, userKey: key, value: undefined, lifetime: endless, isNewLife: false, isStored },
+      {
+        key: userKey(key),
+        userKey: key,
+        value: undefined,
+        lifetime: endless,
+        isNewLife: false,
+        isStored,
+        order,
+      },
       before,
     );
   }
@@ -194,30 +201,27 @@ export class ChangeBuffer {
    * the caller can pause in a long series of tombstones. The caller may put or delete the key just yielded.
    */
   *keysIn(range: KeyRange): IterableIterator<Bytes | undefined> {
-    let next = userKey(range.start);
+    const changes = this.#changes;
+    let at = this.#placeOf(range.start);
+    const isBefore = (end: Bytes | undefined) =>
+      at < changes.length && (end === undefined || compareBytes(changes[at]!.userKey, end) < 0);
     for (const key of this.#owner.stored.keysIn(range)) {
       if (key === undefined) {
         yield undefined;
         continue;
       }
-      const stored = userKey(key);
-      if (this.#changes.length > 0) yield* this.#changedIn(next, stored);
-      next = successorOf(stored);
+      while (isBefore(key)) yield this.#unstoredKey(changes[at++]!);
       while (!this.#owner.mayAskOverdue(key)) yield undefined;
-      const change = this.#find(stored);
-      if (change !== undefined) yield this.#keyIfLive(change);
+      if (this.#isAt(at, key)) yield this.#keyIfLive(changes[at]!);
       else yield this.#isShown(key) ? key : undefined;
+      if (this.#isAt(at, key)) at++;
     }
-    yield* this.#changedIn(next, range.end === undefined ? userKeysEnd : userKey(range.end));
+    while (isBefore(range.end)) yield this.#unstoredKey(changes[at++]!);
   }
 
-  *#changedIn(start: Bytes, end: Bytes): IterableIterator<Bytes | undefined> {
-    for (let at = this.#placeOf(start); at < this.#changes.length; at++) {
-      const change = this.#changes[at]!;
-      if (compareBytes(change.key, end) >= 0) return;
-      this.#owner.stored.spend(change.key.length * effortOf.keyByte);
-      yield this.#keyIfLive(change);
-    }
+  #unstoredKey(change: BufferedChange): Bytes | undefined {
+    this.#owner.stored.spend(change.key.length * effortOf.keyByte);
+    return this.#keyIfLive(change);
   }
 
   #keyIfLive({ userKey, value }: BufferedChange): Bytes | undefined {
@@ -265,27 +269,33 @@ export class ChangeBuffer {
     return found;
   }
 
-  #become(next: Omit<BufferedChange, "order">, before: BufferedChange | undefined): void {
-    const change = { ...next, order: ++this.#changesMade };
-    const at = this.#placeOf(change.key);
+  #become(change: BufferedChange, before: BufferedChange | undefined): void {
+    const at = this.#placeOf(change.userKey);
     if (before === undefined) this.#changes.splice(at, 0, change);
     else this.#changes[at] = change;
-    this.#undo.push({ key: change.key, change: before });
+    this.#undo.push({ key: change.userKey, change: before });
   }
 
   #find(key: Bytes): BufferedChange | undefined {
-    const change = this.#changes[this.#placeOf(key)];
-    return change !== undefined && compareBytes(change.key, key) === 0 ? change : undefined;
+    const at = this.#placeOf(key);
+    return this.#isAt(at, key) ? this.#changes[at] : undefined;
+  }
+
+  #isAt(at: number, key: Bytes): boolean {
+    return at < this.#changes.length && equalBytes(this.#changes[at]!.userKey, key);
   }
 
   /** Returns the position in `#changes` of the first change whose key is equal to `key` or comes after it. */
   #placeOf(key: Bytes): number {
-    let [from, to] = [0, this.#changes.length];
-    while (from < to) {
-      const middle = (from + to) >>> 1;
-      if (compareBytes(this.#changes[middle]!.key, key) < 0) from = middle + 1;
+    const changes = this.#changes;
+    let [from, to] = [0, changes.length];
+    // Each key is asked for several times, and the keys of a range in order. So the search begins around the last place.
+    for (let guess = this.#lastPlace - 1; from < to; guess++) {
+      const middle = guess <= this.#lastPlace && guess >= from && guess < to ? guess : (from + to) >>> 1;
+      if (compareBytes(changes[middle]!.userKey, key) < 0) from = middle + 1;
       else to = middle;
     }
+    this.#lastPlace = from;
     return from;
   }
 }

@@ -1,11 +1,11 @@
 import type { KeyHead, WholeHead } from "../../leveldb/record.ts";
-import { type Bytes, equalBytes } from "../../lib/bytes.ts";
+import { type Bytes, copyBetween, equalBytes } from "../../lib/bytes.ts";
 import type { KeyRange } from "../key-range.ts";
 import type { KeyRecord } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import type { ReadState } from "../state.ts";
 import { effortOf } from "../state-limits.ts";
-import type { AtSequence } from "../state-store.ts";
+import type { AtSequence, StoredRow, StoreIterator } from "../state-store.ts";
 import { StoreWalk } from "../store-walk.ts";
 import { PassedTombstones } from "./passed-tombstones.ts";
 
@@ -25,6 +25,8 @@ export class StoredKeys {
   readonly #state: ReadState;
   #tombstones: PassedTombstones | undefined;
   #key: Bytes | undefined;
+  /** The iterator of a walk, while it stands on `#key`. Its row spares a search. */
+  #iterator: StoreIterator | undefined;
   #parts: { -readonly [Part in keyof Parts]?: Parts[Part] | null } = {};
 
   /** `spend` is called only for keys that all replicas have, so that all reach `effortMax` at the same key. */
@@ -63,9 +65,13 @@ export class StoredKeys {
           this.#tombstones?.stopAt(key, jumpedSince);
           spend(key.length * effortOf.keyByte + (isMissing ? effortOf.laterKey : 0));
         }
-        yield isMissing ? undefined : key.slice(1);
+        const found = isMissing ? undefined : copyBetween(key, 1, key.length);
+        if (found !== undefined && at === undefined) this.#turnTo(found, iterator);
+        yield found;
+        this.#iterator = undefined;
       }
     } finally {
+      this.#iterator = undefined;
       this.#tombstones?.walkEnded();
       walk.close();
     }
@@ -81,14 +87,30 @@ export class StoredKeys {
     walk.jumpTo(end);
   }
 
-  #turnTo(key: Bytes): void {
+  #turnTo(key: Bytes, iterator?: StoreIterator): void {
     if (this.#key !== undefined && equalBytes(key, this.#key)) return;
     this.#key = key;
+    this.#iterator = iterator;
     this.#parts = {};
+  }
+
+  #takeRow(row: StoredRow, part: keyof Parts): void {
+    const { created, modified, count, lease, expires, valueStart, valueEnd, valueBytes } = row;
+    if (part !== "record") this.#parts[part] = { created, modified, count, lease, expires, valueBytes };
+    else if (valueEnd - valueStart === valueBytes)
+      this.#parts.record = {
+        value: copyBetween(row.bytes, valueStart, valueEnd),
+        created,
+        modified,
+        count,
+        lease,
+        expires,
+      };
   }
 
   readonly #load = (part: keyof Parts): void => {
     const parts = this.#parts;
+    if (parts[part] === undefined && this.#iterator !== undefined) this.#takeRow(this.#iterator.row(), part);
     if (parts[part] !== undefined) return;
     const { store } = this.#state;
     const key = userKey(this.#key!);
