@@ -34,6 +34,8 @@ export class QuerySink implements ScanSink {
   readonly selector: Selector | undefined;
   readonly #pin: Pin;
   readonly #query: Query;
+  readonly #limit: number;
+  readonly #hasBounds: boolean;
   readonly #at: { readonly sequence: number };
   #scan: RangeScan;
   #output!: RowSink;
@@ -46,6 +48,10 @@ export class QuerySink implements ScanSink {
   constructor(pin: Pin, query: Query, revision: number) {
     this.#pin = pin;
     this.#query = query;
+    this.#limit = query.limit > 0 ? query.limit : Infinity;
+    this.#hasBounds = [query.createdMin, query.createdMax, query.modifiedMin, query.modifiedMax].some(
+      (bound) => bound !== 0,
+    );
     this.#at = { sequence: revision };
     if (query.sortBy !== "key" && query.reads !== "count")
       this.selector = new Selector({ ...query, reads: "heads" });
@@ -113,13 +119,12 @@ export class QuerySink implements ScanSink {
 
   take(row: StoredRow): boolean {
     const sink = this.#output;
-    const { limit, sortBy } = this.#query;
     if (this.selector !== undefined && !this.#isCounting) {
-      const { key, record } = copyOfRow(row, sortBy === "value");
+      const { key, record } = copyOfRow(row, this.#query.sortBy === "value");
       this.selector.add(key, record);
       this.#isCounting = !this.selector.wantsRecord;
-    } else if (!this.#isCounting && isWithinBounds(this.#query, row)) {
-      if (limit > 0 && this.#shownCount === limit) this.hasMore = this.#isCounting = true;
+    } else if (!this.#isCounting && (!this.#hasBounds || isWithinBounds(this.#query, row))) {
+      if (this.#shownCount === this.#limit) this.hasMore = this.#isCounting = true;
       else if (sink.isFull) return false;
       else this.#show(row, sink);
     }

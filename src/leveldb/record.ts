@@ -17,6 +17,7 @@
  */
 import { type Bytes, copyRange, emptyBytes, fromHex } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
+import { writeVarint } from "../lib/varint.ts";
 
 /** The lease and the expiry time of a key. The store only records them; its caller must delete expired keys. */
 export interface Lifetime {
@@ -208,14 +209,15 @@ export function valueBetween(bytes: Bytes, start: number, end: number): Bytes | 
 
 /**
  * Decodes the record at [start, end) of `bytes`, and copies its fields `created`, `count` and `isComplete` into `life`.
- * `created` and `count` are 0 for a tombstone. Throws DecodeError if the header of the record is damaged.
+ * `created` and `count` are 0 for a tombstone. Returns the offset after them. Throws DecodeError if the header of the
+ * record is damaged.
  */
-export function readLife(bytes: Bytes, start: number, end: number, life: MutableLife): void {
+export function readLife(bytes: Bytes, start: number, end: number, life: MutableLife): number {
   const flags = checkedFlags(bytes, start, end);
   life.isComplete = (flags & completeFlag) !== 0;
   life.created = 0;
   life.count = 0;
-  if ((flags & tombstoneFlag) !== 0) return;
+  if ((flags & tombstoneFlag) !== 0) return end;
   let at = start + headerBytes;
   let created = 0;
   let count = 0;
@@ -232,6 +234,7 @@ export function readLife(bytes: Bytes, start: number, end: number, life: Mutable
   if (at > end) throw new DecodeError("a record ends inside its header");
   life.created = created;
   life.count = count;
+  return at;
 }
 
 /** The output of `readStored`: a record's metadata, and the offsets of its value in the encoded bytes. */
@@ -249,19 +252,21 @@ interface StoredPlace extends MutableLife {
  * its offsets in `bytes`. Throws DecodeError if the header of the record is damaged.
  */
 export function readStored(bytes: Bytes, start: number, end: number, place: StoredPlace): void {
-  readLife(bytes, start, end, place);
-  place.isDeleted = isTombstoneAt(bytes, start);
-  place.valueStart = place.isDeleted ? end : valueStart(bytes, start);
-  place.valueEnd = end;
-  place.valueBytes = end - place.valueStart;
-  if (place.valueStart > end) throw new DecodeError("a record ends inside its header");
+  let at = readLife(bytes, start, end, place);
+  const flags = bytes[start + 1]!;
+  const isDeleted = (flags & tombstoneFlag) !== 0;
   place.lease = undefined;
   place.expires = undefined;
-  const flags = bytes[start + 1]!;
-  if (place.isDeleted || (flags & (leaseFlag | expiryFlag)) === 0) return;
-  const reader = new ByteReader(bytes, afterLife(bytes, start), end);
-  if ((flags & leaseFlag) !== 0) place.lease = reader.id();
-  if ((flags & expiryFlag) !== 0) place.expires = reader.varint();
+  if (!isDeleted && (flags & (leaseFlag | expiryFlag)) !== 0) {
+    const reader = new ByteReader(bytes, at, end);
+    if ((flags & leaseFlag) !== 0) place.lease = reader.id();
+    if ((flags & expiryFlag) !== 0) place.expires = reader.varint();
+    at = end - reader.remaining;
+  }
+  place.isDeleted = isDeleted;
+  place.valueStart = at;
+  place.valueEnd = end;
+  place.valueBytes = end - at;
 }
 
 /** Returns the offset of the value of the record at `offset`. Requires a valid record that is not a tombstone. */
@@ -348,13 +353,4 @@ function varintBytes(value: number): number {
   let length = 1;
   for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) length++;
   return length;
-}
-
-/** Writes a varint at `offset`, and returns the offset after it. */
-function writeVarint(target: Bytes, offset: number, value: number): number {
-  let at = offset;
-  let rest = value;
-  for (; rest >= 128; rest = Math.floor(rest / 128)) target[at++] = (rest & 0x7f) | 0x80;
-  target[at++] = rest;
-  return at;
 }

@@ -675,7 +675,7 @@ export class Store {
     if (layout.splits !== true || this.#isClosed || runs !== folder.runs || folder.manifest.merges.length > 0)
       return;
     if (this.#hiddenRows?.runs !== runs) this.#hiddenRows = new HiddenRows(runs, this.#memtableBytesMin);
-    const oldest = this.#hiddenRows.afterScan(tombstones);
+    const oldest = this.#hiddenRows.afterScan(tombstones, this.#memtable.bytes + this.#sealedBytes);
     if (oldest !== undefined) this.#compactor.mergeDownTo(oldest);
   }
 

@@ -15,7 +15,9 @@ type Sizes = readonly { readonly length: number }[];
 
 /** A list up to this size is read once. */
 const collectedBytesMax = 4 * 1024 * 1024;
-/** A larger one leaves in steps of this size. */
+/** Without values, measuring a list costs as much as reading it, so more is worth holding. */
+const collectedHeadsBytesMax = 16 * 1024 * 1024;
+/** A larger list leaves in steps of this size. */
 const stepBytes = 512 * 1024;
 const responseBytesMax = 2 ** 31 - 1;
 
@@ -62,7 +64,11 @@ async function ofOneKey(
  */
 async function sendList(call: GrpcCall<"RangeResponse">, query: Query, isStale: boolean): Promise<undefined> {
   const reader = openQuery(call, query, isStale);
-  const rows = new RowEncoder(query, call.budget, collectedBytesMax);
+  const rows = new RowEncoder(
+    query,
+    call.budget,
+    query.reads === "records" ? collectedBytesMax : collectedHeadsBytesMax,
+  );
   call.atEnd(() => rows.drop());
   const isCollected = await reader.read(rows);
   if (!isCollected) {

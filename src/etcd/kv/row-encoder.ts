@@ -1,7 +1,8 @@
 import type { Query } from "../../kv/query.ts";
 import type { QueryRow, RowSink } from "../../kv/query-sink.ts";
-import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
+import { writeVarint } from "../../lib/varint.ts";
 import type { OutputBudget } from "../output-budget.ts";
 import { chunkBytes, releaseChunk, sealChunk, takeChunk } from "../wire/chunk-pool.ts";
 import { encode, varintBytes } from "../wire/encode.ts";
@@ -9,8 +10,6 @@ import { idOf, showsLease } from "./translation.ts";
 
 /** The tags of `RangeResponse.kvs`, and of the fields of a `KeyValue`. */
 const tag = { row: 0x12, key: 0x0a, created: 0x10, modified: 0x18, version: 0x20, value: 0x2a } as const;
-/** A writer grows unless it has room for the longest varint. */
-const spareBytes = 8;
 
 /** Writes the list of a RangeResponse straight from the bytes of the store into pooled chunks. */
 export class RowEncoder implements RowSink {
@@ -26,6 +25,7 @@ export class RowEncoder implements RowSink {
   readonly #parts: Bytes[] = [];
   #chunk: ByteWriter | undefined;
   #heldBytes = 0;
+  #lastLease: { readonly id: string; readonly field: Bytes } | undefined;
 
   constructor(query: Query, budget: OutputBudget, bytesMax: number) {
     this.#budget = budget;
@@ -40,34 +40,37 @@ export class RowEncoder implements RowSink {
     return this.#heldBytes >= (this.#budget.isTight ? chunkBytes / 8 : this.bytesMax);
   }
 
-  add(row: QueryRow): void {
-    const keyStart = row.keyStart + 1;
-    const valueBytes = this.#showsValue ? row.valueBytes : 0;
-    const lease =
-      this.#showsLease && row.lease !== undefined
-        ? encode("KeyValue", { lease: idOf(row.lease) })
-        : emptyBytes;
-    const numberBytes = 3 + varintBytes(row.created) + varintBytes(row.modified) + varintBytes(row.count);
+  add({ bytes, keyStart, keyEnd, created, modified, count, lease, valueStart, valueBytes }: QueryRow): void {
+    const keyBytes = keyEnd - keyStart - 1;
+    const shownBytes = this.#showsValue ? valueBytes : 0;
+    const leaseField = this.#showsLease && lease !== undefined ? this.#fieldOf(lease) : emptyBytes;
+    const numberBytes = 3 + varintBytes(created) + varintBytes(modified) + varintBytes(count);
     const length =
-      fieldBytes(row.keyEnd - keyStart) + numberBytes + (valueBytes && fieldBytes(valueBytes)) + lease.length;
-    this.totalBytes += fieldBytes(length);
+      fieldBytes(keyBytes) + numberBytes + (shownBytes && fieldBytes(shownBytes)) + leaseField.length;
+    const rowBytes = fieldBytes(length);
+    this.totalBytes += rowBytes;
     if (!this.needsValues) return;
-    const output = this.#roomFor(fieldBytes(length));
-    output.u8(tag.row);
-    output.varint(length);
-    output.u8(tag.key);
-    output.bytesBetween(row.bytes, keyStart, row.keyEnd);
-    output.u8(tag.created);
-    output.varint(row.created);
-    output.u8(tag.modified);
-    output.varint(row.modified);
-    output.u8(tag.version);
-    output.varint(row.count);
-    if (valueBytes > 0) {
-      output.u8(tag.value);
-      output.bytesBetween(row.bytes, row.valueStart, row.valueEnd);
+    const chunk = this.#roomFor(rowBytes);
+    let at = chunk.skip(rowBytes);
+    const output = chunk.memory;
+    at = writeField(output, at, tag.row, length);
+    at = writeField(output, at, tag.key, keyBytes);
+    copyRange(bytes, keyStart + 1, keyEnd, output, at);
+    at = writeField(output, at + keyBytes, tag.created, created);
+    at = writeField(output, at, tag.modified, modified);
+    at = writeField(output, at, tag.version, count);
+    if (shownBytes > 0) {
+      at = writeField(output, at, tag.value, shownBytes);
+      copyRange(bytes, valueStart, valueStart + shownBytes, output, at);
     }
-    if (lease.length > 0) output.raw(lease);
+    if (leaseField.length > 0) output.set(leaseField, at + shownBytes);
+  }
+
+  /** Many keys in a row may have the same lease, as the events of Kubernetes do. */
+  #fieldOf(lease: string): Bytes {
+    if (this.#lastLease?.id !== lease)
+      this.#lastLease = { id: lease, field: encode("KeyValue", { lease: idOf(lease) }) };
+    return this.#lastLease.field;
   }
 
   /** Returns the rows since the last call. */
@@ -85,8 +88,8 @@ export class RowEncoder implements RowSink {
   #roomFor(bytes: number): ByteWriter {
     this.#heldBytes += bytes;
     this.#budget.add(bytes);
-    if (this.#chunk !== undefined && this.#chunk.length + bytes + spareBytes > chunkBytes) this.#seal();
-    this.#chunk ??= takeChunk(bytes + spareBytes);
+    if (this.#chunk !== undefined && this.#chunk.length + bytes > chunkBytes) this.#seal();
+    this.#chunk ??= takeChunk(bytes);
     return this.#chunk;
   }
 
@@ -98,4 +101,10 @@ export class RowEncoder implements RowSink {
 
 function fieldBytes(length: number): number {
   return 1 + varintBytes(length) + length;
+}
+
+/** Writes a tag with a number or a length, and returns the offset after them. */
+function writeField(output: Bytes, at: number, tag: number, value: number): number {
+  output[at] = tag;
+  return writeVarint(output, at + 1, value);
 }

@@ -2,10 +2,14 @@ import type { Run } from "../run/run.ts";
 
 /** Handling a row costs about as much as reading this many more bytes. */
 export const rowCostBytes = 256;
+/** A byte that the event loop has read in vain buys this many bytes of the worker's merges. */
+const mergedPerHiddenByte = 2;
+/** Writes soon outdate a merge. So each byte that was written meanwhile takes back this many. */
+const mergedPerWrittenByte = 32;
 
 /**
- * Decides when scans have passed so many hidden rows that a merge pays, as seeks do in LevelDB. A byte that they read in vain
- * buys one merged byte. The count begins anew whenever the runs change, so a merge is not made just to be outdated by flushes.
+ * Decides when scans have passed so many hidden rows that a merge pays, as seeks do in LevelDB. The count begins anew
+ * whenever the runs change.
  */
 export class HiddenRows {
   readonly runs: readonly Run[];
@@ -13,6 +17,7 @@ export class HiddenRows {
   wantsFlush = false;
   readonly #costBytesMin: number;
   #tombstones = 0;
+  #firstMemoryBytes: number | undefined;
   #hasAsked = false;
 
   /** `costBytesMin` stands for what any merge costs, such as its syncs. */
@@ -21,18 +26,21 @@ export class HiddenRows {
     this.#costBytesMin = costBytesMin;
   }
 
-  /** Call this after each scan. Returns, at most once, the run with which all newer ones should be merged now. */
-  afterScan(tombstones: number): Run | undefined {
+  /**
+   * Call this after each scan, with the size of the memtables. Returns, at most once, the run with which all newer ones
+   * should be merged now.
+   */
+  afterScan(tombstones: number, memoryBytes: number): Run | undefined {
     if (this.#hasAsked) return undefined;
     this.#tombstones += tombstones;
-    let balance = -this.#costBytesMin;
+    this.#firstMemoryBytes ??= memoryBytes;
+    let balance = -this.#costBytesMin - mergedPerWrittenByte * (memoryBytes - this.#firstMemoryBytes);
     let oldest: Run | undefined;
     for (const run of this.runs) {
-      balance += run.hiddenBytes - run.bytes - run.rows * rowCostBytes;
+      balance += mergedPerHiddenByte * run.hiddenBytes - run.bytes - run.rows * rowCostBytes;
       if (balance >= 0 && run.hiddenBytes > 0) oldest = run;
     }
-    // A tombstone mostly has a row below it.
-    const tombstoneBytes = 2 * this.#tombstones * rowCostBytes;
+    const tombstoneBytes = mergedPerHiddenByte * this.#tombstones * rowCostBytes;
     this.wantsFlush =
       oldest === undefined && tombstoneBytes > this.#costBytesMin && balance + tombstoneBytes >= 0;
     this.#hasAsked = this.wantsFlush || oldest !== undefined;

@@ -1,10 +1,15 @@
 import { assert } from "../../lib/assert.ts";
-import type { Bytes } from "../../lib/bytes.ts";
-import type { RowCursor } from "../read/cursor.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import type { KeyPlace, RowCursor } from "../read/cursor.ts";
 import type { ShownRow } from "../read/shown-row.ts";
 import type { MutableLife } from "../record.ts";
 import type { Memtable } from "./memtable.ts";
 import type { LeafPosition } from "./memtable-index.ts";
+
+/** Beyond these, a search is faster: single steps over the versions of a key, and a jump from leaf to leaf. */
+const stepsMax = 4;
+const jumpMax = 4096;
+const life: MutableLife = { created: 0, count: 0, isComplete: false };
 
 /**
  * A cursor over a snapshot of a memtable. Call `Memtable.pin` first, and pass its result as `stamp`. The cursor ignores
@@ -13,6 +18,7 @@ import type { LeafPosition } from "./memtable-index.ts";
  */
 export class MemtableCursor implements RowCursor {
   hasNewer = false;
+  readonly keyPlace: KeyPlace = { bytes: emptyBytes, keyStart: 0, keyEnd: 0 };
   readonly #memtable: Memtable;
   readonly #stamp: number;
   readonly #sequence: number;
@@ -87,9 +93,9 @@ export class MemtableCursor implements RowCursor {
   }
 
   next(): void {
-    const key = this.key;
-    if (this.#epoch === this.#memtable.index.epoch) this.#skipForward(key);
-    else this.seekAfter(key);
+    assert(this.#address !== -1, "the cursor is on a key");
+    if (this.#epoch === this.#memtable.index.epoch && this.#stepOverVersions()) this.#settleForward();
+    else this.seekAfter(this.key);
   }
 
   nextRow(): void {
@@ -120,11 +126,9 @@ export class MemtableCursor implements RowCursor {
   }
 
   seekAfter(target: Bytes): void {
-    this.#seekVisible(target);
-    const { index, memory } = this.#memtable;
-    const address = index.at(this.#place);
-    if (address !== -1 && memory.compareKey(address, target, 0) === 0) this.#skipForward(target);
-    else this.#settleForward();
+    // Versions are sorted newest first, so a search for the sequence number -1 ends after the oldest one.
+    this.#go(this.#memtable.index.placeOf(target, -1, -1));
+    this.#settleForward();
   }
 
   seekBefore(target: Bytes): void {
@@ -145,23 +149,27 @@ export class MemtableCursor implements RowCursor {
   }
 
   /**
-   * Moves past the remaining versions of `key` to the next key. Most keys have few versions, so it tries a few single
-   * steps before it falls back to a binary search.
+   * Tries to move past the versions of the current key without a search. Each entry that it looks at misses the CPU's cache.
    */
-  #skipForward(key: Bytes): void {
+  #stepOverVersions(): boolean {
     const { index, memory } = this.#memtable;
-    for (let steps = 0; ; steps++) {
-      index.forward(this.#place);
-      const address = index.at(this.#place);
-      if (address === -1 || memory.compareKey(address, key, 0) !== 0) break;
-      // After a few single steps, jump over the key's remaining versions with a binary search. Versions are sorted newest
-      // first, so a search for the sequence number -1 ends after the oldest one.
-      if (steps === 4) {
-        this.#go(index.placeOf(key, -1, -1));
-        break;
-      }
+    // A record counts the versions in its memtable, unless some were overwritten in place or the key was deleted.
+    memory.readLife(this.#address, life);
+    if (life.count > 2 && life.count <= jumpMax) {
+      const { leaf, place } = this.#place;
+      index.forward(this.#place, life.count - 1);
+      if (!this.#isOnKey()) this.#place = { leaf, place };
     }
-    this.#settleForward();
+    for (let steps = 0; steps < stepsMax; steps++) {
+      index.forward(this.#place);
+      if (!this.#isOnKey()) return true;
+    }
+    return false;
+  }
+
+  #isOnKey(): boolean {
+    const address = this.#memtable.index.at(this.#place);
+    return address !== -1 && this.#memtable.memory.hasKey(address, this.keyPlace);
   }
 
   /**
@@ -197,6 +205,7 @@ export class MemtableCursor implements RowCursor {
 
   #standOn(address: number, isBlind = false): void {
     this.#address = address;
+    if (address !== -1) this.#memtable.memory.locateKey(address, this.keyPlace);
     this.#isBlind = isBlind;
     this.#key = undefined;
   }

@@ -9,6 +9,7 @@
  */
 import { type Bytes, copyBetween } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
+import type { KeyPlace } from "../read/cursor.ts";
 import type { ShownRow } from "../read/shown-row.ts";
 import { isTombstoneAt, type MutableLife, readLife, readStored, valueStart } from "../record.ts";
 import { offsetBits, offsetMask } from "./arena.ts";
@@ -42,6 +43,22 @@ export class EntryMemory {
   key(address: number): Bytes {
     const start = (address & offsetMask) + entryHeaderBytes;
     return this.chunks[address >>> offsetBits]!.slice(start, start + this.#keyLength(address));
+  }
+
+  locateKey(address: number, place: KeyPlace): void {
+    place.bytes = this.chunks[address >>> offsetBits]!;
+    place.keyStart = (address & offsetMask) + entryHeaderBytes;
+    place.keyEnd = place.keyStart + this.#keyLength(address);
+  }
+
+  /** Compares from the end, where adjacent keys differ. */
+  hasKey(address: number, { bytes, keyStart, keyEnd }: KeyPlace): boolean {
+    const length = keyEnd - keyStart;
+    if (this.#keyLength(address) !== length) return false;
+    const chunk = this.chunks[address >>> offsetBits]!;
+    const start = (address & offsetMask) + entryHeaderBytes;
+    for (let at = length - 1; at >= 0; at--) if (chunk[start + at] !== bytes[keyStart + at]) return false;
+    return true;
   }
 
   isTombstone(address: number): boolean {

@@ -141,11 +141,11 @@ export class MemtableIndex {
   }
 
   /** Moves `place` to the next entry of the index, or past the last one. */
-  forward(place: LeafPosition): void {
-    place.place++;
-    if (place.place < this.#leaves[place.leaf]!.count || place.leaf + 1 >= this.#leaves.length) return;
-    place.leaf++;
-    place.place = 0;
+  forward(place: LeafPosition, steps = 1): void {
+    const leaves = this.#leaves;
+    place.place += steps;
+    for (; place.place >= leaves[place.leaf]!.count && place.leaf + 1 < leaves.length; place.leaf++)
+      place.place -= leaves[place.leaf]!.count;
   }
 
   /** Moves `place` to the previous entry of the index, or before the first one. */

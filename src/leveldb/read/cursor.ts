@@ -2,6 +2,13 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { MutableLife } from "../record.ts";
 import type { ShownRow } from "./shown-row.ts";
 
+/** A key within a larger buffer. */
+export interface KeyPlace {
+  bytes: Bytes;
+  keyStart: number;
+  keyEnd: number;
+}
+
 /**
  * Iterates over the keys of one memtable or one run, giving the newest version of each key as of the reader's snapshot. It
  * does not skip tombstones, because `MergingIterator` needs them to hide the values in older runs.
@@ -18,6 +25,8 @@ export interface Cursor {
   readonly hasNewer: boolean;
   /** The current key. */
   readonly key: Bytes;
+  /** Where the current key lies, for comparisons that allocate nothing. The object is always the same. */
+  readonly keyPlace: Readonly<KeyPlace>;
   /** The sequence number of the version at the cursor. */
   readonly sequence: number;
   isTombstone(): boolean;

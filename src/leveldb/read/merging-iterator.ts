@@ -1,7 +1,7 @@
 import { assert } from "../../lib/assert.ts";
-import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, compareRanges } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { foldLife, type Generation, type MutableLife, type StoreRecord, withLifetime } from "../record.ts";
+import { foldLife, type StoreRecord, withLifetime } from "../record.ts";
 import type { VersionedRange } from "../retention.ts";
 import type { Cursor } from "./cursor.ts";
 import type { Gap, Gaps, ReadPoint } from "./gaps.ts";
@@ -48,16 +48,14 @@ export class MergingIterator {
   /** One cursor for each memtable and each run, newest first; undefined after `close`. */
   #cursors: readonly Cursor[] | undefined;
   #current: Cursor | undefined;
-  /**
-   * The smallest current key among all cursors except `#current` (the largest, when iterating backwards). Undefined if those
-   * cursors are all exhausted. They do not have to move until `#current` reaches this key.
-   */
-  #otherKey: Bytes | undefined;
-  /** Whether more than one cursor is positioned on the current key. */
-  #isShared = false;
+  /** The first `#holderCount` of these are on the current key, newest first. `#current` is one of them. */
+  readonly #holders: Cursor[] = [];
+  #holderCount = 0;
+  /** The cursor whose key comes next. A lone holder moves on alone until it reaches that key. */
+  #runnerUp: Cursor | undefined;
   #direction: 1 | -1 = 1;
   /** Scratch objects, reused for every key to avoid allocations during a scan. */
-  readonly #life: MutableLife = { created: 0, count: 0, isComplete: false };
+  readonly #older = { created: 0, count: 0, isComplete: false, sequence: 0, isTombstone: false };
   readonly #row = new ShownRow();
   readonly #memory: ScanMemory | undefined;
   #failure: KvraftError | undefined;
@@ -175,11 +173,9 @@ export class MergingIterator {
    * `showsDeletions` the iterator stops at every such key, whatever merges have removed and whichever gaps are known.
    */
   hasNewer(): boolean {
-    const current = this.#validCursor();
-    if (current.hasNewer || !this.#isShared) return current.hasNewer;
-    return this.#openCursors().some(
-      (each) => each.isValid && each.hasNewer && equalBytes(each.key, current.key),
-    );
+    this.#validCursor();
+    for (let at = 0; at < this.#holderCount; at++) if (this.#holders[at]!.hasNewer) return true;
+    return false;
   }
 
   /** Returns a sequence number by which all keys were deleted that it has passed without a stop since the last call. */
@@ -213,10 +209,7 @@ export class MergingIterator {
     const row = this.#row;
     current.readRow(row);
     if (current.isBlind) row.isDeleted = true;
-    if (row.isComplete || row.isDeleted || !this.#isShared) return row;
-    const { created, count } = this.#foldOlder(current, { ...row });
-    row.created = created;
-    row.count = count;
+    if (this.#holderCount > 1 && !row.isDeleted) this.#foldOlder(current, row);
     return row;
   }
 
@@ -230,22 +223,16 @@ export class MergingIterator {
     this.#closed(this);
   }
 
-  /**
-   * Computes when the current key was created (`created`) and how many versions it has had (`count`). One memtable or run
-   * may know only a part of the key's history. `newest` holds the values from the newest memtable or run that has the key.
-   * This method combines them with the values from older memtables and runs, until the result is complete.
-   */
-  #foldOlder(current: Cursor, newest: Generation): Generation {
-    const cursors = this.#openCursors();
-    const { key } = current;
-    let life = newest;
-    for (let at = cursors.indexOf(current) + 1; at < cursors.length && !life.isComplete; at++) {
-      const cursor = cursors[at]!;
-      if (!cursor.isValid || !equalBytes(cursor.key, key)) continue;
-      cursor.readLife(this.#life);
-      life = foldLife(life, { ...this.#life, sequence: cursor.sequence, isTombstone: cursor.isTombstone() });
+  /** Completes `created` and `count` with the older layers, because each layer may know only a part of the key's history. */
+  #foldOlder(current: Cursor, row: ShownRow): void {
+    const older = this.#older;
+    for (let at = this.#holders.indexOf(current) + 1; at < this.#holderCount && !row.isComplete; at++) {
+      const cursor = this.#holders[at]!;
+      cursor.readLife(older);
+      older.sequence = cursor.sequence;
+      older.isTombstone = cursor.isTombstone();
+      ({ created: row.created, count: row.count, isComplete: row.isComplete } = foldLife(row, older));
     }
-    return life;
   }
 
   #seekAll(direction: 1 | -1, seek: (cursor: Cursor) => void): void {
@@ -293,10 +280,12 @@ export class MergingIterator {
   }
 
   #step(current: Cursor, direction: 1 | -1): void {
-    this.#leave(current, direction);
+    this.#leave(direction);
+    const other = this.#runnerUp;
     if (
+      this.#holderCount === 1 &&
       current.isValid &&
-      (this.#otherKey === undefined || current.compareKey(this.#otherKey) * direction < 0)
+      (other === undefined || compareKeys(current, other) * direction < 0)
     ) {
       if (this.#isOutside(current)) return this.#end();
       if (this.#stopsAt(current, direction)) return;
@@ -313,7 +302,7 @@ export class MergingIterator {
     const gap = this.#gapAround(current);
     if (!current.isBlind) this.tombstones += gap === undefined ? 1 : tombstonesBeforeJump;
     if (gap === undefined) {
-      if (!this.#showsDeletions) this.#leave(current, direction);
+      if (!this.#showsDeletions) this.#leave(direction);
       return this.#showsDeletions;
     }
     this.#jumpedSince = Math.max(this.#jumpedSince, gap.since);
@@ -374,40 +363,30 @@ export class MergingIterator {
    */
   #nearest(direction: 1 | -1): Cursor | undefined {
     let nearest: Cursor | undefined;
-    let otherKey: Bytes | undefined;
-    let isShared = false;
+    let runnerUp: Cursor | undefined;
+    let count = 0;
     for (const cursor of this.#openCursors()) {
       if (!cursor.isValid) continue;
-      const { key } = cursor;
-      const order = nearest === undefined ? -1 : compareBytes(key, nearest.key) * direction;
-      if (order < 0) {
-        otherKey = nearest?.key;
-        nearest = cursor;
-        isShared = false;
-      } else if (order === 0) {
-        otherKey = key;
-        isShared = true;
-        if (nearest!.isBlind) nearest = cursor;
-      } else if (otherKey === undefined || compareBytes(key, otherKey) * direction < 0) otherKey = key;
+      const order = nearest === undefined ? -1 : compareKeys(cursor, nearest) * direction;
+      if (order < 0) [runnerUp, count] = [nearest, 0];
+      if (order <= 0) {
+        this.#holders[count++] = cursor;
+        if (count === 1 || nearest!.isBlind) nearest = cursor;
+      } else if (runnerUp === undefined || compareKeys(cursor, runnerUp) * direction < 0) runnerUp = cursor;
     }
-    this.#otherKey = otherKey;
-    this.#isShared = isShared;
+    this.#runnerUp = runnerUp;
+    this.#holderCount = count;
     return nearest;
   }
 
-  /** Moves every cursor that is on the current key, including `current`, one key further in `direction`. */
-  #leave(current: Cursor, direction: 1 | -1): void {
-    if (this.#isShared) {
-      const { key } = current;
-      let isBelowRun = false;
-      for (const cursor of this.#openCursors()) {
-        if (cursor !== current && !(cursor.isValid && equalBytes(cursor.key, key))) continue;
-        if (isBelowRun) cursor.noteHidden?.();
-        isBelowRun = cursor.noteHidden !== undefined;
-        if (cursor !== current) this.#advance(cursor, direction);
-      }
+  /** Moves every cursor that is on the current key one key further in `direction`. */
+  #leave(direction: 1 | -1): void {
+    const holders = this.#holders;
+    for (let at = 0; at < this.#holderCount; at++) {
+      const isBelowRun = at > 0 && holders[at - 1]!.noteHidden !== undefined;
+      if (isBelowRun) holders[at]!.noteHidden?.();
+      this.#advance(holders[at]!, direction);
     }
-    this.#advance(current, direction);
   }
 
   #advance(cursor: Cursor, direction: 1 | -1): void {
@@ -429,4 +408,8 @@ export class MergingIterator {
       );
     return this.#cursors;
   }
+}
+
+function compareKeys({ keyPlace: a }: Cursor, { keyPlace: b }: Cursor): number {
+  return compareRanges(a.bytes, a.keyStart, a.keyEnd, b.bytes, b.keyStart, b.keyEnd);
 }

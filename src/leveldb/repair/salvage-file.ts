@@ -60,7 +60,9 @@ export function salvageFile(
   return { rowsRead, rowsLost: file && file.rows - rowsRead, lostKeys };
 }
 
-/** Yields the rows of one section. An unreadable block may be of any section, so each adds its keys around it to `lostKeys`. */
+/**
+ * Yields the rows of one section. An unreadable block may be of any section, so each adds its keys around it to `lostKeys`.
+ */
 function* readableRows(
   blocks: Iterable<ValidBlock>,
   section: SectionName,

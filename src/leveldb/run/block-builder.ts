@@ -1,6 +1,7 @@
 import { blockBytesIn, pageBlockBytes } from "../../env/tables/tables.ts";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
+import { writeVarint } from "../../lib/varint.ts";
 import { checksumBytes, offsetBytes, rowsTrailerBytes, writeU32 } from "./block.ts";
 import { BlockIndexBuilder } from "./block-index.ts";
 import { packRows, savesEnough, sharedBytesMax } from "./packed-block.ts";
@@ -182,10 +183,6 @@ export class BlockBuilder {
   }
 
   #varint(value: number): void {
-    const rows = this.#rows;
-    let rest = value;
-    for (; rest >= 0x1_0000_0000; rest = Math.floor(rest / 128)) rows[this.#used++] = (rest % 128) | 0x80;
-    for (; rest > 0x7f; rest >>>= 7) rows[this.#used++] = (rest & 0x7f) | 0x80;
-    rows[this.#used++] = rest;
+    this.#used = writeVarint(this.#rows, this.#used, value);
   }
 }

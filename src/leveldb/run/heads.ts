@@ -1,6 +1,6 @@
 /**
- * A **head** is a row without its value. A section with large values repeats all its rows as heads, in blocks of their own with
- * an index of their own. Reads that need only keys and revisions use these blocks, and so read no values.
+ * A **head** is a row without its value. A section with large values repeats all its rows as heads, in blocks of their own
+ * with an index of their own. Reads that need only keys and revisions use these blocks, and so read no values.
  *
  *     head = a row (block.ts) whose record (record.ts) has the length of the value, as a varint, in place of the value
  */

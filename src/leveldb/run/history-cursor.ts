@@ -1,5 +1,5 @@
 import type { Bytes } from "../../lib/bytes.ts";
-import type { Cursor } from "../read/cursor.ts";
+import type { Cursor, KeyPlace } from "../read/cursor.ts";
 import type { ShownRow } from "../read/shown-row.ts";
 import type { MutableLife } from "../record.ts";
 import type { RunCursor } from "./run-cursor.ts";
@@ -9,11 +9,13 @@ import type { RunCursor } from "./run-cursor.ts";
  * and only for a key that has changed since.
  */
 export class HistoryCursor implements Cursor {
+  readonly keyPlace: KeyPlace;
   readonly #keys: RunCursor;
   readonly #older: RunCursor;
   #shown: RunCursor;
 
   constructor(keys: RunCursor, older: RunCursor) {
+    this.keyPlace = keys.keyPlace;
     this.#keys = keys;
     this.#older = older;
     this.#shown = keys;

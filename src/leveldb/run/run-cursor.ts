@@ -3,7 +3,7 @@ import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { rowCostBytes } from "../compaction/hidden-rows.ts";
-import type { RowCursor } from "../read/cursor.ts";
+import type { KeyPlace, RowCursor } from "../read/cursor.ts";
 import type { ShownRow } from "../read/shown-row.ts";
 import { isTombstoneRecord, type MutableLife, readLife, valueBetween } from "../record.ts";
 import { type RowBlock, RowPointer } from "./block.ts";
@@ -44,6 +44,7 @@ export class RunCursor implements RowCursor {
   #blockNumber = 0;
   #block: RowBlock | undefined;
   readonly #pointer = new RowPointer(emptyBytes);
+  readonly keyPlace: KeyPlace = this.#pointer;
   /**
    * The block that was loaded before the current one. The cursor keeps it because backward iteration often looks into the
    * preceding block, and then goes back to the block that it came from.

@@ -1,7 +1,7 @@
 /** Where the sections of a file lie. FORMAT.md has the order of the blocks. */
 import type { TableFile } from "../manifest.ts";
 import { seedOfAppendix } from "./block.ts";
-import { type SectionName, type Split, seedOfSection } from "./split.ts";
+import { type FileSplit, type SectionName, seedOfSection } from "./split.ts";
 import { dataBlocksOf } from "./table-footer.ts";
 
 export interface IndexPlace {
@@ -17,7 +17,11 @@ export interface SectionPlace {
   readonly hasHeads: boolean;
 }
 
-export function placeOfRows(file: TableFile, split: Split | undefined, section: SectionName): SectionPlace {
+export function placeOfRows(
+  file: TableFile,
+  split: FileSplit | undefined,
+  section: SectionName,
+): SectionPlace {
   const numbers: number[] = [];
   let first = 0;
   for (const extent of split?.extents ?? [{ section: "newest", blocks: dataBlocksOf(file) }]) {

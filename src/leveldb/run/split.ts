@@ -1,6 +1,6 @@
 /**
- * A **split** file keeps the rows that a read of the present needs apart from its history. It has three sections of rows, each
- * sorted and with an index of its own:
+ * A **split** file keeps the rows that a read of the present needs apart from its history. It has three sections of rows,
+ * each sorted and with an index of its own:
  *
  * - `newest`: the newest version of each key, unless that is in `deleted`.
  * - `deleted`: in the oldest run, the newest versions that are tombstones. In other runs they must hide older values.
@@ -20,15 +20,15 @@ import { hasRightChecksum } from "./block.ts";
 export const sectionNames = ["newest", "deleted", "older"] as const;
 export type SectionName = (typeof sectionNames)[number];
 
-export interface Extent {
+export interface SectionExtent {
   readonly section: SectionName;
   readonly blocks: number;
 }
 
-export interface Split {
+export interface FileSplit {
   /** The highest sequence number in `deleted`, or 0. Only a read below it needs that section. */
   readonly deletedMax: number;
-  readonly extents: readonly Extent[];
+  readonly extents: readonly SectionExtent[];
 }
 
 export function seedOfSection(file: number, section: SectionName): number {
@@ -41,11 +41,11 @@ export function sectionByChecksum(block: Bytes, file: number, number: number): S
 }
 
 /** Returns the section of each block of rows. */
-export function sectionsOfBlocks({ extents }: Split): SectionName[] {
+export function sectionsOfBlocks({ extents }: FileSplit): SectionName[] {
   return extents.flatMap(({ section, blocks }) => new Array<SectionName>(blocks).fill(section));
 }
 
-export function encodeSplit(writer: ByteWriter, { deletedMax, extents }: Split): void {
+export function encodeSplit(writer: ByteWriter, { deletedMax, extents }: FileSplit): void {
   writer.varint(deletedMax);
   writer.varint(extents.length);
   for (const { section, blocks } of extents) {
@@ -54,9 +54,9 @@ export function encodeSplit(writer: ByteWriter, { deletedMax, extents }: Split):
   }
 }
 
-export function decodeSplit(reader: ByteReader, dataBlocks: number): Split {
+export function decodeSplit(reader: ByteReader, dataBlocks: number): FileSplit {
   const deletedMax = reader.varint();
-  const extents: Extent[] = [];
+  const extents: SectionExtent[] = [];
   for (let count = reader.varint(); count > 0; count--) {
     const section = sectionNames[reader.u8()];
     if (section === undefined) throw new DecodeError("its footer names an unknown section");

@@ -25,7 +25,7 @@ import { type Bytes, equalBytes, toUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { TableFile } from "../manifest.ts";
 import { decodeSample, encodeSample, type KeySample } from "./key-sample.ts";
-import { decodeSplit, encodeSplit, type Split } from "./split.ts";
+import { decodeSplit, encodeSplit, type FileSplit } from "./split.ts";
 
 export interface TableFooter {
   readonly rows: number;
@@ -38,7 +38,7 @@ export interface TableFooter {
   readonly largest: Bytes;
   readonly chain: number;
   readonly sample: KeySample;
-  readonly split?: Split;
+  readonly split?: FileSplit;
 }
 
 export const chainSeed = 0x72756e73;

@@ -11,7 +11,7 @@ import { checksumBytes, sealBlock, seedOfAppendix } from "./block.ts";
 import { buildFilter } from "./bloom-filter.ts";
 import { type FileSample, KeySampler } from "./key-sample.ts";
 import { SectionWriter } from "./section-writer.ts";
-import { type Extent, type SectionName, seedOfSection } from "./split.ts";
+import { type SectionExtent, type SectionName, seedOfSection } from "./split.ts";
 import { chainSeed, encodeFooter } from "./table-footer.ts";
 import { defaultLayout } from "./table-layout.ts";
 
@@ -27,7 +27,7 @@ export class TableWriter {
   readonly #older: SectionWriter;
   readonly #splits: boolean;
   readonly #isBottom: boolean;
-  readonly #extents: Extent[] = [];
+  readonly #extents: SectionExtent[] = [];
   #deletedMax = 0;
   readonly #filterBitsPerKey: number;
   readonly #sampler = new KeySampler();
