@@ -46,6 +46,7 @@ function attempt<Result>(path: string, read: () => Result): Result {
   try {
     return read();
   } catch (error) {
+    if (path.includes("\ufffd")) throw unreadable(path, "its name is not UTF-8 text; rename it");
     throw unreadable(path, `${messageOf(error)}; make it readable, or remove it`);
   }
 }

@@ -144,7 +144,7 @@ export const schemas = {
           durationMs: whole,
           stages: listOf(open({ name: text, ms: whole })),
         },
-        bytes("prefix"),
+        { ...bytes("prefix"), ...bytes("otherPrefix") },
       ),
     ),
   }),

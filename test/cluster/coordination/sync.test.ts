@@ -75,6 +75,8 @@ test(
       expect(await run(sync(folder))).toEqual(refusal(2, text));
       rmSync(join(folder, "link"));
     }
+    writeFileSync(Buffer.from(`${folder}/caf\xe9`, "latin1"), "");
+    expect(await run(sync(folder))).toEqual(refusal(2, "its name is not UTF-8"));
     expect(await run(sync(folderWith({ ".git/HEAD": "" })))).toEqual(refusal(2, "no keys"));
     expect(await run(`${sync(folder)} --format env`)).toEqual(refusal(2, "leave out --format"));
     for (const empty of ["", "{}", "# nothing\n"])

@@ -56,6 +56,18 @@ test("a failed run is repeated, 50 keys are one run, and a compaction during an 
     expect((await cluster.cli(["watch", ...flags.split(" ")])).code).toBe(code);
 });
 
+test("neither a process that the command leaves behind nor a restart of the server changes the runs", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const client = cluster.client({ timeoutMs: 30_000 });
+  const { child, runsUpTo } = startWatch(cluster, "{ while kill -0 $PPID; do sleep 0.2; done & }");
+  const earlier = await runsUpTo(await client.put("a/1", "1"));
+  await cluster.kill9(0);
+  cluster.restart(0);
+  const revision = await client.put("a/1", "2");
+  expect(await runsUpTo(revision)).toEqual([...earlier, revision]);
+  child.kill();
+});
+
 test("the command and a cache follow a server that was set back to an earlier revision", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
   const client = cluster.client({ timeoutMs: 30_000 });

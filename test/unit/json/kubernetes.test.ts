@@ -86,3 +86,17 @@ test("very deep and very wide messages stay bytes", () => {
   for (const body of [deep, field(2, "\x08\x01".repeat(200_000))])
     expect(fieldTreeText(kubernetesTreeOf(thing(body))).split("\n").length).toBeLessThan(30);
 });
+
+test("a Secret in JSON is hidden also in its annotations and when it is cut off, but a reference to one is no Secret", () => {
+  const treeOf = (text) => kubernetesTreeOf(Buffer.from(text));
+  const metadata = { name: "login", annotations: { applied: "hunter2" } };
+  const text = JSON.stringify(
+    { kind: "Secret", apiVersion: "v1", metadata, stringData: { name: "hunter2" } },
+    null,
+    2,
+  );
+  expect(treeOf(text)).toMatchObject({ metadata: { name: "login" } });
+  for (const value of [text, text.slice(0, -1)])
+    expect(JSON.stringify(treeOf(value))).not.toContain("hunter2");
+  expect(treeOf('{"kind":"Gateway","ref":{"kind":"Secret"}}')).toBeUndefined();
+});
