@@ -28,11 +28,14 @@ const utf8Slice = Buffer.prototype.utf8Slice;
 const hexSlice = Buffer.prototype.hexSlice;
 const hexWrite = Buffer.prototype.hexWrite;
 const twoTo32 = 0x1_0000_0000;
+const keptUsesMax = 64;
 
 /** Appends values to a growing buffer. The result of `view()` is valid until the next append or `clear()`. */
 export class ByteWriter {
   #bytes: Bytes;
   #length = 0;
+  /** For how many more calls of `recycle` a large buffer stays. */
+  #keptUses = 0;
 
   constructor(capacity = 256) {
     this.#bytes = new Uint8Array(capacity);
@@ -49,6 +52,16 @@ export class ByteWriter {
 
   clear(): void {
     this.#length = 0;
+  }
+
+  /**
+   * Clears a writer that lives long. A buffer that has held more than `usualBytes` stays only while such content keeps
+   * coming, and only for up to `keptBytesMax`. A new buffer for each use would cost more in page faults than its filling.
+   */
+  recycle(usualBytes: number, keptBytesMax: number): void {
+    if (this.#length > usualBytes) this.#keptUses = this.#length > keptBytesMax ? 1 : keptUsesMax;
+    this.#length = 0;
+    if (this.#keptUses > 0 && --this.#keptUses === 0) this.#bytes = new Uint8Array(1024);
   }
 
   /**

@@ -1,4 +1,5 @@
 import type { Bytes } from "../lib/bytes.ts";
+import { capacityFor } from "../rpc/frame.ts";
 
 const empty: Buffer = Buffer.alloc(0);
 
@@ -23,11 +24,16 @@ export class ByteQueue {
     return this.#buffer.subarray(this.#start, this.#end);
   }
 
-  /** Appends `bytes`. The caller must not modify them afterwards, because the queue may keep them without copying. */
-  push(bytes: Bytes): void {
+  /**
+   * Appends `bytes`. The caller must not modify them afterwards, because the queue may keep them without copying. With the
+   * length that the queue will reach, it grows in fewer steps, and ends without spare room.
+   */
+  push(bytes: Bytes, awaitedLength = 0): void {
     if (this.length === 0) this.#buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     else {
-      if (this.#end + bytes.length > this.#buffer.length) this.#grow(2 * this.length + bytes.length);
+      const length = this.length + bytes.length;
+      if (this.#end + bytes.length > this.#buffer.length)
+        this.#grow(length <= awaitedLength ? capacityFor(length, awaitedLength) : this.length + length);
       this.#buffer.set(bytes, this.#end);
     }
     this.#end += bytes.length;

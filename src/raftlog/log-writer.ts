@@ -39,8 +39,8 @@ export interface BatchPlace {
 
 export type BatchDone = (error: Error | undefined, place: BatchPlace | undefined) => void;
 
-/** After a batch of more than this many bytes, the writer drops its buffer, so that one large value does not pin memory. */
-const writerBytesMax = 1024 * 1024;
+/** The buffer of a larger batch is soon dropped, so that one large value does not pin memory. */
+const usualBatchBytes = 1024 * 1024;
 const writerBytes = 64 * 1024;
 
 /**
@@ -63,7 +63,7 @@ export class LogWriter {
    */
   #number = 0;
   #link = 0;
-  #writer = new ByteWriter(writerBytes);
+  readonly #writer = new ByteWriter(writerBytes);
   #segment: StoredSegment | undefined;
   #appender: SegmentAppender | undefined;
   #isClosed = false;
@@ -94,8 +94,7 @@ export class LogWriter {
    * with `append` (asynchronous) or with `begin` (blocking, into a new segment file).
    */
   startBatch(): ByteWriter {
-    if (this.#writer.length > writerBytesMax) this.#writer = new ByteWriter(writerBytes);
-    this.#writer.clear();
+    this.#writer.recycle(usualBatchBytes, 2 * this.#options.batchBytesMax);
     this.#writer.skip(segmentHeaderBytes + batchHeaderBytes);
     return this.#writer;
   }

@@ -6,6 +6,9 @@ import type { LogOptions } from "./log-options.ts";
 /** How many bytes to preallocate in a new segment file. Later preallocations are larger, up to the option `aheadBytes`. */
 const firstAheadBytes = 256 * 1024;
 
+/** Ahead of batches of this size, zeros cost more than they save: each byte would go to the disk twice. */
+const largeBatchBytes = 64 * 1024;
+
 type Done = (error?: Error) => void;
 
 /** A shared buffer of zeros for preallocating log files. It grows on demand. */
@@ -74,7 +77,7 @@ export class SegmentAppender {
     this.#position += bytes.length;
     this.#file.writeDurably(offset, bytes, done);
     this.#filledTo = Math.max(this.#filledTo, this.#position);
-    this.#fill();
+    if (bytes.length < largeBatchBytes) this.#fill();
   }
 
   /** Closes the file. An `append` in progress may still call `done`. An `append` that is only queued never calls `done`. */

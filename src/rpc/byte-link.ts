@@ -74,6 +74,8 @@ export interface LinkOptions {
    */
   readonly side: "accepted" | "dialled";
   readonly outputBytesMax?: number;
+  /** While much output keeps coming, its buffer is reused up to this size. */
+  readonly outputKeptBytesMax?: number;
   readonly closeGraceMs?: number;
   readonly halfOpenMs?: number;
 }
@@ -156,7 +158,7 @@ export class ByteLink implements SocketHandler {
     this.#socket = socket;
     this.#owner = owner;
     this.remote = socket.remote;
-    this.#options = { outputBytesMax, closeGraceMs, halfOpenMs, ...options };
+    this.#options = { outputBytesMax, outputKeptBytesMax, closeGraceMs, halfOpenMs, ...options };
   }
 
   get side(): "accepted" | "dialled" {
@@ -491,14 +493,15 @@ export class ByteLink implements SocketHandler {
         return;
       }
     }
-    this.#sending = reset(this.#sending);
-    this.#sent = 0;
+    // Swap back, so that the second buffer grows only while the socket is full.
+    if (this.#sent > 0) this.#swap();
     this.#count();
     if (this.#state === "closing") this.#finish();
   }
 
   #swap(): void {
-    const empty = reset(this.#sending);
+    const empty = this.#sending;
+    empty.recycle(outputKeptBytesMax, this.#options.outputKeptBytesMax);
     this.#sending = this.#output;
     this.#output = empty;
     this.#sent = 0;
@@ -547,10 +550,3 @@ export class ByteLink implements SocketHandler {
 }
 
 const initialBytes = 1024;
-
-/** Clears `writer` and returns it for reuse. If it has grown too large, returns a new writer instead, to free memory. */
-function reset(writer: ByteWriter): ByteWriter {
-  if (writer.length > outputKeptBytesMax) return new ByteWriter(initialBytes);
-  writer.clear();
-  return writer;
-}

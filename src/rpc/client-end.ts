@@ -50,6 +50,7 @@ export interface ClientEndOptions {
   readonly keepConnected?: { readonly chance: { int(min: number, max: number): number } };
   readonly connectTimeoutMs?: number;
   readonly outputBytesMax?: number;
+  readonly outputKeptBytesMax?: number;
   readonly pendingCallsMax?: number;
   readonly closeGraceMs?: number;
   /** Called for each frame from the peer that is not a reply to a call. See `ConnectionOwner.frame`. */
@@ -134,6 +135,7 @@ export class ClientEnd {
     this.#linkOptions = {
       side: "dialled",
       ...(options.outputBytesMax === undefined ? {} : { outputBytesMax: options.outputBytesMax }),
+      ...(options.outputKeptBytesMax === undefined ? {} : { outputKeptBytesMax: options.outputKeptBytesMax }),
       ...(options.closeGraceMs === undefined ? {} : { closeGraceMs: options.closeGraceMs }),
     };
     this.#silence = new SilenceDetector(env.clock, checkEveryMs);

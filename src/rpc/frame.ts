@@ -274,7 +274,7 @@ const growth = 4;
  * the size grows by a factor of 4 and ends exactly at `total`: ..., `total / 16`, `total / 4`, `total`. Each growth copies
  * the old buffer, and these copies add up to at most a third of `total`.
  */
-function capacityFor(arrived: number, total: number): number {
+export function capacityFor(arrived: number, total: number): number {
   let capacity = total;
   while (capacity > Math.max(frameHeaderBytes, arrived * growth)) capacity = Math.ceil(capacity / growth);
   return capacity;

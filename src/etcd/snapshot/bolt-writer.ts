@@ -1,7 +1,9 @@
 /** Writes a bbolt file (see bolt-file.ts) from sorted rows. It holds one page for each level of a tree. */
+
 import type { DiskFile } from "../../env/disk/disk.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
+import { ByteWriter } from "../../lib/codec.ts";
 import { boltMagic } from "./bolt-file.ts";
 
 const pageBytes = 4096;
@@ -16,6 +18,7 @@ const leafRowsMin = 4;
 const leafBytesMax = 64 * 1024;
 /** One huge sync at the end could stall a server on the same disk. */
 const syncEveryPages = 1024;
+const writeBytesMin = 256 * 1024;
 
 /** A row of a leaf, or with `page` a child of a branch. */
 interface Element {
@@ -29,6 +32,8 @@ export class BoltWriter {
   readonly #file: Pick<DiskFile, "write" | "sync">;
   readonly #buckets: Element[] = [];
   #pages = freeListPage + 1;
+  /** The last of these pages. */
+  readonly #unwritten = new ByteWriter();
   #syncedPages = 0;
   #leaf: Element[] = [];
   #leafBytes = headBytes;
@@ -67,6 +72,7 @@ export class BoltWriter {
       pageFlags.leaf,
       this.#buckets.sort((a, b) => compareBytes(a.key, b.key)),
     );
+    this.#flush();
     this.#file.write(freeListPage * pageBytes, emptyPage(freeListPage, pageFlags.freeList));
     for (const id of [0, 1]) {
       const page = emptyPage(id, pageFlags.meta);
@@ -99,7 +105,8 @@ export class BoltWriter {
     const id = this.#pages;
     let end = headBytes * (1 + elements.length);
     const pages = pagesFor(elements.reduce((sum, { key, value }) => sum + key.length + value.length, end));
-    const bytes = emptyPage(id, flags, pages);
+    const start = this.#unwritten.skip(pages * pageBytes);
+    const bytes = emptyPage(id, flags, Buffer.from(this.#unwritten.memory.buffer, start, pages * pageBytes));
     bytes.writeUInt16LE(elements.length, 10);
     for (const [index, { key, value, page, isBucket = false }] of elements.entries()) {
       let at = headBytes * (1 + index);
@@ -112,13 +119,17 @@ export class BoltWriter {
       bytes.set(value, end + key.length);
       end += key.length + value.length;
     }
-    this.#file.write(id * pageBytes, bytes);
     this.#pages += pages;
-    if (this.#pages - this.#syncedPages >= syncEveryPages) {
-      this.#file.sync();
-      this.#syncedPages = this.#pages;
-    }
+    if (this.#unwritten.length >= writeBytesMin) this.#flush();
     return { key: elements[0]?.key ?? emptyBytes, value: emptyBytes, page: id };
+  }
+
+  #flush(): void {
+    this.#file.write(this.#pages * pageBytes - this.#unwritten.length, this.#unwritten.view());
+    this.#unwritten.clear();
+    if (this.#pages - this.#syncedPages < syncEveryPages) return;
+    this.#file.sync();
+    this.#syncedPages = this.#pages;
   }
 }
 
@@ -126,11 +137,10 @@ function pagesFor(bytes: number): number {
   return Math.ceil(bytes / pageBytes);
 }
 
-function emptyPage(id: number, flags: number, pages = 1): Buffer {
-  const page = Buffer.alloc(pages * pageBytes);
+function emptyPage(id: number, flags: number, page: Buffer = Buffer.alloc(pageBytes)): Buffer {
   page.writeUIntLE(id, 0, 6);
   page.writeUInt16LE(flags, 8);
-  page.writeUInt32LE(pages - 1, 12);
+  page.writeUInt32LE(page.length / pageBytes - 1, 12);
   return page;
 }
 

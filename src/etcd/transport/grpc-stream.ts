@@ -89,7 +89,7 @@ export class GrpcStream implements StreamHandler, Transport {
 
   data(bytes: Bytes): void {
     if (this.#call?.isGone !== false) return;
-    this.#input.push(bytes);
+    this.#input.push(bytes, this.source.calls.inputBudget.windowBytes);
     this.#deliver(this.#call);
   }
 

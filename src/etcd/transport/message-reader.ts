@@ -35,7 +35,8 @@ export class MessageReader {
     return queue === undefined || queue.length < prefixBytes ? 0 : prefixBytes + readBigEndian(queue.view, 1);
   }
 
-  push(bytes: Bytes): void {
+  /** A message may have to wait after its first `windowBytes`, so it gets no memory ahead for more. */
+  push(bytes: Bytes, windowBytes = 0): void {
     if (
       this.heldBytes === 0 &&
       bytes.length >= prefixBytes &&
@@ -46,7 +47,10 @@ export class MessageReader {
     }
     this.#queue ??= new ByteQueue();
     // A view would keep the whole chunk that it arrived in.
-    this.#queue.push(this.#queue.length === 0 ? new Uint8Array(bytes) : bytes);
+    this.#queue.push(
+      this.#queue.length === 0 ? new Uint8Array(bytes) : bytes,
+      Math.min(this.awaitedBytes, windowBytes),
+    );
   }
 
   /** Returns undefined if no message is complete. Throws an EtcdError if the next one is too large. */

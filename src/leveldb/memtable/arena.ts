@@ -10,11 +10,6 @@ export const offsetMask = (1 << offsetBits) - 1;
 const chunkBytes = 1 << offsetBits;
 /** Size of an arena's first chunk. It is smaller than later chunks, so that a store with few writes uses little memory. */
 const firstChunkBytes = 16 * 1024;
-/**
- * An entry larger than this gets its own chunk if it does not fit into the current chunk. Later entries then still fill the
- * current chunk. This limits the space that stays unused at the end of a chunk.
- */
-const sharedBytesMax = chunkBytes / 8;
 export const chunksMax = 1 << (32 - offsetBits);
 
 /** Recycles the memory chunks of released memtables, which avoids the page faults of freshly allocated memory. */
@@ -64,7 +59,7 @@ export class Arena {
     this.#pool = pool;
   }
 
-  /** Number of bytes that were reserved. */
+  /** Number of bytes that were reserved, or were lost at the ends of chunks. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -82,7 +77,11 @@ export class Arena {
     const rounded = (length + 3) & ~3;
     this.#bytes += rounded;
     if (rounded > this.#limit - this.#used) {
-      if (rounded > sharedBytesMax) return this.#add(new SharedArrayBuffer(rounded)) * chunkBytes;
+      if (rounded > chunkBytes) return this.#add(new SharedArrayBuffer(rounded)) * chunkBytes;
+      // Of the current chunk and the new one, that with more room goes on. The rest of the other is lost.
+      const [room, newRoom] = [this.#limit - this.#used, chunkBytes - rounded];
+      this.#bytes += Math.min(room, newRoom);
+      if (room > newRoom) return this.#add(this.#pool.take()) * chunkBytes;
       const isFirst = this.chunks.length === 0 && rounded <= firstChunkBytes;
       const chunk = isFirst ? new SharedArrayBuffer(firstChunkBytes) : this.#pool.take();
       this.#filling = this.#add(chunk);

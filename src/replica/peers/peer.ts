@@ -12,6 +12,7 @@ import { type HelloReply, makeHello, type ProcessStart } from "../../rpc/hello.t
 import type { CallFailure, CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { Traffic } from "../../rpc/traffic.ts";
 import { titleOf } from "../members/profile.ts";
+import { windowBytesMax } from "../replica-limits.ts";
 import { ExitDetector } from "./exit-detector.ts";
 import { encodeMessage, type PeerPurpose, purposeOf, raftMethods } from "./raft-messages.ts";
 
@@ -227,6 +228,7 @@ export class Peer {
     const hello = makeHello({ clusterId, nodeId, role: "peer", purpose, ...fields });
     return new ClientEnd(env, address, hello, {
       keepConnected: { chance },
+      outputKeptBytesMax: windowBytesMax,
       onFrame: (frame) => {
         if (this.#isVerified[purpose]) this.#options.message?.(this.#nodeId, this.#boots[purpose], frame);
       },
