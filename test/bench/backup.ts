@@ -28,10 +28,13 @@ await runBenchmark(async () => {
     ([field, what]) => {
       // The first round only warms up.
       const figures = pairs.slice(1).map((pair) => pair.map((each) => each[field]));
-      return [what, ...[([a]) => a, ([, b]) => b, ([a, b]) => b / a].map((pick) => medianOf(figures, pick))];
+      return [
+        what,
+        ...[([a]) => a, ([, b]) => b, ([a, b]) => (100 * b) / a].map((pick) => medianOf(figures, pick)),
+      ];
     },
   );
-  printTable(["", "full backups", "continuous", "ratio"], rows);
+  printTable(["", "full backups", "continuous", "continuous, %"], rows);
 
   const client = continuous.client();
   const changes = await client.put("last", "");

@@ -69,9 +69,9 @@ function bestOf(chains: readonly Chain[], point: RestorePoint): Chain {
 /** Whether one chain had passed a revision before the other one began below it. */
 function contradict(a: Chain, b: Chain): boolean {
   const [earlier, { full }] = a.full.timeMs < b.full.timeMs ? [a, b] : [b, a];
-  // The name of a full backup has whole seconds.
-  const passed = [{ ...earlier.full, timeMs: earlier.full.timeMs + 1_000 }, ...earlier.path];
-  return passed.some(({ revision, timeMs }) => revision > full.revision && timeMs < full.timeMs);
+  // The time in a name may be a second too early.
+  const passed = [earlier.full, ...earlier.path];
+  return passed.some(({ revision, timeMs }) => revision > full.revision && timeMs + 1_000 < full.timeMs);
 }
 
 function checkReach(

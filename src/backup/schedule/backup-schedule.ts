@@ -24,7 +24,7 @@ export interface Shift {
   failed(error: unknown): number;
   /** The storage has every write that was acknowledged before `atMs`. */
   saved(revision: number, atMs: number): void;
-  /** Resolves with false if another member is at work, too. */
+  /** Resolves with false if another member is known to be at work, too. */
   isAlone(): Promise<boolean>;
 }
 
@@ -148,7 +148,11 @@ export class BackupSchedule {
       this.#noteSaved(revision, atMs);
       this.#learn([]);
     },
-    isAlone: () => this.#askPeers().then(() => !this.#isTaken),
+    isAlone: () =>
+      this.#askPeers().then(
+        () => !this.#isTaken,
+        () => true,
+      ),
   };
 
   /** Undefined while only full backups are made. Older members would remove these without their increments. */

@@ -1,6 +1,7 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
+import { KvraftError } from "../../lib/error.ts";
 import type { Replica } from "../replica.ts";
 
 /** Where a state is in the log. */
@@ -15,9 +16,11 @@ export interface StateMark {
 /** What the automatic backups know of a replica. */
 export class ChangeSource {
   readonly #replica: Replica;
+  #isStopped = false;
 
   constructor(replica: Replica, { backup }: ServerConfig) {
     this.#replica = replica;
+    replica.jobs.add(this);
     if (backup?.continuousMs !== undefined) replica.machine.keepExactTimes();
   }
 
@@ -34,12 +37,17 @@ export class ChangeSource {
     return { ...driver.applied, level: machine.featureLevel, clockMs: machine.clockMs };
   }
 
-  /** Whether a feed may be read now. */
+  /** Whether a feed may be read now. Throws CLOSED if that will never be so again. */
   get isReadable(): boolean {
+    if (this.#isStopped) throw new KvraftError("CLOSED", "Cannot read the changes: this member has stopped");
     return !this.#replica.machine.isWriting;
   }
 
   openFeed(holding: () => void): ChangeFeed {
     return this.#replica.machine.openFeed(holding);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
   }
 }

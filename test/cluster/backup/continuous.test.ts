@@ -147,11 +147,42 @@ test("a member does not continue after a damaged increment", async () => {
   expect(await revisionAt(site)).toBe(5);
 });
 
+test("a member that cannot see the chain begins with a full backup", async () => {
+  const { site } = await withChain();
+  site.saver.crash();
+  for (const name of readdirSync(site.settings.to)) await site.storage.remove(name);
+  await site.put("d");
+  await site.settle();
+  expect((await site.restore()).backup).toMatchObject({ revision: 5, keys: 4 });
+});
+
+test("a saver that is cut off for long makes way, and the chain has no gap", async () => {
+  const { site, world } = await withChain();
+  const { saver } = site;
+  saver.mute(true);
+  await site.put("d");
+  await world.run(6_000);
+  expect(site.statuses[saver.place].isRunning).toBe(false);
+  saver.mute(false);
+  await site.put("e");
+  await site.settle();
+  expect(await site.stretches()).toEqual([["span", 1, 6]]);
+  expect(site.statuses.filter(({ isRunning }) => isRunning)).toHaveLength(1);
+});
+
 test("a member that stops saves the last writes", async () => {
   const { site } = await withChain();
   const revision = await site.put("last");
   await site.saver.stop();
   expect(await revisionAt(site)).toBe(revision);
+});
+
+test("a saver does not wait for the end of a large command on a member that has stopped", async () => {
+  const { site, world } = await withChain();
+  const { server } = site.saver;
+  const { changes } = server.gateway.member;
+  await world.wait(server.stop());
+  expect(() => changes.isReadable).toThrow("has stopped");
 });
 
 test("rotation removes whole chains, and none of another incarnation", async () => {

@@ -1,6 +1,7 @@
 // The setting `backup.continuous` and the flag `--to`, with the binary. test/cluster/backup has the faults.
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { checkRoomBeside } from "../../../src/env/storage/shared-disk.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
@@ -8,6 +9,7 @@ import { startWithHttp } from "../http-cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { whileServing } from "../recovery/members.ts";
 import { MockStore, s3Error } from "../s3/mock-store.ts";
+import { canMount, mountTmpfs } from "../tmpfs.ts";
 import { until } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
 
@@ -132,4 +134,11 @@ test("a bucket that refuses for a while costs no change, and a restore says when
   expect((await inspect()).stdout).toContain("content: 4 keys");
   store.fault = ({ url }) => url === asked.sort().at(-1) && s3Error(404, "NoSuchKey");
   expect(await inspect()).toMatchObject(says(1, /was removed meanwhile.*use --to 4\n/));
+});
+
+test.skipIf(!canMount)("increments leave room on the disk of the data, but may fill another one", () => {
+  const disk = mountTmpfs("10m");
+  checkRoomBeside(disk, disk, 8_000_000);
+  checkRoomBeside(temporaryFolder(), disk, 10_000_000);
+  expect(() => checkRoomBeside(disk, disk, 10_000_000)).toThrow("which the data folder needs");
 });
