@@ -1,11 +1,13 @@
 import { expect } from "bun:test";
-import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary } from "./binary.ts";
 
 export const releases = join(import.meta.dir, "releases");
 /** The releases on whose folders a server starts. Those of 0.1.0 are migrated through a backup. */
 export const upgradableReleases = readdirSync(releases).filter((version) => version !== "0.1.0");
+/** The version that is being made has its data there, but no program yet. */
+export const releasesWithPrograms = upgradableReleases.filter((version) => existsSync(programOf(version)));
 
 export function programOf(version: string): string {
   return join(releases, version, "kvraft.js.gz");

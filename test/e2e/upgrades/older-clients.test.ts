@@ -5,7 +5,7 @@ import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { GrpcClient } from "../etcd/clients.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
-import { unpack, upgradableReleases } from "../release-programs.ts";
+import { releasesWithPrograms, unpack } from "../release-programs.ts";
 
 // Goal: the command of an earlier release keeps working after the servers were upgraded. Method: the kept program of each
 // release runs all commands that its own help lists against today's server.
@@ -77,7 +77,7 @@ const steps = [
   ["user delete root", "OK"],
 ];
 
-for (const version of process.env.SLOW === "1" ? upgradableReleases : ["0.2.0", "0.6.0", "0.7.0"])
+for (const version of process.env.SLOW === "1" ? releasesWithPrograms : ["0.2.0", "0.6.0", "0.7.0"])
   test(`all commands of version ${version} work with today's servers`, async () => {
     await using cluster = await Cluster.start({ nodes: 1, timings: {} });
     for (const index of [cluster.add(), cluster.add()]) cluster.join(index, 0);
@@ -118,7 +118,7 @@ test("each earlier release saves a whole backup that today's restores, or none i
   await using cluster = await Cluster.start({ nodes: 1, etcd: {} });
   using etcd = new GrpcClient(cluster.etcdAddress(0));
   const client = cluster.client({ timeoutMs: 20_000 });
-  const programs = upgradableReleases.map((version) => [version, unpack(version, temporaryFolder())]);
+  const programs = releasesWithPrograms.map((version) => [version, unpack(version, temporaryFolder())]);
   const stateOf = async (grpc) => [
     (await grpc.call("Range", { key: "a", rangeEnd: "e" })).kvs,
     (await grpc.call("LeaseLeases")).leases,

@@ -15,7 +15,7 @@ afterAll(cleanUp);
 // never change or delete an older one.
 //
 // The data folder belonged to a server that was killed with -9. Its last two writes are only in the log. The backup was
-// made before these two writes.
+// made before these two writes. From 0.8.0 on, a chain has all writes. make-release-data.ts makes the three.
 
 /** The value and the number of versions of each key. */
 const inBackup = {
@@ -75,6 +75,22 @@ for (const version of upgradableReleases)
     await expectContent(otherPort, inBackup);
     await expectLease(otherPort, version);
     expect(await restored.stop()).toBe(0);
+  });
+
+for (const version of upgradableReleases.filter((each) => Bun.semver.order(each, "0.8.0") >= 0))
+  test(`a chain of version ${version} is restored to the revision of its backup, and to its end`, async () => {
+    const [backup, chain] = ["backup.kvraft", "chain"].map((name) => join(releases, version, name));
+    const { revision } = JSON.parse((await kvraft(["snapshot", "inspect", backup, "-o", "json"])).stdout);
+    for (const [to, content] of Object.entries({ [revision]: inBackup, latest: inFolder })) {
+      const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
+      const server = serverWith(folder, port, join(folder, "restored"));
+      expect((await kvraft(["snapshot", "restore", chain, server.configPath, "--to", to])).code).toBe(0);
+      server.start();
+      await expectContent(port, content);
+      await expectLease(port, version);
+      expect((await kvraft(["-e", `127.0.0.1:${port}`, "user", "list"])).stdout).toContain("anna");
+      expect(await server.stop()).toBe(0);
+    }
   });
 
 test("a backup of version 0.1.0 is inspected and restored, also with --token", async () => {

@@ -1,12 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
-import { existsSync } from "node:fs";
 import { operations } from "kvraft";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { binary } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { keyOf, putMany, valueAt } from "../put-many.ts";
-import { programOf, unpack, upgradableReleases } from "../release-programs.ts";
+import { releasesWithPrograms, unpack } from "../release-programs.ts";
 import { until } from "../wait.ts";
 import { Workload } from "../workload.ts";
 
@@ -16,8 +15,6 @@ import { Workload } from "../workload.ts";
 //     bun build --target=bun --minify-whitespace --minify-syntax --define KVRAFT_VERSION=... src/main.ts | gzip -9
 
 afterAll(cleanUp);
-
-const programs = upgradableReleases.filter((version) => existsSync(programOf(version)));
 
 /** The level of each release. */
 const levels: Record<string, number> = {
@@ -30,9 +27,10 @@ const levels: Record<string, number> = {
   "0.7.0": 6,
 };
 
-test("each earlier release has its program", () => expect(programs.toSorted()).toEqual(Object.keys(levels)));
+test("each earlier release has its program", () =>
+  expect(releasesWithPrograms.toSorted()).toEqual(Object.keys(levels)));
 
-for (const version of programs)
+for (const version of releasesWithPrograms)
   test(`three servers of version ${version} are upgraded one by one under load`, async () => {
     await using cluster = new Cluster();
     const old = unpack(version, cluster.folder);

@@ -1,0 +1,53 @@
+/**
+ * `bun test/e2e/upgrades/make-release-data.ts` lets dist/kvraft write the data folder, the backup and the chain of the
+ * present version into `releases`. releases.test.ts says what they hold. Run it only until that version is released.
+ */
+import { cpSync, mkdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { version } from "../../../package.json";
+import { awaitSaved } from "../backups/saved.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { releases } from "../release-programs.ts";
+
+const tenYearsMs = 3650 * 86_400_000;
+
+try {
+  const made = temporaryFolder();
+  await using cluster = await Cluster.start({
+    nodes: 1,
+    backup: { to: join(made, "chain"), continuous: "1s" },
+  });
+  const client = cluster.client({ timeoutMs: 60_000 });
+  await awaitSaved(client, 1);
+  await client.batch([1, 2, 3, 4, 5].map((n) => ({ type: "put", key: `key${n}`, value: `value${n}` })));
+  for (const value of ["hello", "hello, world"]) await client.put("greeting", value);
+  await client.put("bytes", Uint8Array.of(0, 1, 254, 255, 10));
+  await client.put("again", "first life");
+  for (const key of ["again", "key3"]) await client.delete(key);
+  await client.put("again", "born again");
+  await client.users.add("anna", null);
+  await client.put("expiring", "1", { ttlMs: tenYearsMs });
+  const lease = await client.leases.grant({ id: "00000000000000ab", ttlMs: tenYearsMs });
+  await awaitSaved(client, await client.put("leased", "1", { lease }));
+  const saved = await cluster.cli(["snapshot", "save", join(made, "backup.kvraft")]);
+  if (saved.code !== 0) throw new Error(saved.stderr);
+
+  await cluster.stop(0);
+  cluster.restart(0);
+  await client.delete("key5");
+  await awaitSaved(client, await client.put("later", "only in the log"));
+  await cluster.kill9(0);
+  cpSync(cluster.dataDir(0), join(made, "folder"), {
+    recursive: true,
+    filter: (path) => !path.endsWith("/LOCK"),
+  });
+
+  mkdirSync(join(releases, version), { recursive: true });
+  for (const name of ["folder", "backup.kvraft", "chain"]) {
+    rmSync(join(releases, version, name), { recursive: true, force: true });
+    cpSync(join(made, name), join(releases, version, name), { recursive: true });
+  }
+} finally {
+  await cleanUp();
+}
