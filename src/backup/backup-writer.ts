@@ -52,7 +52,7 @@ export class BackupWriter {
    * the backup has clients' keys but no such row.
    */
   finish(origin: BackupOrigin): Backup {
-    const { level, revision, clockMs } = this.#readMeta();
+    const { level, revision, clockMs } = metaOfState(this.#meta, this.#keys);
     const backup: Backup = {
       ...origin,
       level,
@@ -90,18 +90,22 @@ export class BackupWriter {
     this.#hasOtherRows = true;
     if (row.storeKey[0] === leasePrefix) this.#counts.leases++;
   }
+}
 
-  #readMeta(): Pick<Backup, "level" | "revision" | "clockMs"> {
-    if (this.#meta === undefined && this.#keys > 0)
-      throw new KvraftError(
-        "CORRUPTION",
-        "Cannot back up the state: it has keys, and no record of its revision; use another node's",
-      );
-    try {
-      return readMeta({ get: () => this.#meta });
-    } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-      throw new KvraftError("CORRUPTION", `Cannot back up the state: ${error.message}; use another node's`);
-    }
+/** Decodes the meta row of a state with so many keys. Throws CORRUPTION. */
+export function metaOfState(
+  meta: Bytes | undefined,
+  keys: number,
+): Pick<Backup, "level" | "revision" | "clockMs"> {
+  if (meta === undefined && keys > 0)
+    throw new KvraftError(
+      "CORRUPTION",
+      "Cannot back up the state: it has keys, and no record of its revision; use another node's",
+    );
+  try {
+    return readMeta({ get: () => meta });
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    throw new KvraftError("CORRUPTION", `Cannot back up the state: ${error.message}; use another node's`);
   }
 }

@@ -54,7 +54,7 @@ export async function spool(
     const warnings = await feedThread(`${folder}/backup`, head, source, signal);
     const file = await open(`${folder}/backup`);
     const { size } = await file.stat();
-    const chunks = file.createReadStream();
+    const chunks = file.createReadStream({ highWaterMark: 256 * 1024 });
     return { bytes: size, chunks, warnings, close: () => chunks.destroy() };
   } finally {
     if (folder !== undefined) await rm(folder, { recursive: true, force: true });

@@ -1,5 +1,6 @@
 import type { DownloadHead } from "../backup/download.ts";
 import { saveSnapshot } from "../backup/save.ts";
+import { SpooledState } from "../backup/spooled-state.ts";
 import { serveSpool } from "../env/spool.ts";
 
 /** An export asks after so many keys whether its client is still there. */
@@ -9,22 +10,23 @@ const keysPerStep = 4096;
 export function serveBackupThread(): Promise<void> {
   return serveSpool<DownloadHead>(async (path, { version, format, ...head }, rows, proceed) => {
     const now = new Date();
-    const from = format === "etcd" ? `${path}.kvraft` : path;
-    const options = { createdAt: now.toISOString(), version, progress: () => {} };
-    const { bytes, keys, lastEvents } = await saveSnapshot(
-      from,
-      async () => Object.assign(rows, head),
-      options,
-    );
-    if (format !== "etcd") return [];
+    if (format === "kvraft") {
+      const options = { createdAt: now.toISOString(), version, progress: () => {} };
+      await saveSnapshot(path, async () => Object.assign(rows, head), options);
+      return [];
+    }
     const { exportToEtcd, exportedRowBytes } = await import("../etcd/snapshot/export.ts");
+    const folder = path.slice(0, path.lastIndexOf("/"));
+    using from = new SpooledState(folder);
+    await from.fill(rows);
+    const { bytes, keys } = from.backup;
     await proceed(bytes + keys * exportedRowBytes);
     using steps = exportToEtcd({
       from,
       to: path,
-      folder: path.slice(0, path.lastIndexOf("/")),
+      folder,
       nowMs: now.getTime(),
-      lastEvents: lastEvents?.() ?? [],
+      lastEvents: from.lastEvents(),
       accepted: ["empty key"],
       withHash: false,
     });

@@ -30,13 +30,15 @@ export async function writeEtcdFormat(
 ): Promise<Backup> {
   const { exportToEtcd } = await import("../../etcd/snapshot/export.ts");
   const { checkNewFile, publishBackup } = await import("../../env/tables/sqlite-backup.ts");
+  const { BackupReader } = await import("../../backup/backup-reader.ts");
   checkNewFile(path);
   const line = new ProgressLine(context.stderr);
   const write = async (folder: string, signal: AbortSignal): Promise<Backup> => {
     const { from, backup } = await backupIn(folder);
     const to = `${folder}/snapshot`;
+    using opened = new DisposableStack();
     using steps = exportToEtcd({
-      from,
+      from: opened.adopt(new BackupReader(from), (reader) => reader.close()),
       to,
       folder,
       nowMs: Date.now(),

@@ -1,9 +1,9 @@
-/** Turns a backup into a database of etcd that is compacted at its last revision. */
-import { BackupReader } from "../../backup/backup-reader.ts";
+/** Turns a state into a database of etcd that is compacted at its last revision. */
+import type { Backup } from "../../backup/backup.ts";
 import type { LastEvent } from "../../backup/last-events.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { ScratchMap } from "../../env/tables/scratch-map.ts";
-import type { BackupRow } from "../../env/tables/sqlite-backup.ts";
+import type { BackupRow, OtherRow } from "../../env/tables/sqlite-backup.ts";
 import { checkFeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
 import { leasePrefix, usersPrefix } from "../../kv/keys.ts";
 import { decodeLeaseTimes, leaseIdIn } from "../../kv/lease/lease-rows.ts";
@@ -23,9 +23,17 @@ export const exportedRowBytes = 64;
 
 type Loss = "empty key" | "administrators";
 
+/** A backup that is known to be whole, or a server's state. */
+export interface ExportSource {
+  readonly backup: Pick<Backup, "level" | "revision" | "clockMs" | "bytes">;
+  /** Has at least the leases and the users, in the order of their keys. */
+  otherRows(): Iterable<OtherRow>;
+  keysByRevision(folder: string): Iterable<BackupRow>;
+}
+
 export interface ExportRequest {
-  /** The paths of a backup that is known to be whole, and of the new file. */
-  readonly from: string;
+  readonly from: ExportSource;
+  /** The path of the new file. */
   readonly to: string;
   /** Where keys and leases are sorted. */
   readonly folder: string;
@@ -51,11 +59,10 @@ export interface Exported {
 export function* exportToEtcd(request: ExportRequest): Generator<ExaminationProgress, Exported> {
   using opened = new DisposableStack();
   const close = (each: { close(): void }): void => each.close();
-  const reader = opened.adopt(new BackupReader(request.from), close);
-  checkFeatureLevel("the backup", reader.backup.level, supportedLevel);
+  checkFeatureLevel("the backup", request.from.backup.level, supportedLevel);
   const file = opened.adopt(new BunDisk().open(request.to, "create"), close);
   const bolt = new BoltWriter(file);
-  const exported = yield* opened.adopt(new Export(reader, bolt, request), close).write();
+  const exported = yield* opened.adopt(new Export(bolt, request), close).write();
   const end = bolt.finish();
   if (request.withHash) file.write(end, fromHex(yield* hashOfBolt(file, end, 9 * end, 10 * end))!);
   file.sync();
@@ -63,7 +70,7 @@ export function* exportToEtcd(request: ExportRequest): Generator<ExaminationProg
 }
 
 class Export {
-  readonly #reader: BackupReader;
+  readonly #source: ExportSource;
   readonly #bolt: BoltWriter;
   readonly #request: ExportRequest;
   readonly #warnings: string[] = [];
@@ -77,8 +84,8 @@ class Export {
   /** The revision of the last row of keys, and how many rows have it. */
   #last = { revision: 1, rows: 0 };
 
-  constructor(reader: BackupReader, bolt: BoltWriter, request: ExportRequest) {
-    this.#reader = reader;
+  constructor(bolt: BoltWriter, request: ExportRequest) {
+    this.#source = request.from;
     this.#bolt = bolt;
     this.#request = request;
     this.#deleted = new ScratchMap(request.folder);
@@ -116,11 +123,11 @@ class Export {
   /** Notes the leases, and returns the rows about users. */
   #readState(): UserRow[] {
     const users: UserRow[] = [];
-    for (const { storeKey, value } of this.#reader.otherRows()) {
+    for (const { storeKey, value } of this.#source.otherRows()) {
       if (storeKey[0] === usersPrefix) users.push(decodeUserRow(storeKey, value));
       if (storeKey[0] !== leasePrefix) continue;
       const [id, { ttlMs, deadlineMs }] = [leaseIdIn(storeKey), decodeLeaseTimes(value)];
-      if (deadlineMs <= this.#reader.backup.clockMs) this.#overdueLeases.add(id);
+      if (deadlineMs <= this.#source.backup.clockMs) this.#overdueLeases.add(id);
       else this.#leases.set(fromHex(id)!, Math.ceil(ttlMs / 1000));
       // The ids ascend, so the next prefix is still free.
       if (id.startsWith(this.#ttlPrefix.toString(16))) this.#ttlPrefix++;
@@ -129,10 +136,10 @@ class Export {
   }
 
   *#writeKeys(): Generator<ExaminationProgress, Omit<Exported, "warnings">> {
-    const { backup } = this.#reader;
+    const { backup } = this.#source;
     let [keys, bytes, withBoth, overdue] = [0, 0, 0, 0];
     for (const { kind, key } of this.#request.lastEvents) if (kind !== "put") this.#deleted.set(key, 0);
-    for (const row of this.#reader.keysByRevision(this.#request.folder)) {
+    for (const row of this.#source.keysByRevision(this.#request.folder)) {
       // The last tenth is for the hash.
       yield { done: 0.9 * bytes, total: backup.bytes };
       if (this.#isOverdue(row)) {
@@ -167,12 +174,13 @@ class Export {
    */
   #writeDeletions(hasOverdue: boolean): number {
     const { lastEvents } = this.#request;
-    const saved = this.#reader.backup.revision;
+    const saved = this.#source.backup.revision;
     const revision = saved > 1 && (hasOverdue || lastEvents.length === 0) ? saved + 1 : saved;
     const write = (key: Bytes): void =>
       this.#bolt.add(Buffer.concat([this.#nextRowKey(revision), toUtf8("t")]), encode("KeyValue", { key }));
     if (hasOverdue) {
-      for (const row of this.#reader.rows()) if ("key" in row && this.#isOverdue(row)) write(row.key);
+      for (const row of this.#source.keysByRevision(this.#request.folder))
+        if (this.#isOverdue(row)) write(row.key);
     } else for (const [key] of this.#deleted) write(key);
     // etcdutl takes the revision from the last row, also for --bump-revision. This one deletes a key that cannot exist.
     if (this.#last.revision < revision) write(emptyBytes);

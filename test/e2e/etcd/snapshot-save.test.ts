@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
@@ -41,6 +41,28 @@ test.each(["leader", "follower"])(
     await expect(ann.call("Snapshot")).rejects.toThrow("permission denied");
   },
 );
+
+test("a snapshot has the same bytes as one that is converted from a backup", async () => {
+  await using cluster = await Cluster.start(options);
+  using client = new GrpcClient(cluster.etcdAddress(0));
+  await client.call("LeaseGrant", { ID: 7n, TTL: 3600n });
+  await client.call("RoleAdd", { name: "reader" });
+  for (let round = 0; round < 20; round++) {
+    const success = Array.from({ length: 30 }, (_, at) => ({
+      requestPut: {
+        key: `${(round * 210 + at * 7) % 400}`,
+        value: `${round}`.repeat(at ** 3),
+        lease: at % 5 === 0 ? 7n : 0n,
+      },
+    }));
+    await client.call("Txn", { success });
+  }
+  await client.call("DeleteRange", { key: "1", rangeEnd: "2" });
+  const { path, keys } = await saved(client);
+  await cluster.cli(["snapshot", "save", "--format", "etcd", "converted"]);
+  expect(keys).toBeGreaterThan(200);
+  expect(readFileSync(path).equals(readFileSync(`${cluster.folder}/converted`))).toBe(true);
+});
 
 test("the empty key is left out of a snapshot, with a warning in the log and in the status", async () => {
   await using cluster = await Cluster.start(options);

@@ -32,6 +32,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/etcd/snapshot/bolt-writer.ts: this.#file.sync();": {
     because: "it only spreads the work of the last sync",
   },
+  "src/backup/spooled-state.ts: this.#file.sync();": { because: "the file is temporary" },
   "src/etcd/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
   "src/server/directory/etcd-import.ts: disk.syncFolder(dataDir);": importing,
   "src/server/directory/etcd-import.ts: disk.syncFolder(folder);": importing,

@@ -1,0 +1,126 @@
+import { BunDisk } from "../env/disk/bun-disk.ts";
+import type { DiskFile } from "../env/disk/disk.ts";
+import type { SpooledRows } from "../env/spool.ts";
+import { ScratchMap } from "../env/tables/scratch-map.ts";
+import type { BackupRow, OtherRow } from "../env/tables/sqlite-backup.ts";
+import { leasePrefix, usersPrefix } from "../kv/keys.ts";
+import { RowChunk } from "../leveldb/install/row-chunk.ts";
+import { type Bytes, copyBytes } from "../lib/bytes.ts";
+import { DecodeError } from "../lib/codec.ts";
+import type { Backup } from "./backup.ts";
+import { metaOfState } from "./backup-writer.ts";
+import { type LastEvent, LastEventRows } from "./last-events.ts";
+import { kindOfRow, type StateRow, stateRowOf } from "./state-row.ts";
+
+/** A heap of unwritten pages could stall the server's log on the same disk. */
+const syncEveryBytes = 4 * 1024 * 1024;
+
+/**
+ * Takes the rows of a state in the order of their keys, and gives them back in the order of their revisions. The chunks go
+ * into a file as they come, and only the places of their rows are sorted.
+ */
+export class SpooledState implements Disposable {
+  #rowCount = 0;
+  readonly #opened: DisposableStack;
+  readonly #file: DiskFile;
+  /** The length of each row, by its revision and its offset. Leases and users have revision 0. */
+  readonly #places: ScratchMap<number>;
+  readonly #events = new LastEventRows();
+  #meta: Bytes | undefined;
+  #keys = 0;
+  #bytes = 0;
+  #fileBytes = 0;
+  #syncedBytes = 0;
+
+  /** The caller removes `folder` afterwards. */
+  constructor(folder: string) {
+    using opened = new DisposableStack();
+    this.#file = opened.adopt(new BunDisk().open(`${folder}/rows`, "create"), (file) => file.close());
+    this.#places = opened.adopt(new ScratchMap(folder), (places) => places.close());
+    this.#opened = opened.move();
+  }
+
+  get backup(): Pick<Backup, "level" | "revision" | "clockMs" | "keys" | "bytes"> {
+    return { ...metaOfState(this.#meta, this.#keys), keys: this.#keys, bytes: this.#bytes };
+  }
+
+  lastEvents(): LastEvent[] {
+    return this.#events.eventsOf(this.backup.revision);
+  }
+
+  async fill(source: SpooledRows): Promise<void> {
+    for await (const chunk of source) this.#add(chunk);
+    if (this.#rowCount !== source.rowCount)
+      throw new DecodeError(`the state ends after ${this.#rowCount} rows`);
+  }
+
+  *otherRows(): Generator<OtherRow> {
+    for (const row of this.#sorted()) {
+      if (kindOfRow(row) === "user") return;
+      yield { storeKey: row.key, value: row.value };
+    }
+  }
+
+  *keysByRevision(): Generator<BackupRow> {
+    for (const row of this.#sorted())
+      if (kindOfRow(row) === "user") yield { ...row, key: row.key.subarray(1) };
+  }
+
+  [Symbol.dispose](): void {
+    this.#opened.dispose();
+  }
+
+  #add(chunk: Bytes): void {
+    const place = Buffer.alloc(16);
+    for (
+      let rows = new RowChunk(chunk, false), start = 0;
+      rows.isValid;
+      start = rows.recordEnd, rows.advance()
+    ) {
+      const revision = this.#note(currentRow(rows));
+      if (revision === undefined) continue;
+      // The bytes of positive doubles sort as their values do.
+      place.writeDoubleBE(revision);
+      place.writeDoubleBE(this.#fileBytes + start, 8);
+      this.#places.set(place, rows.recordEnd - start);
+    }
+    this.#file.write(this.#fileBytes, chunk);
+    this.#fileBytes += chunk.length;
+    if (this.#fileBytes - this.#syncedBytes < syncEveryBytes) return;
+    this.#file.sync();
+    this.#syncedBytes = this.#fileBytes;
+  }
+
+  /** Returns the revision by which the row is sorted, or undefined if it is not read again. */
+  #note(row: StateRow): number | undefined {
+    this.#rowCount++;
+    const kind = kindOfRow(row);
+    if (kind === "user") {
+      this.#keys++;
+      this.#bytes += row.key.length - 1 + row.value.length;
+      return row.modified;
+    }
+    if (kind === "meta") this.#meta = copyBytes(row.value);
+    else if (kind === "left out") this.#events.see(row);
+    else if (row.key[0] === leasePrefix || row.key[0] === usersPrefix) return 0;
+    return undefined;
+  }
+
+  *#sorted(): Generator<StateRow> {
+    const place = Buffer.alloc(16);
+    for (const [key, length] of this.#places) {
+      place.set(key);
+      const bytes = this.#file.read(place.readDoubleBE(8), length);
+      if (bytes.length < length) throw new DecodeError("its temporary file ends early");
+      yield currentRow(new RowChunk(bytes, false));
+    }
+  }
+}
+
+function currentRow({ bytes, keyStart, keyEnd, recordEnd, sequence }: RowChunk): StateRow {
+  return stateRowOf({
+    key: bytes.subarray(keyStart, keyEnd),
+    sequence,
+    record: bytes.subarray(keyEnd, recordEnd),
+  });
+}
