@@ -1,21 +1,41 @@
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { background, goProgram } from "../e2e/outside/programs.ts";
 import { freePorts } from "../e2e/ports.ts";
 import { temporaryFolder } from "../e2e/processes.ts";
 import { until } from "../e2e/wait.ts";
 
-export async function startEtcdCluster(nodes = 3) {
-  const program = await goProgram("etcd");
+/** Returns a URL that leads to `url`, and holds each byte back for `delayMs`. */
+function delayed(url, delayMs) {
+  const [port] = freePorts(1);
+  const carry = (from, to) =>
+    from
+      .on("data", (bytes) => setTimeout(() => to.write(bytes), delayMs))
+      .on("close", () => setTimeout(() => to.end(), delayMs))
+      .on("error", () => {});
+  createServer({ noDelay: true }, (near) => {
+    const far = connect({ host: "127.0.0.1", port: Number(new URL(url).port), noDelay: true });
+    carry(near, far);
+    carry(far, near);
+  }).listen(port, "127.0.0.1");
+  return `http://127.0.0.1:${port}`;
+}
+
+/** `command` is another program that takes etcd's flags. */
+export async function startEtcdCluster(nodes = 3, command = undefined, roundTripMs = 0) {
+  const program = command ?? [await goProgram("etcd")];
   const all = freePorts(2 * nodes).map((port) => `http://127.0.0.1:${port}`);
-  const [urls, peerUrls] = [all.slice(0, nodes), all.slice(nodes)];
+  const [urls, listened] = [all.slice(0, nodes), all.slice(nodes)];
+  const peerUrls = roundTripMs === 0 ? listened : listened.map((url) => delayed(url, roundTripMs / 2));
   const members = urls.map((url, at) =>
     background([
-      program,
+      ...program,
+      "--quota-backend-bytes=8000000000",
       `--name=${at}`,
       `--data-dir=${join(temporaryFolder(), "etcd")}`,
       `--listen-client-urls=${url}`,
       `--advertise-client-urls=${url}`,
-      `--listen-peer-urls=${peerUrls[at]}`,
+      `--listen-peer-urls=${listened[at]}`,
       `--initial-advertise-peer-urls=${peerUrls[at]}`,
       `--initial-cluster=${peerUrls.map((peer, index) => `${index}=${peer}`)}`,
     ]),

@@ -11,6 +11,8 @@ import { startEtcdCluster } from "./etcd-cluster.ts";
 import { printTable } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
 import { awaitIdle, diskWrittenBytes, totalCpuMs, totalMegabytes } from "./processes.ts";
+import { compareShape, shapeColumns } from "./shapes/compare.ts";
+import { shapes } from "./shapes/shapes.ts";
 import { workloads } from "./workloads.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];
@@ -125,17 +127,28 @@ async function compare(name) {
   ]);
 }
 
-const rows = [];
-for (const name of namesOption("ONLY", Object.keys(workloads))) {
-  console.error(`Measuring ${name}`);
-  try {
-    rows.push(...(await compare(name)));
-  } finally {
-    await cleanUp();
+async function report(names, columns, rowsOf) {
+  const rows = [];
+  for (const name of names) {
+    console.error(`Measuring ${name}`);
+    try {
+      rows.push(...(await rowsOf(name)));
+    } finally {
+      await cleanUp();
+    }
   }
+  if (rows.length > 0) printTable(columns, rows);
 }
-printTable(
+
+const wanted = namesOption("ONLY", [...Object.keys(workloads), "shapes", ...Object.keys(shapes)]);
+await report(
+  wanted.filter((name) => name in workloads),
   ["", "per s", "CPU µs", "etcd's CPU / this", "of all rounds", "rate / etcd's", "written kB", "memory MB"],
-  rows,
+  compare,
+);
+await report(
+  Object.keys(shapes).filter((name) => wanted.includes(name) || wanted.includes("shapes")),
+  shapeColumns,
+  compareShape,
 );
 process.exit();

@@ -1,0 +1,161 @@
+// Steps runs a list of steps through etcd's own client: steps ENDPOINTS JSON. test/bench/shapes/steps.ts explains them, and
+// has the same ones for kvraft's client.
+package main
+
+import (
+	"context"
+	cryptorand "crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"math/rand"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+)
+
+type step struct {
+	Do, Prefix                                      string
+	Callers, Count, Keys, First, Bytes, Batch, Rows int
+	Kept                                            int
+	Limit, Back                                     int64
+	KeysOnly, Reverse                               bool
+	// The revision that lies Back before the start of the step, or 0.
+	revision int64
+}
+
+var (
+	ctx       = context.Background()
+	endpoints = strings.Split(os.Args[1], ",")
+	client    = connect(endpoints...)
+	noise     = make([]byte, 1<<21)
+	all       = clientv3.WithPrefix()
+	echoes    []clientv3.WatchChan
+)
+
+func (s step) key(at int) string {
+	at = s.First + at%s.Keys
+	return fmt.Sprintf("%steam-%03d/object-%09d", s.Prefix, at%101, at)
+}
+
+func (s step) anyKey() string { return s.key(rand.Intn(s.Keys)) }
+
+func (s step) value() string { return string(noise[rand.Intn(1<<20):][:s.Bytes]) }
+
+func (s step) write(at int, operationOf func(string) clientv3.Op) {
+	var operations []clientv3.Op
+	for each := s.Kept; each < s.Batch; each++ {
+		operations = append(operations, operationOf(s.key(at*s.Batch+each)))
+	}
+	must(client.Txn(ctx).Then(operations...).Commit())
+}
+
+func (s step) request(at int) {
+	past := clientv3.WithRev(s.revision)
+	switch s.Do {
+	case "fill":
+		s.write(at, func(key string) clientv3.Op { return clientv3.OpPut(key, s.value()) })
+	case "thin":
+		s.write(at, func(key string) clientv3.Op { return clientv3.OpDelete(key) })
+	case "put":
+		must(client.Put(ctx, s.anyKey(), s.value()))
+	case "get":
+		expect(len(must(client.Get(ctx, s.anyKey(), past)).Kvs), s.Rows)
+	case "seek":
+		expect(len(must(client.Get(ctx, s.anyKey(), all)).Kvs), s.Rows)
+	case "list":
+		options := []clientv3.OpOption{all, past, clientv3.WithLimit(s.Limit)}
+		if s.KeysOnly {
+			options = append(options, clientv3.WithKeysOnly())
+		}
+		if s.Reverse {
+			options = append(options, clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend))
+		}
+		expect(len(must(client.Get(ctx, s.Prefix, options...)).Kvs), s.Rows)
+	case "count":
+		expect(int(must(client.Get(ctx, s.Prefix, all, past, clientv3.WithCountOnly())).Count), s.Rows)
+	case "update-and-list":
+		s.Do = "fill"
+		s.request(at)
+		s.Do = "list"
+		s.request(at)
+	case "compare":
+		exists := clientv3.Compare(clientv3.ModRevision(s.Prefix), ">", 0).WithPrefix()
+		expect(len(must(client.Txn(ctx).If(exists).Then(clientv3.OpPut("flag", "")).Commit()).Responses), 1)
+	case "clear":
+		expect(int(must(client.Delete(ctx, s.Prefix, all)).Deleted), s.Rows)
+	case "resume":
+		receive(client.Watch(ctx, s.key(at), past), 1)
+	case "replay":
+		receive(client.Watch(ctx, s.Prefix, all, past, clientv3.WithPrevKV()), s.Rows)
+	case "echo":
+		for _, endpoint := range endpoints[len(echoes):] {
+			echoes = append(echoes, connect(endpoint).Watch(ctx, s.Prefix, all, clientv3.WithCreatedNotify()))
+			<-echoes[len(echoes)-1]
+		}
+		must(client.Put(ctx, s.anyKey(), s.value()))
+		for _, watch := range echoes {
+			receive(watch, 1)
+		}
+	case "lock":
+		session := must(concurrency.NewSession(client))
+		must(0, concurrency.NewMutex(session, s.Prefix+"lock").Lock(ctx))
+		must(0, session.Close())
+	case "snapshot":
+		must(io.Copy(io.Discard, must(client.Snapshot(ctx))))
+	default:
+		log.Fatalf("there is no step %q", s.Do)
+	}
+}
+
+func main() {
+	var steps []step
+	must(0, json.Unmarshal([]byte(os.Args[2]), &steps))
+	must(cryptorand.Read(noise))
+	for _, s := range steps {
+		if s.Back > 0 {
+			s.revision = must(client.Get(ctx, "flag")).Header.Revision - s.Back
+		}
+		var begun atomic.Int64
+		var callers sync.WaitGroup
+		for range s.Callers {
+			callers.Go(func() {
+				for at := int(begun.Add(1)); at <= s.Count; at = int(begun.Add(1)) {
+					s.request(at - 1)
+				}
+			})
+		}
+		callers.Wait()
+	}
+}
+
+func connect(urls ...string) *clientv3.Client {
+	return must(clientv3.New(clientv3.Config{Endpoints: urls}))
+}
+
+func receive(watch clientv3.WatchChan, events int) {
+	for update := range watch {
+		if events -= len(must(update.Events, update.Err())); events <= 0 {
+			return
+		}
+	}
+	log.Fatal("a watch has ended")
+}
+
+func expect(found, wanted int) {
+	if found != wanted {
+		log.Fatalf("the answer has %d, not %d", found, wanted)
+	}
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}
