@@ -6,7 +6,7 @@
  *
  * Example, all keys that begin with "a": 01 61 01 01 62.
  */
-import { type Bytes, compareBytes, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, compareRange, emptyBytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
 export interface KeyRange {
@@ -70,4 +70,12 @@ function decodeHasEnd(reader: ByteReader): boolean {
   const hasEnd = reader.u8();
   if (hasEnd > 1) throw new DecodeError(`a range has the unknown kind of end ${hasEnd}`);
   return hasEnd === 1;
+}
+
+export function isOneKey({ start, end }: KeyRange): boolean {
+  return (
+    end?.length === start.length + 1 &&
+    end[start.length] === 0 &&
+    compareRange(end, 0, start.length, start) === 0
+  );
 }

@@ -1,7 +1,7 @@
 import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBetween, emptyBytes, successorOf } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
-import type { KeyRange } from "./key-range.ts";
+import { isOneKey, type KeyRange } from "./key-range.ts";
 import { userKey, userKeysEnd } from "./keys.ts";
 import type { AtSequence, StateStore, StoredRow, StoreIterator } from "./state-store.ts";
 
@@ -52,6 +52,8 @@ export class RangeScan {
   readonly #store: ScannedStore;
   readonly #at: AtSequence;
   readonly #isReverse: boolean;
+  /** Then the step to the next key is spared, which may read a block in each run. */
+  readonly #isOneKey: boolean;
   /** The part of the range that is left, in keys of the store. */
   #start: Bytes;
   #end: Bytes;
@@ -62,6 +64,7 @@ export class RangeScan {
     this.#store = store;
     this.#at = at;
     this.#isReverse = isReverse;
+    this.#isOneKey = isOneKey({ start, end });
     this.#start = userKey(start);
     this.#end = end === undefined ? userKeysEnd : userKey(end);
   }
@@ -91,8 +94,8 @@ export class RangeScan {
     try {
       if (kept === undefined) this.#seek(iterator);
       for (let visits = 0; iterator.valid(); isReverse ? iterator.prev() : iterator.next()) {
+        if (isReverse ? iterator.compareKey(this.#start) < 0 : iterator.compareKey(this.#end) >= 0) break;
         const row = iterator.row();
-        if (isReverse ? row.compareKey(this.#start) < 0 : row.compareKey(this.#end) >= 0) break;
         const hasTime = mayVisit(visits++, sink.bytes - bytesBefore, limits);
         if (!hasTime || (!row.isDeleted && !sink.take(row))) {
           this.#stopAt(row);
@@ -102,7 +105,7 @@ export class RangeScan {
         }
         if (!row.isDeleted) this.count++;
         ({ bytes, keyStart, keyEnd } = row);
-        if (!sink.hasEnough) continue;
+        if (!sink.hasEnough && !this.#isOneKey) continue;
         this.#pass(bytes.subarray(keyStart, keyEnd));
         return "done";
       }
@@ -159,7 +162,13 @@ export class RangeScan {
 
 /** The iterator stops at tombstones, so that no step takes long. Its rows are valid until it is closed. */
 export function openIterator(store: ScannedStore, at: AtSequence, needsValues: boolean): StoreIterator {
-  return store.newIterator({ showsDeletions: true, reusesMemory: true, readsHeads: !needsValues, ...at });
+  return store.newIterator({
+    showsDeletions: true,
+    reusesMemory: true,
+    isLazy: true,
+    readsHeads: !needsValues,
+    ...at,
+  });
 }
 
 /** Whether a slice may visit another key, after `visits` keys and `bytes`. */

@@ -43,6 +43,7 @@ export interface AtSequence {
 export interface StoreIteratorOptions {
   readonly showsDeletions?: boolean;
   readonly readsHeads?: boolean;
+  readonly isLazy?: boolean;
   /** A hint that the caller needs only the keys in [start, end). The iterator may still return other keys. */
   readonly range?: { readonly start: Bytes; readonly end: Bytes };
   /** Recycles buffers to speed up long scans. The returned keys and values become invalid when the iterator is closed. */

@@ -129,6 +129,11 @@ export interface IteratorOptions extends StoreReadOptions {
   /** Whether the caller needs no values. Then the iterator reads no large ones, and shows none. Default: false. */
   readonly readsHeads?: boolean;
   /**
+   * Whether the iterator reads only what it shows: no layer that is newer than `sequence`, and a very large value only when
+   * it is asked for. Then `hasNewer` tells nothing, and `row` may throw a ColdRead. Default: false.
+   */
+  readonly isLazy?: boolean;
+  /**
    * Whether the iterator's buffers are recycled on `close`, which reduces garbage collection. If so, the keys and values
    * that it returned are invalid after `close`. Default: false.
    */

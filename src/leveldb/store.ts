@@ -73,7 +73,7 @@ export class Store {
   readonly #gaps = new Gaps(() => this.#iterator(survey, undefined));
   readonly #keyCounter = new KeyCounter({
     sequence: () => this.#sequence,
-    open: (sequence) => this.#iterator({ ...survey, reusesMemory: true, sequence }, this.#gaps),
+    open: (sequence) => this.#iterator({ ...survey, reusesMemory: true, isLazy: true, sequence }, this.#gaps),
     has: (key) => this.#hasAtOnce(key),
   });
   /** The present layers, as `#layersOf` has listed them last. */
@@ -658,9 +658,20 @@ export class Store {
       reusesMemory = false,
       fillCache = false,
       readsHeads = false,
+      isLazy = false,
     } = options ?? {};
     const { changes } = options?.snapshot ?? this.#gaps;
-    const what = { sequence, range, showsDeletions, reusesMemory, fillCache, readsHeads, gaps, changes };
+    const what = {
+      sequence,
+      range,
+      showsDeletions,
+      reusesMemory,
+      fillCache,
+      readsHeads,
+      isLazy,
+      gaps,
+      changes,
+    };
     const iterator = new MergingIterator(view, what, (closed) => {
       this.#readers.delete(closed);
       // No merge spares a survey or a read of the past its tombstones.

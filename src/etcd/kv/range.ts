@@ -1,6 +1,7 @@
+import { isOneKey } from "../../kv/key-range.ts";
 import { type Query, Selector } from "../../kv/query.ts";
 import { assert } from "../../lib/assert.ts";
-import { type Bytes, compareRange } from "../../lib/bytes.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { QueryReader } from "../../service/query-reader.ts";
 import type { GrpcCall } from "../call.ts";
@@ -33,12 +34,9 @@ export function answerRange(
   query: Query,
   isStale: boolean,
 ): Promise<Draft<"RangeResponse"> | undefined> {
-  const { start, end } = query.range;
-  const isOneKey =
-    end?.length === start.length + 1 &&
-    end[start.length] === 0 &&
-    compareRange(end, 0, start.length, start) === 0;
-  return isOneKey && query.revision === 0 ? ofOneKey(call, query, isStale) : sendList(call, query, isStale);
+  return isOneKey(query.range) && query.revision === 0
+    ? ofOneKey(call, query, isStale)
+    : sendList(call, query, isStale);
 }
 
 async function ofOneKey(

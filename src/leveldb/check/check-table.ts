@@ -260,6 +260,14 @@ class TableCheck {
         this.#pointer.load(block, row);
         this.#row(number, section);
       }
+      const indexed = section.index?.lastSequenceOf(section.blocks) ?? section.lastSequence;
+      if (indexed !== section.lastSequence)
+        this.#wrongRow(
+          number,
+          section.last!,
+          "a version that the index places elsewhere",
+          "an index that finds all versions",
+        );
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.#badBlocks++;

@@ -105,7 +105,11 @@ export class MemtableCursor implements RowCursor {
   }
 
   prev(): void {
-    this.seekBefore(this.key);
+    assert(this.#address !== -1, "the cursor is on a key");
+    if (this.#epoch !== this.#memtable.index.epoch) return this.seekBefore(this.key);
+    this.#memtable.index.backward(this.#place);
+    if (this.#isOnKey()) this.seekBefore(this.key);
+    else this.#settleBackward();
   }
 
   seekToFirst(): void {
@@ -136,11 +140,6 @@ export class MemtableCursor implements RowCursor {
     this.#go(index.placeOf(target, Infinity, Infinity));
     index.backward(this.#place);
     this.#settleBackward();
-  }
-
-  /** Moves to the newest version of `key` that the snapshot can see. If there is none, moves past all versions of `key`. */
-  #seekVisible(key: Bytes): void {
-    this.#go(this.#memtable.index.placeOf(key, this.#stamp, this.#sequence));
   }
 
   #go(place: LeafPosition): void {
@@ -188,14 +187,14 @@ export class MemtableCursor implements RowCursor {
    * stays on the key and marks it as not visible (`isBlind`).
    */
   #settleBackward(): void {
-    const { index, memory } = this.#memtable;
+    const { index } = this.#memtable;
     const address = index.at(this.#place);
     if (address === -1) return this.#standOn(-1);
-    const key = memory.key(address);
-    const found = index.find(key, this.#stamp, this.#sequence);
-    if (found === -1) return this.#standOn(address, true);
-    this.#seekVisible(key);
-    this.#standOn(found);
+    const place = this.#place;
+    this.#standOn(address, true);
+    this.#go(index.placeOf(this.key, this.#stamp, this.#sequence));
+    if (this.#isOnKey()) this.#standOn(index.at(this.#place));
+    else this.#place = place;
   }
 
   #isVisible(address: number): boolean {

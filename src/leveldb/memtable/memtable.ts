@@ -71,6 +71,8 @@ const firstLife = { created: 0, count: 0, isComplete: false };
 export class Memtable {
   readonly memory: EntryMemory;
   readonly index: MemtableIndex;
+  /** A read below this sequence number finds nothing here. */
+  sequenceMin = Infinity;
   readonly #arena: Arena;
   /** The key range whose overwritten versions are kept for historical reads. */
   readonly #versioned: VersionedRange | undefined;
@@ -203,6 +205,7 @@ export class Memtable {
   }
 
   #reserve(key: Bytes, recordLength: number, sequence: number): number {
+    if (sequence < this.sequenceMin) this.sequenceMin = sequence;
     const address = this.#arena.reserve(entryHeaderBytes + key.length + recordLength);
     const words = this.memory.words[address >>> offsetBits]!;
     const at = (address & offsetMask) >>> 2;

@@ -89,7 +89,7 @@ function find(
 ): number {
   for (let at = from; at < memory.length; at++) {
     const { memtable, stamp } = memory[at]!;
-    const address = memtable.find(key, stamp, sequence);
+    const address = memtable.sequenceMin > sequence ? -1 : memtable.find(key, stamp, sequence);
     if (address === -1) continue;
     memtable.memory.readRow(address, row);
     return at;

@@ -17,6 +17,7 @@ export interface ShownState {
   readonly reusesMemory: boolean;
   readonly fillCache: boolean;
   readonly readsHeads: boolean;
+  readonly isLazy: boolean;
   /** Without this, the iterator passes every tombstone. */
   readonly gaps: Gaps | undefined;
   /** The value of `Gaps.changes` when the view was taken. */
@@ -77,7 +78,17 @@ export class MergingIterator {
    */
   constructor(
     view: View,
-    { sequence, range, showsDeletions, reusesMemory, fillCache, readsHeads, gaps, changes }: ShownState,
+    {
+      sequence,
+      range,
+      showsDeletions,
+      reusesMemory,
+      fillCache,
+      readsHeads,
+      isLazy,
+      gaps,
+      changes,
+    }: ShownState,
     closed: (iterator: MergingIterator) => void,
   ) {
     this.#range = range;
@@ -88,8 +99,9 @@ export class MergingIterator {
     const deletedAfter = gaps === undefined ? 0 : sequence;
     this.#cursors = view.cursors(
       sequence,
-      { memoryFor: this.#memory?.take, fillCache, readsHeads },
+      { memoryFor: this.#memory?.take, fillCache, readsHeads, defersValues: isLazy },
       deletedAfter,
+      isLazy,
     );
     for (const { deletedMax } of view.runs)
       if (deletedMax <= deletedAfter) this.#leftOutSince = Math.max(this.#leftOutSince, deletedMax);
@@ -315,7 +327,11 @@ export class MergingIterator {
   }
 
   #gapAround(tombstone: Cursor): Gap | undefined {
-    if (this.#gaps === undefined) return undefined;
+    // A key that was written later lies in no gap that this iterator may use.
+    if (this.#gaps === undefined || tombstone.isBlind) {
+      this.#firstTombstone = undefined;
+      return undefined;
+    }
     if (this.#firstTombstone === undefined) {
       this.#firstTombstone = tombstone.key;
       this.#untilJump = tombstonesBeforeJump;

@@ -42,6 +42,7 @@ export class BlockBuilder {
   /** Uncompressed size of all completed blocks, in bytes. */
   plainBytes = 0;
   readonly #layout: TableLayout;
+  readonly #indexesSequences: boolean;
   readonly #sink: BlockSink;
   readonly #index = new BlockIndexBuilder();
   readonly #packed = new ByteWriter();
@@ -54,7 +55,8 @@ export class BlockBuilder {
   readonly #offsets: number[] = [];
   #count = 0;
 
-  constructor(layout: TableLayout, sink: BlockSink) {
+  constructor(layout: TableLayout, sink: BlockSink, indexesSequences = false) {
+    this.#indexesSequences = indexesSequences;
     this.#layout = layout;
     this.#sink = sink;
     this.#storedBytesMax = blockBytesIn(layout.blockBytes);
@@ -118,7 +120,10 @@ export class BlockBuilder {
     this.#plainBytesMax = this.#fittingBytes(count, stored);
     this.plainBytes += this.#plainBytesOf(count);
     const firstKey = count < this.#count ? this.#keyOf(count) : nextKey;
-    if (firstKey !== undefined) this.#index.add(this.#keyOf(count - 1), firstKey);
+    const sequence = this.#indexesSequences
+      ? new ByteReader(this.#rows, this.#offsets[count - 1]).varint()
+      : undefined;
+    if (firstKey !== undefined) this.#index.add(this.#keyOf(count - 1), firstKey, sequence);
     const end = this.#endOf(count);
     // Save a copy of the rows that are left over for the next block. `#sendPlain` writes this block's offset table into
     // `#rows` at `end`, which overwrites them.

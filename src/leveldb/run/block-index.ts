@@ -2,11 +2,12 @@
  * A table file's index maps a key to its block. For each pair of adjacent blocks it stores a separator: a short key at
  * or after the last key of the first block, and before the first key of the second. The encoding is:
  *
- *     index = count:u32 end:u32[count] separator[count]
+ *     index = count:u32 end:u32[count] separator[count] [lastSequence:u53[count]]
  *
  * The `count` separators are concatenated. Separator i follows block i, and ends at offset end[i] of the concatenation.
+ * Only the section `older` of a split file has `lastSequence`: that of the last row of block i.
  */
-import { type Bytes, copyBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareRange, copyBytes } from "../../lib/bytes.ts";
 import { ByteWriter, DecodeError, readU32 } from "../../lib/codec.ts";
 import { headOf } from "../key-head.ts";
 
@@ -17,12 +18,14 @@ import { headOf } from "../key-head.ts";
 export class BlockIndexBuilder {
   readonly #ends: number[] = [];
   readonly #separators = new ByteWriter(1024);
+  readonly #sequences = new ByteWriter();
 
   /**
    * Adds the index key that separates two adjacent blocks. The earlier block ends with the key `last`, and the later
    * block begins with the key `first`.
    */
-  add(last: Bytes, first: Bytes): void {
+  add(last: Bytes, first: Bytes, lastSequence?: number): void {
+    if (lastSequence !== undefined) this.#sequences.u53(lastSequence);
     this.#separators.raw(separatorOf(last, first));
     this.#ends.push(this.#separators.length);
   }
@@ -32,6 +35,7 @@ export class BlockIndexBuilder {
     index.u32(this.#ends.length);
     for (const end of this.#ends) index.u32(end);
     index.raw(this.#separators.view());
+    index.raw(this.#sequences.view());
     return index.take();
   }
 }
@@ -88,6 +92,22 @@ export class BlockIndex {
    */
   lastBlockOf(key: Bytes): number {
     return this.#firstBlock(key, 1);
+  }
+
+  /** Whether the versions of `key` may go on after this block. */
+  endsInside(block: number, key: Bytes): boolean {
+    return (
+      block < this.blocks - 1 &&
+      compareRange(this.#bytes, this.#startOf(block), this.#ends[block]!, key) === 0
+    );
+  }
+
+  /** Returns the sequence number of the last row of any block but the last one, if the index has these. */
+  lastSequenceOf(block: number): number | undefined {
+    const at = this.#startOf(this.blocks - 1) + 8 * block;
+    return at + 8 > this.#bytes.length
+      ? undefined
+      : readU32(this.#bytes, at) + readU32(this.#bytes, at + 4) * 2 ** 32;
   }
 
   /** Returns the first block whose upper bound is >= `key` (if `wanted` is 0) or > `key` (if `wanted` is 1). */

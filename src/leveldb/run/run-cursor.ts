@@ -24,6 +24,8 @@ export interface BlockReading {
   readonly fillCache?: boolean;
   /** If true, the cursor must not be asked for values. */
   readonly readsHeads?: boolean;
+  /** If true, the cursor moves through the heads of a file with huge values, and reads a value when it is asked for. */
+  readonly defersValues?: boolean;
 }
 
 /**
@@ -55,15 +57,22 @@ export class RunCursor implements RowCursor {
   /** Whether the blocks that the cursor reads go into the cache. */
   readonly #fillCache: boolean;
   readonly #readsHeads: boolean;
+  readonly #defersValues: boolean;
+  readonly #memoryFor: MemoryFor | undefined;
+  /** Whether the current block has heads in the place of rows, and the cursor that then reads the values. */
+  #lacksValues = false;
+  #values: RunCursor | undefined;
   readonly #name: SectionName;
 
   constructor(
     run: Run,
     sequence: number,
-    { memoryFor, fillCache = false, readsHeads = false }: BlockReading = {},
+    { memoryFor, fillCache = false, readsHeads = false, defersValues = false }: BlockReading = {},
     name: SectionName = "newest",
   ) {
     this.#name = name;
+    this.#defersValues = defersValues && !readsHeads;
+    this.#memoryFor = memoryFor;
     this.#fillCache = fillCache;
     this.#readsHeads = readsHeads;
     this.#run = run;
@@ -103,6 +112,7 @@ export class RunCursor implements RowCursor {
 
   value(): Bytes {
     this.#checkValid();
+    if (this.#lacksValues) return this.#withValue().value();
     const { bytes, keyEnd, recordEnd } = this.#pointer;
     try {
       const value = valueBetween(bytes, keyEnd, recordEnd);
@@ -120,7 +130,16 @@ export class RunCursor implements RowCursor {
 
   readRow(row: ShownRow): void {
     this.#checkValid();
-    this.#section!.show(this.#pointer, row);
+    if (this.#lacksValues && !this.isTombstone()) this.#withValue().readRow(row);
+    else this.#section!.show(this.#pointer, row);
+  }
+
+  #withValue(): RunCursor {
+    this.#values ??= new RunCursor(this.#run, Infinity, { memoryFor: this.#memoryFor }, this.#name);
+    const { key, sequence } = this;
+    this.#values.#seekInPart(this.#part, key, this.#hasOneRowPerKey ? Infinity : sequence);
+    if (this.#values.#isOnKey(key, 0, key.length) && this.#values.sequence === sequence) return this.#values;
+    throw this.#section!.table.damaged("a head has no row");
   }
 
   readLife(life: MutableLife): void {
@@ -369,6 +388,7 @@ export class RunCursor implements RowCursor {
     const entered = isLast ? last.block : this.#read(section, blockNumber);
     const { rows, keys, split } = section.table.footer;
     this.#hasOneRowPerKey = split === undefined ? rows === keys : this.#name !== "older";
+    this.#lacksValues = this.#defersValues && section.hasHeads;
     this.#section = section;
     this.#part = part;
     this.#blockNumber = blockNumber;
@@ -405,7 +425,9 @@ export class RunCursor implements RowCursor {
 
   #sectionOf(part: number): Section {
     const { table } = this.#run.parts[part]!;
-    return (this.#readsHeads ? table.heads : table.rows)[this.#name];
+    return (this.#readsHeads || (this.#defersValues && table.hasHugeValues) ? table.heads : table.rows)[
+      this.#name
+    ];
   }
 
   #isEmpty(part: number): boolean {

@@ -17,6 +17,7 @@ export class Run {
   readonly parts: readonly OpenPart[];
   readonly bytes: number = 0;
   readonly rows: number = 0;
+  readonly sequenceMin: number = Infinity;
   /** Only a read below these sequence numbers needs the section `older` of a file, or the section `deleted`. */
   readonly splitMax: number = 0;
   readonly deletedMax: number = 0;
@@ -27,9 +28,10 @@ export class Run {
     this.id = state.id;
     this.parts = state.parts.map(({ file, from }) => ({ table: tableOf(file.number), from }));
     for (const { table } of this.parts) {
-      const { rows, split, sequenceMax } = table.footer;
+      const { rows, split, sequenceMin, sequenceMax } = table.footer;
       this.bytes += table.file.bytes;
       this.rows += rows;
+      this.sequenceMin = Math.min(this.sequenceMin, sequenceMin);
       if (split === undefined) continue;
       this.splitMax = Math.max(this.splitMax, sequenceMax);
       this.deletedMax = Math.max(this.deletedMax, split.deletedMax);

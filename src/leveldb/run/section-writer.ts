@@ -3,6 +3,7 @@ import { ByteWriter } from "../../lib/codec.ts";
 import { checksumBytes } from "./block.ts";
 import { BlockBuilder, type BlockSink } from "./block-builder.ts";
 import { HeadsBuilder } from "./heads.ts";
+import type { SectionName } from "./split.ts";
 import type { TableLayout } from "./table-layout.ts";
 
 /** Extents of about this size let a scan read ahead, also if every key has older versions. */
@@ -18,9 +19,9 @@ export class SectionWriter {
   readonly #held = new ByteWriter();
   readonly #heldEnds: number[] = [];
 
-  constructor(layout: TableLayout, sink: BlockSink) {
+  constructor(name: SectionName, layout: TableLayout, sink: BlockSink) {
     this.#sink = sink;
-    this.builder = new BlockBuilder(layout, (block, end) => this.#add(block, end));
+    this.builder = new BlockBuilder(layout, (block, end) => this.#add(block, end), name === "older");
     if (layout.keepsHeads === true) this.heads = new HeadsBuilder();
   }
 

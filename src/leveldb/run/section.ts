@@ -37,7 +37,7 @@ export class Section {
   /** May be 0. Then only `find` may be called. */
   readonly blocks: number;
   readonly #cache: BlockCache | undefined;
-  readonly #hasHeads: boolean;
+  readonly hasHeads: boolean;
   readonly #numbers: Uint32Array;
   readonly #seed: number;
   readonly #index = noIndex;
@@ -53,7 +53,7 @@ export class Section {
     const { smallest, largest } = table.file;
     this.table = table;
     this.#cache = cache;
-    this.#hasHeads = hasHeads;
+    this.hasHeads = hasHeads;
     this.#numbers = numbers;
     this.#seed = seed;
     this.blocks = numbers.length;
@@ -86,7 +86,7 @@ export class Section {
     row.modified = sequence;
     try {
       readStored(bytes, keyEnd, recordEnd, row);
-      if (this.#hasHeads) readHead(bytes, row);
+      if (this.hasHeads) readHead(bytes, row);
     } catch (error) {
       throw error instanceof DecodeError ? this.table.damaged(error.message, error) : error;
     }
@@ -179,15 +179,18 @@ export class Section {
   #blockOf(key: Bytes, sequence: number, pointer: RowPointer, fillCache: boolean): number {
     if (sequence < this.table.footer.sequenceMin) return this.#index.lastBlockOf(key);
     let from = this.#index.blockOf(key);
-    if (sequence >= this.table.footer.sequenceMax) return from;
+    if (sequence >= this.table.footer.sequenceMax || !this.#index.endsInside(from, key)) return from;
     // The versions of one key may span many blocks. Find the block for `sequence` with a binary search that compares with
     // the last row of each block.
     let to = this.#index.lastBlockOf(key);
     while (from < to) {
       const middle = (from + to) >>> 1;
-      const block = this.rows(middle, fillCache);
-      this.load(pointer, block, block.count - 1);
-      if (pointer.isBefore(key, sequence)) from = middle + 1;
+      const last = this.#index.lastSequenceOf(middle);
+      if (last === undefined) {
+        const block = this.rows(middle, fillCache);
+        this.load(pointer, block, block.count - 1);
+      }
+      if (last === undefined ? pointer.isBefore(key, sequence) : last > sequence) from = middle + 1;
       else to = middle;
     }
     return from;

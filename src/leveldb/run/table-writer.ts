@@ -61,7 +61,7 @@ export class TableWriter {
     isBottom = false,
   ) {
     const writerOf = (section: SectionName) =>
-      new SectionWriter(layout, (block, end) => this.#addRows(section, block, end));
+      new SectionWriter(section, layout, (block, end) => this.#addRows(section, block, end));
     this.#newest = writerOf("newest");
     this.#deleted = writerOf("deleted");
     this.#older = writerOf("older");

@@ -15,6 +15,8 @@ import { placeOfHeads, placeOfRows } from "./section-places.ts";
 import type { SectionName } from "./split.ts";
 import { dataBlocksOf, decodeFooter, type TableFooter } from "./table-footer.ts";
 
+const hugeBlockBytes = 16 * 1024;
+
 type Sections = Readonly<Record<SectionName, Section>>;
 
 /** Gets each damage that a read meets, and returns the error that the read throws. */
@@ -31,6 +33,8 @@ export class Table {
   readonly rows: Sections;
   /** For reads that need no values. A section without heads is that of `rows`. */
   readonly heads: Sections;
+  /** Whether a block is mostly one value that is too large to be read just for its key. */
+  readonly hasHugeValues: boolean;
   onDamage: DamageListener = (error) => error;
   readonly #blocks: TableBlocks;
   /** The Bloom filter of the keys. The first call of `mayContain` reads it from the file. */
@@ -55,6 +59,7 @@ export class Table {
     this.#blocks = tables.open(this.path);
     try {
       this.footer = this.#readFooter();
+      this.hasHugeValues = this.footer.contentBytes > hugeBlockBytes * this.footer.dataBlocks;
       const rowsOf = (name: SectionName) =>
         new Section(this, cache, placeOfRows(file, this.footer.split, name));
       const headsOf = (name: "newest" | "older") => {

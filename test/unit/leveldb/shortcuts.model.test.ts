@@ -109,6 +109,7 @@ test("reads with heads, gaps and remembered counts agree with a list of all vers
       const options = {
         ...(snapshot ? { snapshot } : { sequence: past }),
         readsHeads: prng.chance(1, 2),
+        isLazy: prng.chance(1, 2),
         showsDeletions: prng.chance(1, 2),
       };
       const isReverse = prng.chance(1, 2);

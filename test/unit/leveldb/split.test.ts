@@ -67,7 +67,7 @@ test("a read of the past touches older versions only for a key that has changed 
     return db.tables.blocksRead;
   });
   expect(present).toBeLessThan(12);
-  expect(past - present).toBeLessThan(8);
+  expect(past - present).toBe(1);
 });
 
 test("scans have a file of an earlier release rewritten, and then cause no more merges", () => {
@@ -86,4 +86,26 @@ test("scans have a file of an earlier release rewritten, and then cause no more 
   db.store.splitFiles();
   expect([mergesAfterScans(), mergesAfterScans()]).toEqual([1, 1]);
   expect(db.store.state.runs.runs[0].splitMax).toBe(5000);
+});
+
+test.each([false, true])("a lazy iterator reads a huge value only to show it (split: %p)", (isSplit) => {
+  const db = new TextStore({ versioned, cacheBytesMax: 0 });
+  db.store.keepHeads();
+  if (isSplit) db.store.splitFiles();
+  for (let at = 0; at < 12; at++) {
+    if (at === 7) db.delete("k1");
+    else db.put(`k${at % 3}`, `${at}`.padEnd(200_000));
+    if (at % 4 === 3) db.flush();
+  }
+  for (let sequence = 1; sequence <= 12; sequence++)
+    expect(db.all(db.store.newIterator({ sequence, isLazy: true }))).toBe(
+      db.all(db.store.newIterator({ sequence })),
+    );
+  db.tables.bytesRead = 0;
+  const iterator = db.store.newIterator({ isLazy: true });
+  iterator.seek(toUtf8("k1"));
+  expect(iterator.row()).toMatchObject({ modified: 11, count: 1, valueBytes: 200_000 });
+  iterator.next();
+  // Among mixed versions, the search looks at the block first.
+  expect(db.tables.bytesRead).toBeWithin(200_000, isSplit ? 210_000 : 410_000);
 });
