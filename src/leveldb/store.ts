@@ -178,11 +178,14 @@ export class Store {
     return Math.max(this.#compactor.runs.manifest.historyFloor, this.#raisedFloor);
   }
 
-  /** Whether the memtable is full: the owner should call `seal` or `flush`. The store still accepts writes. */
+  /**
+   * Whether the memtable is full, or scans want it merged: the owner should call `seal` or `flush`. The store still accepts
+   * writes.
+   */
   get isFull(): boolean {
     const { bytes, isNearLimit } = this.#memtable;
     const usualBytes = Math.max(this.#memtableBytesMin, this.#compactor.runs.fileBytes / filesPerMemtable);
-    const isDue = bytes >= usualBytes || this.#hiddenRows?.wantsFlush === true;
+    const isDue = bytes >= usualBytes || this.#hiddenRows?.wanted !== undefined;
     return isNearLimit || bytes >= this.#memtableBytesMax || (isDue && !this.isSealed);
   }
 
@@ -428,8 +431,10 @@ export class Store {
     assert(applied.index >= this.applied.index, "the applied entry never goes back");
     const [sequence, historyFloor] = [this.#sequence, this.historyFloor];
     this.#compactor.seal({ memtable: this.#memtable, sequence, applied, historyFloor });
-    const oldest = this.#hiddenRows?.afterSeal();
-    if (oldest !== undefined) this.#compactor.mergeDownTo(oldest);
+    if (this.#hiddenRows?.wanted !== undefined) {
+      this.#compactor.mergeDownTo(this.#hiddenRows.wanted);
+      this.#hiddenRows.wanted = undefined;
+    }
     this.#memtable = this.#newMemtable();
     this.#pausedAtBytes = 0;
   }
@@ -686,8 +691,7 @@ export class Store {
     if (layout.splits !== true || this.#isClosed || runs !== folder.runs || folder.manifest.merges.length > 0)
       return;
     if (this.#hiddenRows?.runs !== runs) this.#hiddenRows = new HiddenRows(runs, this.#memtableBytesMin);
-    const oldest = this.#hiddenRows.afterScan(tombstones, this.#memtable.bytes + this.#sealedBytes);
-    if (oldest !== undefined) this.#compactor.mergeDownTo(oldest);
+    this.#hiddenRows.afterScan(tombstones, this.#memtable.bytes + this.#sealedBytes);
   }
 
   /** A write must not fail or wait for the sake of a count, so trouble gives undefined. */

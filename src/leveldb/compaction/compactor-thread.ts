@@ -164,7 +164,7 @@ export class CompactorThread {
 
   /** Has a run merged with all newer ones, also those of the memtables that are sealed by now. */
   mergeDownTo({ id }: Run): void {
-    if (this.failure === undefined) this.#send({ kind: "merge", oldest: id });
+    this.#send({ kind: "merge", oldest: id });
   }
 
   rest(isResting: boolean): void {

@@ -13,8 +13,8 @@ const mergedPerWrittenByte = 32;
  */
 export class HiddenRows {
   readonly runs: readonly Run[];
-  /** Whether all runs should be merged, after a flush: only that puts tombstones out of the way. */
-  wantsFlush = false;
+  /** The run with which all newer ones should be merged, after a flush. The owner clears it when it has ordered that. */
+  wanted: Run | undefined;
   readonly #costBytesMin: number;
   #tombstones = 0;
   #firstMemoryBytes: number | undefined;
@@ -26,31 +26,18 @@ export class HiddenRows {
     this.#costBytesMin = costBytesMin;
   }
 
-  /**
-   * Call this after each scan, with the size of the memtables. Returns, at most once, the run with which all newer ones
-   * should be merged now.
-   */
-  afterScan(tombstones: number, memoryBytes: number): Run | undefined {
-    if (this.#hasAsked) return undefined;
+  /** Call this after each scan, with the size of the memtables. */
+  afterScan(tombstones: number, memoryBytes: number): void {
+    if (this.#hasAsked) return;
     this.#tombstones += tombstones;
     this.#firstMemoryBytes ??= memoryBytes;
     let balance = -this.#costBytesMin - mergedPerWrittenByte * (memoryBytes - this.#firstMemoryBytes);
-    let oldest: Run | undefined;
     for (const run of this.runs) {
-      balance += mergedPerHiddenByte * run.hiddenBytes - run.bytes - run.rows * rowCostBytes;
-      if (balance >= 0 && run.hiddenBytes > 0) oldest = run;
+      // Only a merge with the oldest run puts tombstones out of the way.
+      const hiddenBytes = run.hiddenBytes + (run === this.runs.at(-1) ? this.#tombstones * rowCostBytes : 0);
+      balance += mergedPerHiddenByte * hiddenBytes - run.bytes - run.rows * rowCostBytes;
+      if (balance >= 0 && hiddenBytes > 0) this.wanted = run;
     }
-    const tombstoneBytes = mergedPerHiddenByte * this.#tombstones * rowCostBytes;
-    this.wantsFlush =
-      oldest === undefined && tombstoneBytes > this.#costBytesMin && balance + tombstoneBytes >= 0;
-    this.#hasAsked = this.wantsFlush || oldest !== undefined;
-    return oldest;
-  }
-
-  /** Returns the oldest run, if its merge has waited for this flush. */
-  afterSeal(): Run | undefined {
-    const oldest = this.wantsFlush ? this.runs.at(-1) : undefined;
-    this.wantsFlush = false;
-    return oldest;
+    this.#hasAsked = this.wanted !== undefined;
   }
 }

@@ -78,14 +78,14 @@ test("scans have a file of an earlier release rewritten, and then cause no more 
     for (let scans = 0; scans < 200; scans++) {
       db.put(`k${scans % 100}`, "new");
       db.all();
-      db.workers.settle();
+      if (db.store.isFull) db.flush();
     }
     return db.store.state.work.merges;
   };
   expect(mergesAfterScans()).toBe(0);
   db.store.splitFiles();
   expect([mergesAfterScans(), mergesAfterScans()]).toEqual([1, 1]);
-  expect(db.store.state.runs.runs[0].splitMax).toBe(5000);
+  expect(db.store.state.runs.runs[0].splitMax).toBeGreaterThan(5000);
 });
 
 test.each([false, true])("a lazy iterator reads a huge value only to show it (split: %p)", (isSplit) => {
