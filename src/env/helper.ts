@@ -71,7 +71,7 @@ export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOpt
   });
   const result = promise.finally(async () => {
     clearTimeout(silence);
-    child.kill("SIGTERM");
+    child.disconnect();
     const late = Promise.withResolvers<void>();
     const timer = setTimeout(late.resolve, endMsMax);
     await Promise.race([child.exited, late.promise]);
@@ -99,9 +99,9 @@ export async function serveHelper(work: (parent: HelperParent) => Promise<unknow
   const send = (message: FromHelper) => void process.send?.(message);
   let answered: (reply: unknown) => void = () => {};
   process.on("message", ({ reply }: { readonly reply: unknown }) => answered(reply));
-  for (const event of ["disconnect", "SIGTERM", "SIGINT"]) process.on(event, () => process.exit(1));
-  // A reload may signal all processes of the service.
-  process.on("SIGHUP", () => {});
+  process.on("disconnect", () => process.exit(1));
+  // systemd and terminals signal all processes, but a server that stops still needs its helper.
+  for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.on(signal, () => {});
   lowerPriority(10);
   const ask = (question: unknown) =>
     new Promise((resolve) => {
