@@ -36,8 +36,11 @@ export interface JobHost {
   open(check: (chunk: Bytes) => void): Promise<SnapshotSource & { readonly revision: number }>;
   /** Says that the job is not stuck. */
   moved(): void;
-  /** If present, the backup is made although there is a recent one, and old ones stay until its chain has begun. */
-  readonly beginChain?: ((tip: ChainTip) => Promise<unknown>) | undefined;
+  /**
+   * If present, the backup is made although there is a recent one. It writes the first increment before old backups are
+   * removed, and resolves with the problem if it cannot.
+   */
+  readonly beginChain?: ((tip: ChainTip) => Promise<string | undefined>) | undefined;
 }
 
 /** A file has this after its name until it is verified, and `.part` after that while it is written. */
@@ -49,8 +52,8 @@ export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
   const storage = await openJobStorage(settings, host.moved);
   const names = (await storage.list()).map(({ name }) => name);
   const last = lastBackupOf(names, job, nowMs);
-  if (host.beginChain === undefined && last !== undefined && nowMs - last.timeMs < settings.everyMs)
-    return { name: last.name };
+  const hasRecent = last !== undefined && nowMs - last.timeMs < settings.everyMs;
+  if (hasRecent && host.beginChain === undefined) return { name: last.name };
   // What killed jobs have left goes first, because it may be the reason why the disk is full.
   clearSpool(spool.dataDir, "upload");
   for (const name of names) if (isLeftOver(name, job)) await storage.remove(name);
@@ -59,11 +62,25 @@ export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
     ? chooseSpool(spool, "upload").then(({ parent, prefix }) => inTemporaryFolder(write, prefix, parent))
     : write(storage.folder));
   const result = { name: formatBackupName(made), bytes };
-  await host.beginChain?.({ full: made, chain: checksum, checksum, number: 0, revision: made.revision });
-  try {
-    const older = backupsOf(names, job).filter((each) => compareMoments(each, made) < 0);
-    for (const full of older.slice(0, Math.max(0, older.length + 1 - settings.keep)))
+  const older = backupsOf(names, job).filter((each) => compareMoments(each, made) < 0);
+  const rotate = async (keep: number): Promise<void> => {
+    for (const full of older.slice(0, Math.max(0, older.length + 1 - keep)))
       await removeChain(storage, full, host);
+  };
+  const problem = await host.beginChain?.({
+    full: made,
+    chain: checksum,
+    checksum,
+    number: 0,
+    revision: made.revision,
+  });
+  if (problem !== undefined) {
+    // Repeated attempts must neither fill the storage nor push out old backups. The chain before may still be in use.
+    await (hasRecent ? removeChain(storage, made, host) : rotate(Math.max(2, settings.keep))).catch(() => {});
+    throw new Error(problem);
+  }
+  try {
+    await rotate(settings.keep);
     return result;
   } catch (error) {
     return { ...result, warning: messageOf(error) };
@@ -78,15 +95,11 @@ export async function openJobStorage(settings: BackupSettings, moved: () => void
 }
 
 /** Removes a chain from its end, so that an interrupted removal leaves a shorter chain, which the next job finds. */
-async function removeChain(
-  storage: BackupStorage,
-  full: BackupName & { readonly name: string },
-  host: JobHost,
-): Promise<void> {
+async function removeChain(storage: BackupStorage, full: BackupName, host: JobHost): Promise<void> {
   const increments = (await storage.list(chainPrefix(full)))
     .map(({ name }) => name)
     .filter((name) => parseIncrementName(name.replace(/\.part$/, "")) !== undefined);
-  for (const name of [...increments.sort().reverse(), full.name]) {
+  for (const name of [...increments.sort().reverse(), formatBackupName(full)]) {
     await storage.remove(name);
     host.moved();
   }

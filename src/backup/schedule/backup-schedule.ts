@@ -67,6 +67,7 @@ export class BackupSchedule {
   /** Whether another member was at work at the last look. */
   #isTaken = false;
   #isRunning = false;
+  #jobEndedAtMs: number;
   #idleChecks = 0;
   #failures = 0;
   /** Set from a failed attempt until the next good backup. Its times are on the monotonic clock. */
@@ -76,7 +77,7 @@ export class BackupSchedule {
 
   constructor(options: ScheduleOptions) {
     this.#options = options;
-    this.#startedAtMs = options.clock.monotonicMs();
+    this.#startedAtMs = this.#jobEndedAtMs = options.clock.monotonicMs();
     this.#checkLater();
   }
 
@@ -134,8 +135,13 @@ export class BackupSchedule {
     await this.#askPeers();
     if (!this.#isLeftToMe() || this.#timer === undefined) return;
     this.#idleChecks = 0;
-    if (this.#continuousMs === undefined) this.#succeeded(await runJob());
-    else await runShift(this.#shift, this.#continuousMs);
+    if (this.#continuousMs !== undefined && !this.#areShiftsStuck)
+      return runShift(this.#shift, this.#continuousMs);
+    this.#succeeded(
+      await runJob().finally(() => {
+        this.#jobEndedAtMs = clock.monotonicMs();
+      }),
+    );
   }
 
   readonly #shift: Shift = {
@@ -164,6 +170,13 @@ export class BackupSchedule {
   get #isDue(): boolean {
     const { clock, settings } = this.#options;
     return this.#last === undefined || clock.wallMs() - this.#last.timeMs >= settings.everyMs;
+  }
+
+  /** Shifts that keep failing never come to their full backup, whose rotation may be what gives them room. */
+  get #areShiftsStuck(): boolean {
+    const { clock, settings } = this.#options;
+    const failingMs = clock.monotonicMs() - Math.max(this.#saved?.atMs ?? 0, this.#jobEndedAtMs);
+    return this.#trouble !== undefined && this.#isDue && failingMs >= Math.min(retryMsMax, settings.everyMs);
   }
 
   get #hasWork(): boolean {

@@ -1,7 +1,8 @@
 import type { LogLevel } from "../../config/config.ts";
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
 import { type ClusterName, formatBackupName, lastBackupOf } from "../backup-name.ts";
+import type { JobHost } from "./backup-job.ts";
 import type { JobResult, Shift } from "./backup-schedule.ts";
 import type { ChainTip } from "./chain-writer.ts";
 import { type ChainParts, OpenChain } from "./open-chain.ts";
@@ -15,7 +16,7 @@ export interface SaverOptions extends ChainParts {
   /** Resolves with true when this member has every write that was acknowledged before the call. */
   readonly catchUp: () => Promise<boolean>;
   /** Makes a full backup. It removes old ones only after `beginChain` has resolved. */
-  readonly runJob: (beginChain: (tip: ChainTip) => Promise<void>) => Promise<JobResult>;
+  readonly runJob: (beginChain: JobHost["beginChain"]) => Promise<JobResult>;
 }
 
 /**
@@ -28,7 +29,7 @@ export class ChangeSaver {
   /** While a full backup is made: the feed for its chain, which holds what compactions discard meanwhile. */
   #nextFeed: ChangeFeed | undefined;
   /** A full backup that waits for its first increment. */
-  #next: ({ readonly tip: ChainTip } & PromiseWithResolvers<void>) | undefined;
+  #next: ({ readonly tip: ChainTip } & PromiseWithResolvers<string | undefined>) | undefined;
   #isJobRunning = false;
   /** On the monotonic clock. */
   #retryAtMs = 0;
@@ -118,11 +119,11 @@ export class ChangeSaver {
       await chain.save();
     } catch (error) {
       chain.close();
-      return next.reject(error);
+      return next.resolve(messageOf(error));
     }
     this.#chain?.close();
     this.#chain = chain;
-    next.resolve();
+    next.resolve(undefined);
   }
 
   get #isJobDue(): boolean {
@@ -150,8 +151,8 @@ export class ChangeSaver {
     }
   }
 
-  readonly #offer = (tip: ChainTip): Promise<void> => {
-    this.#next = { tip, ...Promise.withResolvers<void>() };
+  readonly #offer = (tip: ChainTip): Promise<string | undefined> => {
+    this.#next = { tip, ...Promise.withResolvers<string | undefined>() };
     this.#wake();
     return this.#next.promise;
   };

@@ -13,7 +13,7 @@ export function serveBackupJob(): Promise<void> {
     return runJob(job, {
       open: (check) => openSnapshot(parent, check),
       moved: parent.moved,
-      beginChain: kind === "backup for a chain" ? parent.ask : undefined,
+      beginChain: kind === "backup for a chain" ? (parent.ask as JobHost["beginChain"]) : undefined,
     });
   });
 }
