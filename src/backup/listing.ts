@@ -2,10 +2,16 @@ import { BunDisk } from "../env/disk/bun-disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import type { BackupStorage, StoredFile } from "../env/storage/storage.ts";
 import { KvraftError } from "../lib/error.ts";
-import { type BackupName, clusterKeyOf, compareMoments, parseBackupName } from "./backup-name.ts";
+import {
+  type BackupName,
+  clusterKeyOf,
+  compareMoments,
+  formatBackupName,
+  parseBackupName,
+} from "./backup-name.ts";
 import { BackupReader } from "./backup-reader.ts";
 import { type Chain, chainsOf } from "./chain/chains.ts";
-import { incrementEnding, parseIncrementName } from "./chain/increment-name.ts";
+import { parseIncrementName } from "./chain/increment-name.ts";
 
 export interface ListedBackup {
   readonly name: string;
@@ -36,9 +42,15 @@ export async function listBackups(storage: BackupStorage, downloads: boolean): P
   if (found.length === 0 && storage.folder !== undefined)
     refuseEtcdFolder(new BunDisk(), storage.folder, "find backups in");
   const unknown = { clusterId: "", timeMs: 0, revision: 0 };
+  const byAge = found.map(({ origin = unknown }) => origin).sort((a, b) => a.timeMs - b.timeMs);
+  const clusters = [...new Set(byAge.map(clusterKeyOf))];
+  const placeOf = (origin: BackupName) => clusters.indexOf(clusterKeyOf(origin));
   found.sort(
     ({ origin: a = unknown, name }, { origin: b = unknown, name: other }) =>
-      clusterKeyOf(a).localeCompare(clusterKeyOf(b)) || compareMoments(a, b) || name.localeCompare(other),
+      a.clusterId.localeCompare(b.clusterId) ||
+      placeOf(a) - placeOf(b) ||
+      compareMoments(a, b) ||
+      name.localeCompare(other),
   );
   return { backups: found, chains: chainsOf([...files, ...found]) };
 }
@@ -70,12 +82,13 @@ export function newestBackup(storage: BackupStorage, all: readonly ListedBackup[
   );
 }
 
-/** Returns the chain that begins with the file `name`, as a list of one. The list is empty if the file is no backup. */
-export async function chainsBeginningWith(storage: BackupStorage, name: string): Promise<Chain[]> {
+/** Returns the chains of the automatic backups and of the file `name`, if that is a backup. No other file is read. */
+export async function chainsBeside(storage: BackupStorage, name: string): Promise<Chain[]> {
   const files = await storage.list();
   const origin = parseBackupName(name) ?? (await readOrigin(storage, name, files));
-  const increments = files.filter((file) => file.name.endsWith(incrementEnding));
-  return chainsOf([...increments, { name, bytes: 0, origin }]).filter((chain) => chain.name === name);
+  // A copy takes the place of its original.
+  const others = files.filter((file) => file.name !== (origin && formatBackupName(origin)));
+  return chainsOf([...others, { name, bytes: 0, origin }]);
 }
 
 /** Only automatic names tell an incarnation. A file gets that of its cluster's last automatic backup before it. */

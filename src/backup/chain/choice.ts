@@ -59,6 +59,30 @@ export function chooseChain(
   return checkReach(chosen, own, point);
 }
 
+/**
+ * Returns the chains that a named full backup stands for: its own if that has the point, and otherwise also the later ones
+ * of its cluster, until that was set back.
+ */
+export function chainsFrom(name: string, chains: readonly Chain[], point: RestorePoint): Chain[] {
+  const named = chains.find((chain) => chain.name === name);
+  if (named === undefined) return [];
+  const found = [named];
+  if (hasReached(named.reach, point)) return found;
+  const later = chains
+    .filter(
+      (each) =>
+        each !== named &&
+        each.full.timeMs >= named.full.timeMs &&
+        clusterKeyOf(each.full) === clusterKeyOf(named.full),
+    )
+    .sort((a, b) => a.full.timeMs - b.full.timeMs);
+  for (const chain of later) {
+    if (contradict(found.at(-1)!, chain)) break;
+    found.push(chain);
+  }
+  return found;
+}
+
 function bestOf(chains: readonly Chain[], point: RestorePoint): Chain {
   const reaching = chains.filter(({ name, reach }) => name !== undefined && hasReached(reach, point));
   // A full backup may have writes from just after the time in its name. The chain before it knows their times.
@@ -89,8 +113,10 @@ function checkReach(
   const next = own.find(({ full }) => isBeyond(full, point))?.full;
   if (next !== undefined && next.revision > reach.revision)
     throw outOfReach(point, `it lies in a gap, which ends with ${describeMoment(next)}`, last);
-  // An idle cluster saves nothing, so its last state also stands for later times.
-  if (point.revision === Infinity) return { ...chain, name };
+  // An idle cluster saves nothing, so its last state also stands for later times. Without increments, only the next
+  // backup can tell that it was idle.
+  const wasIdle = next !== undefined || before.some((each) => each.path.at(-1)?.revision === reach.revision);
+  if (point.revision === Infinity && (point.timeMs === Infinity || wasIdle)) return { ...chain, name };
   const problem = `the last saved state is ${describeMoment(reach)}`;
   throw new KvraftError("NOT_FOUND", { action: actionOf(point), problem, advice: "use --to latest" });
 }

@@ -2,9 +2,9 @@
 import type { Backup } from "../../backup/backup.ts";
 import { BackupReader } from "../../backup/backup-reader.ts";
 import { type Chain, describeMoment } from "../../backup/chain/chains.ts";
-import { chooseChain, latestPoint, type RestorePoint } from "../../backup/chain/choice.ts";
+import { chainsFrom, chooseChain, latestPoint, type RestorePoint } from "../../backup/chain/choice.ts";
 import { Fold } from "../../backup/chain/fold.ts";
-import { chainsBeginningWith, listBackups } from "../../backup/listing.ts";
+import { chainsBeside, listBackups } from "../../backup/listing.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { S3Service } from "../../lib/s3-address.ts";
 import { roundedAge } from "../../lib/text.ts";
@@ -22,6 +22,8 @@ interface FoldRequest {
   readonly folder: string;
   readonly signal: AbortSignal;
 }
+
+type Choose = (point: RestorePoint) => Chain & { readonly name: string };
 
 /** The field `point` in JSON. */
 export interface FoldReport {
@@ -42,10 +44,12 @@ export async function foldToPoint(
   const { place, name } = await locate(context, request.place, service);
   return withStorage(context, place, service, async (storage) => {
     const chains =
-      name === undefined
-        ? (await listBackups(storage, true)).chains
-        : await chainsBeginningWith(storage, name);
-    const chain = chooseChain(chains, point, (each) => storage.addressOf(each));
+      name === undefined ? (await listBackups(storage, true)).chains : await chainsBeside(storage, name);
+    const choose: Choose = (at) =>
+      chooseChain(name === undefined ? chains : chainsFrom(name, chains, at), at, (each) =>
+        storage.addressOf(each),
+      );
+    const chain = choose(point);
     context.stderr.write(`the chain begins with ${JSON.stringify(storage.addressOf(chain.name))}\n`);
     return storage.withFile(chain.name, async (fullPath) => {
       using opened = new DisposableStack();
@@ -64,7 +68,7 @@ export async function foldToPoint(
         `chose ${describeMoment(moment)}, ${roundedAge(Math.max(0, nowMs - moment.timeMs))} ago, from ${increments} of ` +
           `${chain.path.length} increments; ${keysText(expiredKeys)} expired since\n`,
       );
-      const to = repeatablePoint(fold, point, chains, chain.name);
+      const to = repeatablePoint(fold, point, choose, chain.name);
       return {
         path,
         backup,
@@ -91,20 +95,15 @@ async function readIncrements(
 }
 
 /** Returns the revision of a fold, or its point where the revision would mean other users or another chain. */
-function repeatablePoint(
-  fold: Fold,
-  { timeMs }: RestorePoint,
-  chains: readonly Chain[],
-  name: string,
-): string {
+function repeatablePoint(fold: Fold, { timeMs }: RestorePoint, choose: Choose, name: string): string {
   const { revision } = fold.moment;
-  if (!fold.hasSkippedUsers && chainFor(revision, chains) === name) return `${revision}`;
+  if (!fold.hasSkippedUsers && chainFor(revision, choose) === name) return `${revision}`;
   return timeMs === Infinity ? "latest" : new Date(timeMs).toISOString();
 }
 
-function chainFor(revision: number, chains: readonly Chain[]): string | undefined {
+function chainFor(revision: number, choose: Choose): string | undefined {
   try {
-    return chooseChain(chains, { ...latestPoint, revision }, String).name;
+    return choose({ ...latestPoint, revision }).name;
   } catch (error) {
     if (error instanceof KvraftError) return undefined;
     throw error;

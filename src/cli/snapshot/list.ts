@@ -22,7 +22,7 @@ export const snapshotListCommand: Command = {
     "A - stands for what is unknown: the file is no backup, or it is in S3 under a name that a person gave it.",
     "",
     "With backup.continuous, a second table has the spans in which --to reaches every moment, and the gaps between them.",
-    'In JSON, these lines have a "kind".',
+    'In JSON, each line is a backup, and the last one of a cluster has them as "changes".',
     "",
     "Exit status:",
     "  0  there are backups",
@@ -38,7 +38,8 @@ export const snapshotListCommand: Command = {
       const { backups, chains } = await listBackups(storage, false);
       const files = backups.map((backup) => fileOf(backup, storage.addressOf(backup.name)));
       const spans = stretchesOf(chains).map(spanOf);
-      if (call.settings.format === "json") context.stdout.write([...files, ...spans].map(jsonLine).join(""));
+      if (call.settings.format === "json")
+        context.stdout.write(withChanges(files, spans).map(jsonLine).join(""));
       else {
         context.stdout.write([fileTable(files), spanTable(spans)].filter(Boolean).join("\n"));
         if (files.length === 0) context.stderr.write("no backups\n");
@@ -57,6 +58,19 @@ function fileOf({ name, bytes, origin }: ListedBackup, file: string) {
 function spanOf({ from, to, ...rest }: Stretch) {
   const [fromTime, toTime] = [from, to].map(({ timeMs }) => new Date(timeMs).toISOString());
   return { ...rest, fromTime, toTime, fromRevision: from.revision, toRevision: to.revision };
+}
+
+/** Spans get no lines of their own, because scripts take each line for a backup. */
+function withChanges(
+  files: readonly ReturnType<typeof fileOf>[],
+  spans: readonly ReturnType<typeof spanOf>[],
+) {
+  const byCluster = Map.groupBy(spans, clusterKeyOf);
+  const keys = files.map(({ clusterId = "", incarnation }) => clusterKeyOf({ clusterId, incarnation }));
+  return files.map((file, at) => ({
+    ...file,
+    changes: keys[at] === keys[at + 1] ? undefined : byCluster.get(keys[at]!),
+  }));
 }
 
 function fileTable(files: readonly ReturnType<typeof fileOf>[]): string {

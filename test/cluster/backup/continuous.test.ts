@@ -239,3 +239,24 @@ test("below level 7 there are only full backups, and the status says why", async
   expect(readdirSync(site.settings.to)).toHaveLength(1);
   expect(site.statuses[0].problem).toContain("needs level 7");
 });
+
+test.each(["with", "without"])(
+  "while only increments are refused, %s a chain, full backups keep their pace and their number",
+  async (chain) => {
+    const site = new Site(1, { everyMs: 5_000, keep: 2 });
+    if (chain === "with") await site.settle();
+    site.fault = "refused for increments";
+    await site.put("a");
+    await site.world.run(20_000);
+    const fulls = (await site.chains()).map(({ full }) => full);
+    expect(fulls.map(({ revision }) => revision)).toEqual([2, 2]);
+    expect(fulls[1].timeMs - fulls[0].timeMs).toBeGreaterThanOrEqual(5_000);
+    expect(site.statuses.map(({ problem }) => problem).join()).toContain("refused");
+    // A full backup cannot tell that nothing was written after it.
+    expect(await refusalOf(site, { timeMs: site.world.clock.wallMs() })).toContain("use --to latest");
+    site.fault = undefined;
+    await site.put("b");
+    await site.settle();
+    expect(await revisionAt(site)).toBe(3);
+  },
+);

@@ -27,7 +27,7 @@ export class Site {
   readonly client;
   readonly lines = [];
   /** What the storage does with a write. With "unconfirmed" it stores the file, and reports a failure. */
-  fault: "refused" | "unconfirmed" | "slow" | undefined;
+  fault: "refused" | "refused for increments" | "unconfirmed" | "slow" | undefined;
 
   constructor(seed = 1, settings = {}, config = {}) {
     this.world = new World(3, seed);
@@ -44,7 +44,7 @@ export class Site {
     storage.write = async (name, content) => {
       do await new Promise((resume) => clock.after(5, resume));
       while (this.fault === "slow");
-      if (this.fault !== "refused") await this.storage.write(name, content);
+      if (!this.fault?.startsWith("refused")) await this.storage.write(name, content);
       if (this.fault !== undefined) throw new Error(`the write is ${this.fault}`);
     };
     const stop = async () => {};

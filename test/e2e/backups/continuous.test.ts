@@ -1,6 +1,6 @@
 // The setting `backup.continuous` and the flag `--to`, with the binary. test/cluster/backup has the faults.
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { checkRoomBeside } from "../../../src/env/storage/shared-disk.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
@@ -103,6 +103,11 @@ test("the lag is shown, a moment becomes a file, and a broken chain changes noth
     says(1, /is missing.*use --to 2\n/),
   );
   expect((await snapshot("list", to)).stdout).toMatch(/span .* 1 to 2 .*\ngap .* 2 to 5 /);
+  // Scripts take each line for a backup.
+  expect(JSON.parse((await snapshot("list", to, "-o", "json")).stdout).changes).toMatchObject([
+    { kind: "span", fromRevision: 1, toRevision: 2 },
+    { kind: "gap", fromRevision: 2, toRevision: 5 },
+  ]);
   expect(readdirSync(out).sort()).toEqual(["3.kvraft", "5.db"]);
 });
 
@@ -134,6 +139,53 @@ test("a bucket that refuses for a while costs no change, and a restore says when
   expect((await inspect()).stdout).toContain("content: 4 keys");
   store.fault = ({ url }) => url === asked.sort().at(-1) && s3Error(404, "NoSuchKey");
   expect(await inspect()).toMatchObject(says(1, /was removed meanwhile.*use --to 4\n/));
+});
+
+test.skipIf(!existsSync("/proc/self/task")).each(["SIGTERM", "SIGINT"])(
+  "the last writes are saved when %s reaches all processes, as from systemd or a terminal",
+  async (signal) => {
+    const to = temporaryFolder();
+    await using cluster = await Cluster.start({ nodes: 1, backup: { to, continuous: "10m" } });
+    const [client, { pid }] = [cluster.client({ timeoutMs: 60_000 }), cluster.servers[0]];
+    await cluster.awaitStatus("a backup", ([node]) => node?.backup?.last !== undefined);
+    await client.put("last", "1");
+    process.kill(Number(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8")), signal);
+    expect(await cluster.stop(0)).toBe(0);
+    expect((await snapshot("inspect", to, "--to", "latest")).stdout).toContain("content: 1 key");
+  },
+);
+
+test("a named backup leads on to later chains, and is the way around a damaged one", async () => {
+  const to = temporaryFolder();
+  await using cluster = await Cluster.start({
+    nodes: 1,
+    backup: { to, every: "1s", keep: 1000, continuous: "100ms" },
+  });
+  const client = cluster.client({ timeoutMs: 60_000 });
+  const backupOf = (revision) =>
+    cluster.awaitStatus("a backup", ([node]) => node?.backup?.last?.endsWith(`-r${revision}.kvraft`));
+  await backupOf(1);
+  for (const key of "ab") await backupOf(await client.put(key, "1"));
+  await cluster.stop(0);
+  const fulls = readdirSync(to)
+    .filter((name) => name.endsWith(".kvraft"))
+    .sort()
+    .map((name) => `${to}/${name}`);
+  for (const moment of ["latest", new Date().toISOString(), 3])
+    expect((await snapshot("inspect", fulls[0], "--to", moment)).stdout).toContain("content: 2 keys");
+
+  for (const path of fulls) if (path.endsWith("-r3.kvraft")) writeFileSync(path, "damaged");
+  const sound = fulls.findLast((path) => path.endsWith("-r2.kvraft"));
+  expect((await snapshot("inspect", sound, "--to", 3)).stdout).toContain("content: 2 keys");
+});
+
+test("the backups of one cluster id are listed oldest first, whatever their incarnations", async () => {
+  const to = temporaryFolder();
+  const names = [..."f0a"].map(
+    (digit, day) => `kvraft-${"1".repeat(16)}-2026011${day}T000000Z-r5-i${digit.repeat(16)}.kvraft`,
+  );
+  for (const name of names) writeFileSync(`${to}/${name}`, "");
+  expect((await snapshot("list", to)).stdout.match(/kvraft-.*/g)).toEqual(names);
 });
 
 test.skipIf(!canMount)("increments leave room on the disk of the data, but may fill another one", () => {

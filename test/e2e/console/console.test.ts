@@ -187,12 +187,12 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(await client.count({ prefix: "many" })).toBe(1);
   });
 
-  test("the cluster page tells the age of the last automatic backup", async () => {
+  test("the cluster page tells the age of the last automatic backup, and the lag", async () => {
     await using tab = await browser.newPage();
     await tab.goto(url);
     await tab
       .locator(".summary")
-      .filter({ hasText: /Last backup\d+ (s|min) ago/ })
+      .filter({ hasText: /Last backup\d+ (s|min) agoBackup lag[\d.]+ m?s/ })
       .waitFor();
   });
 

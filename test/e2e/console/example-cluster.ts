@@ -16,7 +16,7 @@ export async function startExampleCluster() {
         ...config,
         http: { listen: addresses[at] },
         clusterKey: [keyPath],
-        backup: { to: `${cluster.folder}/backups` },
+        backup: { to: `${cluster.folder}/backups`, continuous: "5s" },
       }),
     );
     server.start();

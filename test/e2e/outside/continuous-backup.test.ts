@@ -57,7 +57,7 @@ test("the commands of the page Recovery bring back the objects of the moment bef
   const list = async () =>
     Bun.JSONL.parse(
       (await kvraft(["snapshot", "list", to, "-o", "json"], { env: store.environment })).stdout,
-    );
+    ).flatMap(({ changes = [] }) => changes);
 
   const makeMistake = async (client) => {
     await awaitSaved(client, 1);
@@ -75,7 +75,7 @@ test("the commands of the page Recovery bring back the objects of the moment bef
     return { before, good };
   };
   const { before, good } = await whileServing(members, makeMistake, {}, env);
-  expect((await list()).map(({ kind }) => kind)).toEqual([undefined, "span"]);
+  expect((await list()).map(({ kind }) => kind)).toEqual(["span"]);
   const loseAll = () => members.map((member) => rmSync(directoryOf(member), { recursive: true }));
 
   loseAll();
