@@ -56,6 +56,7 @@ export function chooseChain(
     );
   }
   const own = chains.filter(({ full }) => clusterKeyOf(full) === clusterKeyOf(chosen.full));
+  checkClock(chosen, own, point);
   return checkReach(chosen, own, point);
 }
 
@@ -96,6 +97,19 @@ function contradict(a: Chain, b: Chain): boolean {
   // The time in a name may be a second too early.
   const passed = [earlier.full, ...earlier.path];
   return passed.some(({ revision, timeMs }) => revision > full.revision && timeMs + 1_000 < full.timeMs);
+}
+
+/** A fold ends at the first change after its time. That is too early if later revisions have earlier times. */
+function checkClock({ path }: Chain, own: readonly Chain[], point: RestorePoint): void {
+  const end = path.find(({ timeMs }) => timeMs > point.timeMs);
+  if (end === undefined) return;
+  const last = furthestOf(own.flatMap((chain) => chain.path).filter((each) => !isBeyond(each, point)));
+  if (last === undefined || last.revision <= end.revision) return;
+  throw new KvraftError("INVALID_ARGUMENT", {
+    action: actionOf(point),
+    problem: `a clock was wrong, for ${describeMoment(end)} comes before ${describeMoment(last)}`,
+    advice: `name a revision, such as --to ${last.revision}`,
+  });
 }
 
 function checkReach(

@@ -52,3 +52,9 @@ test.each([
     expect(() => choose(chains, point)).toThrow(why);
   for (const point of [{ revision: 8 }, { timeMs: 5_000 }]) expect(choose(chains, point)).toBe(1);
 });
+
+test("a time is refused if a clock that was ahead hides the changes before it", () => {
+  const chains = [filesOf("1@0 2@10 3@9000"), filesOf("4@60 4@61 8@70 9@80")];
+  expect(() => choose(chains, { timeMs: 75_000 })).toThrow(/a clock was wrong.*revision 3 .*revision 8 /);
+  expect([{ timeMs: 5_000 }, { revision: 8 }, {}].map((point) => choose(chains, point))).toEqual([1, 4, 4]);
+});
