@@ -256,6 +256,8 @@ test("entries that may not be committed are reported, and are left out unless th
   const config = configOf(folder, freeAddresses(1), 0);
   const server = await start(config);
   const client = clientOf(config.servers);
+  // The leader records its boot by an entry, which must not follow the last put.
+  while (server.gateway.member?.changes.cluster === undefined) await Bun.sleep(5);
   for (let at = 0; at < 5; at++) await client.put(`k${at}`, "v");
   const copy = join(folder, "copy");
   Bun.spawnSync(["cp", "-r", config.dataDir, copy]);
