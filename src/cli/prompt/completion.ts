@@ -16,7 +16,6 @@ interface Choice {
 
 /** Tab completion lists at most this many keys and folders. */
 const choicesMax = 40;
-const separators = toUtf8(defaultKeySeparators);
 /** The timeout, in ms, of each request that fetches keys for Tab completion. */
 const patienceMs = 1000;
 
@@ -31,6 +30,7 @@ export async function complete(
   line: string,
   client: Pick<Client, "scan">,
   commands: readonly Command[],
+  keySeparators = defaultKeySeparators,
 ): Promise<Completion> {
   const names = completeName(line, commands);
   if (names[0].length > 0) return names;
@@ -48,7 +48,7 @@ export async function complete(
   const keyCount = words.filter((each) => !each.startsWith("--")).length - command.name.split(" ").length;
   const typed = bytesOf(word);
   if (typed === undefined || keyCount >= (command.keyArguments ?? 0)) return [[], word];
-  return [await keysFrom(client, typed, word).catch(() => []), word];
+  return [await keysFrom(client, typed, word, toUtf8(keySeparators)).catch(() => []), word];
 }
 
 /** Completes the name of a command at the start of a line or after `help`. */
@@ -76,7 +76,12 @@ function bytesOf(word: string): Bytes | undefined {
  * to the end of the level: with the keys `user/1` and `user/2`, `u` completes to `user/`. Otherwise they are the keys and
  * folders of this level.
  */
-async function keysFrom(client: Pick<Client, "scan">, typed: Bytes, typedWord: string): Promise<string[]> {
+async function keysFrom(
+  client: Pick<Client, "scan">,
+  typed: Bytes,
+  typedWord: string,
+  separators: Bytes,
+): Promise<string[]> {
   const range = { prefix: typed, keysOnly: true, timeoutMs: patienceMs };
   const read = (limit: number, reverse: boolean): Promise<Choice[]> =>
     Array.fromAsync(

@@ -41,6 +41,8 @@ class Prompt {
    * The prompt's text before `>>`. It names a reachable server and the leader. Empty until the first status request ends.
    */
   #label = "";
+  /** The servers' setting, for Tab. Undefined until one has told it. */
+  #keySeparators: string | undefined;
   #isLooking = false;
   /**
    * Polls the cluster's status to update the prompt's text. Does not poll after a refused login: each poll would send the
@@ -86,7 +88,10 @@ class Prompt {
   async #lookAtCluster(): Promise<void> {
     if (this.#isLooking || !this.#isIdle) return;
     this.#isLooking = true;
-    const label = await this.#session.client.status().then(labelOf, labelOfError);
+    const label = await this.#session.client.status().then((nodes) => {
+      this.#keySeparators = nodes.find((node) => node.keySeparators)?.keySeparators ?? this.#keySeparators;
+      return labelOf(nodes);
+    }, labelOfError);
     this.#isLooking = false;
     if (label === undefined || label.text === this.#label || !this.#isIdle) return;
     if (label.warning !== undefined)
@@ -106,7 +111,8 @@ class Prompt {
       history,
       historySize: historyLinesMax,
       completer: (line: string, answer: (error: null, completion: Completion) => void) => {
-        void complete(line, this.#session.client, this.#session.commands).then((completion) =>
+        const { client, commands } = this.#session;
+        void complete(line, client, commands, this.#keySeparators).then((completion) =>
           answer(null, completion),
         );
       },

@@ -102,7 +102,7 @@ test("the client that takes most of the server's time stands above one with near
   expect(topLines({ activity, nodes: [], by: "client" }, 1).at(-1)).toContain("sorter");
 });
 
-test("keySeparators divides keys for top, du and a sync, but not for the log", async () => {
+test("keySeparators divides keys for top, du, a sync and Tab, but not for the log", async () => {
   await using cluster = await Cluster.start({
     nodes: 1,
     settings: { keySeparators: '"/.:"', slowRequest: "1ms" },
@@ -132,6 +132,19 @@ test("keySeparators divides keys for top, du and a sync, but not for the log", a
   ]);
   expect(cluster.logOf(0)).not.toContain("a:token");
   expect((await cluster.cli(["import", "-", "--sync", "--prefix", "app."], { stdin: "A=1" })).code).toBe(0);
+  const terminal = new Terminal(["repl", "-e", cluster.endpoints], cluster.folder, { KVRAFT_HISTFILE: "" });
+  for (const [keys, shown] of [
+    ["", ">>"],
+    ["put ap", "put ap"],
+    ["\t", "p."],
+    ["B 2\r", "OK"],
+  ]) {
+    terminal.press(keys);
+    await terminal.see(shown);
+  }
+  expect(await client.get("app.B")).toBe("2");
+  terminal.kill("SIGTERM");
+  await terminal.ended();
 });
 
 test("odd keys cannot control a terminal or forge a line, and the live view outlasts a restart", async () => {
