@@ -22,13 +22,13 @@ export function syncPrefix(
       "INVALID_ARGUMENT",
       "Cannot sync: the source has no keys; kvraft delete --prefix empties a prefix",
     );
-  if (wanted.every(({ key }) => equalBytes(key.subarray(prefix.length, 2 * prefix.length), prefix)))
-    tellWarning(
-      context,
-      "the keys of the source begin with the prefix, and get it twice; export with --strip-prefix",
-    );
   return withClient(context, call.settings, async (client) => {
     await checkPrefix(client, prefix);
+    if (wanted.every(({ key }) => equalBytes(key.subarray(prefix.length, 2 * prefix.length), prefix)))
+      tellWarning(
+        context,
+        "the keys of the source begin with the prefix, and get it twice; export with --strip-prefix",
+      );
     const plan = await planSync(client, prefix, wanted);
     const revision = call.flags.has("dry-run") ? plan.revision : await applySync(client, plan);
     if (revision === undefined) {

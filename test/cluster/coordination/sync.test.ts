@@ -88,6 +88,7 @@ test(
     expect(await run(`${sync()} --from 2`, "A=1\nB=2")).toEqual(refusal(2, "--from"));
     for (const prefix of ["", " --prefix=", " --prefix app", " --prefix /"])
       expect(await run(`import - --sync${prefix}`, "A=1")).toEqual(refusal(2, "such as --prefix app/"));
+    expect((await run("import - --sync --prefix=", "A=1")).err).not.toContain("warning");
     expect((await run("list")).out).toBe("app/kept\t0\n");
   }),
 );
