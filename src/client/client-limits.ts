@@ -1,8 +1,10 @@
+import { sessionResultsMax } from "../kv/state-limits.ts";
+
 /**
  * The maximum number of writes that one client has in flight (sent, but not answered yet). Any of them may be retried, so
- * this must not exceed the number of results that the servers keep per session (kv/state-limits.ts).
+ * this must not exceed the number of results that the servers keep per session.
  */
-export const inFlightMax = 128;
+export const inFlightMax = sessionResultsMax;
 /**
  * The maximum total size of one client's writes in flight, in bytes. A write above this size is sent alone. The limit
  * keeps reads from waiting too long behind writes on the same connection.

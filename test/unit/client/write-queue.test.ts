@@ -38,7 +38,7 @@ test("the number of writes in flight is limited", async () => {
   const [server] = cluster.servers;
   const calls = puts(cluster, ...Array.from({ length: 300 }, (_, at) => `k${at}=v`));
   await cluster.run(50);
-  expect(server!.requests.length).toBe(128);
+  expect(server!.requests.length).toBe(256);
   server!.handle = answer;
   for (const request of server!.requests) request.ok();
   await cluster.runUntil(() => calls.every((call) => call.result === "OK"));
@@ -490,14 +490,14 @@ test("a session that was idle for five minutes is not used again", async () => {
 
 test("close() rejects all writes: sent writes are unknown, and the others are not-done", async () => {
   const cluster = new FakeCluster(1);
-  const calls = puts(cluster, ...Array.from({ length: 130 }, (_, at) => `k${at}=v`));
+  const calls = puts(cluster, ...Array.from({ length: 258 }, (_, at) => `k${at}=v`));
   const read = new Call(cluster, cluster.client.get("x"));
   await cluster.run(20);
   const closing = cluster.client.close();
   await cluster.run(200);
   await closing;
-  expect(calls.slice(0, 128).every((call) => call.result === "unknown/Closed")).toBe(true);
-  expect(results(calls.slice(128))).toEqual(["not-done/Closed", "not-done/Closed"]);
+  expect(calls.slice(0, 256).every((call) => call.result === "unknown/Closed")).toBe(true);
+  expect(results(calls.slice(256))).toEqual(["not-done/Closed", "not-done/Closed"]);
   expect(read.result).toBe("not-done/Closed");
   const late = puts(cluster, "a=1");
   await cluster.run(1);
