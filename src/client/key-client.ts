@@ -3,7 +3,7 @@ import type { ByteReader } from "../lib/codec.ts";
 import { method } from "../rpc/method.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
-import { bytesOf, type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
+import { type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
 import { givesLifetime } from "./arguments/given-lifetime.ts";
 import { checkI64, checkRevision, checkWhole } from "./arguments/given-numbers.ts";
 import { type GivenRange, isRange, keyOf, rangeToDelete } from "./arguments/given-range.ts";
@@ -432,5 +432,5 @@ function readTrue(): boolean {
 }
 
 function readFound(payload: ByteReader, head: AnswerHead, key: KeptBytes): FoundRecord {
-  return new RecordOfKey(bytesOf(key), readRecord(payload, head));
+  return new RecordOfKey(key, readRecord(payload, head));
 }

@@ -45,9 +45,8 @@ export function encodeLife(writer: ByteWriter, record: Omit<StoreRecord, "value"
   writer.varint(record.count);
 }
 
-/** Decodes a record. The value is a part of the encoded bytes, not a copy. Throws DecodeError. */
-export function decodeKeyRecord(reader: ByteReader): StoreRecord {
-  const value = reader.bytes();
+/** Decodes a record. The value is a view of the encoded bytes, unless the caller has read it. Throws DecodeError. */
+export function decodeKeyRecord(reader: ByteReader, value = reader.bytes()): StoreRecord {
   const lifetime = decodeLifetime(reader);
   return withLifetime(
     { value, created: reader.varint(), modified: reader.varint(), count: reader.varint() },

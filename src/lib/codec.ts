@@ -13,7 +13,7 @@
  * Each format that uses this encoding has its own version number.
  */
 import { assert } from "./assert.ts";
-import { type Bytes, copyBetween, copyRange, emptyBytes, toUtf8 } from "./bytes.ts";
+import { type Bytes, copyBetween, copyRange, emptyBytes } from "./bytes.ts";
 
 /** Thrown for malformed or truncated input. Code that decodes bytes from the network or the disk must catch it. */
 export class DecodeError extends Error {
@@ -25,6 +25,7 @@ export class DecodeError extends Error {
  * range.
  */
 const utf8Slice = Buffer.prototype.utf8Slice;
+const utf8Write = Buffer.prototype.utf8Write;
 const hexSlice = Buffer.prototype.hexSlice;
 const hexWrite = Buffer.prototype.hexWrite;
 const twoTo32 = 0x1_0000_0000;
@@ -166,7 +167,11 @@ export class ByteWriter {
   }
 
   text(text: string): void {
-    this.bytes(toUtf8(text));
+    const length = Buffer.byteLength(text);
+    this.varint(length);
+    if (length === 0) return;
+    this.#grow(length);
+    this.#length += utf8Write.call(this.#bytes as Buffer, text, this.#length, length);
   }
 
   id(id: string): void {

@@ -37,6 +37,14 @@ export function bytesOf(kept: KeptBytes): Bytes {
   return typeof kept === "string" ? toUtf8(kept) : kept;
 }
 
+/**
+ * Like `bytesOf`, for bytes that are copied into a request at once. On Node.js this is three times as fast, but the result
+ * is a view of a shared pool.
+ */
+export function pooledBytesOf(kept: KeptBytes): Bytes {
+  return typeof kept === "string" ? Buffer.from(kept) : kept;
+}
+
 function checkText(what: string, text: string): string {
   if (text.isWellFormed()) return text;
   const place = text.search(/\p{Surrogate}/u);

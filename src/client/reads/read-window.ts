@@ -4,7 +4,7 @@ import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
 import { type Method, method } from "../../rpc/method.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
-import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
+import { type KeptBytes, pooledBytesOf } from "../arguments/given-bytes.ts";
 import { attemptTimeoutMs, readsInFlightMax } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { KVError } from "../kv-error.ts";
@@ -108,7 +108,7 @@ class KeyRead<T> extends Read<T> {
 
   write(body: ByteWriter): void {
     body.u8(this.#flags);
-    body.bytes(bytesOf(this.#key));
+    body.bytes(pooledBytesOf(this.#key));
   }
 }
 

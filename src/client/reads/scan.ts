@@ -154,7 +154,8 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
 
   #end(): void {
     this.#isAborted = false;
-    this.#stop.abort();
+    // An abort creates an error with its stack, which costs as much as a dozen rows.
+    if (this.#request !== undefined) this.#stop.abort();
     this.#signal?.removeEventListener("abort", this.#abort);
     this.#rows = [];
     this.#at = 0;

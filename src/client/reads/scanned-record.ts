@@ -2,6 +2,7 @@ import { decodeLifetime, endless, withLifetime } from "../../kv/key-record.ts";
 import { deletedRow, pageEnd, type RangeRead, recordRow } from "../../kv/range-read.ts";
 import { type Bytes, emptyBytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
 import { type ByteReader, DecodeError } from "../../lib/codec.ts";
+import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
 import type { KeyRecord } from "../remaining-time.ts";
 import { withRemainingTime } from "../remaining-time.ts";
 import { readKept } from "../writes/kept-value.ts";
@@ -30,23 +31,31 @@ export interface FoundRecord extends KeyRecord {
 
 /** Its own fields are exactly those of a KeyRecord, because programs compare, copy and serialize them. */
 export class RecordOfKey implements FoundRecord {
-  readonly #key: Bytes;
+  /** Text is encoded only if the program asks for the bytes. */
+  #key: KeptBytes;
   declare readonly value: Bytes;
   declare readonly created: number;
   declare readonly modified: number;
   declare readonly count: number;
+  declare readonly remainingMs?: number;
 
-  constructor(key: Bytes, record: KeyRecord) {
+  constructor(key: KeptBytes, record: KeyRecord) {
     this.#key = key;
-    Object.assign(this, record);
+    this.value = record.value;
+    this.created = record.created;
+    this.modified = record.modified;
+    this.count = record.count;
+    withLifetime(this, record);
+    if (record.remainingMs !== undefined) this.remainingMs = record.remainingMs;
   }
 
   get key(): Bytes {
+    this.#key = bytesOf(this.#key);
     return this.#key;
   }
 
   get keyText(): string {
-    return fromUtf8(this.#key);
+    return fromUtf8(this.key);
   }
 
   get valueText(): string {
@@ -54,7 +63,7 @@ export class RecordOfKey implements FoundRecord {
   }
 
   [inspect](): object {
-    return readable({ ...this, key: this.#key });
+    return readable({ ...this, key: this.key });
   }
 }
 

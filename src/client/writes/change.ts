@@ -6,7 +6,7 @@ import type { UserChange } from "../../kv/users/user-change.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type Method, method } from "../../rpc/method.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
-import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
+import { type KeptBytes, pooledBytesOf } from "../arguments/given-bytes.ts";
 import type { WriteOptions } from "../call-options.ts";
 
 /** Describes what one write does, for example a put. The client encodes it as a command (kv/command.ts) for the servers. */
@@ -67,8 +67,8 @@ export function encodeChange(body: ByteWriter, change: Change, session: SessionS
   if (type === "put") {
     // Fast path for puts, the most frequent write. It avoids the object spread used below, which costs more than the
     // encoding.
-    const key = bytesOf(change.key);
-    const value = bytesOf(change.value);
+    const key = pooledBytesOf(change.key);
+    const value = pooledBytesOf(change.value);
     return encodeCommand(body, {
       type,
       timeMs: 0,
@@ -81,7 +81,7 @@ export function encodeChange(body: ByteWriter, change: Change, session: SessionS
     });
   }
   const head = { timeMs: 0, session, principal: 0, userGeneration: 0, permissionRevision: 0 };
-  if (type === "delete") encodeCommand(body, { type, ...head, key: bytesOf(change.key) });
+  if (type === "delete") encodeCommand(body, { type, ...head, key: pooledBytesOf(change.key) });
   else if (type === "transaction") encodeCommand(body, { type, ...head, transaction: change.transaction });
   else if (type === "users") encodeCommand(body, { type, ...head, change: change.change });
   else encodeCommand(body, { type, ...head, revision: change.revision });

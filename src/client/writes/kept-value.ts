@@ -39,7 +39,7 @@ export function readText(payload: ByteReader): string {
 }
 
 export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyRecord {
-  return withRemainingTime(keptRecord(decodeKeyRecord(payload), payload.source), wallMs);
+  return withRemainingTime(decodeKeyRecord(payload, readKept(payload)), wallMs);
 }
 
 /**
