@@ -134,16 +134,15 @@ export class ByteWriter {
   varint(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, "a varint holds a non-negative safe integer");
     this.#grow(8);
+    const bytes = this.#bytes;
+    let at = this.#length;
     let rest = value;
-    while (rest >= twoTo32) {
-      this.#bytes[this.#length++] = (rest % 128) | 0x80;
-      rest = Math.floor(rest / 128);
-    }
-    while (rest > 0x7f) {
-      this.#bytes[this.#length++] = (rest & 0x7f) | 0x80;
-      rest = rest >>> 7;
-    }
-    this.#bytes[this.#length++] = rest;
+    for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) bytes[at++] = rest | 0x80;
+    // The last 31 bits need no floating point.
+    let low = rest | 0;
+    for (; low > 0x7f; low >>= 7) bytes[at++] = low | 0x80;
+    bytes[at] = low;
+    this.#length = at + 1;
   }
 
   /** Appends `bytes` without a length prefix. */
