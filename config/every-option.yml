@@ -200,6 +200,6 @@ servers:
 # A request that takes this long is logged with its stages; 0s logs none.
 # slowRequest: 500ms
 
-# What ends a prefix in top, du and the console. A key is divided at the first of these characters that it contains, so
-# session:42 has the prefix session: and /roles/system:node has only /roles/. Give all servers the same.
+# What ends a prefix in top, du, Tab and the console. A key is divided at the first of these characters that it contains,
+# so session:42 has the prefix session: and /roles/system:node has only /roles/. Give all servers the same.
 # keySeparators: "/:"
