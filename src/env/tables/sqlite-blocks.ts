@@ -25,18 +25,18 @@ import { type FoundBlock, type MemoryFor, sqlitePageBytes } from "./tables.ts";
 
 export const schema = "CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT";
 
-export const schemaRow = `tableblockblock\u0002${schema}`;
-export const rootPage = 2;
-export const innerPage = 5;
-export const leafPage = 13;
-export const [innerHeaderBytes, leafHeaderBytes] = [12, 8];
+const schemaRow = `tableblockblock\u0002${schema}`;
+const rootPage = 2;
+const innerPage = 5;
+const leafPage = 13;
+const [innerHeaderBytes, leafHeaderBytes] = [12, 8];
 /** The maximum depth of a table file's B-tree. No real table needs more, so a deeper tree is treated as damage. */
 const levelsMax = 5;
 /** The most SQLite overflow pages to read in one system call. Small enough for the buffer to fit in the CPU cache. */
 const overflowPagesMax = 32;
 /** A scan that must wait for the disk fetches this many pages. */
 const scanPages = 128;
-/** The overflow pages of a leaf's first block lie before the leaf. A scan reads so many of them with it. */
+/** SQLite puts the overflow pages of a leaf's first block before the leaf. A scan reads so many of them with it. */
 const leadingPages = 2;
 
 /** Adjacent pages that were read together, and memory for the blocks in them. */
@@ -358,7 +358,7 @@ class CellReader {
 }
 
 /** Returns how many bytes of a row's payload SQLite keeps in the leaf page. The rest is on overflow pages. */
-export function bytesInLeaf(payloadBytes: number, usableBytes: number): number {
+function bytesInLeaf(payloadBytes: number, usableBytes: number): number {
   const most = usableBytes - 35;
   if (payloadBytes <= most) return payloadBytes;
   const least = Math.floor(((usableBytes - 12) * 32) / 255) - 23;

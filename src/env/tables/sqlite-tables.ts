@@ -6,19 +6,11 @@
  *
  * An SQLite page has 4,096 bytes. A block of at most `pageBlockBytes` fits into one page. A larger block continues on
  * overflow pages, which it shares with no other block. A new file has no journal on disk, because an unfinished file is
- * never read. sqlite-pages.ts writes the files, and sqlite-blocks.ts reads them.
+ * never read. SQLite builds the files, and sqlite-blocks.ts reads them.
  */
 
-import {
-  closeSync,
-  fdatasyncSync,
-  fstatSync,
-  fsyncSync,
-  openSync,
-  rmSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+import { Database, SQLiteError, type Statement } from "bun:sqlite";
+import { closeSync, fdatasyncSync, fstatSync, fsyncSync, openSync, rmSync, statSync } from "node:fs";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -29,8 +21,7 @@ import { descriptorLimit } from "../descriptor-limit.ts";
 import { lacksDescriptor } from "../error-code.ts";
 import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
 import { type FileCalls, PageReads } from "./page-reads.ts";
-import { SqliteBlocks } from "./sqlite-blocks.ts";
-import { SqlitePages } from "./sqlite-pages.ts";
+import { SqliteBlocks, schema } from "./sqlite-blocks.ts";
 import {
   type FoundBlock,
   type MemoryFor,
@@ -40,6 +31,8 @@ import {
   type Tables,
 } from "./tables.ts";
 
+/** The size (KiB) of SQLite's page cache while it builds a table file. A small one stays in the CPU's cache. */
+const builderCacheKib = 64;
 /**
  * A new table file is synced each time it has grown by this many bytes. This avoids one huge sync at the end, which could
  * stall the Raft log's writes.
@@ -94,30 +87,66 @@ function withRoom<Made>(open: OpenTables, make: () => Made): Made {
   }
 }
 
+function createDatabase(path: string): Database {
+  const create = () => new Database(path, { create: true, readwrite: true, strict: true });
+  try {
+    return create();
+  } catch (error) {
+    if (!(error instanceof SQLiteError && (error.errno & 0xff) === sqliteCannotOpen)) throw error;
+    // SQLite does not say why it cannot open a file. The system does, unless the cause has passed.
+    closeSync(openSync(path, "a", 0o644));
+    return create();
+  }
+}
+
+/**
+ * Builds a table file in one SQLite transaction. Even a large file needs little memory, because SQLite spills pages to disk
+ * whenever its cache is full.
+ */
 class SqliteTableBuilder implements TableBuilder {
   readonly #path: string;
-  readonly #pages = new SqlitePages((offset, bytes) => this.#write(offset, bytes));
   /** Undefined after `finish` or `abandon`. */
+  #database: Database | undefined;
+  #insert: Statement | undefined;
+  /**
+   * The file descriptor used to sync the table file. It is opened before SQLite's first write, because a sync may not
+   * report write errors that happened before its descriptor was opened.
+   */
   #descriptor: number | undefined;
+  #blocks = 0;
   #unsyncedBytes = 0;
 
   constructor(path: string) {
     this.#path = path;
     this.#attempt(() => {
       rmSync(path, { force: true });
-      this.#descriptor = openSync(path, "wx", 0o644);
+      try {
+        this.#begin();
+      } catch (error) {
+        this.abandon();
+        throw error;
+      }
     });
   }
 
   add(block: Bytes): void {
-    assert(this.#descriptor !== undefined, "blocks come before the end");
-    this.#pages.add(block);
+    assert(this.#insert !== undefined, "blocks come before the end");
+    try {
+      this.#insert.run(this.#blocks++, block);
+      this.#unsyncedBytes += block.length;
+      if (this.#unsyncedBytes < syncEveryBytes) return;
+      this.#unsyncedBytes = 0;
+      fdatasyncSync(this.#descriptor!);
+    } catch (error) {
+      throw failure("build", this.#path, error);
+    }
   }
 
   finish(): void {
-    assert(this.#descriptor !== undefined, "a file is completed once");
-    this.#pages.finish();
     this.#attempt(() => {
+      assert(this.#database !== undefined, "a file is completed once");
+      this.#database.run("COMMIT");
+      this.#closeDatabase();
       fsyncSync(this.#descriptor!);
       this.#closeDescriptor();
     });
@@ -126,6 +155,7 @@ class SqliteTableBuilder implements TableBuilder {
   abandon(): void {
     // Delete the unfinished file to free its disk space. Ignore errors: the store deletes such files when it next opens.
     try {
+      this.#closeDatabase();
       try {
         if (this.#isAtPath()) rmSync(this.#path, { force: true });
       } finally {
@@ -142,18 +172,29 @@ class SqliteTableBuilder implements TableBuilder {
     return own.dev === found.dev && own.ino === found.ino;
   }
 
-  #write(offset: number, bytes: Bytes): void {
-    this.#attempt(() => {
-      for (let done = 0; done < bytes.length; ) {
-        const count = writeSync(this.#descriptor!, bytes, done, bytes.length - done, offset + done);
-        if (count === 0) throw Object.assign(new Error("the system wrote nothing"), { code: "EIO" });
-        done += count;
-      }
-      this.#unsyncedBytes += bytes.length;
-      if (this.#unsyncedBytes < syncEveryBytes) return;
-      this.#unsyncedBytes = 0;
-      fdatasyncSync(this.#descriptor!);
-    });
+  #begin(): void {
+    const database = createDatabase(this.#path);
+    this.#database = database;
+    database.run(`PRAGMA page_size=${sqlitePageBytes}`);
+    database.run(`PRAGMA cache_size=-${builderCacheKib}`);
+    // No journal is needed, but Bun's SQLite ignores `journal_mode=OFF`. Use MEMORY, so that a crash leaves no journal file
+    // behind. This costs nothing, because a new file has no old pages to save.
+    database.run("PRAGMA journal_mode=MEMORY");
+    database.run("PRAGMA synchronous=OFF");
+    database.run("BEGIN EXCLUSIVE");
+    database.run(schema);
+    this.#insert = database.prepare("INSERT INTO block VALUES (?, ?)");
+    this.#descriptor = openSync(this.#path, "r+");
+  }
+
+  #closeDatabase(): void {
+    const database = this.#database;
+    const insert = this.#insert;
+    this.#database = undefined;
+    this.#insert = undefined;
+    // Finalize the statement first. A statement that still exists after `close` keeps SQLite's lock on the file.
+    insert?.finalize();
+    database?.close(true);
   }
 
   #closeDescriptor(): void {
@@ -237,17 +278,27 @@ function countGarbage(bytes: number): void {
   Bun.gc(false);
 }
 
+const sqliteFull = 13;
+const sqliteCannotOpen = 14;
+
 function failure(verb: string, path: string, error: unknown): Error {
   const cause = { cause: error };
   const action = `${verb} run "${path}"`;
   if (error instanceof DecodeError) return damagedFile(action, error.message, error);
-  const code = (error as { code?: unknown } | undefined)?.code;
-  if (code === "ENOSPC")
+  if (error instanceof SQLiteError && (error.errno & 0xff) === sqliteFull)
     return new KvraftError(
       "NO_SPACE",
       { action, problem: "the disk is full", advice: "free some space and start again" },
       cause,
     );
+  // Include SQLite's error code: its message alone does not say whether a read, a write or another call failed.
+  if (error instanceof SQLiteError)
+    return new KvraftError(
+      "IO_ERROR",
+      { action, problem: `${error.message} (${error.code ?? error.errno})` },
+      cause,
+    );
+  const code = (error as { code?: unknown } | undefined)?.code;
   // Wrap only system errors, which have a code such as EIO. Return all other errors unchanged.
   if (error instanceof KvraftError || typeof code !== "string") {
     assert(error instanceof Error, "what is thrown is an Error");
@@ -255,6 +306,6 @@ function failure(verb: string, path: string, error: unknown): Error {
   }
   if (verb !== "build" && (code === "EIO" || code === "ENOENT"))
     return new UnreadableFile({ action, problem: messageOf(error) }, cause);
-  const kind: ErrorCode = code === "EDQUOT" ? "NO_SPACE" : "IO_ERROR";
+  const kind: ErrorCode = code === "ENOSPC" || code === "EDQUOT" ? "NO_SPACE" : "IO_ERROR";
   return new KvraftError(kind, { action, problem: messageOf(error) }, cause);
 }

@@ -18,7 +18,8 @@ import { sleep } from "./sleep.ts";
 import { descriptorsMax } from "./stranger-faults.ts";
 
 /**
- * The last log line of a node that cannot write any more. Older releases give only SQLite's error code.
+ * The last log line of a node that cannot write any more. SQLite does not name the reason, so its error code is
+ * accepted, too.
  */
 const saysFull = /Cannot .*(too large|EFBIG|SQLITE_IOERR_WRITE)/i;
 /** The size limit of files on a full disk. It is smaller than each log segment, and leaves room for the last log lines. */

@@ -209,7 +209,7 @@ try {
   builder.abandon();
 }`,
     );
-    expect(told.trim()).toBe(`IO_ERROR Cannot build run "${path}": EFBIG: file too large, write`);
+    expect(told.trim()).toBe(`IO_ERROR Cannot build run "${path}": disk I/O error (SQLITE_IOERR_WRITE)`);
     expect([...new Bun.Glob(`${path.split("/").at(-1)}*`).scanSync(folder)]).toEqual([]);
   });
 
