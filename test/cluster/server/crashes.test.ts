@@ -88,6 +88,8 @@ async function runOnce(seed: number): Promise<number> {
         break;
       case 4:
         if (machine.isRunning) await machine.stop();
+        // A process does not end while one of its threads is in a write.
+        machine.disk.run();
         break;
       default:
         machine.isDiskHung = false;

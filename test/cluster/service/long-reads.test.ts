@@ -235,7 +235,10 @@ test("a list that was searched for overdue keys beside writes names the revision
   using _ = spyOn(Expiry.prototype, "proposeIfDue").mockImplementation(() => {});
   await fill("conf/more", 10_000);
   await fill("ttl/", 1, { ttlMs: 10 });
+  // The search must last until a write is applied.
+  for (const part of "abcd") await fill(`conf/most/${part}`, 10_000);
   await world.run(20);
+  const before = db.appliedRevision;
   const read = db.range(me, list("conf/", 100));
   for (let at = 0; Bun.peek.status(read) === "pending"; at++) {
     client.put(`conf/0${at}`, "").catch(() => {});
@@ -243,5 +246,8 @@ test("a list that was searched for overdue keys beside writes names the revision
   }
   const { revision, shownRevision, rows } = await read;
   expect(revision).toBeLessThan(db.appliedRevision);
-  expect([shownRevision, rows.filter(({ key }) => key[5] === 48).length]).toEqual([revision, revision - 4]);
+  expect([shownRevision, rows.filter(({ key }) => key[5] === 48).length]).toEqual([
+    revision,
+    revision - before,
+  ]);
 });
