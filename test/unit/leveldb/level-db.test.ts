@@ -190,12 +190,12 @@ describe("flushes", () => {
   });
 
   test("a store is full before its memtable runs out of addresses, whatever memory it may use", () => {
-    const db = new TextStore({ memtableBytesMax: 1024 ** 3 });
-    // Each of these values needs its own chunk, and there are 4096 chunks. The unused rest of a chunk counts as memory.
+    const db = new TextStore({ memtableBytesMax: 16 * 1024 ** 3 });
+    // Each of these values needs its own chunk, and there are 4096 chunks.
     const value = "x".repeat(530_000);
     let puts = 0;
     for (; !db.store.isFull && puts < 4000; puts++) db.put(`${puts}`, value);
-    expect(puts).toBe(1025);
+    expect(puts).toBe(2049);
   });
 
   test("a reopened store has exactly the flushed writes, their last sequence number and the applied entry", () => {
