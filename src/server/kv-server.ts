@@ -41,6 +41,8 @@ export interface KVServerOptions {
 const watchFolderEveryMs = 1_000;
 /** At a stop, the flush waits at most this many ms for the native connections to close. A silent one needs much longer. */
 const disconnectMsMax = 200;
+/** A stop waits at most this many ms for the writes that are under way, because the disk may hang. */
+const lastWritesMsMax = 1_000;
 
 /**
  * Starts a server: locks its data folder, listens, and forms or joins a cluster if it belongs to none yet. Resolves when
@@ -202,6 +204,7 @@ export class KVServer {
         this.#node?.stop();
         // The flush blocks the event loop. Disconnect first, so that no client waits for the disk of this server.
         await this.#disconnect();
+        await this.#writesEnded();
         await this.#end(this.#closeStore());
       }
     }
@@ -347,6 +350,12 @@ export class KVServer {
     timer.cancel();
     this.#portsClosed.resolve();
     await Promise.all(this.#otherPortsClosed);
+  }
+
+  /** A write that outlasts the lock of the folder could overwrite one of the next server there. */
+  async #writesEnded(): Promise<void> {
+    for (let ms = 0; ms < lastWritesMsMax && this.#lifecycle.isWriting; ms++)
+      await new Promise<void>((resolve) => this.#env.clock.after(1, resolve));
   }
 
   /** Closes the native ports and the connections to the peers. Safe to call more than once. */

@@ -127,6 +127,10 @@ export class NodeLifecycle {
     return this.#folder?.whyGone;
   }
 
+  get isWriting(): boolean {
+    return this.#folder?.isWriting === true;
+  }
+
   /** `stage`, with the last refusal of another server. */
   get problem(): string | undefined {
     const { stage } = this;

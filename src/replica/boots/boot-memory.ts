@@ -163,6 +163,10 @@ export class BootMemory {
     this.#lastBatch = lastBatch;
   }
 
+  get isWriting(): boolean {
+    return this.#isWriting;
+  }
+
   of(nodeId: NodeId): Readonly<Known> | undefined {
     return this.#nodes.get(nodeId);
   }

@@ -192,6 +192,10 @@ export class DataFolder {
     this.identity = identity;
   }
 
+  get isWriting(): boolean {
+    return this.memory.isWriting || this.#log?.isSaving === true;
+  }
+
   get hasLog(): boolean {
     return hasLog(this.#env.disk, this.#config.dataDir);
   }

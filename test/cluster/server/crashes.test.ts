@@ -89,7 +89,7 @@ async function runOnce(seed: number): Promise<number> {
       case 4:
         if (machine.isRunning) await machine.stop();
         // A process does not end while one of its threads is in a write.
-        machine.disk.run();
+        if (machine.isDiskHung) machine.disk.run();
         break;
       default:
         machine.isDiskHung = false;
@@ -132,3 +132,20 @@ test("random faults of nodes, disks and clocks neither lose an answered write no
   }
   expect(answered).toBeGreaterThan(process.env["SEED"] === undefined ? 60 : 3);
 }, 20_000);
+
+test("a stop leaves no write under way, which could overwrite one of the next start", async () => {
+  const world = new World(3, 1);
+  world.start();
+  await world.until(() => world.leader !== undefined, "a leader");
+  const follower = world.machines.find((machine) => machine !== world.leader);
+  const client = world.client(3000);
+  await world.wait(client.put("a", "1"));
+  follower.syncMs = 400;
+  await world.wait(client.put("a", "2"));
+  await world.run(150);
+  expect(follower.disk.pendingCount).toBeGreaterThan(0);
+  await follower.stop();
+  expect(follower.disk.pendingCount).toBe(0);
+  await world.wait(client.close());
+  await world.stop();
+});
