@@ -72,7 +72,6 @@ interface Flush {
 
 interface MergeStep {
   readonly merge: MergeState;
-  readonly sources: readonly RunSource[];
   readonly build: RunBuild;
 }
 
@@ -97,6 +96,8 @@ export class Compactor implements WorkerService {
   readonly #flushes: Flush[] = [];
   #flush: { readonly flush: Flush; readonly build: RunBuild } | undefined;
   #step: MergeStep | undefined;
+  /** The readers of a merge stay open for its next step, because each may stand on a large value. */
+  #reading: { readonly merge: MergeState; readonly sources: readonly RunSource[] } | undefined;
   /** The install in progress, if any. An install replaces this store's whole content with a copy of another store. */
   #incoming: InstallBuild | undefined;
   #isResting = false;
@@ -325,13 +326,14 @@ export class Compactor implements WorkerService {
     if (merge === undefined) return undefined;
     const open = (file: TableFile) => this.#open(file);
     const inputs = this.#runsOf(merge.inputs);
-    const sources = inputs.map((run) => new RunSource(run.parts, open));
+    if (this.#reading?.merge !== merge) this.#closeSources();
+    this.#reading ??= { merge, sources: inputs.map((run) => new RunSource(run.parts, open)) };
     const names = inputs.flatMap((run) =>
       run.parts.map(({ file }) => `"${runPath(this.#folder, file.number)}"`),
     );
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
-      newestFirst: sources,
+      newestFirst: this.#reading.sources,
       // `historyFloor` is the oldest readable sequence number. The merge drops the versions that no read at or above it can
       // see. Pass the floor that is saved in MANIFEST, because the store goes back to that floor after a crash. With a
       // higher floor, the merge could drop versions that are readable again after the crash.
@@ -341,7 +343,7 @@ export class Compactor implements WorkerService {
       filesMax: 1,
       what: `runs ${names.slice(0, 16).join(", ")}`,
     });
-    return { merge, sources, build };
+    return { merge, build };
   }
 
   /**
@@ -379,15 +381,15 @@ export class Compactor implements WorkerService {
     });
   }
 
-  #endStep({ merge, sources, build }: MergeStep): void {
+  #endStep({ merge, build }: MergeStep): void {
     const nextKey = build.nextKey();
     this.#step = undefined;
-    for (const source of sources) source.close();
     const outputs = build.outputs.map(({ file }) => ({ file, from: undefined }));
     const before = totalFileBytes(
       this.#runsOf(merge.inputs).flatMap((run) => run.parts.map(({ file }) => file)),
     );
     const isDone = nextKey === undefined;
+    if (isDone) this.#closeSources();
     const runs: RunState[] = [];
     for (const run of this.#known.runs) {
       if (run.id === merge.output) {
@@ -569,8 +571,13 @@ export class Compactor implements WorkerService {
 
   #abandonStep(): void {
     this.#step?.build.abandon();
-    for (const source of this.#step?.sources ?? []) source.close();
     this.#step = undefined;
+    this.#closeSources();
+  }
+
+  #closeSources(): void {
+    for (const source of this.#reading?.sources ?? []) source.close();
+    this.#reading = undefined;
   }
 
   #guard(change: () => void): void {
