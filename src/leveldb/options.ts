@@ -129,8 +129,8 @@ export interface IteratorOptions extends StoreReadOptions {
   /** Whether the caller needs no values. Then the iterator reads no large ones, and shows none. Default: false. */
   readonly readsHeads?: boolean;
   /**
-   * Whether the iterator reads only what it shows: no layer that is newer than `sequence`, and a very large value only when
-   * it is asked for. Then `hasNewer` tells nothing, and `row` may throw a ColdRead. Default: false.
+   * Whether the iterator reads only what it shows: few keys that are newer than `sequence`, and a very large value only
+   * when it is asked for. Then `hasNewer` tells nothing, and `row` may throw a ColdRead. Default: false.
    */
   readonly isLazy?: boolean;
   /**

@@ -99,9 +99,8 @@ export class MergingIterator {
     const deletedAfter = gaps === undefined ? 0 : sequence;
     this.#cursors = view.cursors(
       sequence,
-      { memoryFor: this.#memory?.take, fillCache, readsHeads, defersValues: isLazy },
+      { memoryFor: this.#memory?.take, fillCache, readsHeads, isLazy },
       deletedAfter,
-      isLazy,
     );
     for (const { deletedMax } of view.runs)
       if (deletedMax <= deletedAfter) this.#leftOutSince = Math.max(this.#leftOutSince, deletedMax);
@@ -365,7 +364,9 @@ export class MergingIterator {
     const range = this.#range;
     if (range === undefined) return false;
     const { start, end } = range;
-    return cursor.compareKey(start) < 0 || (end !== undefined && cursor.compareKey(end) >= 0);
+    // Each seek stays within the range, so the iterator can leave it only in its direction.
+    if (this.#direction === -1) return cursor.compareKey(start) < 0;
+    return end !== undefined && cursor.compareKey(end) >= 0;
   }
 
   /** Makes the iterator invalid. Called when it moves outside its key range. */

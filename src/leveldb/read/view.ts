@@ -55,8 +55,8 @@ export class View {
    * Returns the cursors of all layers, newest first, which see no version above `sequence`. Only one cursor of a layer has
    * any given key. Keys that the oldest run has deleted by `deletedAfter` may be left out.
    */
-  cursors(sequence: number, reading: BlockReading, deletedAfter: number, skipsLater: boolean): Cursor[] {
-    const newest = skipsLater ? sequence : Infinity;
+  cursors(sequence: number, reading: BlockReading, deletedAfter: number): Cursor[] {
+    const newest = reading.isLazy === true ? sequence : Infinity;
     const cursors: Cursor[] = [];
     for (const { memtable, stamp } of this.memory)
       if (memtable.sequenceMin <= newest) cursors.push(new MemtableCursor(memtable, stamp, sequence));

@@ -112,6 +112,7 @@ export class BlockIndex {
 
   /** Returns the first block whose upper bound is >= `key` (if `wanted` is 0) or > `key` (if `wanted` is 1). */
   #firstBlock(key: Bytes, wanted: 0 | 1): number {
+    const bytes = this.#bytes;
     const keyHead = headOf(key, this.#shared, key.length);
     let from = 0;
     let to = this.blocks - 1;
@@ -128,8 +129,8 @@ export class BlockIndex {
         const start = this.#startOf(middle);
         const length = this.#ends[middle]! - start;
         const limit = Math.min(length, key.length);
-        while (shared < limit && this.#bytes[start + shared] === key[shared]) shared++;
-        difference = shared < limit ? this.#bytes[start + shared]! - key[shared]! : length - key.length;
+        while (shared < limit && bytes[start + shared] === key[shared]) shared++;
+        difference = shared < limit ? bytes[start + shared]! - key[shared]! : length - key.length;
       }
       if (difference < wanted) {
         from = middle + 1;

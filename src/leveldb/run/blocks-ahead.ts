@@ -4,11 +4,13 @@ import type { Bytes } from "../../lib/bytes.ts";
 /** Maximum number of blocks in one read-ahead. Reading them together is about three times faster than one by one. */
 export const aheadMax = 8;
 
-/** A read-ahead buffer for one reader that goes through the blocks of a file in order. */
+/** A read-ahead buffer for one reader that goes through the blocks of a file, forward or backward. */
 export class BlocksAhead {
   #table: Pick<TableReader, "blocks"> | undefined;
   #first = 0;
   #inARow = 0;
+  /** False once a read has ended before the block that it was for, as it does among large values. */
+  #readsBackward = true;
   #blocks: readonly Bytes[] = [];
   readonly #memoryFor: MemoryFor | undefined;
 
@@ -17,19 +19,23 @@ export class BlocksAhead {
     this.#memoryFor = memoryFor;
   }
 
-  /** Returns block `number` of `table`. Read-ahead stops before block `end`. */
-  read(table: Pick<TableReader, "blocks">, number: number, end: number): Bytes {
+  /** Returns block `number` of `table`. Read-ahead stays within the blocks [start, end). */
+  read(table: Pick<TableReader, "blocks">, number: number, start: number, end: number): Bytes {
     const at = number - this.#first;
+    const { length } = this.#blocks;
     const isSameTable = table === this.#table;
-    if (!isSameTable || at < 0 || at >= this.#blocks.length) {
-      // A reader that has just jumped may soon jump again, so the read-ahead grows only with the blocks read in a row.
-      const isNext = isSameTable && at === this.#blocks.length;
-      this.#inARow = isNext ? this.#inARow + at : 0;
-      const most = Math.min(this.#inARow ** 2 || 1, aheadMax, end - number);
-      this.#blocks = table.blocks(number, most, this.#memoryFor);
-      this.#table = table;
-      this.#first = number;
-    }
-    return this.#blocks[number - this.#first]!;
+    if (isSameTable && at >= 0 && at < length) return this.#blocks[at]!;
+    // A reader that has just jumped may soon jump again, so the read-ahead grows only with the blocks read in a row.
+    const isBackward = at === -1 && this.#readsBackward;
+    const inARow = isSameTable && (at === length || isBackward) ? this.#inARow + length : 0;
+    const most = Math.min(inARow ** 2 || 1, aheadMax, isBackward ? number + 1 - start : end - number);
+    const first = isBackward ? number + 1 - most : number;
+    this.#blocks = table.blocks(first, most, this.#memoryFor);
+    this.#table = table;
+    this.#first = first;
+    this.#inARow = inARow;
+    if (first + this.#blocks.length > number) return this.#blocks[number - first]!;
+    this.#readsBackward = false;
+    return this.read(table, number, number, number + 1);
   }
 }

@@ -71,7 +71,7 @@ export class HistoryCursor implements Cursor {
   }
 
   next(): void {
-    this.#keys.next();
+    this.#keys.next(this.#older);
     this.#settle();
   }
 

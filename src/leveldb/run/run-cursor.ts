@@ -24,8 +24,11 @@ export interface BlockReading {
   readonly fillCache?: boolean;
   /** If true, the cursor must not be asked for values. */
   readonly readsHeads?: boolean;
-  /** If true, the cursor moves through the heads of a file with huge values, and reads a value when it is asked for. */
-  readonly defersValues?: boolean;
+  /**
+   * If true, the cursor moves through the heads of a file with huge values, and reads a value when it is asked for. It may
+   * also pass keys that it cannot see.
+   */
+  readonly isLazy?: boolean;
 }
 
 /**
@@ -57,6 +60,7 @@ export class RunCursor implements RowCursor {
   /** Whether the blocks that the cursor reads go into the cache. */
   readonly #fillCache: boolean;
   readonly #readsHeads: boolean;
+  readonly #isLazy: boolean;
   readonly #defersValues: boolean;
   readonly #memoryFor: MemoryFor | undefined;
   /** Whether the current block has heads in the place of rows, and the cursor that then reads the values. */
@@ -67,11 +71,12 @@ export class RunCursor implements RowCursor {
   constructor(
     run: Run,
     sequence: number,
-    { memoryFor, fillCache = false, readsHeads = false, defersValues = false }: BlockReading = {},
+    { memoryFor, fillCache = false, readsHeads = false, isLazy = false }: BlockReading = {},
     name: SectionName = "newest",
   ) {
     this.#name = name;
-    this.#defersValues = defersValues && !readsHeads;
+    this.#isLazy = isLazy;
+    this.#defersValues = isLazy && !readsHeads;
     this.#memoryFor = memoryFor;
     this.#fillCache = fillCache;
     this.#readsHeads = readsHeads;
@@ -160,15 +165,27 @@ export class RunCursor implements RowCursor {
   find(key: Bytes): boolean {
     const at = this.#run.partOf(key);
     const { blocks, table } = this.#sectionOf(at);
-    if (blocks === 0 || table.footer.sequenceMin > this.#sequence) return false;
-    this.#seekInPart(at, key, this.#sequence);
+    if (blocks === 0 || table.footer.sequenceMin > this.#sequence) this.#invalidate();
+    else this.#seekInPart(at, key, this.#sequence);
     return this.#isOnKey(key, 0, key.length);
   }
 
-  next(): void {
+  /** In a run with split files, `older` is the cursor that has just tried to `find` a key that this one cannot see. */
+  next(older?: RunCursor): void {
     this.#checkValid();
+    const part = this.#part;
+    const mayPass = this.#isLazy && this.isBlind && this.#hasOneRowPerKey;
     this.#leaveForward();
+    if (mayPass && this.#part === part) this.#passLaterKeys(older?.isValid ? older.#pointer : undefined);
     this.#settleForward();
+  }
+
+  /** `limit` is the next key with older versions. It stays within the block, so that no step takes long. */
+  #passLaterKeys(limit: RowPointer | undefined): void {
+    const pointer = this.#pointer;
+    const last = this.#block!.count - 1;
+    while (this.isBlind && pointer.row < last && (limit === undefined || pointer.hasSmallerKey(limit)))
+      this.#loadRow(pointer.row + 1);
   }
 
   nextRow(): void {

@@ -135,9 +135,12 @@ export class Section {
    */
   rowsAhead(block: number, ahead: BlocksAhead): RowBlock {
     const cached = this.#cache?.get(this.table.file.number, this.#numbers[block]!);
-    return (
-      cached ??
-      this.#checkRows(block, ahead.read(this.table, this.#numbers[block]!, this.#endOfAdjacent(block)))
+    if (cached !== undefined) return cached;
+    const number = this.#numbers[block]!;
+    const start = number - this.#adjacent(block, -1);
+    return this.#checkRows(
+      block,
+      ahead.read(this.table, number, start, number + 1 + this.#adjacent(block, 1)),
     );
   }
 
@@ -196,12 +199,12 @@ export class Section {
     return from;
   }
 
-  /** Returns the number in the file at which reading ahead from `block` must stop. */
-  #endOfAdjacent(block: number): number {
-    const first = this.#numbers[block]!;
-    let count = Math.min(aheadMax, this.blocks - block);
-    while (this.#numbers[block + count - 1] !== first + count - 1) count--;
-    return first + count;
+  /** Returns how many further blocks of this section can be read together with `block`. */
+  #adjacent(block: number, direction: 1 | -1): number {
+    const numbers = this.#numbers;
+    let count = Math.min(aheadMax - 1, direction === 1 ? this.blocks - 1 - block : block);
+    while (numbers[block + count * direction] !== numbers[block]! + count * direction) count--;
+    return count;
   }
 
   #checkRows(block: number, bytes: Bytes): RowBlock {

@@ -109,3 +109,30 @@ test.each([false, true])("a lazy iterator reads a huge value only to show it (sp
   // Among mixed versions, the search looks at the block first.
   expect(db.tables.bytesRead).toBeWithin(200_000, isSplit ? 210_000 : 410_000);
 });
+
+test("the steps of a merge read each large value once", () => {
+  const db = new TextStore({ versioned, tableBytesMax: 100_000, memtableBytesMax: 1e7, runsMax: 16 });
+  for (let run = 0; run < 6; run++) {
+    for (let at = 0; at < 5; at++) db.put(`k${at}${run}`, "".padEnd(50_000));
+    db.flush();
+  }
+  db.tables.bytesRead = 0;
+  db.store.compactRange();
+  expect(db.store.state.runs.runs.map(({ parts }) => parts.length > 10)).toEqual([true]);
+  expect(db.tables.bytesRead).toBeWithin(30 * 50_000, 32 * 50_000);
+});
+
+test("a lazy iterator passes most later keys without a stop, but none that has an older version", () => {
+  const db = new TextStore({ versioned });
+  db.store.splitFiles();
+  const early = ["k1100", "k1500", "k1501", "k2900"];
+  for (const key of early) db.put(key, "old");
+  for (let at = 1000; at < 3000; at++) db.put(`k${at}`, "new");
+  db.flush();
+  const iterator = db.store.newIterator({ sequence: early.length, isLazy: true, showsDeletions: true });
+  const stops = [];
+  for (iterator.seekToFirst(); iterator.valid(); iterator.next())
+    stops.push(iterator.isDeleted() ? undefined : iterator.key());
+  expect(stops.filter(Boolean)).toEqual(early.map(toUtf8));
+  expect(stops.length).toBeLessThan(40);
+});
