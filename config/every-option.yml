@@ -176,7 +176,7 @@ servers:
 #   revisions: 1000000  # each write has a revision
 #   age: 1h
 #   bytes: 256MiB       # keys and values of all writes
-#   automatic: true     # false: only clients compact, as Kubernetes does, unless the quota is reached
+#   automatic: true     # false: only clients compact, as Kubernetes does, unless the quota is reached (see etcd.keepHistory)
 
 # As the leader this server raises the level of the cluster no further than this. By default it raises the level as far as
 # all members support. While the level is held back (levelMax: 1), a server can go back to the version before an upgrade.

@@ -190,6 +190,25 @@ test("under kvraft server, users stay, keys still expire, the revision rises, an
   await until("the key has expired", async () => (await client.get("brief")) === undefined);
 });
 
+test("servers that share their arguments, as pods do, recover with the same two flags", async () => {
+  await using cluster = await Cluster.start();
+  await cluster.client({ timeoutMs: 60_000 }).put("kept", "yes");
+  await cluster.awaitEqual();
+  for (const index of [0, 1, 2]) await cluster.kill9(index);
+  for (const index of [0, 2]) rmSync(cluster.dataDir(index), { recursive: true });
+  for (const server of cluster.servers) {
+    server.environment = { KVRAFT_REJOIN: "true" };
+    server.start(["--force-new-cluster", "--join", cluster.address(1)]);
+  }
+  for (const index of [0, 2])
+    await until(
+      "it votes",
+      async () => (await cluster.cli(["member", "add", cluster.address(index)])).code === 0,
+    );
+  await cluster.kill9(1);
+  expect(await cluster.client({ timeoutMs: 60_000 }).get("kept")).toBe("yes");
+});
+
 test("a restored folder that waits for its other founders can be forced", async () => {
   await using cluster = new Cluster();
   const backup = `${import.meta.dir}/../releases/0.7.0/backup.kvraft`;
