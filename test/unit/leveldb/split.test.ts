@@ -136,3 +136,15 @@ test("a lazy iterator passes most later keys without a stop, but none that has a
   expect(stops.filter(Boolean)).toEqual(early.map(toUtf8));
   expect(stops.length).toBeLessThan(40);
 });
+
+test("a lazy iterator finds an older version after a file that has none", () => {
+  for (let early = 100; early < 300; early += 7) {
+    const db = new TextStore({ versioned, tableBytesMax: 5000 });
+    db.store.splitFiles();
+    db.put(`k${early}`, "old");
+    for (let at = 100; at < 300; at++) db.put(`k${at}`, "".padEnd(100));
+    db.flush();
+    expect(db.store.state.runs.runs[0].parts.length).toBeGreaterThan(2);
+    expect(db.all(db.store.newIterator({ sequence: 1, isLazy: true }))).toContain(`k${early}`);
+  }
+});
