@@ -354,8 +354,10 @@ export class KVServer {
 
   /** A write that outlasts the lock of the folder could overwrite one of the next server there. */
   async #writesEnded(): Promise<void> {
-    for (let ms = 0; ms < lastWritesMsMax && this.#lifecycle.isWriting; ms++)
-      await new Promise<void>((resolve) => this.#env.clock.after(1, resolve));
+    const { clock } = this.#env;
+    const untilMs = clock.monotonicMs() + lastWritesMsMax;
+    while (this.#lifecycle.isWriting && clock.monotonicMs() < untilMs)
+      await new Promise<void>((resolve) => clock.after(1, resolve));
   }
 
   /** Closes the native ports and the connections to the peers. Safe to call more than once. */
