@@ -108,11 +108,11 @@ test("keySeparators divides keys for top, du, a sync and Tab, but not for the lo
     settings: { keySeparators: '"/.:"', slowRequest: "1ms" },
   });
   const client = cluster.client({ timeoutMs: 30_000 });
-  await until(
-    "a slow request",
-    async () =>
-      (await client.put("a:token:1", "v".repeat(1e6))) && (await client.activity()).slowRequests.length > 0,
-  );
+  // Any request can take 1 ms, also the get that has waited for the leader.
+  const slowPut = await until("a slow put", async () => {
+    await client.put("a:token:1", "v".repeat(1e6));
+    return (await client.activity()).slowRequests.find(({ kind }) => kind === "put");
+  });
   for (const key of ["a:u.1", "a:v", "a:w/x.1", "a:x", "plain"]) await client.put(key, "v");
   const names = (rows) => rows.map(({ prefixText }) => prefixText).sort();
   const [activity, usage] = [await client.activity(), await client.usage()];
@@ -122,7 +122,7 @@ test("keySeparators divides keys for top, du, a sync and Tab, but not for the lo
   ]);
   expect([usage.prefixes, usage.otherPrefixes].map(names)).toEqual([["a:w/"], ["a:", "a:u."]]);
   expect(usage.otherPrefixes[0].keys).toBe(3);
-  expect(activity.slowRequests.at(-1)).toMatchObject({
+  expect(slowPut).toMatchObject({
     prefixText: "",
     otherPrefix: new TextEncoder().encode("a:token:"),
   });
