@@ -7,8 +7,7 @@ import { Cluster } from "../e2e/cluster.ts";
 import { temporaryFolder } from "../e2e/processes.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { pidsOf } from "./cluster-load.ts";
-import { medianOf } from "./data-cluster.ts";
-import { printTable } from "./markdown.ts";
+import { printTable, withSpread } from "./markdown.ts";
 import { numberOption } from "./options.ts";
 import { totalCpuMs } from "./processes.ts";
 
@@ -30,7 +29,7 @@ await runBenchmark(async () => {
       const figures = pairs.slice(1).map((pair) => pair.map((each) => each[field]));
       return [
         what,
-        ...[([a]) => a, ([, b]) => b, ([a, b]) => (100 * b) / a].map((pick) => medianOf(figures, pick)),
+        ...[([a]) => a, ([, b]) => b, ([a, b]) => (100 * b) / a].map((pick) => withSpread(figures.map(pick))),
       ];
     },
   );

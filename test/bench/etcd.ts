@@ -8,11 +8,12 @@ import { Cluster } from "../e2e/cluster.ts";
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
 import { cleanUp, track } from "../e2e/processes.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
-import { printTable } from "./markdown.ts";
+import { printTable, withSpread } from "./markdown.ts";
 import { namesOption, numberOption } from "./options.ts";
 import { awaitIdle, diskWrittenBytes, totalCpuMs, totalMegabytes } from "./processes.ts";
 import { compareShape, shapeColumns } from "./shapes/compare.ts";
 import { shapes } from "./shapes/shapes.ts";
+import { median } from "./store-report.ts";
 import { workloads } from "./workloads.ts";
 
 const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];
@@ -87,7 +88,6 @@ async function startKvraft(binary) {
   return { cluster, urls: cluster.etcdUrls, pids: cluster.servers.map(({ pid }) => pid) };
 }
 
-const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
 const measures = { port: measureGo, library: measureNative };
 
 async function compare(name) {
@@ -119,9 +119,9 @@ async function compare(name) {
     `${name}: ${sides[at].title}`,
     median(own.map(({ rate }) => rate)),
     median(own.map(({ micros }) => micros)),
-    median(own.map(({ micros }, round) => etcd[round].micros / micros)),
+    withSpread(own.map(({ micros }, round) => etcd[round].micros / micros)),
     sum(etcd, "micros") / sum(own, "micros"),
-    median(own.map(({ rate }, round) => rate / etcd[round].rate)),
+    withSpread(own.map(({ rate }, round) => rate / etcd[round].rate)),
     sum(own, "kilobytes") / rounds,
     median(own.map(({ megabytes }) => megabytes)),
   ]);

@@ -1,3 +1,5 @@
+import { median } from "./store-report.ts";
+
 /** Prints a table as Markdown, with aligned columns. A number keeps three digits, and NaN becomes "-". */
 export function printTable(heads: readonly string[], rows: readonly (readonly (string | number)[])[]): void {
   const texts = rows.map((row) => row.map((cell) => (typeof cell === "number" ? rounded(cell) : cell)));
@@ -9,6 +11,14 @@ export function printTable(heads: readonly string[], rows: readonly (readonly (s
 
 export function rounded(number: number): string {
   return Number.isNaN(number) ? "-" : number.toLocaleString("en", { maximumSignificantDigits: 3 });
+}
+
+/** The median, and the lowest and highest of several numbers. */
+export function withSpread(numbers: readonly number[]): string {
+  const [middle, ...ends] = [median(numbers) ?? Number.NaN, Math.min(...numbers), Math.max(...numbers)].map(
+    rounded,
+  );
+  return numbers.length <= 1 ? middle! : `${middle} (${ends.join(" to ")})`;
 }
 
 export type Figure = readonly [what: string, figure: number];

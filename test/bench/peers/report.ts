@@ -1,5 +1,5 @@
-import { medianOf } from "../data-cluster.ts";
-import { type Figure, printFigures, printTable, rounded } from "../markdown.ts";
+import { type Figure, printFigures, printTable, rounded, withSpread } from "../markdown.ts";
+import { median } from "../store-report.ts";
 import type { Figures, Run, System } from "./systems.ts";
 
 /** Most ratios are for this number of clients. */
@@ -33,7 +33,7 @@ export class Report {
           clients,
           `${kind}s`,
           name,
-          ...fields.map((field) => this.#median(name, kind, field, clients)),
+          ...fields.map((field) => withSpread(this.#rounds(name, kind, field, clients))),
         ]),
       ),
     );
@@ -68,7 +68,7 @@ export class Report {
     const lead = (clients: number) =>
       -largest(rivals.map(({ name }) => -ratio(name, "put", "perSecond", clients)));
     const ours = this.samples.filter(({ name, clients }) => name === "kvraft" && clients === mainClients);
-    const floorMs = medianOf(this.floorsMs, (ms) => ms);
+    const floorMs = median(this.floorsMs) ?? Number.NaN;
     return [
       ["puts, times dragonboat's", ratio("dragonboat", "put", "perSecond")],
       ["puts, times etcd's", ratio("etcd", "put", "perSecond")],
@@ -89,10 +89,14 @@ export class Report {
 
   /** NaN when the figure was not measured. */
   #median(name: Sample["name"], kind: Run["kind"], field: Field, clients = mainClients): number {
+    return median(this.#rounds(name, kind, field, clients)) ?? Number.NaN;
+  }
+
+  #rounds(name: Sample["name"], kind: Run["kind"], field: Field, clients: number): number[] {
     const samples = this.samples.filter(
       (each) => each.name === name && each.kind === kind && each.clients === clients,
     );
-    return medianOf(samples, (sample) => sample[field]!);
+    return samples.map((sample) => sample[field]!);
   }
 }
 

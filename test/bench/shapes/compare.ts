@@ -5,9 +5,10 @@ import { binary } from "../../e2e/binary.ts";
 import { background, goProgram } from "../../e2e/outside/programs.ts";
 import { temporaryFolder, track } from "../../e2e/processes.ts";
 import { startEtcdCluster } from "../etcd-cluster.ts";
-import { rounded } from "../markdown.ts";
+import { withSpread } from "../markdown.ts";
 import { namesOption, numberOption } from "../options.ts";
 import { awaitIdle, totalCpuMs, totalMegabytes } from "../processes.ts";
+import { median } from "../store-report.ts";
 import { aging, shapes } from "./shapes.ts";
 import { runByLibrary } from "./steps.ts";
 
@@ -43,13 +44,6 @@ async function measure({ urls, pids, run }, shape) {
   const megabytes = totalMegabytes(pids);
   await awaitIdle(pids, 300, 120_000);
   return { cpu: (totalCpuMs(pids) - cpuMs) / 1000, wall: (endedMs - beganMs) / 1000, megabytes };
-}
-
-const median = (numbers) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1];
-
-function withSpread(numbers) {
-  const [middle, ...ends] = [median(numbers), Math.min(...numbers), Math.max(...numbers)].map(rounded);
-  return numbers.length === 1 ? middle : `${middle} (${ends.join(" to ")})`;
 }
 
 /** Returns a row for each side. A failed request is a result too, and ends only its side. */

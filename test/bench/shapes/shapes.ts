@@ -30,7 +30,7 @@ const elsewhere = { prefix: "/registry/nodes/" };
 export const aging = [fill(20_000, 500, 3, { first: 5e8 }), thin(20_000, 0, { first: 5e8 })];
 
 export const shapes = {
-  "list-churned": (size) => ({ once: [fill(500, 500, 120 * size)], run: [lists(300, 500)] }),
+  "list-churned": (size) => ({ once: [fill(500, 500, 120 * size)], run: [lists(90, 500)] }),
   "list-node-leases": (size) => ({ once: [fill(5000, 500, 30 * size)], run: [lists(45, 5000)] }),
   "list-thinned": (size) => ({
     once: [fill(50_000 * size, 500), thin(50_000 * size, 4)],
