@@ -46,6 +46,7 @@ type twin struct {
 	user        string
 	count       int
 	outcomes    map[string]int
+	failures    map[login]int
 	recent      []string
 	planted     string
 	differences int
@@ -61,7 +62,7 @@ func main() {
 	planted := flag.String("plant", "", "a fault to plant into kvraft's requests: limit")
 	flag.Parse()
 	fmt.Println("seed", *seed)
-	t := &twin{Rand: rand.New(rand.NewSource(*seed)), revision: 1, user: "root", outcomes: map[string]int{}, planted: *planted}
+	t := &twin{Rand: rand.New(rand.NewSource(*seed)), revision: 1, user: "root", outcomes: map[string]int{}, failures: map[login]int{}, planted: *planted}
 	t.sides = [2]*side{dial(*etcd), dial(*kvraft)}
 	t.watchdog = time.AfterFunc(patience, func() {
 		fmt.Printf("%s\nNo answer at request %d\n", strings.Join(t.recent, "\n"), t.count)

@@ -1,8 +1,13 @@
 package main
 
 import (
+	"fmt"
+	"time"
+
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -65,13 +70,39 @@ func (t *twin) permittedRange() (key, end []byte) {
 	return []byte(bounds[0]), []byte(bounds[1])
 }
 
+// A member of kvraft delays a user's logins after more than this many wrong passwords in a row. etcd never does.
+const freeFailures = 2
+
+type login struct {
+	member *grpc.ClientConn
+	name   string
+}
+
+// Returns the wait that a throttled login names, and 0 for any other outcome.
+func delayOf(err error) time.Duration {
+	seconds := 0
+	fmt.Sscanf(status.Convert(err).Message(), "kvraft: Too many wrong passwords for this user from this address; try again in %d s", &seconds)
+	return time.Duration(seconds) * time.Second
+}
+
 func (t *twin) logIn(name, password string) {
 	request := &pb.AuthenticateRequest{Name: name, Password: password}
 	t.as("", func() {
 		t.both("Auth/Authenticate", request, &pb.AuthenticateResponse{}, func(s *side, _, response proto.Message) error {
-			err := s.member.Invoke(t.contextOf(s), "/etcdserverpb.Auth/Authenticate", request, response)
+			send := func() error {
+				return s.member.Invoke(t.contextOf(s), "/etcdserverpb.Auth/Authenticate", request, response)
+			}
+			attempt, err := login{s.member, name}, send()
+			if delay := delayOf(err); delay > 0 && t.failures[attempt] > freeFailures {
+				t.outcomes["kvraft delays a login after wrong passwords"]++
+				time.Sleep(delay)
+				err = send()
+			}
 			if err == nil {
 				s.tokens[name] = response.(*pb.AuthenticateResponse).Token
+				delete(t.failures, attempt)
+			} else if t.usersOn {
+				t.failures[attempt]++
 			}
 			return err
 		})
