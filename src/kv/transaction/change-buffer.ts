@@ -38,7 +38,7 @@ export interface BufferedChange {
  */
 export interface BulkDeletion {
   has(key: Bytes): boolean;
-  /** Yields the keys in order, from the store as it is then. Undefined is a chance to pause. */
+  /** Yields the keys in order, without those that an earlier clearance has deleted. Undefined is a chance to pause. */
   keys(): Iterable<Bytes | undefined>;
   readonly count: number;
   /** Its position among the changes. */

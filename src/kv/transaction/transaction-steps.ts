@@ -1,10 +1,10 @@
 import { unreachable } from "../../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
-import { ByteWriter } from "../../lib/codec.ts";
+import { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type Steps, stepBytes } from "../execution.ts";
 import type { Overdue } from "../expiry/overdue.ts";
 import { wideLevel } from "../feature-level.ts";
-import { isInRange } from "../key-range.ts";
+import { isInRange, type KeyRange } from "../key-range.ts";
 import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import { type Query, Selector } from "../query.ts";
@@ -59,6 +59,8 @@ export interface TransactionContext {
 
 /** A clear or a revocation deletes this many keys one by one, and the rest as one `Clearance`. */
 const listedKeysMax = 64;
+/** Up to this many bytes of cleared keys are remembered, which spares a second walk when they are deleted. */
+const rememberedBytesMax = 8_000_000;
 
 /** Shorter results are copied, which is faster than creating a view. */
 const shortBytes = 1024;
@@ -442,6 +444,8 @@ export class TransactionSteps {
     const { payload, buffer } = this;
     const listedMax = type === "clear" ? listedKeysMax : Number.POSITIVE_INFINITY;
     let [count, cleared] = [0, 0];
+    const remembered = new ByteWriter(0);
+    let rest: KeyRange | undefined;
     for (const key of buffer.keysIn(range)) {
       yield;
       if (key === undefined) continue;
@@ -450,18 +454,28 @@ export class TransactionSteps {
       else this.#scan(key);
       while (returnsPrevious && !this.#load(key, "record")) yield;
       if (returnsPrevious) this.#row(key, buffer.getRecord(key));
-      if (isListed) this.#remove(key);
-      else cleared++;
+      if (isListed) {
+        this.#remove(key);
+        continue;
+      }
+      cleared++;
+      if (this.#clearedBytes <= rememberedBytesMax) remembered.bytes(key);
+      else rest ??= { start: key, end: range.end };
     }
     if (cleared > 0)
       buffer.clear({
         count: cleared,
         has: (key) => isInRange(range, key),
-        keys: () => this.#stored.keysIn(range, undefined, free),
+        keys: () => this.#clearedKeys(remembered.view(), rest),
       });
     if (returnsPrevious) payload.u8(endMark);
     payload.varint(count);
     return "OK";
+  }
+
+  *#clearedKeys(remembered: Bytes, rest: KeyRange | undefined): Iterable<Bytes | undefined> {
+    for (const reader = new ByteReader(remembered); reader.remaining > 0; ) yield reader.copiedBytes();
+    if (rest !== undefined) yield* this.#stored.keysIn(rest, undefined, free);
   }
 
   #row(key: Bytes, record: KeyRecord | undefined): void {

@@ -85,6 +85,22 @@ for (const [name, commandFor] of Object.entries(largeCommands))
     expect([events.length, events]).toEqual([20_000, events.toSorted()]);
   });
 
+test("clears of more keys than they remember delete each key once, and none that is put later", () => {
+  const replica = new TimedReplica(wideLevel);
+  const names = Array.from({ length: 10_000 }, (_, at) => `k${10_000 + at}`.padEnd(1_000, "."));
+  for (const name of [...names, "l"]) replica.run(put(name));
+  const { revision } = replica.machine;
+  const clear = (prefix) => ({ type: "clear", range: rangeOfPrefix(toUtf8(prefix)), returnsPrevious: false });
+  const kept = [names[500], names[8_500]];
+  expect(replica.run(clear("k19"), clear("k"), ...kept.map((name) => put(name))).status).toBe("OK");
+  const deleted = [...names.slice(9_000), ...names.slice(0, 9_000)].filter((name) => !kept.includes(name));
+  const short = (event) => event.replaceAll(".", "");
+  expect(replica.eventsAfter(revision).map(short)).toEqual(
+    [...deleted.map((name) => `delete ${name}`), ...kept.map((name) => `put ${name}`)].map(short),
+  );
+  expect(replica.rows("k")).toBe(3);
+});
+
 test("a lease takes 100,000 keys and no more, and a query finds the oldest of them", () => {
   const replica = filled(wideLeaseKeysMax);
   expect(replica.run(put("more", { lease })).status).toBe("ErrLeaseLimit");
