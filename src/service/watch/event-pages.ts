@@ -7,6 +7,7 @@ import type { KeyRecord } from "../../kv/key-record.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
+import { LastRecords } from "./last-records.ts";
 import { indexOfRevision, type RecentEvents } from "./recent-events.ts";
 import { SharedPages, type Step } from "./shared-pages.ts";
 import { eventPageBytes, pageEventBytes, recentBytesMax, timeScaleMax } from "./watch-limits.ts";
@@ -30,7 +31,8 @@ export class EventPages {
   readonly #pageTime: TimeShare;
   readonly #machine: StateMachine;
   readonly #recent: RecentEvents;
-  readonly shared = new SharedPages();
+  readonly #shared = new SharedPages();
+  readonly #last = new LastRecords();
   #empty: EventPage = { events: [], upTo: 0 };
 
   constructor(clock: Clock, machine: StateMachine, recent: RecentEvents) {
@@ -38,6 +40,11 @@ export class EventPages {
     this.#pageTime = new TimeShare(clock, shareMs.eventPage);
     this.#machine = machine;
     this.#recent = recent;
+  }
+
+  clearCaches(): void {
+    this.#shared.clear();
+    this.#last.clear();
   }
 
   /** Returns an empty page, which says that there are no more events up to the revision `upTo`. */
@@ -74,11 +81,11 @@ export class EventPages {
       };
     }
     const nowMs = this.#clock.monotonicMs();
-    const shared = this.shared.find(watcher, nowMs);
+    const shared = this.#shared.find(watcher, nowMs);
     if (shared !== undefined) return shared;
     try {
       const step = this.#make(watcher, events, start, end, pageBytes);
-      if (step !== undefined) this.shared.keep(watcher, step, nowMs);
+      if (step !== undefined) this.#shared.keep(watcher, step, nowMs);
       return step;
     } finally {
       this.#recent.trim();
@@ -198,10 +205,17 @@ export class EventPages {
     isRecent: boolean,
   ): PageEvent | undefined {
     const record = this.#read(event, "record", isRecent);
-    const found = withPrevious ? this.#read(event, "previous", isRecent) : undefined;
+    const found = withPrevious ? this.#previous(event, record, isRecent) : undefined;
     const previous = found === "unread" && mayLackPrevious === true ? undefined : found;
     if (record === "unread" || previous === "unread") return undefined;
     return { kind: event.kind, revision: event.revision, key: event.key, record, previous };
+  }
+
+  #previous(event: KeptEvent, record: KeptEvent["record"], isRecent: boolean): KeptEvent["previous"] {
+    const mayBeKept =
+      !isRecent && typeof record === "object" && event.revision > this.#machine.compactRevision;
+    const kept = mayBeKept ? this.#last.exchange(event.key, record) : undefined;
+    return kept ?? this.#read(event, "previous", isRecent);
   }
 
   #read(event: KeptEvent, field: "record" | "previous", isRecent: boolean): KeyRecord | undefined | "unread" {

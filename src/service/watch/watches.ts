@@ -315,7 +315,7 @@ export class Watches implements HistoryListener {
     if (isDue) {
       // Recheck the watches even if no permission has changed, because a login token may have expired.
       if (this.#options.authorizer.isEnabled) this.#checkPermissions();
-      this.#pages.shared.clear();
+      this.#pages.clearCaches();
       this.#recent.dropUpTo(this.#sweep.revision);
       this.#sweep = { number: this.#sweep.number + 1, atMs, revision };
       if (this.#catchingUp.first === undefined && !this.#wasWindowUsed) this.#window = undefined;

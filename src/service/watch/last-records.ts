@@ -1,0 +1,39 @@
+import type { KeyRecord } from "../../kv/key-record.ts";
+import { keyAsMapKey } from "../../kv/lease/lease-table.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { objectBytes } from "./watch-limits.ts";
+
+const bytesMax = 4 * 1024 * 1024;
+/** A larger value may be a view of a whole block, and costs more to send than to find. */
+const valueBytesMax = 4096;
+
+/**
+ * The record of each key that was last read from the history. It is the previous value of that key's next event, and so
+ * spares a search of the store.
+ */
+export class LastRecords {
+  readonly #records = new Map<string, KeyRecord>();
+  #bytes = 0;
+
+  /** Keeps `record` if there is room. Returns the version just before it, if that was kept. */
+  exchange(key: Bytes, record: KeyRecord): KeyRecord | undefined {
+    const name = keyAsMapKey(key);
+    const last = this.#records.get(name);
+    const bytes = this.#bytes + sizeOf(key, record) - (last === undefined ? 0 : sizeOf(key, last));
+    // A key that has only just been created may never change.
+    if (record.count > 1 && bytes <= bytesMax && record.value.length <= valueBytesMax) {
+      this.#records.set(name, record);
+      this.#bytes = bytes;
+    }
+    return last?.created === record.created && last.count + 1 === record.count ? last : undefined;
+  }
+
+  clear(): void {
+    this.#records.clear();
+    this.#bytes = 0;
+  }
+}
+
+function sizeOf(key: Bytes, { value }: KeyRecord): number {
+  return 2 * objectBytes + key.length + value.length;
+}
