@@ -120,8 +120,10 @@ export class QuerySink implements ScanSink {
   take(row: StoredRow): boolean {
     const sink = this.#output;
     if (this.selector !== undefined && !this.#isCounting) {
-      const { key, record } = copyOfRow(row, this.#query.sortBy === "value");
-      this.selector.add(key, record);
+      if (!this.selector.rejects(row)) {
+        const { key, record } = copyOfRow(row, this.#query.sortBy === "value");
+        this.selector.add(key, record);
+      }
       this.#isCounting = !this.selector.wantsRecord;
     } else if (!this.#isCounting && (!this.#hasBounds || isWithinBounds(this.#query, row))) {
       if (this.#shownCount === this.#limit) this.hasMore = this.#isCounting = true;

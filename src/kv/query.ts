@@ -131,6 +131,20 @@ export class Selector {
     this.count += count;
   }
 
+  /** Counts a key in the place of `add`, and returns true, if its numbers alone keep it out of the result. */
+  rejects(numbers: Pick<KeyRecord, "created" | "modified" | "count">): boolean {
+    const { sortBy, isDescending, limit } = this.#query;
+    if (isWithinBounds(this.#query, numbers)) {
+      // A lock asks for one row, among all its contenders.
+      const best = limit === 1 ? this.#rows[0]?.record : undefined;
+      if (best === undefined || sortBy === "key" || sortBy === "value") return false;
+      if (isDescending ? numbers[sortBy] > best[sortBy] : numbers[sortBy] < best[sortBy]) return false;
+      this.#matchCount++;
+    }
+    this.count++;
+    return true;
+  }
+
   add(key: Bytes, record: KeyRecord): void {
     const { reads, sortBy, limit } = this.#query;
     this.count++;
@@ -157,7 +171,7 @@ export class Selector {
     if (this.#isPlain) return;
     const sign = isDescending ? -1 : 1;
     const rows = this.#rows;
-    // A lock asks for one row, and so gets here for each of its contenders.
+    // A query for one row may get here for each key.
     if (rows.length !== 2) rows.sort((one, other) => sign * orderOf(sortBy, one, other));
     else if (sign * orderOf(sortBy, rows[0]!, rows[1]!) > 0) rows.reverse();
     while (limit > 0 && rows.length > limit) this.bytes -= bytesOf(rows.pop()!);

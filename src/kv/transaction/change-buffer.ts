@@ -1,11 +1,11 @@
-import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, compareRange, equalBytes } from "../../lib/bytes.ts";
 import type { OnChange } from "../execution.ts";
 import type { KeyRange } from "../key-range.ts";
 import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import { effortOf } from "../state-limits.ts";
 import type { StateStore } from "../state-store.ts";
-import type { Parts, StoredKeys } from "./stored-keys.ts";
+import type { Parts, RowFilter, StoredKeys } from "./stored-keys.ts";
 
 /** A key's lease and expiry, and whether the key is pinned to the lease. */
 export interface HeldLifetime extends Lifetime {
@@ -51,6 +51,7 @@ export interface BufferOwner {
   readonly stored: StoredKeys;
   /** Called when a scan passes a key that a change, a clearance or its time has ended, to count that work. */
   passed(by: "change" | "clearance" | "time"): void;
+  readonly mayHaveOverdue: boolean;
   /** A stored key for which this is true counts as missing. */
   isOverdue(key: Bytes): boolean;
   /** Prepares `isOverdue`. Returns false if the transaction must pause and call this again. */
@@ -199,13 +200,24 @@ export class ChangeBuffer {
   /**
    * Yields the keys in `range` in order, with the buffered changes applied. Yields undefined for each deleted key, so that
    * the caller can pause in a long series of tombstones. The caller may put or delete the key just yielded.
+   *
+   * `filter` is offered stored keys that nothing can hide, each at its place in the order. What it takes counts as read.
    */
-  *keysIn(range: KeyRange): IterableIterator<Bytes | undefined> {
+  *keysIn(range: KeyRange, filter?: RowFilter): IterableIterator<Bytes | undefined> {
     const changes = this.#changes;
     let at = this.#placeOf(range.start);
     const isBefore = (end: Bytes | undefined) =>
       at < changes.length && (end === undefined || compareBytes(changes[at]!.userKey, end) < 0);
-    for (const key of this.#owner.stored.keysIn(range)) {
+    const offer: RowFilter = (row) => {
+      if (at < changes.length && compareRange(row.bytes, row.keyStart, row.keyEnd, changes[at]!.key) >= 0)
+        return false;
+      if (!filter!(row)) return false;
+      this.#readBytes += row.valueBytes;
+      return true;
+    };
+    const { stored, mayHaveOverdue } = this.#owner;
+    const mayOffer = filter !== undefined && !mayHaveOverdue && this.clearances.length === 0;
+    for (const key of stored.keysIn(range, undefined, stored.spend, mayOffer ? offer : undefined)) {
       if (key === undefined) {
         yield undefined;
         continue;

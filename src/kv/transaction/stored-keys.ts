@@ -16,6 +16,12 @@ export interface Parts {
   readonly record: KeyRecord;
 }
 
+/** Returns true if it has dealt with a live key by its row alone. The walk then neither copies nor yields that key. */
+export type RowFilter = (row: StoredRow) => boolean;
+
+/** So many filtered rows make one step. */
+const rowsPerStep = 8;
+
 /**
  * The clients' keys in the store, as one transaction reads them. The store does not change meanwhile, so what was read of
  * the last key is remembered.
@@ -48,12 +54,17 @@ export class StoredKeys {
   }
 
   /** Yields the keys of a range, at a revision or at the present one. Undefined is a chance to pause. */
-  *keysIn(range: KeyRange, at?: AtSequence, spend = this.spend): Generator<Bytes | undefined, void> {
+  *keysIn(
+    range: KeyRange,
+    at?: AtSequence,
+    spend = this.spend,
+    filter?: RowFilter,
+  ): Generator<Bytes | undefined, void> {
     const end = range.end === undefined ? userKeysEnd : userKey(range.end);
     const walk = new StoreWalk(this.#state, userKey(range.start), { readsHeads: true, ...at });
     const { iterator } = walk;
     try {
-      for (;;) {
+      for (let filtered = 0; ; ) {
         while (!walk.arrive()) yield undefined;
         const jumpedSince = iterator.takeJumpedSince();
         if (!iterator.valid() || iterator.compareKey(end) >= 0)
@@ -64,6 +75,10 @@ export class StoredKeys {
         else {
           this.#tombstones?.stopAt(key, jumpedSince);
           spend(key.length * effortOf.keyByte + (isMissing ? effortOf.laterKey : 0));
+        }
+        if (!isMissing && filter?.(iterator.row())) {
+          if (++filtered % rowsPerStep === 0) yield undefined;
+          continue;
         }
         const found = isMissing ? undefined : copyBetween(key, 1, key.length);
         if (found !== undefined && at === undefined) this.#turnTo(found, iterator);

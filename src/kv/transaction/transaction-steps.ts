@@ -28,7 +28,7 @@ import { isTrueFor, type TxnComparison } from "./comparison.ts";
 import { addToNumber } from "./decimal-number.ts";
 import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
 import type { PutExpiry } from "./put-operation.ts";
-import { type Parts, StoredKeys } from "./stored-keys.ts";
+import { type Parts, type RowFilter, StoredKeys } from "./stored-keys.ts";
 import type {
   AddOperation,
   DeleteOperation,
@@ -119,6 +119,7 @@ export class TransactionSteps {
         else if (by === "change") this.#visit();
         else this.#scan();
       },
+      mayHaveOverdue: overdue !== undefined,
       isOverdue: this.#isOverdue,
     };
     this.buffer = new ChangeBuffer(revision, owner);
@@ -211,7 +212,13 @@ export class TransactionSteps {
       return isTrueFor(comparison, before.getPart(keys, part));
     }
     let isEmpty = true;
-    for (const key of before.keysIn(keys)) {
+    const holds: RowFilter = (row) => {
+      if (!isTrueFor(comparison, row)) return false;
+      this.#visit();
+      isEmpty = false;
+      return true;
+    };
+    for (const key of before.keysIn(keys, part === "record" ? undefined : holds)) {
       yield;
       if (key === undefined) continue;
       this.#visit();
@@ -396,7 +403,13 @@ export class TransactionSteps {
     const selector = new Selector(query);
     this.#selector = selector;
     const part = query.reads === "records" || query.sortBy === "value" ? "record" : "wholeHead";
-    for (const key of at === undefined ? this.buffer.keysIn(range) : this.#stored.keysIn(range, at)) {
+    const isRejected: RowFilter = (row) => {
+      if (!selector.wantsRecord || !selector.rejects(row)) return false;
+      this.#scan();
+      return true;
+    };
+    const filter = query.sortBy === "key" || query.sortBy === "value" ? undefined : isRejected;
+    for (const key of at === undefined ? this.buffer.keysIn(range, filter) : this.#stored.keysIn(range, at)) {
       yield;
       if (key === undefined) continue;
       this.#scan();

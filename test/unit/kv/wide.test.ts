@@ -119,6 +119,53 @@ test("a lease takes 100,000 keys and no more, and a query finds the oldest of th
   expect(replica.machine.get(toUtf8("a"))).toBeUndefined();
 });
 
+const oldest = { type: "query", query: queryOf(range, { sortBy: "created", limit: 1 }) };
+const allExist = { subject: "modified", relation: "greater", operand: 0, keys: range };
+const rangeCommands = {
+  "a query for the oldest key": (times) => commandOf(Array(times).fill(oldest)),
+  "a comparison": (times) =>
+    bytesOf({
+      type: "transaction",
+      ...head,
+      transaction: { ...transactionOf([]), comparisons: Array(times).fill(allExist) },
+    }),
+};
+
+test.each([
+  ["a query for the oldest key", 10_000, 0, 100],
+  ["a query for the oldest key", 64, 2 ** 16, 16],
+  ["a comparison", 1_000, 0, 10],
+  ["a comparison", 64, 2 ** 16, 16],
+])("%s counts all %d keys of %d bytes for the limits, as in every release", (name, keys, bytes, timesMax) => {
+  const replica = new TimedReplica(wideLevel);
+  replica.run(...Array.from({ length: keys }, (_, at) => put(`k${at}`, { value: new Uint8Array(bytes) })));
+  const statusOf = (times) => replica.propose(rangeCommands[name](times)).status;
+  expect([timesMax, timesMax + 1].map(statusOf)).toEqual(["OK", "ErrTooMuch"]);
+});
+
+test.each(Object.keys(rangeCommands))("%s passes several keys in a step, and still pauses", (name) => {
+  const replica = filled(10_000);
+  let slices = 1;
+  let result = replica.machine.applyCommand(++replica.applied, rangeCommands[name](1));
+  for (; result === undefined; slices++) result = replica.machine.continueCommand();
+  expect(result.status).toBe("OK");
+  expect(slices).toBeWithin(4, 10);
+});
+
+test("a query for the oldest key counts none that is cleared or overdue", () => {
+  const replica = new TimedReplica(7);
+  replica.run(grant(lease, 1_000), put("k0"), put("k2", { lease }), put("k3"));
+  replica.run(...Array.from({ length: 100 }, (_, at) => put(`k1${at}`)));
+  const countAfter = (...before) => {
+    const operations = [...before, oldest];
+    const reader = new ByteReader(replica.run(...operations).payload);
+    return decodeTransactionResult(reader, transactionOf(operations)).results.at(-1).count;
+  };
+  expect(countAfter({ type: "clear", range: rangeOfPrefix(toUtf8("k1")), returnsPrevious: false })).toBe(3);
+  replica.nowMs += 1_000;
+  expect(countAfter()).toBe(2);
+});
+
 test("a query reads an old revision, and fails for one that is compacted or in the future", () => {
   const replica = new TimedReplica(wideLevel);
   for (const value of ["2", "3", "4"]) replica.run(put("k", { value: toUtf8(value) }));
