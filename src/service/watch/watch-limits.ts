@@ -28,6 +28,8 @@ export const windowBytes = 256 * 1024;
  */
 export const nearRevisionsMax = 256;
 export const gatherMs = 100;
+/** That time doubles, up to this, while a pass over the history takes longer. */
+export const gatherMsMax = 400;
 /**
  * The interval between cleanups (`Watches.tick`), in ms. A cleanup drops the events that were cached before the previous
  * cleanup. So an event stays cached for one to two intervals.

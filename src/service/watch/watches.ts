@@ -24,6 +24,7 @@ import type { Step } from "./shared-pages.ts";
 import {
   crowdMin,
   gatherMs,
+  gatherMsMax,
   nearRevisionsMax,
   restMs,
   sweepsPerProgress,
@@ -89,6 +90,7 @@ export class Watches implements HistoryListener {
   readonly #grown = new Set<Watcher>();
   #rest: Timer | undefined;
   #nextGroup: Timer | undefined;
+  #gatherMs = gatherMs;
   /** See `#nextBehind`. */
   #isTurnOfFurthest = false;
   #window: HistoryWindow | undefined;
@@ -206,8 +208,10 @@ export class Watches implements HistoryListener {
   }
 
   readonly #startGroup = (): void => {
+    const isReading = (this.#catchingUp.first ?? this.#behind.first) !== undefined;
+    this.#gatherMs = isReading ? Math.min(2 * this.#gatherMs, gatherMsMax) : gatherMs;
     this.#nextGroup =
-      this.#gathering.size === 0 ? undefined : this.#options.clock.after(gatherMs, this.#startGroup);
+      this.#gathering.size === 0 ? undefined : this.#options.clock.after(this.#gatherMs, this.#startGroup);
     while (this.#gathering.first !== undefined) this.#enqueue(this.#gathering.first);
   };
 

@@ -269,6 +269,7 @@ test("many watchers that are behind read the history once, in several turns", ()
 
 test.each([
   ["a turn", 1, 8],
+  ["10 ms", 10, 13],
   ["a group", gatherMs, 3],
 ])("watchers that resume %s apart share their passes over the history", (_, apartMs, passesMax) => {
   const scene = new Scene();
@@ -283,7 +284,7 @@ test.each([
   scene.settle([new Reader(scene, { key: "k", from: 2 })]);
   const windowsPerPass = reads.mock.calls.length;
   reads.mockClear();
-  const readers = Array.from({ length: apartMs === 1 ? 200 : 20 }, (_, at) => {
+  const readers = Array.from({ length: apartMs < gatherMs ? 200 : 20 }, (_, at) => {
     const reader = new Reader(scene, { key: `k${399 - at}`, from: 2 });
     scene.clock.run(apartMs);
     for (let turn = 0; turn < 2; turn++) scene.watches.turnEnds();
