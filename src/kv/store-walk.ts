@@ -1,7 +1,13 @@
 import type { Bytes } from "../lib/bytes.ts";
-import { successorOf } from "../lib/bytes.ts";
+import { emptyBytes, successorOf } from "../lib/bytes.ts";
 import type { ReadState } from "./state.ts";
-import type { AtSequence, StoreIterator, StoreIteratorOptions } from "./state-store.ts";
+import type { AtSequence, StoredRow, StoreIterator, StoreIteratorOptions } from "./state-store.ts";
+
+/** Returns true if it has dealt with a key by its row alone, and otherwise has no effect. That key is never copied. */
+export type RowFilter = (row: StoredRow) => boolean;
+
+/** One step passes at most this many filtered rows. */
+const filteredMax = 16;
 
 /**
  * Takes a command through the store's keys and tombstones one by one, because it counts its steps.
@@ -14,6 +20,7 @@ export class StoreWalk {
   /** What `arrive` has to do: nothing, step beyond `#key`, seek it, or seek beyond it because the step was cut short. */
   #move: "none" | "next" | "seek" | "seek-next" = "seek";
   #key: Bytes;
+  #filter: RowFilter | undefined;
 
   constructor(
     { store, waits }: Pick<ReadState, "store" | "waits">,
@@ -25,8 +32,9 @@ export class StoreWalk {
     this.#key = start;
   }
 
-  /** The next `arrive` moves to the next key. */
-  leave(): void {
+  /** The next `arrive` moves to the next key, and may pass some that `filter` takes. */
+  leave(filter?: RowFilter): void {
+    this.#filter = filter;
     this.#key = this.iterator.key();
     this.#move = "next";
   }
@@ -46,10 +54,27 @@ export class StoreWalk {
     this.iterator.close();
   }
 
+  #passFiltered(filter: RowFilter): void {
+    const { iterator } = this;
+    let [bytes, keyStart, keyEnd] = [emptyBytes, 0, 0];
+    try {
+      for (let count = 0; count < filteredMax && iterator.valid(); count++) {
+        const row = iterator.row();
+        if (!filter(row)) return;
+        ({ bytes, keyStart, keyEnd } = row);
+        iterator.next();
+      }
+    } catch (error) {
+      if (bytes !== emptyBytes) this.#key = bytes.subarray(keyStart, keyEnd);
+      throw error;
+    }
+  }
+
   static #arrive(walk: StoreWalk): void {
     if (walk.#move === "next") {
       walk.#move = "seek-next";
       walk.iterator.next();
+      if (walk.#filter !== undefined) walk.#passFiltered(walk.#filter);
     } else walk.iterator.seek(walk.#move === "seek" ? walk.#key : successorOf(walk.#key));
     walk.#move = "none";
   }

@@ -94,7 +94,7 @@ const leaseFlag = 4;
 const expiryFlag = 8;
 const allFlags = 15;
 const headerBytes = 2;
-const leaseBytes = 8;
+export const leaseBytes = 8;
 
 export const tombstoneRecord: Bytes = new Uint8Array([recordFormat, tombstoneFlag | completeFlag]);
 
@@ -243,7 +243,8 @@ interface StoredPlace extends MutableLife {
   valueStart: number;
   valueEnd: number;
   valueBytes: number;
-  lease: string | undefined;
+  hasLease: boolean;
+  readonly leaseId: Bytes;
   expires: number | undefined;
 }
 
@@ -255,12 +256,16 @@ export function readStored(bytes: Bytes, start: number, end: number, place: Stor
   let at = readLife(bytes, start, end, place);
   const flags = bytes[start + 1]!;
   const isDeleted = (flags & tombstoneFlag) !== 0;
-  place.lease = undefined;
+  place.hasLease = !isDeleted && (flags & leaseFlag) !== 0;
+  if (place.hasLease) {
+    if (at + leaseBytes > end) throw new DecodeError("a record ends inside its header");
+    copyRange(bytes, at, at + leaseBytes, place.leaseId, 0);
+    at += leaseBytes;
+  }
   place.expires = undefined;
-  if (!isDeleted && (flags & (leaseFlag | expiryFlag)) !== 0) {
+  if (!isDeleted && (flags & expiryFlag) !== 0) {
     const reader = new ByteReader(bytes, at, end);
-    if ((flags & leaseFlag) !== 0) place.lease = reader.id();
-    if ((flags & expiryFlag) !== 0) place.expires = reader.varint();
+    place.expires = reader.varint();
     at = end - reader.remaining;
   }
   place.isDeleted = isDeleted;

@@ -5,7 +5,8 @@ import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
 import { userKey } from "../keys.ts";
 import { effortOf } from "../state-limits.ts";
 import type { StateStore } from "../state-store.ts";
-import type { Parts, RowFilter, StoredKeys } from "./stored-keys.ts";
+import type { RowFilter } from "../store-walk.ts";
+import type { Parts, StoredKeys } from "./stored-keys.ts";
 
 /** A key's lease and expiry, and whether the key is pinned to the lease. */
 export interface HeldLifetime extends Lifetime {

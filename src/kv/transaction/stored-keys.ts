@@ -6,7 +6,7 @@ import { userKey, userKeysEnd } from "../keys.ts";
 import type { ReadState } from "../state.ts";
 import { effortOf } from "../state-limits.ts";
 import type { AtSequence, StoredRow, StoreIterator } from "../state-store.ts";
-import { StoreWalk } from "../store-walk.ts";
+import { type RowFilter, StoreWalk } from "../store-walk.ts";
 import { PassedTombstones } from "./passed-tombstones.ts";
 
 /** What a transaction can read of a key, from the cheapest to the dearest. */
@@ -15,12 +15,6 @@ export interface Parts {
   readonly wholeHead: WholeHead;
   readonly record: KeyRecord;
 }
-
-/** Returns true if it has dealt with a live key by its row alone. The walk then neither copies nor yields that key. */
-export type RowFilter = (row: StoredRow) => boolean;
-
-/** So many filtered rows make one step. */
-const rowsPerStep = 8;
 
 /**
  * The clients' keys in the store, as one transaction reads them. The store does not change meanwhile, so what was read of
@@ -63,22 +57,27 @@ export class StoredKeys {
     const end = range.end === undefined ? userKeysEnd : userKey(range.end);
     const walk = new StoreWalk(this.#state, userKey(range.start), { readsHeads: true, ...at });
     const { iterator } = walk;
+    const passes: RowFilter | undefined =
+      filter &&
+      ((row) => {
+        if (iterator.compareKey(end) >= 0) return false;
+        if (row.isDeleted) return !iterator.hasNewer();
+        if (!filter(row)) return false;
+        spend((row.keyEnd - row.keyStart) * effortOf.keyByte);
+        return true;
+      });
     try {
-      for (let filtered = 0; ; ) {
+      for (;;) {
         while (!walk.arrive()) yield undefined;
         const jumpedSince = iterator.takeJumpedSince();
         if (!iterator.valid() || iterator.compareKey(end) >= 0)
           return this.#tombstones?.stopAt(end, jumpedSince);
         const [key, isMissing] = [iterator.key(), iterator.isDeleted()];
-        walk.leave();
+        walk.leave(isMissing ? undefined : passes);
         if (isMissing && !iterator.hasNewer()) this.#passTombstone(walk, jumpedSince, at);
         else {
           this.#tombstones?.stopAt(key, jumpedSince);
           spend(key.length * effortOf.keyByte + (isMissing ? effortOf.laterKey : 0));
-        }
-        if (!isMissing && filter?.(iterator.row())) {
-          if (++filtered % rowsPerStep === 0) yield undefined;
-          continue;
         }
         const found = isMissing ? undefined : copyBetween(key, 1, key.length);
         if (found !== undefined && at === undefined) this.#turnTo(found, iterator);

@@ -23,12 +23,13 @@ import {
   visitedKeysMax,
 } from "../state-limits.ts";
 import type { AtSequence } from "../state-store.ts";
+import type { RowFilter } from "../store-walk.ts";
 import { type BufferOwner, ChangeBuffer, valueBytesOf } from "./change-buffer.ts";
 import { isTrueFor, type TxnComparison } from "./comparison.ts";
 import { addToNumber } from "./decimal-number.ts";
 import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
 import type { PutExpiry } from "./put-operation.ts";
-import { type Parts, type RowFilter, StoredKeys } from "./stored-keys.ts";
+import { type Parts, StoredKeys } from "./stored-keys.ts";
 import type {
   AddOperation,
   DeleteOperation,

@@ -1,5 +1,6 @@
 import { type Bytes, compareRange, emptyBytes } from "../../lib/bytes.ts";
-import type { MutableLife } from "../record.ts";
+import { ByteReader } from "../../lib/codec.ts";
+import { leaseBytes, type MutableLife } from "../record.ts";
 
 /**
  * The current row of an iterator, with key and value as offsets into `bytes`. The iterator reuses this object for every
@@ -18,13 +19,19 @@ export class ShownRow implements MutableLife {
   created = 0;
   modified = 0;
   count = 0;
-  lease: string | undefined;
+  hasLease = false;
+  readonly leaseId: Bytes = new Uint8Array(leaseBytes);
   expires: number | undefined;
   /**
    * Whether `created` and `count` are final. If false, older memtables or runs may hold earlier puts of the key, which these
    * fields do not include yet. Only the store itself uses this flag.
    */
   isComplete = false;
+
+  /** The text is made on demand, because it costs more than the rest of the row. */
+  get lease(): string | undefined {
+    return this.hasLease ? new ByteReader(this.leaseId).id() : undefined;
+  }
 
   /** Compares this row's key with `key`, as `compareBytes` does. */
   compareKey(key: Bytes): number {
