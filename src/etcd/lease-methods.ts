@@ -1,3 +1,4 @@
+import { leaseIdAt } from "../kv/lease/lease-id.ts";
 import { leaseKeysRead } from "../kv/lease/lease-read.ts";
 import { ttlMsMax } from "../kv/state-limits.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -107,10 +108,8 @@ export async function grant(
   return { header: call.header(revision), ID, TTL };
 }
 
-/** Draws from 2^60 to 2^63. Such an id has 16 hexadecimal digits, so that kvraft 0.5.0 sees it in the key of a lock. */
 function newId({ host: { env } }: GrpcCall): bigint {
-  const high = 0x1000_0000 + (env.random32() % 0x7000_0000);
-  return (BigInt(high) << 32n) | BigInt(env.random32());
+  return leaseIdAt(env.clock.wallMs(), (BigInt(env.random32()) << 32n) | BigInt(env.random32()));
 }
 
 function secondsOf(ms: number): bigint {

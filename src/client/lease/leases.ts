@@ -1,3 +1,4 @@
+import { leaseIdAt } from "../../kv/lease/lease-id.ts";
 import { decodeLeasePage, type ListedLease, leaseKeysRead, leasesRead } from "../../kv/lease/lease-read.ts";
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
@@ -112,10 +113,10 @@ function readLeases(payload: ByteReader) {
   return { revision: 0, rows: leases, count: leases.length, next: next && copyBytes(next) };
 }
 
-/** Returns a new lease id: the FNV-1a hash of a random name. Simulations replace `newName` to get repeatable ids. */
-export function newLeaseId({ newName }: ClientCore): string {
+/** Its random bits are the FNV-1a hash of a random name. Simulations replace `newName` to get repeatable ids. */
+export function newLeaseId({ newName, env }: ClientCore): string {
   let hash = 0xcbf29ce484222325n;
   for (const character of newName())
     hash = BigInt.asUintN(64, (hash ^ BigInt(character.charCodeAt(0))) * 0x100000001b3n);
-  return (hash === 0n ? 1n : hash).toString(16).padStart(16, "0");
+  return leaseIdAt(env.clock.wallMs(), hash).toString(16);
 }
