@@ -123,6 +123,7 @@ export class Simulation implements Observer {
   readonly #applied = new WeakMap<StateMachine, number>();
   /** The core of each machine's present or last process, and the id of its node. */
   readonly #cores = new Map<SimMachine, Raft>();
+  readonly #atLongCommand = new Set<SimMachine | undefined>();
   readonly #ids = new Map<SimMachine, NodeId>();
   readonly #processes = new WeakMap<Raft, SimProcess>();
   /** For each node, the machine that it was on. */
@@ -934,6 +935,7 @@ export class Simulation implements Observer {
   }
 
   worksUntil(untilMs: number): boolean {
+    this.#atLongCommand.add(this.#running());
     this.timeline.running?.spend(2);
     return this.timeline.nowMs < untilMs;
   }
@@ -953,8 +955,11 @@ export class Simulation implements Observer {
   }
 
   ticked(raft: Raft): void {
-    const weather = this.#running()?.weather;
-    if (weather !== undefined) this.#stores.ticked(raft, weather.storeHeldUntilMs > this.timeline.nowMs);
+    const machine = this.#running();
+    // While a long command gets its turns, the entries behind it wait for that command, and not for the store.
+    const hasWorked = this.#atLongCommand.delete(machine);
+    if (machine !== undefined)
+      this.#stores.ticked(raft, !hasWorked && machine.weather.storeHeldUntilMs > this.timeline.nowMs);
     this.#raft.ticked(raft);
   }
 
