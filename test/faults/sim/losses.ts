@@ -42,7 +42,7 @@ export interface LossWorld {
   mayLose(machines: readonly SimMachine[]): boolean;
   idOf(machine: SimMachine): string | undefined;
   /** Called when the disk of the node `id` is back, as it was at its loss. */
-  returned(id: string): void;
+  returned(machine: SimMachine, id: string): void;
   startTwin(of: SimMachine): void;
 }
 
@@ -137,7 +137,7 @@ export class Losses {
     this.#later(downMs + (chance % 4000), () => {
       if (!this.#wipe(machine, downMs)) return;
       machine.disk.load(volume);
-      returned(id);
+      returned(machine, id);
     });
     return true;
   }

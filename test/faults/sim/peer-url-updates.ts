@@ -34,6 +34,7 @@ async function update(own, membership, nodeId, url) {
     await membership.update(requester, moved, [wanted]);
   } catch (error) {
     if (!(error instanceof ServiceError)) throw error;
-    if (error.status === "ErrLevel") own.onLevelNeeded();
+    if (error.status === "ErrLevel" || error.message.includes("start or remove the members"))
+      own.onLevelNeeded();
   }
 }

@@ -24,3 +24,10 @@ test("when the only two stores that have some writes are damaged, the members wa
 test("a successor that is dropped before it hears that it was let in goes on waiting for its place", async () => {
   expect((await runPlan(drawPlan(202901447567694))).reason).toBeUndefined();
 });
+
+test.each([
+  ["a volume that is back, and is wiped before its server starts, counts as lost", 250401808480301],
+  ["a member moves once the wiped one that holds the level back is removed", 250401808480391],
+])("%s", async (_, seed) => {
+  expect((await runPlan(drawPlan(seed))).reason).toBeUndefined();
+});

@@ -370,7 +370,10 @@ export class Simulation implements Observer {
     const mayLose = (machines: readonly SimMachine[]) =>
       !this.#losses!.isHopeless && this.#mayLose(...machines);
     const idOf = (machine: SimMachine) => this.#idOf(machine);
-    const returned = (id: string) => this.#raft.returned(id as NodeId);
+    const returned = (machine: SimMachine, id: string) => {
+      this.#ids.set(machine, id as NodeId);
+      this.#raft.returned(id as NodeId);
+    };
     const startTwin = (of: SimMachine) => {
       const ended: Ended = (machine, failure) => this.#ended(machine, failure);
       const twin = new SimMachine(this, of.place, this.#prng.fork(), ended, `${of.name}b`);
