@@ -7,7 +7,7 @@ import type { AtSequence, StoredRow, StoreIterator, StoreIteratorOptions } from 
 export type RowFilter = (row: StoredRow) => boolean;
 
 /** One step passes at most this many filtered rows. */
-const filteredMax = 16;
+const filteredMax = 8;
 
 /**
  * Takes a command through the store's keys and tombstones one by one, because it counts its steps.

@@ -149,7 +149,7 @@ test.each(Object.keys(rangeCommands))("%s passes several keys in a step, and sti
   let result = replica.machine.applyCommand(++replica.applied, rangeCommands[name](1));
   for (; result === undefined; slices++) result = replica.machine.continueCommand();
   expect(result.status).toBe("OK");
-  expect(slices).toBeWithin(3, 10);
+  expect(slices).toBeWithin(4, 10);
 });
 
 test("a query for the oldest key counts none that is cleared or overdue", () => {
