@@ -4,7 +4,7 @@ import { KvraftError } from "../lib/error.ts";
 export type FeatureLevel = number;
 
 /** The highest feature level that this build supports. */
-export const supportedLevel: FeatureLevel = 7;
+export const supportedLevel: FeatureLevel = 8;
 
 /** From this feature level on, the state machine keeps a history: the events and the old values of the keys. */
 export const historyLevel = 2;
