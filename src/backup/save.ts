@@ -5,8 +5,7 @@ import { KvraftError } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import type { Backup } from "./backup.ts";
 import { BackupWriter } from "./backup-writer.ts";
-import { stateRowOf } from "./state-row.ts";
-import type { StoppedNode } from "./stopped-node.ts";
+import { type StateRow, stateRowOf } from "./state-row.ts";
 
 /** A node's state, streamed from a server as chunks of rows. The client library's `SnapshotStream` implements it. */
 export interface SnapshotSource extends AsyncIterable<Bytes> {
@@ -17,6 +16,11 @@ export interface SnapshotSource extends AsyncIterable<Bytes> {
   readonly bytes: number;
   /** The number of rows in all chunks. It is known after the last chunk. */
   readonly rowCount: number | undefined;
+}
+
+/** The state of a stopped node, after its log was replayed. */
+export interface StoppedState extends Omit<SnapshotSource, "rowCount" | typeof Symbol.asyncIterator> {
+  rows(): Iterable<StateRow>;
 }
 
 export interface SaveOptions {
@@ -60,8 +64,8 @@ export async function saveSnapshot(
   }
 }
 
-/** Writes a backup from the data folder of a stopped node. Call `node.replay` first. */
-export async function saveStopped(path: string, node: StoppedNode, options: SaveOptions): Promise<Backup> {
+/** Writes a backup from the data folder of a stopped node. */
+export async function saveStopped(path: string, node: StoppedState, options: SaveOptions): Promise<Backup> {
   const { createdAt, version, progress } = options;
   const writer = new BackupWriter(path);
   try {

@@ -1,6 +1,6 @@
+import type { Diagnosed, Diagnosis, DoctorProgress } from "../directory/examination.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { FolderIdentity } from "../replica/folder/identity.ts";
-import type { Diagnosed, Diagnosis, DoctorProgress } from "../server/folder-examination.ts";
 import type { Command, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output/output.ts";
@@ -44,7 +44,7 @@ function folderOf(argument: string): string {
 async function examine(folder: string, stderr: Output): Promise<Diagnosis> {
   const { BunDisk } = await import("../env/disk/bun-disk.ts");
   const { SqliteTables } = await import("../env/tables/sqlite-tables.ts");
-  const { examineDataFolder } = await import("../server/folder-examination.ts");
+  const { examineDataFolder } = await import("../directory/examination.ts");
   const steps = examineDataFolder({ disk: new BunDisk(), tables: new SqliteTables() }, folder);
   const line = new ProgressLine(stderr);
   try {

@@ -19,15 +19,20 @@ import type { PortShare } from "../rpc/port-share.ts";
 import { openRequestsMax } from "../service/service-limits.ts";
 import type { MemberServices, Router } from "../service/services.ts";
 import { AcceptedPeers } from "./accepted-peers.ts";
-import { foundingServers } from "./formation.ts";
-import { decodeFormRequest, type FormReply, type FormRequest, sendFormReply } from "./formation-messages.ts";
 import { helloRefusalOf } from "./hello-refusal.ts";
 import type { Node } from "./node.ts";
-import type { NodeLifecycle } from "./node-lifecycle.ts";
 import { PeerSlots } from "./peer-slots.ts";
 import { refusesJoin } from "./security/join-check.ts";
 import type { ServerSecurity } from "./security/server-security.ts";
 import { ServerPorts } from "./server-ports.ts";
+import { foundingServers } from "./start/formation.ts";
+import {
+  decodeFormRequest,
+  type FormReply,
+  type FormRequest,
+  sendFormReply,
+} from "./start/formation-messages.ts";
+import type { NodeLifecycle } from "./start/node-lifecycle.ts";
 
 export interface ConnectionRouterOptions {
   readonly env: Env;

@@ -1,6 +1,7 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
 import type { Limits, LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
+import { readResetMark } from "../directory/reset-mark.ts";
 import type { Timer } from "../env/clock.ts";
 import { appendTo } from "../env/disk/appended-file.ts";
 import type { Env } from "../env/env.ts";
@@ -15,15 +16,14 @@ import { AuditLog } from "../service/access/audit-log.ts";
 import { Services } from "../service/services.ts";
 import { ConnectionRouter } from "./connection-router.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
-import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
-import { asKvraftError, NodeLifecycle, type NodeLifecycleOptions } from "./node-lifecycle.ts";
-import { readResetMark } from "./reset-mark.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
 import { ServerSecurity } from "./security/server-security.ts";
 import { describePorts, type ServerPorts } from "./server-ports.ts";
+import type { FormReply, FormRequest } from "./start/formation-messages.ts";
+import { asKvraftError, NodeLifecycle, type NodeLifecycleOptions } from "./start/node-lifecycle.ts";
 
 export interface KVServerOptions {
   readonly log?: (level: LogLevel, line: string) => void;

@@ -1,3 +1,4 @@
+import { isFresh, type ResetMark, resetMarkName } from "../directory/reset-mark.ts";
 import { argon2 } from "../env/crypto/passwords.ts";
 import { decodeCommand, usersCommand } from "../kv/command.ts";
 import type { Status } from "../kv/result-status.ts";
@@ -13,7 +14,6 @@ import { Logins } from "../service/access/logins.ts";
 import { PasswordChecks } from "../service/access/password-checks.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
-import { isFresh, type ResetMark, resetMarkName } from "./reset-mark.ts";
 
 export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
   readonly audit?: AuditLog | undefined;

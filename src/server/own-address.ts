@@ -22,7 +22,7 @@ import type { Replica } from "../replica/replica.ts";
 import { encodeJoin } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
-import { Joining } from "./joining.ts";
+import { Joining } from "./start/joining.ts";
 
 const publishMsMax = 5_000;
 

@@ -9,6 +9,7 @@ import { Glob } from "bun";
 const rows = [
   ["cli"],
   ["server"],
+  ["directory"],
   ["native", "http", "etcd"],
   ["service", "port", "http2", "json", "backup", "cluster-level"],
   ["client", "replica"],
@@ -35,7 +36,9 @@ const layers: Record<string, readonly string[]> = {
   http2: ["lib"],
   port: ["lib", "env", "rpc", "client"],
   etcd: ["backup", "lib", "env", "rpc", "kv", "config", "client", "replica", "service", "port", "http2"],
+  directory: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica", "backup", "etcd"],
   server: [
+    "directory",
     "backup",
     "etcd",
     "lib",
@@ -61,7 +64,20 @@ const layers: Record<string, readonly string[]> = {
   backup: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
   json: ["lib", "env", "kv", "config", "client"],
   http: ["backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port", "json"],
-  cli: ["json", "etcd", "lib", "env", "rpc", "kv", "config", "replica", "server", "client", "backup"],
+  cli: [
+    "json",
+    "etcd",
+    "lib",
+    "env",
+    "rpc",
+    "kv",
+    "config",
+    "replica",
+    "server",
+    "directory",
+    "client",
+    "backup",
+  ],
 };
 
 /** From these rooms only types may be imported by the ones named. */
@@ -213,9 +229,9 @@ test("every file is used", () => {
     "src/env/storage/s3-storage.ts",
     "src/etcd/snapshot/export.ts",
     "src/server/backup-thread.ts",
-    "src/server/directory/etcd-import.ts",
-    "src/server/directory/flat-move.ts",
-    "src/server/directory/force.ts",
+    "src/server/start/etcd-import.ts",
+    "src/directory/flat-move.ts",
+    "src/server/start/force.ts",
     "src/etcd/transport/json-gateway.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);

@@ -1,10 +1,10 @@
 import { configBytesMax, serversMax } from "../../config/config.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
+import type { StartingServer } from "../../directory/version-0.1/migration.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 import { configText } from "../endpoints.ts";
-import type { StartingServer } from "../snapshot/migration.ts";
 
 /** The cluster that `dev` starts. */
 export interface DevPlan {

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { memberLayoutOf } from "../../env/disk/member-layout.ts";
+import { memberLayoutOf } from "../../directory/layout.ts";
 import { apiVersion } from "../../etcd/version.ts";
 import type { Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";

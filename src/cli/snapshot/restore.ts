@@ -1,5 +1,5 @@
-import type { RestoreOptions } from "../../backup/restore.ts";
 import type { ServerConfig } from "../../config/config.ts";
+import type { RestoreOptions } from "../../directory/restore.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
@@ -63,9 +63,9 @@ export const snapshotRestoreCommand: Command = {
     const point = pointOf(call, snapshotRestoreCommand);
     checkSource(context, call, { path: configPath }, snapshotRestoreCommand);
     const given = await readConfig(context, configPath, folderFlag(call, "data-dir", snapshotRestoreCommand));
-    const { checkRestorable, restore } = await import("../../backup/restore.ts");
+    const { checkRestorable, restore } = await import("../../directory/restore.ts");
     const { realEnv } = await import("../../env/real-env.ts");
-    const { findDataFolder } = await import("../../env/disk/member-layout.ts");
+    const { findDataFolder } = await import("../../directory/layout.ts");
     const env = realEnv();
     const config = { ...given, dataDir: findDataFolder(env.disk, given.dataDir) };
     // Check the target folder first, to fail early: verifying the backup may take minutes.

@@ -1,6 +1,6 @@
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
-import type { EntryRange, StoppedNode } from "../../backup/stopped-node.ts";
+import type { EntryRange, StoppedNode } from "../../directory/stopped-node.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { checkFree } from "../../env/storage/storage.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
@@ -165,10 +165,10 @@ async function saveFolder(
 ): Promise<Backup> {
   const { BunDisk } = await import("../../env/disk/bun-disk.ts");
   const { SqliteTables } = await import("../../env/tables/sqlite-tables.ts");
-  const { StoppedNode } = await import("../../backup/stopped-node.ts");
+  const { StoppedNode } = await import("../../directory/stopped-node.ts");
   const { saveStopped } = await import("../../backup/save.ts");
   const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
-  const { findDataFolder } = await import("../../env/disk/member-layout.ts");
+  const { findDataFolder } = await import("../../directory/layout.ts");
   checkNewFile(path);
   const note = (line: string) => context.stderr.write(`kvraft: ${line}\n`);
   const env = { disk: new BunDisk(), tables: new SqliteTables() };

@@ -1,6 +1,6 @@
 import { KvraftError } from "../../lib/error.ts";
 import type { Disk } from "./disk.ts";
-import { isFolder } from "./member-layout.ts";
+import { isFolder } from "./path-kind.ts";
 
 /** What etcd keeps in its data directory, and in the folder `member` of that. */
 const paths = ["member/snap", "member/wal", "snap/db"];

@@ -8,9 +8,9 @@ import { advice } from "../../lib/advice.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { tcpUrlsOf } from "../../lib/listen-url.ts";
-import { checkDirectory, prepareDirectory } from "../directory/data-directory.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";
+import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
 import { portHostOf } from "./port-host-of.ts";
 
 /** The errors themselves advise replacing the node, which needs a cluster that works. */
@@ -39,7 +39,7 @@ export async function assembleServer(
   let server: KVServer;
   try {
     if (config.forceNewCluster)
-      await (await import("../directory/force.ts")).forceNewCluster(config, own, stopsPreparing);
+      await (await import("../start/force.ts")).forceNewCluster(config, own, stopsPreparing);
     server = KVServer.start(config, own);
   } catch (error) {
     if (isDamage(error)) log("warn", lastCopyAdvice);

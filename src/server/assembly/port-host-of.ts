@@ -1,5 +1,5 @@
 import type { ServerConfig } from "../../config/config.ts";
-import { isFlat } from "../../env/disk/member-layout.ts";
+import { isFlat } from "../../directory/layout.ts";
 import { buildOfProgram } from "../../env/program-version.ts";
 import { inEtcdDialect } from "../../lib/advice.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
+import { resetMarkName, writeResetMark } from "../../../src/directory/reset-mark.ts";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import type { Env } from "../../../src/env/env.ts";
 import { usersCommand } from "../../../src/kv/command.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { resetMarkName, writeResetMark } from "../../../src/server/reset-mark.ts";
 import { UsersStage } from "./users-stage.ts";
 
 const path = `data/${resetMarkName}`;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { type Diagnosis, examineDataFolder } from "../../../src/directory/examination.ts";
 import type { CheckEnv } from "../../../src/leveldb/check/check-store.ts";
 import { filesOf, readManifest, writeManifest } from "../../../src/leveldb/manifest.ts";
 import { concatBytes } from "../../../src/lib/bytes.ts";
@@ -6,7 +7,6 @@ import { KvraftError, replaceNodeAdvice } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";
-import { type Diagnosis, examineDataFolder } from "../../../src/server/folder-examination.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import type { CrashDisk, Fate } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "./world.ts";

@@ -6,7 +6,7 @@ import type { NodeId } from "../../../src/raft/types.ts";
 import type { Connection } from "../../../src/rpc/connection.ts";
 import { type Frame, frameKind } from "../../../src/rpc/frame.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
-import { Joining } from "../../../src/server/joining.ts";
+import { Joining } from "../../../src/server/start/joining.ts";
 import { EchoService } from "../../unit/rpc/echo-service.ts";
 import { ManualClock, MemoryNet } from "../../unit/rpc/memory-net.ts";
 

@@ -6,7 +6,7 @@ import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
-import { prepareDirectory } from "../../../src/server/directory/data-directory.ts";
+import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
 import { Cluster } from "../cluster.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { freePorts } from "../ports.ts";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
-import { prepareDirectory } from "../../../src/server/directory/data-directory.ts";
+import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
 import { cleanUp } from "../processes.ts";
 import { etcdctl, etcdRelease, etcdutlRestore, newPath } from "./etcd-snapshots.ts";

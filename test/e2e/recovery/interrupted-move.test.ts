@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
-import { prepareDirectory } from "../../../src/server/directory/data-directory.ts";
+import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { releases } from "../release-programs.ts";
 

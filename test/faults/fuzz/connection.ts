@@ -15,7 +15,7 @@ import { encodeHello, type Hello, noId } from "../../../src/rpc/hello.ts";
 import { type Greeting, Listener, type ListenerOwner } from "../../../src/rpc/listener.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { decodeRequestHead, encodeRequestHead } from "../../../src/rpc/request.ts";
-import { decodeFormRequest, encodeFormRequest } from "../../../src/server/formation-messages.ts";
+import { decodeFormRequest, encodeFormRequest } from "../../../src/server/start/formation-messages.ts";
 import { ManualClock, MemoryNet } from "../../unit/rpc/memory-net.ts";
 import { bytesTarget, ensure } from "./fuzzer.ts";
 import { mutate, randomBytes, randomOrMutated } from "./mutate.ts";

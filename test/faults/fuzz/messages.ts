@@ -78,7 +78,7 @@ import {
   decodeFormRequest,
   encodeFormReply,
   encodeFormRequest,
-} from "../../../src/server/formation-messages.ts";
+} from "../../../src/server/start/formation-messages.ts";
 import { MapStore } from "../../unit/kv/map-store.ts";
 import { bytesTarget, ensure, ensureEqual, withinMemory } from "./fuzzer.ts";
 import { randomBytes, randomId, randomNumber, randomOrMutated, randomText } from "./mutate.ts";

@@ -21,7 +21,7 @@ import { type Hello, type HelloReply, timeMsMax } from "../../../src/rpc/hello.t
 import { method } from "../../../src/rpc/method.ts";
 import { printable } from "../../../src/rpc/printable.ts";
 import type { Refusal } from "../../../src/rpc/reply.ts";
-import type { FormReply, FormRequest } from "../../../src/server/formation-messages.ts";
+import type { FormReply, FormRequest } from "../../../src/server/start/formation-messages.ts";
 import { randomTransaction, randomWideOperation } from "../../unit/kv/random-transaction.ts";
 import { randomBytes, randomId, randomNumber, randomText } from "./mutate.ts";
 

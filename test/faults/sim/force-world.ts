@@ -2,17 +2,18 @@
  * A cluster that loses its majority. One member forces a new cluster and crashes meanwhile, the old members come back, and
  * the new cluster grows. It is a world of its own, because the checkers of the others allow for only one history.
  */
-import { StoppedNode } from "../../../src/backup/stopped-node.ts";
+
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { defaultHistory, defaultLimits, shortTimings } from "../../../src/config/config.ts";
+import { StoppedNode } from "../../../src/directory/stopped-node.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
 import { Replica } from "../../../src/replica/replica.ts";
-import { forceNewCluster } from "../../../src/server/directory/force.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
+import { forceNewCluster } from "../../../src/server/start/force.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
 import { calmWorld } from "./calm-world.ts";
 import { EventLoop } from "./event-loop.ts";

@@ -34,14 +34,14 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   },
   "src/backup/spooled-state.ts: this.#file.sync();": { because: "the file is temporary" },
   "src/etcd/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
-  "src/server/directory/etcd-import.ts: disk.syncFolder(dataDir);": importing,
-  "src/server/directory/etcd-import.ts: disk.syncFolder(folder);": importing,
-  "src/server/directory/etcd-import.ts: disk.syncFolder(snap);": importing,
-  "src/server/directory/flat-move.ts: disk.syncFolder(dataDir);": moving,
-  "src/server/directory/flat-move.ts: for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);":
+  "src/server/start/etcd-import.ts: disk.syncFolder(dataDir);": importing,
+  "src/server/start/etcd-import.ts: disk.syncFolder(folder);": importing,
+  "src/server/start/etcd-import.ts: disk.syncFolder(snap);": importing,
+  "src/directory/flat-move.ts: disk.syncFolder(dataDir);": moving,
+  "src/directory/flat-move.ts: for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);":
     moving,
   'src/env/disk/rename-durably.ts: disk.syncFolder(to.slice(0, to.lastIndexOf("/")));': swapping,
-  "src/replica/folder/forced-swap.ts: disk.syncFolder(dataDir);": swapping,
+  "src/directory/forced-swap.ts: disk.syncFolder(dataDir);": swapping,
   "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
   "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
   "src/embedded/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,
@@ -71,11 +71,10 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
       "the process must die between the rename of a file and the sync of its folder, and a power cut must follow soon; " +
       "test/faults/sim/sim.test.ts, seed 133955846442085",
   },
-  "src/replica/folder/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": settingAside,
-  "src/replica/folder/node-files.ts: disk.syncFolder(to + part);": settingAside,
-  "src/replica/folder/node-files.ts: if (disk.exists(from + part)) disk.syncFolder(from + part);":
-    settingAside,
-  "src/replica/folder/node-files.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);":
+  "src/directory/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": settingAside,
+  "src/directory/node-files.ts: disk.syncFolder(to + part);": settingAside,
+  "src/directory/node-files.ts: if (disk.exists(from + part)) disk.syncFolder(from + part);": settingAside,
+  "src/directory/node-files.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);":
     settingAside,
   "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
   "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },

@@ -1,6 +1,6 @@
 import type { CheckedBackup } from "../../../src/backup/backup-reader.ts";
-import { restore } from "../../../src/backup/restore.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
+import { restore } from "../../../src/directory/restore.ts";
 import type { Disk } from "../../../src/env/disk/disk.ts";
 import type { BackupRow } from "../../../src/env/tables/sqlite-backup.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";

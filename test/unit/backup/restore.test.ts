@@ -6,9 +6,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BackupReader, type CheckedBackup } from "../../../src/backup/backup-reader.ts";
-import { checkRestorable, restore } from "../../../src/backup/restore.ts";
 import { saveStopped } from "../../../src/backup/save.ts";
-import { StoppedNode } from "../../../src/backup/stopped-node.ts";
 import { clientEndsOf, type KVClient, makeKVClient } from "../../../src/client/kv-client.ts";
 import {
   defaultHistory,
@@ -16,6 +14,9 @@ import {
   defaultTimings,
   type ServerConfig,
 } from "../../../src/config/config.ts";
+import { examineDataFolder } from "../../../src/directory/examination.ts";
+import { checkRestorable, restore } from "../../../src/directory/restore.ts";
+import { StoppedNode } from "../../../src/directory/stopped-node.ts";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
@@ -23,7 +24,6 @@ import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { localPrefix } from "../../../src/kv/keys.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import type { Address } from "../../../src/lib/address.ts";
-import { examineDataFolder } from "../../../src/server/folder-examination.ts";
 import { type KVServer, startKVServer } from "../../../src/server/kv-server.ts";
 import { World } from "../cli/world.ts";
 import { cleanUp, temporaryFolder, userRow, writeBackup } from "./folders.ts";

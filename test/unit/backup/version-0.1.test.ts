@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { OldStateMachine } from "../../../src/backup/version-0.1/old-state-machine.ts";
+import { OldStateMachine } from "../../../src/directory/version-0.1/old-state-machine.ts";
 import { metaKey, userKey } from "../../../src/kv/keys.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
+import { examineDataFolder } from "../../../src/directory/examination.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { statusOf } from "../../../src/kv/result-status.ts";
 import { StateMachine } from "../../../src/kv/state-machine.ts";
@@ -12,7 +13,6 @@ import { encodeJoin } from "../../../src/rpc/member-messages.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { helloServersBytesMax } from "../../../src/rpc/wire-limits.ts";
-import { examineDataFolder } from "../../../src/server/folder-examination.ts";
 import { type Machine, World } from "../../cluster/server/world.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
 

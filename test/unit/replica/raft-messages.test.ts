@@ -23,7 +23,7 @@ import {
   encodeFormRequest,
   type FormReply,
   type FormRequest,
-} from "../../../src/server/formation-messages.ts";
+} from "../../../src/server/start/formation-messages.ts";
 import { eachSeed } from "../leveldb/seed.ts";
 
 const [from, to] = ["0000000000000001" as NodeId, "0000000000000002" as NodeId];

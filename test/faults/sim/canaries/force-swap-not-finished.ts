@@ -2,7 +2,9 @@ import type { Canary } from "../canary.ts";
 
 export const canary: Canary = {
   fault: "A start without the flag does not finish the swap that a crash has interrupted.",
-  edits: [{ file: "src/server/node-lifecycle.ts", from: "settleSwap(env.disk, config.dataDir);", to: "" }],
+  edits: [
+    { file: "src/server/start/node-lifecycle.ts", from: "settleSwap(env.disk, config.dataDir);", to: "" },
+  ],
   hasForce: true,
   isStatic: true,
   runsMax: 100,

@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "Servers form a cluster although their folders come from different backups.",
   edits: [
     {
-      file: "src/server/formation-answers.ts",
+      file: "src/server/start/formation-answers.ts",
       from: "  if (request.backup !== backup)",
       to: "  if (request.backup.length > 64)",
     },

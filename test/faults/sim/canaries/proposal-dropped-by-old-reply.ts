@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A reply that is older than a proposal counts as its withdrawal.",
   edits: [
     {
-      file: "src/server/formation.ts",
+      file: "src/server/start/formation.ts",
       from: "if (areFresh && this.#isWithdrawn(all))",
       to: "if (this.#isWithdrawn(all))",
     },

@@ -5,7 +5,7 @@ export const canary: Canary = {
     "A server lets go of a proposal when its proposer is silent, although that one may have formed the cluster.",
   edits: [
     {
-      file: "src/server/formation.ts",
+      file: "src/server/start/formation.ts",
       from: "proposer !== undefined && proposer.clusterId !== clusterId;",
       to: "members.list.length > 0 && !this.#isProposer && proposer?.clusterId !== clusterId;",
     },

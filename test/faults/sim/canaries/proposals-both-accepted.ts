@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "A server that holds a proposal accepts another one.",
   edits: [
     {
-      file: "src/server/formation.ts",
+      file: "src/server/start/formation.ts",
       from: '    if (this.#identity.state !== "alone") {',
       to: "    if (this.#identity.clusterId === clusterId) {",
     },

@@ -12,7 +12,7 @@ export const canary: Canary = {
 `,
     },
     {
-      file: "src/server/node-lifecycle.ts",
+      file: "src/server/start/node-lifecycle.ts",
       from: `          if (own !== undefined && wasVoter === 1 && own.mayLeave === undefined) return ask();
 `,
       to: ``,

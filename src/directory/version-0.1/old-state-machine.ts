@@ -6,6 +6,8 @@
  *     session = name bytes (empty: none) | name bytes, sequence varint, acknowledged varint, bornMs varint
  *     meta    = version u8 (2), revision varint, clockMs varint, bornFloorMs varint, hash u32
  */
+
+import { oldLevel } from "../../backup/version-0.1/backup-fields.ts";
 import type { SessionStamp } from "../../kv/command-head.ts";
 import { metaKey, sessionPrefix, userKey } from "../../kv/keys.ts";
 import { encodeMeta, readMeta } from "../../kv/meta.ts";
@@ -14,7 +16,6 @@ import { type Bytes, toHex } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Entry } from "../../raft/types.ts";
-import { oldLevel } from "./backup-fields.ts";
 import { OldSessions } from "./old-sessions.ts";
 
 const putType = 1;

@@ -1,9 +1,9 @@
 /** The way from the setting `dataDir` to the data folder. */
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import { judgeDirectory } from "../../directory/inspect.ts";
+import { createDataFolder, memberLayoutOf } from "../../directory/layout.ts";
 import type { Disk } from "../../env/disk/disk.ts";
-import { createDataFolder, memberLayoutOf } from "../../env/disk/member-layout.ts";
 import type { Env } from "../../env/env.ts";
-import { judgeDirectory } from "./directory-content.ts";
 
 /** Imports or moves what the directory holds, if that is due. Returns the data folder. Throws a KvraftError. */
 export async function prepareDirectory(
@@ -16,7 +16,7 @@ export async function prepareDirectory(
   if (config.etcd?.importDataDir !== true && (content === "nothing" || content === "flat"))
     return config.dataDir;
   if (content === "flat" || content === "move")
-    return (await import("./flat-move.ts")).moveFlatDirectory(env, config, log);
+    return (await import("../../directory/flat-move.ts")).moveFlatDirectory(env, config, log);
   if (content === "etcd") await (await import("./etcd-import.ts")).importEtcdData(env, config, log, signal);
   if (content === "import") (await import("./etcd-import.ts")).finishImport(env.disk, config);
   const { db } = memberLayoutOf(config.dataDir);

@@ -1,9 +1,10 @@
 /** Tells how to carry the data of version 0.1 over. No server starts on its folders, but a backup can be made of them. */
-import { StoppedNode } from "../../backup/stopped-node.ts";
-import { readOldIdentity } from "../../backup/version-0.1/old-identity.ts";
+
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { SqliteTables } from "../../env/tables/sqlite-tables.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { StoppedNode } from "../stopped-node.ts";
+import { readOldIdentity } from "./old-identity.ts";
 
 /** A server that is about to start. `configPath` is undefined if its settings come from the environment. */
 export interface StartingServer {

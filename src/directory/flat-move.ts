@@ -2,24 +2,26 @@
  * Moves a flat directory into etcd's layout. At each step, a copy of `member` has all data or is refused, and so is a
  * start of 0.7.0.
  */
-import { StoppedNode } from "../../backup/stopped-node.ts";
-import type { LogLevel, ServerConfig } from "../../config/config.ts";
-import type { Disk } from "../../env/disk/disk.ts";
-import { isFile, memberLayoutOf, writeWalNote } from "../../env/disk/member-layout.ts";
-import { namesIn } from "../../env/disk/names-in.ts";
-import { renameDurably } from "../../env/disk/rename-durably.ts";
-import { replaceFile } from "../../env/disk/replace-file.ts";
-import type { Env } from "../../env/env.ts";
-import { toUtf8 } from "../../lib/bytes.ts";
-import { isDamage } from "../../lib/damage.ts";
-import { oldNodePrefix, settleSwap, spentName } from "../../replica/folder/forced-swap.ts";
-import { readIdentity } from "../../replica/folder/identity.ts";
-import { immovablePartOf, isOfNode, moveNodeFiles, takeFolderLock } from "../../replica/folder/node-files.ts";
-import { learnerFolder, voterFolder } from "../../replica/folder/set-aside.ts";
-import type { Member } from "../../replica/members/members.ts";
-import { profileOf, sharesPeerUrl, titleOf } from "../../replica/members/profile.ts";
-import { resetMarkName } from "../reset-mark.ts";
-import { directoryRefusal } from "./directory-content.ts";
+
+import type { LogLevel, ServerConfig } from "../config/config.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import { namesIn } from "../env/disk/names-in.ts";
+import { isFile } from "../env/disk/path-kind.ts";
+import { renameDurably } from "../env/disk/rename-durably.ts";
+import { replaceFile } from "../env/disk/replace-file.ts";
+import type { Env } from "../env/env.ts";
+import { toUtf8 } from "../lib/bytes.ts";
+import { isDamage } from "../lib/damage.ts";
+import { readIdentity } from "../replica/folder/identity.ts";
+import type { Member } from "../replica/members/members.ts";
+import { profileOf, sharesPeerUrl, titleOf } from "../replica/members/profile.ts";
+import { oldNodePrefix, settleSwap, spentName } from "./forced-swap.ts";
+import { directoryRefusal } from "./inspect.ts";
+import { memberLayoutOf, writeWalNote } from "./layout.ts";
+import { immovablePartOf, isOfNode, moveNodeFiles, takeFolderLock } from "./node-files.ts";
+import { resetMarkName } from "./reset-mark.ts";
+import { learnerFolder, voterFolder } from "./set-aside.ts";
+import { StoppedNode } from "./stopped-node.ts";
 
 /** The first feature level whose builds know the layout. */
 const layoutLevel = 7;

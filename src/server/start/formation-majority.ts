@@ -1,5 +1,5 @@
-import type { Clock } from "../env/clock.ts";
-import type { NodeId } from "../raft/types.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { NodeId } from "../../raft/types.ts";
 import type { FormReplies, FormReply, FormRequest } from "./formation-messages.ts";
 
 /** A majority waits this many ms for the other servers: they may be starting, or be slow to tell of their data. */

@@ -1,13 +1,14 @@
 /** Judges a data directory. What a person has done to `member` must have the effect that it has in etcd, or be refused. */
-import type { ServerConfig } from "../../config/config.ts";
-import type { Disk } from "../../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
-import { isFile, isFolder, isImportUnfinished, memberLayoutOf } from "../../env/disk/member-layout.ts";
-import { namesIn } from "../../env/disk/names-in.ts";
-import { isBolt } from "../../etcd/snapshot/bolt-file.ts";
-import { KvraftError } from "../../lib/error.ts";
-import { newNodeName } from "../../replica/folder/forced-swap.ts";
-import { isStarted, readIdentity } from "../../replica/folder/identity.ts";
+import type { ServerConfig } from "../config/config.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import { namesIn } from "../env/disk/names-in.ts";
+import { isFile, isFolder } from "../env/disk/path-kind.ts";
+import { isBolt } from "../etcd/snapshot/bolt-file.ts";
+import { KvraftError } from "../lib/error.ts";
+import { isStarted, readIdentity } from "../replica/folder/identity.ts";
+import { newNodeName } from "./forced-swap.ts";
+import { isImportUnfinished, memberLayoutOf } from "./layout.ts";
 
 /** `member` is kvraft's data in etcd's layout, and `etcd` is data of etcd. A crash has interrupted the last two. */
 export type DirectoryContent = "nothing" | "flat" | "member" | "etcd" | "move" | "import";

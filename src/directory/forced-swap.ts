@@ -6,11 +6,11 @@
  * - `force-arriving`: the files of the new node are being moved to their place.
  * - `force-spent`: the last start had the setting, so this one must not obey it.
  */
-import type { Disk } from "../../env/disk/disk.ts";
-import { renameDurably } from "../../env/disk/rename-durably.ts";
-import { replaceFile } from "../../env/disk/replace-file.ts";
-import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
-import { KvraftError } from "../../lib/error.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import { renameDurably } from "../env/disk/rename-durably.ts";
+import { replaceFile } from "../env/disk/replace-file.ts";
+import { emptyBytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
 import { deleteNodeFiles, moveNodeFiles } from "./node-files.ts";
 
 export const newNodeName = "force-new";

@@ -3,6 +3,8 @@
  * a normal startup, except that all writes stay in memory, so the data folder does not change.
  */
 
+import type { Backup } from "../backup/backup.ts";
+import type { StateRow } from "../backup/state-row.ts";
 import type { Disk, DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { OverlayDisk } from "../env/disk/overlay-disk.ts";
@@ -26,11 +28,9 @@ import {
   decodeLogMembers,
   followStore,
 } from "../replica/folder/data-folder.ts";
-import { refuseUnfinishedSwap } from "../replica/folder/forced-swap.ts";
 import { type FolderIdentity, type Identity, isStarted, readIdentity } from "../replica/folder/identity.ts";
 import { type Members, noMembers } from "../replica/members/members.ts";
-import type { Backup } from "./backup.ts";
-import type { StateRow } from "./state-row.ts";
+import { refuseUnfinishedSwap } from "./forced-swap.ts";
 import { readOldIdentity } from "./version-0.1/old-identity.ts";
 import { OldStateMachine } from "./version-0.1/old-state-machine.ts";
 

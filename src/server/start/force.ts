@@ -1,13 +1,16 @@
 /** The setting `forceNewCluster`: decides whether the data folder becomes that of a new cluster of one. */
-import { StoppedNode } from "../../backup/stopped-node.ts";
+
 import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import { isForceSpent, settleSwap, swapNodes } from "../../directory/forced-swap.ts";
+import { deleteNodeFiles, immovablePartOf, lockDataFolder } from "../../directory/node-files.ts";
+import { finishSettingAside } from "../../directory/set-aside.ts";
+import { StoppedNode } from "../../directory/stopped-node.ts";
 import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError, problemOf } from "../../lib/error.ts";
 import { condemnationOf } from "../../replica/folder/data-folder.ts";
-import { isForceSpent, settleSwap, swapNodes } from "../../replica/folder/forced-swap.ts";
 import {
   type FolderIdentity,
   type Origin,
@@ -15,8 +18,6 @@ import {
   unstartedIdentity,
   writeIdentity,
 } from "../../replica/folder/identity.ts";
-import { deleteNodeFiles, immovablePartOf, lockDataFolder } from "../../replica/folder/node-files.ts";
-import { finishSettingAside } from "../../replica/folder/set-aside.ts";
 import { ownProfile, peerAddressIn, sharesPeerUrl } from "../../replica/members/profile.ts";
 import type { KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";

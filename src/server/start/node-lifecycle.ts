@@ -1,23 +1,6 @@
-import type { LogLevel, ServerConfig } from "../config/config.ts";
-import type { Timer } from "../env/clock.ts";
-import type { DiskLock } from "../env/disk/disk.ts";
-import type { Env } from "../env/env.ts";
-import { type FeatureLevel, reservationLevel } from "../kv/feature-level.ts";
-import { type Address, placeOf } from "../lib/address.ts";
-import { assert } from "../lib/assert.ts";
-import { isDamage } from "../lib/damage.ts";
-import { KvraftError, LostFolder, messageOf, replaceNodeAdvice, withoutAdvice } from "../lib/error.ts";
-import type { NodeId } from "../raft/types.ts";
-import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
-import { setForceSpent, settleSwap } from "../replica/folder/forced-swap.ts";
-import {
-  aloneIdentity,
-  type FolderIdentity,
-  type Identity,
-  readIdentity,
-} from "../replica/folder/identity.ts";
-import { newId } from "../replica/folder/ids.ts";
-import { lockDataFolder } from "../replica/folder/node-files.ts";
+import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import { setForceSpent, settleSwap } from "../../directory/forced-swap.ts";
+import { lockDataFolder } from "../../directory/node-files.ts";
 import {
   deleteSpareFolders,
   finishSettingAside,
@@ -26,17 +9,34 @@ import {
   removeMark,
   voterFolder,
   writeMark,
-} from "../replica/folder/set-aside.ts";
-import type { Members } from "../replica/members/members.ts";
-import { joinAddressOf, ownProfile, ownServer, titleOf } from "../replica/members/profile.ts";
-import { nameOf, placesOf, predecessorOf } from "../replica/members/succession.ts";
-import { noId } from "../rpc/hello.ts";
+} from "../../directory/set-aside.ts";
+import type { Timer } from "../../env/clock.ts";
+import type { DiskLock } from "../../env/disk/disk.ts";
+import type { Env } from "../../env/env.ts";
+import { type FeatureLevel, reservationLevel } from "../../kv/feature-level.ts";
+import { type Address, placeOf } from "../../lib/address.ts";
+import { assert } from "../../lib/assert.ts";
+import { isDamage } from "../../lib/damage.ts";
+import { KvraftError, LostFolder, messageOf, replaceNodeAdvice, withoutAdvice } from "../../lib/error.ts";
+import type { NodeId } from "../../raft/types.ts";
+import { type DataFolder, openDataFolder } from "../../replica/folder/data-folder.ts";
+import {
+  aloneIdentity,
+  type FolderIdentity,
+  type Identity,
+  readIdentity,
+} from "../../replica/folder/identity.ts";
+import { newId } from "../../replica/folder/ids.ts";
+import type { Members } from "../../replica/members/members.ts";
+import { joinAddressOf, ownProfile, ownServer, titleOf } from "../../replica/members/profile.ts";
+import { nameOf, placesOf, predecessorOf } from "../../replica/members/succession.ts";
+import { noId } from "../../rpc/hello.ts";
+import type { Node, NodeOptions } from "../node.ts";
 import { Formation, foundingServers } from "./formation.ts";
 import { answerFormed, formatServer, reservedFor } from "./formation-answers.ts";
 import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { type Joined, Joining, type JoiningOptions } from "./joining.ts";
-import type { Node, NodeOptions } from "./node.ts";
 
 export interface NodeLifecycleOptions {
   readonly env: Env;

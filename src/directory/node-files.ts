@@ -1,10 +1,10 @@
 /** The files of a data folder that make up its node. Others, such as an audit log or a key, are not the node's. */
 
-import type { Disk, DiskLock } from "../../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../../env/disk/etcd-folder.ts";
-import { createDataFolder } from "../../env/disk/member-layout.ts";
-import { advice } from "../../lib/advice.ts";
-import { KvraftError } from "../../lib/error.ts";
+import type { Disk, DiskLock } from "../env/disk/disk.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import { advice } from "../lib/advice.ts";
+import { KvraftError } from "../lib/error.ts";
+import { createDataFolder } from "./layout.ts";
 
 const parts = ["/store", "/log", ""];
 

@@ -5,11 +5,13 @@
  */
 
 import { ContentChecksum } from "../../backup/content-checksum.ts";
-import { prepareFolder } from "../../backup/restore.ts";
 import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import { restoreAgain } from "../../directory/inspect.ts";
+import { memberLayoutOf, writeWalNote } from "../../directory/layout.ts";
+import { takeFolderLock } from "../../directory/node-files.ts";
+import { prepareFolder } from "../../directory/restore.ts";
 import type { Disk } from "../../env/disk/disk.ts";
 import { isEtcdLogFile } from "../../env/disk/etcd-folder.ts";
-import { memberLayoutOf, writeWalNote } from "../../env/disk/member-layout.ts";
 import { renameDurably } from "../../env/disk/rename-durably.ts";
 import type { Env } from "../../env/env.ts";
 import { EtcdSnapshot } from "../../etcd/snapshot/etcd-snapshot.ts";
@@ -23,8 +25,6 @@ import { isPeerless, isSocketUrl } from "../../lib/member-url.ts";
 import { isMemberName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Founders } from "../../replica/folder/identity.ts";
-import { takeFolderLock } from "../../replica/folder/node-files.ts";
-import { restoreAgain } from "./directory-content.ts";
 import { whileAnswering } from "./preparing-ports.ts";
 import { StartProgress } from "./start-progress.ts";
 

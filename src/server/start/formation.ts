@@ -1,20 +1,20 @@
-import { type ListedServer, peerAddressOf, type ServerConfig } from "../config/config.ts";
-import type { MembershipSettings } from "../config/membership-settings.ts";
-import type { Clock, Timer } from "../env/clock.ts";
-import type { Net } from "../env/net/net.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
-import { formatAddress } from "../lib/address.ts";
-import { advice } from "../lib/advice.ts";
-import { ByteReader, DecodeError } from "../lib/codec.ts";
-import { addAgainAdvice, KvraftError } from "../lib/error.ts";
-import { shellWord } from "../lib/text.ts";
-import type { NodeId } from "../raft/types.ts";
-import { aloneIdentity, type Identity } from "../replica/folder/identity.ts";
-import { type Member, membersOf } from "../replica/members/members.ts";
-import { type Profile, profileOf } from "../replica/members/profile.ts";
-import { ClientEnd } from "../rpc/client-end.ts";
-import { makeHello, noId } from "../rpc/hello.ts";
-import { method } from "../rpc/method.ts";
+import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import type { MembershipSettings } from "../../config/membership-settings.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
+import type { Net } from "../../env/net/net.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
+import { formatAddress } from "../../lib/address.ts";
+import { advice } from "../../lib/advice.ts";
+import { ByteReader, DecodeError } from "../../lib/codec.ts";
+import { addAgainAdvice, KvraftError } from "../../lib/error.ts";
+import { shellWord } from "../../lib/text.ts";
+import type { NodeId } from "../../raft/types.ts";
+import { aloneIdentity, type Identity } from "../../replica/folder/identity.ts";
+import { type Member, membersOf } from "../../replica/members/members.ts";
+import { type Profile, profileOf } from "../../replica/members/profile.ts";
+import { ClientEnd } from "../../rpc/client-end.ts";
+import { makeHello, noId } from "../../rpc/hello.ts";
+import { method } from "../../rpc/method.ts";
 import {
   differenceOfFolders,
   disagreementWith,

@@ -5,7 +5,6 @@
 
 import type { DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import { findDataFolder, isFlat } from "../env/disk/member-layout.ts";
 import {
   type CheckEnv,
   checkStore,
@@ -21,10 +20,11 @@ import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
 import { condemnationOf, restoredEntry } from "../replica/folder/data-folder.ts";
-import { refuseUnfinishedSwap } from "../replica/folder/forced-swap.ts";
 import { type FolderIdentity, readIdentity } from "../replica/folder/identity.ts";
 import { readRefusalNote } from "../replica/folder/refusal-note.ts";
 import { encodeMembers } from "../replica/members/members.ts";
+import { refuseUnfinishedSwap } from "./forced-swap.ts";
+import { findDataFolder, isFlat } from "./layout.ts";
 
 /** A problem in the data folder, with advice for the operator. */
 export interface Diagnosed extends Finding {

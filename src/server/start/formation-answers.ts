@@ -1,13 +1,13 @@
 /** What servers compare before they form a cluster, and the words for a difference. */
 
-import type { ListedServer } from "../config/config.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
-import { formatAddress } from "../lib/address.ts";
-import { advice } from "../lib/advice.ts";
-import type { NodeId } from "../raft/types.ts";
-import type { Identity } from "../replica/folder/identity.ts";
-import type { Members } from "../replica/members/members.ts";
-import { type Profile, peerPlacesOf, titleOf } from "../replica/members/profile.ts";
+import type { ListedServer } from "../../config/config.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
+import { formatAddress } from "../../lib/address.ts";
+import { advice } from "../../lib/advice.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Identity } from "../../replica/folder/identity.ts";
+import type { Members } from "../../replica/members/members.ts";
+import { type Profile, peerPlacesOf, titleOf } from "../../replica/members/profile.ts";
 import {
   type FormReplies,
   type FormReply,

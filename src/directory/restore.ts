@@ -3,10 +3,13 @@
  * contains a store with the state of the backup, and the addresses of the servers that will form the new cluster.
  *
  * The folder has no node id and belongs to no cluster yet. The servers form the cluster when all of them have started
- * (server/formation.ts). The identity file of the folder contains the state `restoring` during the restore, and
+ * (server/start/formation.ts). The identity file of the folder contains the state `restoring` during the restore, and
  * `prepared` afterwards.
  */
 
+import type { CheckedBackup } from "../backup/backup-reader.ts";
+import { restoredRevision, restoredState } from "../backup/restored-state.ts";
+import type { SavedRow } from "../backup/state-row.ts";
 import type { ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
@@ -20,12 +23,9 @@ import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ExaminationProgress } from "../lib/examination.ts";
 import { restoredEntry } from "../replica/folder/data-folder.ts";
-import { setForceSpent, spentName } from "../replica/folder/forced-swap.ts";
 import { type Origin, readIdentity, unstartedIdentity, writeIdentity } from "../replica/folder/identity.ts";
-import { learnerFolder, removeMark, voterFolder } from "../replica/folder/set-aside.ts";
-import type { CheckedBackup } from "./backup-reader.ts";
-import { restoredRevision, restoredState } from "./restored-state.ts";
-import type { SavedRow } from "./state-row.ts";
+import { setForceSpent, spentName } from "./forced-swap.ts";
+import { learnerFolder, removeMark, voterFolder } from "./set-aside.ts";
 
 type RestoreEnv = Pick<Env, "disk" | "tables" | "workers">;
 

@@ -8,11 +8,11 @@ import { frameKind } from "../../rpc/frame.ts";
 import { noId } from "../../rpc/hello.ts";
 import { refuse } from "../../rpc/listener.ts";
 import { method } from "../../rpc/method.ts";
-import { formatServer } from "../formation-answers.ts";
-import { type FormReply, sendFormReply } from "../formation-messages.ts";
 import type { ReadFile } from "../security/cluster-key-files.ts";
 import { ServerSecurity } from "../security/server-security.ts";
 import { ServerPorts } from "../server-ports.ts";
+import { formatServer } from "./formation-answers.ts";
+import { type FormReply, sendFormReply } from "./formation-messages.ts";
 
 interface Preparing {
   readonly env: Env;

@@ -1,20 +1,20 @@
-import type { Clock, Timer } from "../env/clock.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
-import { statusOf } from "../kv/result-status.ts";
-import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
-import { etcdLines } from "../lib/advice.ts";
-import type { Bytes } from "../lib/bytes.ts";
-import { ByteReader, DecodeError } from "../lib/codec.ts";
-import { KvraftError, LostFolder } from "../lib/error.ts";
-import type { NodeId } from "../raft/types.ts";
-import { joinAddressOf, type OwnServer, profileOf } from "../replica/members/profile.ts";
-import { ClientEnd } from "../rpc/client-end.ts";
-import { type SecuredDialer, withCredentials } from "../rpc/dial-credentials.ts";
-import { makeHello, noId } from "../rpc/hello.ts";
-import { encodeJoin, type Rejoin, reasonOfOlderLeader } from "../rpc/member-messages.ts";
-import { method } from "../rpc/method.ts";
-import { decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
-import { encodeRequestHead } from "../rpc/request.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
+import { statusOf } from "../../kv/result-status.ts";
+import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
+import { etcdLines } from "../../lib/advice.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { ByteReader, DecodeError } from "../../lib/codec.ts";
+import { KvraftError, LostFolder } from "../../lib/error.ts";
+import type { NodeId } from "../../raft/types.ts";
+import { joinAddressOf, type OwnServer, profileOf } from "../../replica/members/profile.ts";
+import { ClientEnd } from "../../rpc/client-end.ts";
+import { type SecuredDialer, withCredentials } from "../../rpc/dial-credentials.ts";
+import { makeHello, noId } from "../../rpc/hello.ts";
+import { encodeJoin, type Rejoin, reasonOfOlderLeader } from "../../rpc/member-messages.ts";
+import { method } from "../../rpc/method.ts";
+import { decodeAnswerHead, decodeRefusal } from "../../rpc/reply.ts";
+import { encodeRequestHead } from "../../rpc/request.ts";
 
 export interface JoiningOptions {
   readonly env: { readonly clock: Clock; readonly net: SecuredDialer };

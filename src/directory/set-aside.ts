@@ -11,10 +11,10 @@
  * - `moving`: the files are being moved into `folder`.
  * - `empty`: the data folder is empty, and its new node has not joined yet.
  */
-import type { Disk } from "../../env/disk/disk.ts";
-import { replaceFile } from "../../env/disk/replace-file.ts";
-import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
-import { crc32 } from "../../lib/checksum.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import { replaceFile } from "../env/disk/replace-file.ts";
+import { emptyBytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
+import { crc32 } from "../lib/checksum.ts";
 import { deleteNodeFiles, moveNodeFiles } from "./node-files.ts";
 
 export interface RejoinMark {

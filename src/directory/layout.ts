@@ -6,10 +6,12 @@
  *
  * A directory that is itself the data folder is called flat.
  */
-import { toUtf8 } from "../../lib/bytes.ts";
-import { KvraftError } from "../../lib/error.ts";
-import type { Disk } from "./disk.ts";
-import { replaceFile } from "./replace-file.ts";
+
+import type { Disk } from "../env/disk/disk.ts";
+import { isFile, isFolder } from "../env/disk/path-kind.ts";
+import { replaceFile } from "../env/disk/replace-file.ts";
+import { toUtf8 } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
 
 export interface MemberLayout {
   /** In a flat directory, a file of this name keeps etcd out: the note. */
@@ -44,15 +46,6 @@ export function memberLayoutOf(directory: string): MemberLayout {
 
 export function isFlat(dataFolder: string): boolean {
   return !dataFolder.endsWith(dbPath);
-}
-
-export function isFolder(disk: Disk, path: string): boolean {
-  // A path that ends with a dot exists only for a folder.
-  return disk.exists(`${path}/.`);
-}
-
-export function isFile(disk: Disk, path: string): boolean {
-  return disk.exists(path) && !isFolder(disk, path);
 }
 
 /** Beside a file `db`, which a later restore has brought, the mark is only a leftover. */

@@ -8,12 +8,12 @@
  */
 
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import { findDataFolder } from "../env/disk/member-layout.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
 import { fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { newId } from "../replica/folder/ids.ts";
+import { findDataFolder } from "./layout.ts";
 
 export const resetMarkName = "auth-reset";
 /**
