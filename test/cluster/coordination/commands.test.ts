@@ -7,6 +7,16 @@ const ok = { status: 0, out: "OK\n", err: "" };
 const id = "00000000000000ab";
 
 test(
+  "no virtual time passes while a command loads its code",
+  onStage(async (stage) => {
+    const { clock } = stage.world;
+    const beforeMs = clock.monotonicMs();
+    await shellOf(stage)("txn", '{"then":[{"type":"put","key":"a","value":"1"}]}');
+    expect(clock.monotonicMs() - beforeMs).toBeLessThan(20);
+  }),
+);
+
+test(
   "put --ttl, expire, persist and ttl",
   onStage(async (stage) => {
     const run = shellOf(stage);

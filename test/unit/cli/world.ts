@@ -28,6 +28,7 @@ import { type Bytes, concatBytes, fromUtf8, toHex, toUtf8 } from "../../../src/l
 import { planChange } from "../../../src/replica/members/change-plan.ts";
 import { type Member, membersOf, type RemovedMember } from "../../../src/replica/members/members.ts";
 import { FakeDatabase } from "./fake-database.ts";
+import "./load-ahead.ts";
 
 /** An error with an outcome, like a KVError of the client library. */
 export class FakeKvError extends Error {

@@ -1,0 +1,15 @@
+/**
+ * Loads the code that the commands load on demand. A test in virtual time lets a millisecond pass in each turn of the event
+ * loop, and the first `import()` of a file takes thousands of turns on a busy machine. A later one takes none.
+ */
+import { dirname, join } from "node:path";
+
+const cli = join(import.meta.dir, "../../../src/cli");
+const transpiler = new Bun.Transpiler({ loader: "ts" });
+
+// One at a time and in the order of the source, because some files need the effects of those before them.
+for (const file of [...new Bun.Glob("**/*.ts").scanSync({ cwd: cli, absolute: true })].sort())
+  // The notices exist only after a build.
+  for (const { kind, path } of transpiler.scanImports(await Bun.file(file).text()))
+    if (kind === "dynamic-import" && !path.endsWith(".txt"))
+      await import(Bun.resolveSync(path, dirname(file)));
