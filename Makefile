@@ -16,7 +16,7 @@ SEARCHES := test/faults/sim/ \
 	$(patsubst %,test/%.test.ts,cluster/backup/continuous.model faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
 # Only the searches run beside these: they take much memory or CPU time, or use the default ports.
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory ops/dev cli/large-inputs manual/readme)
-# These install and run programs of others, so `make test` leaves them out.
+# These install and run programs of others and of earlier releases, so `make test` leaves them out.
 OUTSIDE := test/e2e/outside/
 # These emulate whole machines, which takes too long for `make test` and for CI.
 MACHINES := test/machines/
@@ -127,7 +127,7 @@ references: build ## Write the pages of docs/reference from the code
 	UPDATE=1 $(TEST) --timeout 120000 test/e2e/manual/references.test.ts
 
 .PHONY: test-outside
-test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx and S3, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx
+test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its earlier releases, installed below node_modules (needs Debian, Go, Python, micromamba): ONLY=nginx
 	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
 
 .PHONY: test-machines

@@ -4,11 +4,10 @@ import { Cluster } from "../cluster.ts";
 import { etcd3Of, GrpcClient, prefix } from "../etcd/clients.ts";
 import { startWithHttp } from "../http-cluster.ts";
 import { cleanUp } from "../processes.ts";
-import { unpack } from "../release-programs.ts";
 import { Terminal } from "../terminal.ts";
 import { until } from "../wait.ts";
 
-// Goal: `kvraft top` and `kvraft du` serve a terminal and a script, with any keys, protocols and versions.
+// Goal: `kvraft top` and `kvraft du` serve a terminal and a script, with any keys and protocols.
 
 afterAll(cleanUp);
 
@@ -176,28 +175,6 @@ test("odd keys cannot control a terminal or forge a line, and the live view outl
   await top.see("again/k");
   top.press("\x03");
   expect(await top.ended()).toBe(0);
-});
-
-test("a member of 0.6.0 is named as too old, and the others are counted", async () => {
-  await using cluster = new Cluster({ nodes: 1 });
-  cluster.servers[0].binary = unpack("0.6.0", cluster.folder);
-  cluster.restart(0);
-  await cluster.awaitLeader();
-  for (const command of ["top", "du"])
-    expect(await cluster.cli([command])).toMatchObject({
-      code: 4,
-      stderr: expect.stringContaining("older than version 0.7.0"),
-    });
-  cluster.join(cluster.add(), 0);
-  await cluster.awaitEqual();
-  const fresh = cluster.client({ pinned: true }, [cluster.ports[1]]);
-  await fresh.put("new/k", "v");
-  const stdout = await until("the old member's answer", async () => {
-    const { stdout } = await cluster.cli(["top"]);
-    return stdout.includes(`${cluster.address(0)} is not counted: it is older than version 0.7.0`) && stdout;
-  });
-  expect(stdout).toContain("new/k");
-  expect((await fresh.usage()).keys).toBe(1);
 });
 
 test("a large list that its client takes slowly is not blamed on the quorum", async () => {

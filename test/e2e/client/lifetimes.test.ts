@@ -4,7 +4,7 @@ import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 
-// Goal: leases and times to live survive backups, and do not confuse the command line of an older release.
+// Goal: leases and times to live survive backups.
 
 const id = "00000000000000a1";
 const expires = Date.now() + 86_400_000;
@@ -23,18 +23,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();
-});
-
-test("the command line of 0.3.0 reads keys that have a lease or a time to live", async () => {
-  const program = join(temporaryFolder(), "kvraft.js");
-  await Bun.write(
-    program,
-    Bun.gunzipSync(await Bun.file(join(import.meta.dir, "../releases/0.3.0/kvraft.js.gz")).bytes()),
-  );
-  expect(await Bun.$`${process.execPath} ${program} ${at} list -o json`.text()).toBe(
-    '{"key":"held","value":"1","created":2,"modified":2,"count":1}\n' +
-      '{"key":"timed","value":"2","created":3,"modified":3,"count":1}\n',
-  );
 });
 
 test("the backups of a running and of a killed server contain leases and times to live", async () => {

@@ -9,6 +9,7 @@ import { until } from "../wait.ts";
 import { Kubernetes } from "./kubernetes.ts";
 import { canContain, makeImage } from "./pods/container.ts";
 import { Kubelet } from "./pods/kubelet.ts";
+import { programOf } from "./release-programs.ts";
 
 // Goal: the files of ops/kubernetes give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
@@ -106,7 +107,7 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
       "statefulset,disruption,endpointslice,pvc-protection,serviceaccount",
       "--leader-elect=false",
     );
-    const images = { [image]: makeImage(), [oldImage]: makeImage("0.5.0") };
+    const images = { [image]: makeImage(), [oldImage]: makeImage(await programOf("0.5.0")) };
     kubelet = new Kubelet(kube, "kvraft", network, machineCount, images);
     const cwd = temporaryFolder();
     expect((await kvraft(["cert", "key"], { cwd })).code).toBe(0);

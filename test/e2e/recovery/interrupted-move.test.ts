@@ -8,7 +8,7 @@ import { realEnv } from "../../../src/env/real-env.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
-import { releases } from "../release-programs.ts";
+import { releases } from "../release-data.ts";
 
 afterAll(cleanUp);
 

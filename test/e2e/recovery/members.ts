@@ -1,10 +1,7 @@
 /** Members under `kvraft etcd`, and what a test of recovery does with them. */
 import { expect } from "bun:test";
-import { writeFileSync } from "node:fs";
 import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
 import { parseAddress } from "../../../src/lib/address.ts";
-import { temporaryFolder } from "../processes.ts";
-import { unpack } from "../release-programs.ts";
 
 export const directoryOf = ({ cwd, name }) => `${cwd}/${name}.etcd`;
 
@@ -35,13 +32,4 @@ export async function refusalOf(member, flags = {}, status = 2) {
   await server.logs(" error ");
   expect(await server.child.exited, server.log()).toBe(status);
   return server.log();
-}
-
-/** Returns the member as one that 0.7.0 runs. */
-export function underOldRelease(member) {
-  const folder = temporaryFolder();
-  writeFileSync(`${folder}/etcd`, `#!/bin/sh\nexec "${unpack("0.7.0", folder)}" etcd "$@"\n`, {
-    mode: 0o755,
-  });
-  return { ...member, start: (flags, env) => member.start(flags, env, `${folder}/etcd`) };
 }

@@ -8,7 +8,7 @@ import { version } from "../../../package.json";
 import { awaitSaved } from "../backups/saved.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
-import { releases } from "../release-programs.ts";
+import { releases } from "../release-data.ts";
 
 const tenYearsMs = 3650 * 86_400_000;
 

@@ -5,7 +5,7 @@ import { clientEndsOf, makeKVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
-import { releases, runPrintedCommands, upgradableReleases } from "../release-programs.ts";
+import { releases, runPrintedCommands, upgradableReleases } from "../release-data.ts";
 import { ServerProcess } from "../server-process.ts";
 
 afterAll(cleanUp);

@@ -3,7 +3,6 @@ import { chmodSync, chownSync, copyFileSync, mkdirSync, readFileSync, writeFileS
 import { join } from "node:path";
 import { binary } from "../../binary.ts";
 import { temporaryFolder } from "../../processes.ts";
-import { programOf } from "../../release-programs.ts";
 
 /** Each container has its own version of these folders. The rest of its files are the machine's. */
 const ownFolders = ["etc", "var", "usr/local", "tmp"];
@@ -11,7 +10,7 @@ const ownFolders = ["etc", "var", "usr/local", "tmp"];
 const containerfile = readFileSync(join(import.meta.dir, "../../../../ops/container/Containerfile"), "utf8");
 const instruction = (name) => new RegExp(`^${name} (.*)`, "m").exec(containerfile)[1];
 
-/** Returns the folder that is /usr/local in the image of a release. Without a release, it has the binary under test. */
+/** Returns the folder that is /usr/local in an image. It has the binary under test, or a `release` from `programOf`. */
 export function makeImage(release?: string): string {
   const folder = temporaryFolder();
   const program = join(folder, "bin/kvraft");
@@ -19,7 +18,7 @@ export function makeImage(release?: string): string {
   if (release === undefined) copyFileSync(binary, program);
   else {
     copyFileSync(process.execPath, join(folder, "bin/bun"));
-    writeFileSync(join(folder, "bin/main.js"), Bun.gunzipSync(readFileSync(programOf(release))));
+    copyFileSync(join(release, "../main.js"), join(folder, "bin/main.js"));
     writeFileSync(join(folder, "main.ts"), 'import "./bin/main.js";\n');
     writeFileSync(program, '#!/bin/sh\nexec bun /usr/local/bin/main.js "$@"\n');
   }

@@ -1,13 +1,13 @@
 import { Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { kvraft } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { GrpcClient } from "../etcd/clients.ts";
-import { cleanUp, temporaryFolder } from "../processes.ts";
-import { releasesWithPrograms, unpack } from "../release-programs.ts";
+import { kvraft } from "../../binary.ts";
+import { Cluster } from "../../cluster.ts";
+import { GrpcClient } from "../../etcd/clients.ts";
+import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { compatibleReleases, programOf } from "../release-programs.ts";
 
-// Goal: the command of an earlier release keeps working after the servers were upgraded. Method: the kept program of each
+// Goal: the command of an earlier release keeps working after the servers were upgraded. Method: the program of each
 // release runs all commands that its own help lists against today's server.
 
 afterAll(cleanUp);
@@ -77,12 +77,12 @@ const steps = [
   ["user delete root", "OK"],
 ];
 
-for (const version of process.env.SLOW === "1" ? releasesWithPrograms : ["0.2.0", "0.6.0", "0.7.0"])
+for (const version of process.env.SLOW === "1" ? compatibleReleases : ["0.2.0", "0.6.0", "0.8.0"])
   test(`all commands of version ${version} work with today's servers`, async () => {
     await using cluster = await Cluster.start({ nodes: 1, timings: {} });
     for (const index of [cluster.add(), cluster.add()]) cluster.join(index, 0);
     await cluster.awaitEqual();
-    const binary = unpack(version, cluster.folder);
+    const binary = await programOf(version);
     const help = (await kvraft(["--help"], { binary })).stdout.split("\nFlags")[0];
     const commands = help.match(/(?<=^ {2})[a-z]+( [a-z]+)?/gm).filter((name) => !local.test(name));
     const commandOf = (line) => commands.find((name) => `${line} `.startsWith(`${name} `));
@@ -118,7 +118,10 @@ test("each earlier release saves a whole backup that today's restores, or none i
   await using cluster = await Cluster.start({ nodes: 1, etcd: {} });
   using etcd = new GrpcClient(cluster.etcdAddress(0));
   const client = cluster.client({ timeoutMs: 20_000 });
-  const programs = releasesWithPrograms.map((version) => [version, unpack(version, temporaryFolder())]);
+  const programs = await Array.fromAsync(compatibleReleases, async (version) => [
+    version,
+    await programOf(version),
+  ]);
   const stateOf = async (grpc) => [
     (await grpc.call("Range", { key: "a", rangeEnd: "e" })).kvs,
     (await grpc.call("LeaseLeases")).leases,
@@ -165,5 +168,16 @@ test("each earlier release saves a whole backup that today's restores, or none i
 
   await etcd.call("UserAdd", { name: "ann", password: "long-secret" });
   await etcd.call("RoleAdd", { name: "root" });
-  await expectWholeFrom("0.5.0", "0.5.0", "0.6.0", "0.7.0");
+  await expectWholeFrom("0.5.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0");
 }, 180_000);
+
+test("the command of 0.3.0 reads keys that have a lease or a time to live", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const client = cluster.client();
+  await client.put("held", "1", { lease: await client.leases.grant({ ttlMs: 3_600_000 }) });
+  await client.put("timed", "2", { ttlMs: 3_600_000 });
+  expect((await cluster.cli(["list", "-o", "json"], { binary: await programOf("0.3.0") })).stdout).toBe(
+    '{"key":"held","value":"1","created":2,"modified":2,"count":1}\n' +
+      '{"key":"timed","value":"2","created":3,"modified":3,"count":1}\n',
+  );
+});

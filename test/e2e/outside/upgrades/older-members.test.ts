@@ -1,14 +1,14 @@
 import { afterAll, expect, test } from "bun:test";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { unpack } from "../release-programs.ts";
-import { until } from "../wait.ts";
+import { Cluster } from "../../cluster.ts";
+import { cleanUp } from "../../processes.ts";
+import { until } from "../../wait.ts";
+import { programOf } from "../release-programs.ts";
 
 afterAll(cleanUp);
 
 test("under a leader of 0.6.0, a server with peer URLs joins, and passes etcd's calls on with their errors", async () => {
   await using cluster = new Cluster({ nodes: 1, etcd: {} });
-  cluster.servers[0]!.binary = unpack("0.6.0", cluster.folder);
+  cluster.servers[0]!.binary = await programOf("0.6.0");
   cluster.restart(0);
   await cluster.awaitLeader();
   const fresh = cluster.add();
@@ -30,4 +30,26 @@ test("under a leader of 0.6.0, a server with peer URLs joins, and passes etcd's 
   );
   await until("the promotion", async () => (await call("promote", own!)).includes(peerUrls[0]!));
   expect((await cluster.client().members()).members.map(({ role }) => role)).toEqual(["voter", "voter"]);
+});
+
+test("top names a member of 0.6.0 as too old, and counts the others", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  cluster.servers[0].binary = await programOf("0.6.0");
+  cluster.restart(0);
+  await cluster.awaitLeader();
+  for (const command of ["top", "du"])
+    expect(await cluster.cli([command])).toMatchObject({
+      code: 4,
+      stderr: expect.stringContaining("older than version 0.7.0"),
+    });
+  cluster.join(cluster.add(), 0);
+  await cluster.awaitEqual();
+  const fresh = cluster.client({ pinned: true }, [cluster.ports[1]]);
+  await fresh.put("new/k", "v");
+  const stdout = await until("the old member's answer", async () => {
+    const { stdout } = await cluster.cli(["top"]);
+    return stdout.includes(`${cluster.address(0)} is not counted: it is older than version 0.7.0`) && stdout;
+  });
+  expect(stdout).toContain("new/k");
+  expect((await fresh.usage()).keys).toBe(1);
 });

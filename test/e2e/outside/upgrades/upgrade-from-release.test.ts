@@ -1,39 +1,30 @@
 import { afterAll, expect, test } from "bun:test";
 import { operations } from "kvraft";
-import { supportedLevel } from "../../../src/kv/feature-level.ts";
-import { binary } from "../binary.ts";
-import { Cluster } from "../cluster.ts";
-import { cleanUp } from "../processes.ts";
-import { keyOf, putMany, valueAt } from "../put-many.ts";
-import { releasesWithPrograms, unpack } from "../release-programs.ts";
-import { until } from "../wait.ts";
-import { Workload } from "../workload.ts";
+import { version as current } from "../../../../package.json";
+import { supportedLevel } from "../../../../src/kv/feature-level.ts";
+import { binary } from "../../binary.ts";
+import { Cluster } from "../../cluster.ts";
+import { cleanUp } from "../../processes.ts";
+import { keyOf, putMany, valueAt } from "../../put-many.ts";
+import { upgradableReleases } from "../../release-data.ts";
+import { until } from "../../wait.ts";
+import { Workload } from "../../workload.ts";
+import { compatibleReleases, programOf, released } from "../release-programs.ts";
 
 // Goal: a cluster of an earlier release is upgraded server by server under load. No write is lost or applied twice, and
-// afterwards the cluster can do what is new. Method: `releases` has the program of each release, as one file for Bun:
-//
-//     bun build --target=bun --minify-whitespace --minify-syntax --define KVRAFT_VERSION=... src/main.ts | gzip -9
+// afterwards the cluster can do what is new.
 
 afterAll(cleanUp);
 
-/** The level of each release. */
-const levels: Record<string, number> = {
-  "0.2.0": 1,
-  "0.2.0+d26e0499": 1,
-  "0.3.0": 2,
-  "0.4.0": 3,
-  "0.5.0": 4,
-  "0.6.0": 5,
-  "0.7.0": 6,
-};
+test("each earlier release has its data and its commit", () =>
+  expect(compatibleReleases.toSorted()).toEqual(
+    upgradableReleases.filter((each) => each !== current).sort(),
+  ));
 
-test("each earlier release has its program", () =>
-  expect(releasesWithPrograms.toSorted()).toEqual(Object.keys(levels)));
-
-for (const version of releasesWithPrograms)
+for (const version of compatibleReleases)
   test(`three servers of version ${version} are upgraded one by one under load`, async () => {
     await using cluster = new Cluster();
-    const old = unpack(version, cluster.folder);
+    const old = await programOf(version);
     for (const server of cluster.servers) {
       server.binary = old;
       server.start();
@@ -44,7 +35,7 @@ for (const version of releasesWithPrograms)
     const client = cluster.client({ timeoutMs: 20_000, ...root });
     await client.put("before", "1");
     // An old server does not know what is new. The error says what to do.
-    const level = levels[version]!;
+    const level = released[version]!.level;
     await awaitLevel(cluster, level);
     if (level < 2) await expectTooOld(Array.fromAsync(client.scan()));
     else expect(await client.increment("before")).toBe(2n);
@@ -101,7 +92,7 @@ for (const version of releasesWithPrograms)
 
 test("before the level rises, a server goes back to 0.6.0 with the files that this version has written", async () => {
   await using cluster = new Cluster();
-  const old = unpack("0.6.0", cluster.folder);
+  const old = await programOf("0.6.0");
   for (const [index, server] of cluster.servers.entries()) {
     if (index > 0) server.binary = old;
     server.start();

@@ -1,12 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment, kvraft } from "../binary.ts";
-import { freePorts } from "../ports.ts";
-import { cleanUp, temporaryFolder, track } from "../processes.ts";
-import { runPrintedCommands, unpack } from "../release-programs.ts";
-import { ServerProcess } from "../server-process.ts";
-import { until } from "../wait.ts";
+import { binary, cleanEnvironment, kvraft } from "../../binary.ts";
+import { freePorts } from "../../ports.ts";
+import { cleanUp, temporaryFolder, track } from "../../processes.ts";
+import { runPrintedCommands } from "../../release-data.ts";
+import { ServerProcess } from "../../server-process.ts";
+import { programOf } from "../release-programs.ts";
 
 // Goal: the clusters, clients and scripts of version 0.1 find their way to this version. Method: the program of 0.1.0 runs.
 
@@ -31,7 +31,7 @@ function devServers(folder: string, ports: readonly number[]): ServerProcess[] {
 
 test("dev prints commands that migrate a killed cluster of 0.1, whose first server lacks writes", async () => {
   const [folder, ports] = [temporaryFolder(), freePorts(3)];
-  const old = unpack("0.1.0", temporaryFolder());
+  const old = await programOf("0.1.0");
   const servers = devServers(folder, ports);
   for (const server of servers) {
     server.binary = old;
@@ -59,39 +59,11 @@ test("a script's command waits for a server that starts later, and a client of 0
   server.start();
   expect(await put).toEqual({ stdout: "OK\n", stderr: "", code: 0 });
 
-  const old = unpack("0.1.0", folder);
+  const old = await programOf("0.1.0");
   for (const command of ["get a", "put a 2", "delete a", "member list", "status"]) {
     const { stdout, stderr, code } = await run([old, ...flags, ...command.split(" ")]);
     expect(stdout + stderr).toContain("upgrade the client");
     expect(code).not.toBe(0);
   }
-  expect(await server.stop()).toBe(0);
-}, 90_000);
-
-test("at a terminal, a typed command fails at once without servers, and one in a script waits", async () => {
-  const folder = temporaryFolder();
-  const [server] = devServers(folder, freePorts(1)) as [ServerProcess];
-  const put = `"${binary}" -c "${server.configPath}" --timeout 1h put a 1`;
-  writeFileSync(join(folder, "script"), `echo script "begins"\n${put}\necho "script ends with $?"\n`);
-  let shown = "";
-  const data = (_: unknown, bytes: Uint8Array) => {
-    shown += Buffer.from(bytes).toString();
-  };
-  const see = (text: string) =>
-    until(
-      text,
-      () => shown.includes(text),
-      30_000,
-      () => shown,
-    );
-  // The option -c makes the terminal that of the shell's session, which job control needs.
-  const command = ["setsid", "-c", "-w", "bash", "--norc", "-i"];
-  const shell = track(Bun.spawn(command, { cwd: folder, env: cleanEnvironment(), terminal: { data } }));
-  shell.terminal!.write(`${put}; echo "typed ends with $?"; sh script; exit\n`);
-  await see("typed ends with 3");
-  await see("script begins");
-  await Bun.sleep(1000);
-  server.start();
-  await see("script ends with 0");
   expect(await server.stop()).toBe(0);
 }, 90_000);

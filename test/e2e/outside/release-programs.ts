@@ -1,0 +1,65 @@
+/** The programs of earlier releases. Each is built once from its commit, with today's Bun and dependencies. */
+import { existsSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { temporaryFolder } from "../processes.ts";
+import { installOnce, runInstaller } from "./install.ts";
+
+const root = join(import.meta.dir, "../../..");
+
+export const released: Readonly<Record<string, { commit: string; level: number }>> = {
+  "0.1.0": { commit: "bef8a2b8bc8372f69cd7ca2fb44edee3e7aafb49", level: 0 },
+  "0.2.0+d26e0499": { commit: "d26e049958dcec1c78218a2c419127ec25c89c26", level: 1 },
+  "0.2.0": { commit: "26c05fe8b3b5571ce29ba30ebe2c3a0bcee4ece1", level: 1 },
+  "0.3.0": { commit: "fdf067509641250c2d6b2e5dcf6294c9706d2629", level: 2 },
+  "0.4.0": { commit: "126f5ca73f03afd173a25092d52357072b8c6694", level: 3 },
+  "0.5.0": { commit: "80d985aebe801234a7c537c104aff9d285318f9f", level: 4 },
+  "0.6.0": { commit: "3cca86a0a1a15a416b860b47dea3769474259802", level: 5 },
+  "0.7.0": { commit: "6cd3750394fde9b04beddde40546b7da2946e966", level: 6 },
+  "0.8.0": { commit: "be45a33442ef1d8375d580e4c1de83b4bf01fad3", level: 7 },
+};
+
+/** The releases whose servers work together with today's. */
+export const compatibleReleases = Object.keys(released).filter((version) => version !== "0.1.0");
+
+/** Returns the path of a script that runs the release. Beside it lie `etcd`, which runs it under that name, and `main.js`. */
+export async function programOf(version: string): Promise<string> {
+  const { commit } = released[version]!;
+  const folder = await installOnce(`kvraft-${commit}`, async (folder) => {
+    await build(version, commit, join(folder, "bin/main.js"));
+    // The threads of some releases run this file.
+    writeFileSync(join(folder, "main.ts"), 'import "./bin/main.js";\n');
+    const run = `#!/bin/sh\nexec "${process.execPath}" "${folder}/bin/main.js"`;
+    writeFileSync(join(folder, "bin/kvraft"), `${run} "$@"\n`, { mode: 0o755 });
+    writeFileSync(join(folder, "bin/etcd"), `${run} etcd "$@"\n`, { mode: 0o755 });
+  });
+  return join(folder, "bin/kvraft");
+}
+
+async function build(version: string, commit: string, program: string): Promise<void> {
+  if (!Bun.spawnSync(["git", "-C", root, "cat-file", "-e", commit]).success)
+    throw new Error(`Cannot build kvraft ${version}: this clone lacks ${commit}; run git fetch --unshallow`);
+  // Bun runs no macro below node_modules.
+  const source = temporaryFolder();
+  await runInstaller("git", "-C", root, "archive", "--output", `${source}/tar`, commit, ":!test", ":!docs");
+  await runInstaller("tar", "-C", source, "-xf", `${source}/tar`);
+  symlinkSync(join(root, "node_modules"), join(source, "node_modules"));
+  const run = (...command: string[]) => runInstaller("env", "-C", source, process.execPath, ...command);
+  if (existsSync(join(source, "ops/package/notices.ts"))) {
+    await run("web/bundle.ts", "dist/console");
+    await run("ops/package/notices.ts", "dist/notices");
+  }
+  const defined = {
+    "process.env.NODE_ENV": "production",
+    KVRAFT_VERSION: version.split("+")[0],
+    KVRAFT_COMMIT: commit.slice(0, 12),
+  };
+  const defines = Object.entries(defined).flatMap(([name, value]) => ["--define", `${name}="${value}"`]);
+  const minify = ["--minify-whitespace", "--minify-syntax"];
+  await run("build", "--target=bun", ...minify, ...defines, "--outfile", program, "src/main.ts");
+}
+
+/** Returns a function that lets the release run a member of `planMembers`. */
+export async function underRelease(version: string) {
+  const program = join(await programOf(version), "../etcd");
+  return (member) => ({ ...member, start: (flags, env) => member.start(flags, env, program) });
+}
