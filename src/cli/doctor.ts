@@ -1,10 +1,11 @@
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../directory/examination.ts";
+import { runInTurns } from "../env/in-turns.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { FolderIdentity } from "../replica/folder/identity.ts";
 import type { Command, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output/output.ts";
-import { ProgressLine, percentOf, runInTurns } from "./output/progress-line.ts";
+import { ProgressLine, percentOf } from "./output/progress-line.ts";
 
 export const doctorCommand: Command = {
   name: "doctor",

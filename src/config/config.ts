@@ -1,4 +1,5 @@
 import type { Address } from "../lib/address.ts";
+import type { Dialect } from "../lib/advice.ts";
 import type { TlsRules } from "../lib/tls-rules.ts";
 import type { BackupSettings } from "./backup-settings.ts";
 import { unlimitedConnections } from "./connections.ts";
@@ -65,6 +66,8 @@ export interface ClientTlsConfig {
 
 /** The configuration of a server. */
 export interface ServerConfig extends SecurityConfig {
+  /** @internal No setting: a start derives it from `etcd.dialect` and the layout of the data directory. */
+  readonly dialect?: Dialect;
   /** The position of this server in `servers`, from 0. */
   readonly me: number;
   /**

@@ -11,9 +11,9 @@ import {
   type StoreCheck,
   type StoreSummary,
 } from "../leveldb/check/check-store.ts";
-import { inEtcdDialect } from "../lib/advice.ts";
+import { type Advice, advice, type Dialect, joined, worded } from "../lib/advice.ts";
 import { equalBytes } from "../lib/bytes.ts";
-import { type ErrorCode, KvraftError, problemOf, replaceNodeAdvice } from "../lib/error.ts";
+import { type ErrorCode, KvraftError, problemOf } from "../lib/error.ts";
 import type { ExaminationProgress, Finding } from "../lib/examination.ts";
 import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog/check-log.ts";
 import type { LogOwner } from "../raftlog/log-options.ts";
@@ -66,21 +66,10 @@ export function* examineDataFolder(env: CheckEnv, directory: string): Generator<
     examination.checkBoots();
     for (const progress of examination.checkLog()) yield { part: "log", ...progress };
     for (const progress of examination.checkStore()) yield { part: "store", ...progress };
-    const diagnosis = examination.conclude();
-    return isFlat(folder) ? diagnosis : withEtcdAdvice(diagnosis);
+    return examination.conclude(isFlat(folder) ? "kvraft" : "etcd");
   } finally {
     lock.release();
   }
-}
-
-function withEtcdAdvice(diagnosis: Diagnosis): Diagnosis {
-  const reword = inEtcdDialect(false);
-  const findings = diagnosis.findings.map((each) => ({
-    ...each,
-    found: reword(each.found),
-    advice: reword(each.advice),
-  }));
-  return { ...diagnosis, findings, notes: diagnosis.notes.map(reword) };
 }
 
 /** Throws if `folder` is not a data folder. Call before locking, so that no LOCK file is created in an unrelated folder. */
@@ -248,10 +237,13 @@ class Examination {
       this.#notes.push("there is no store yet: the next start makes an empty one and applies the log to it");
   }
 
-  conclude(): Diagnosis {
+  conclude(dialect: Dialect): Diagnosis {
     return {
       ok: this.#findings.length === 0,
-      findings: this.#findings.map((finding) => ({ ...finding, advice: adviceOn(finding.code) })),
+      findings: this.#findings.map((finding) => ({
+        ...finding,
+        advice: worded(adviceOn(finding.code), dialect),
+      })),
       notes: this.#notes,
       identity: this.#identity,
       log: this.#log?.log,
@@ -386,16 +378,22 @@ class Examination {
   }
 }
 
-function adviceOn(code: ErrorCode): string {
+function adviceOn(code: ErrorCode): string | Advice {
   switch (code) {
     case "FORMAT":
       return "use the version of kvraft that wrote it";
     case "IDENTITY":
-      return `use the folder as a whole, as the node wrote it; if parts of it are lost, ${replaceNodeAdvice}`;
+      return joined(
+        "use the folder as a whole, as the node wrote it; if parts of it are lost, ",
+        advice.replaceNode,
+      );
     case "IO_ERROR":
-      return `let this user read it and check the disk; if the disk has lost it, ${replaceNodeAdvice}`;
+      return joined(
+        "let this user read it and check the disk; if the disk has lost it, ",
+        advice.replaceNode,
+      );
     default:
-      return replaceNodeAdvice;
+      return advice.replaceNode;
   }
 }
 

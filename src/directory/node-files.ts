@@ -2,7 +2,7 @@
 
 import type { Disk, DiskLock } from "../env/disk/disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import { advice } from "../lib/advice.ts";
+import { advice, joined } from "../lib/advice.ts";
 import { KvraftError } from "../lib/error.ts";
 import { createDataFolder } from "./layout.ts";
 
@@ -22,10 +22,11 @@ export function lockDataFolder(disk: Disk, folder: string): DiskLock {
 export function takeFolderLock(disk: Disk, folder: string): DiskLock {
   const lock = disk.lock(`${folder}/LOCK`);
   if (lock !== undefined) return lock;
-  throw new KvraftError(
-    "LOCKED",
-    `Cannot open "${folder}": the folder is locked by another process; stop it, or ${advice.otherFolder}`,
-  );
+  throw new KvraftError("LOCKED", {
+    action: `open "${folder}"`,
+    problem: "the folder is locked by another process",
+    advice: joined("stop it, or ", advice.otherFolder),
+  });
 }
 
 /** Returns the path of `log` or `store`, if it keeps `moveNodeFiles` from working. */

@@ -1,4 +1,5 @@
-import { explanationOf, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
+import { advice, worded } from "../lib/advice.ts";
+import { explanationOf, KvraftError } from "../lib/error.ts";
 
 const repairAdvice = "restore the folder from a copy, or call repair() to keep what can still be read";
 
@@ -9,6 +10,6 @@ const repairAdvice = "restore the folder from a copy, or call repair() to keep w
 export function withEmbeddedAdvice<Thrown>(error: Thrown): Thrown | KvraftError {
   if (!(error instanceof KvraftError) || error.code !== "CORRUPTION") return error;
   const explanation = explanationOf(error);
-  if (explanation.advice !== replaceNodeAdvice) return error;
+  if (worded(explanation.advice ?? "") !== worded(advice.replaceNode)) return error;
   return new KvraftError(error.code, { ...explanation, advice: repairAdvice }, { cause: error.cause });
 }

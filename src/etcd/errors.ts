@@ -36,11 +36,6 @@ export class EtcdError extends Error {
     super(message);
     this.code = code;
   }
-
-  reworded(reword: ((message: string) => string) | undefined): EtcdError {
-    const message = reword?.(this.message) ?? this.message;
-    return message === this.message ? this : new EtcdError(this.code, message);
-  }
 }
 
 function etcd(number: number, text: string): EtcdError {

@@ -209,9 +209,7 @@ export class RunningCall implements GrpcCall {
   }
 
   fail(error: unknown): void {
-    const known =
-      etcdErrorOf(error, this.login !== undefined)?.reworded(this.host.inEtcdDialect) ??
-      this.#calls.bug(error);
+    const known = etcdErrorOf(error, this.login !== undefined) ?? this.#calls.bug(error);
     if (this.isGone) return;
     this.#measure(error instanceof ServiceError ? error : undefined);
     const lacksLeader =

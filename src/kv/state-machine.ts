@@ -1,9 +1,10 @@
+import { advice } from "../lib/advice.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { ColdRead } from "../lib/cold-read.ts";
-import { KvraftError, messageOf, replaceNodeAdvice } from "../lib/error.ts";
+import { KvraftError, messageOf } from "../lib/error.ts";
 import { type BootRow, decodeBoots } from "./admitted-boots.ts";
 import { branchesOf } from "./branches.ts";
 import { decodeCommand, type LogCommand } from "./command.ts";
@@ -767,7 +768,7 @@ function asCorruption(error: unknown): unknown {
   return new KvraftError("CORRUPTION", {
     action: "read the state",
     problem: error.message,
-    advice: replaceNodeAdvice,
+    advice: advice.replaceNode,
   });
 }
 

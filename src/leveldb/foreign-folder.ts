@@ -1,6 +1,7 @@
 /** Recognizes folders that belong to another database or to a server. Only reads file names, so it needs no lock. */
 import type { Disk } from "../env/disk/disk.ts";
-import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
+import { advice } from "../lib/advice.ts";
+import { KvraftError } from "../lib/error.ts";
 import { manifestName } from "./folder-names.ts";
 
 /**
@@ -39,6 +40,6 @@ export function refuseServerFolder(disk: Disk, folder: string, action: string): 
   throw new KvraftError(
     "IDENTITY",
     `Cannot ${action} "${folder}": the folder belongs to a kvraft server, whose data must stay equal to that of the ` +
-      `other members; nothing was changed; work on a copy of the store, or ${replaceNodeAdvice}`,
+      `other members; nothing was changed; work on a copy of the store, or ${advice.replaceNode.kvraft}`,
   );
 }

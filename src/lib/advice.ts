@@ -1,8 +1,23 @@
-/**
- * Advice that differs between kvraft's dialect and etcd's. Messages always carry kvraft's, because they also come from other
- * threads, from peers and from notes on the disk. `inEtcdDialect` rewords one where it is shown.
- */
-import { addAgainAdvice, replaceNodeAdvice } from "./error.ts";
+/** Advice that names a flag, a setting or a command. It is a value with one wording for each dialect. */
+
+/** `etcdFlat` is etcd's dialect on a flat data directory, where removing `member` wipes nothing. */
+export type Dialect = "kvraft" | "etcd" | "etcdFlat";
+
+export type Advice = Readonly<Record<Dialect, string>>;
+
+export function worded(piece: string | Advice, dialect: Dialect = "kvraft"): string {
+  return typeof piece === "string" ? piece : piece[dialect];
+}
+
+/** Makes one piece of advice out of texts and other pieces. */
+export function joined(...parts: readonly (string | Advice)[]): Advice {
+  const text = (dialect: Dialect): string => parts.map((part) => worded(part, dialect)).join("");
+  return { kvraft: text("kvraft"), etcd: text("etcd"), etcdFlat: text("etcdFlat") };
+}
+
+function either(kvraft: string, ...ofEtcd: readonly (string | Advice)[]): Advice {
+  return { ...joined(...ofEtcd), kvraft };
+}
 
 /** etcd's log lines for which entry scripts wait. */
 export const etcdLines = {
@@ -10,85 +25,73 @@ export const etcdLines = {
   removed: "the member has been permanently removed from the cluster",
 };
 
+/** How a server without the flag --join becomes a new member. */
+export const addAgain =
+  'run "etcdctl member remove" and "etcdctl member add", and start it with --initial-cluster-state=existing';
+
+/** For another server, whose layout this one does not know. */
+const wipeOther = "empty its --data-dir";
+const wipe = { ...joined(wipeOther), etcd: 'remove the folder "member" from its --data-dir' };
+const compact = 'delete keys and run "etcdctl compact" and "etcdctl defrag", or raise --quota-backend-bytes';
+const peerTls = "give all members https peer URLs with --peer-cert-file and --peer-key-file";
+
 export const advice = {
-  joinAgain: (folder: string): string => `empty "${folder}" and start it with --join`,
-  replaceSetBack: (folder: string, nodeId: string): string =>
-    `empty ${folder}, start the server with --join HOST:PORT of a member, and run "kvraft member replace ${nodeId}=NEWID"`,
-  startEmpty: "start with an empty folder",
-  joinEmpty: "empty its data folder and start it with --join",
-  joinNew: 'start it with --join and run "kvraft member add"',
-  comeBackEmpty: "as a new member: empty the folder",
-  emptyCopy: "stop this server and empty the folder",
-  emptyAll: "empty the folders of all servers",
-  removeGone: 'remove those that are gone with "kvraft member remove"',
-  restoreAll: "run kvraft snapshot restore with the same backup for every server",
-  serverAt: (place: number | string): string => `the server with "me" ${place}`,
-  ownPlace: 'its own "me"',
-  sameList: "give all servers the same list",
-  otherPlace: (given: number | string, own: number | string): string =>
-    `"me" is ${given}; choose another dataDir, or set "me" to ${own}; if the folder is a copy of that server's, empty it`,
-  peerSettings: "membership.peerUrls and the address at which it listens",
-  otherFolder: "choose another dataDir",
-  ownFolder: "give each node its own dataDir",
-  authenticatePeers: "set clusterKey or peerTls on all servers",
-  encryptPeers: "unencrypted; set peerTls",
-  samePeerTls: "give all members the setting peerTls",
-  freeSpace: "delete keys, or raise limits.quotaBytes on the servers",
-  raiseQuota: "delete keys and compact, or raise limits.quotaBytes",
-  lowerQuota: "lower limits.quotaBytes",
-  setting: (name: string): string => `(the setting ${name})`,
+  /** Never advise a copy of the folder: it lacks votes and entries that the node has confirmed to other members. */
+  replaceNode: either(
+    "replace this node: empty its data folder, start the server with --join, then run kvraft member replace",
+    "replace this member: ",
+    wipe,
+    `, ${addAgain}`,
+  ),
+  joinAgain: (folder: string): Advice =>
+    either(`empty "${folder}" and start it with --join`, wipe, `, ${addAgain}`),
+  /** Without `folder`, it is that of another server. */
+  replaceSetBack: (nodeId: string, folder: string | undefined): Advice =>
+    either(
+      `empty ${folder === undefined ? "the folder that was refused, on its own machine" : `"${folder}"`}, start the ` +
+        `server with --join HOST:PORT of a member, and run "kvraft member replace ${nodeId}=NEWID"`,
+      `replace member ${nodeId}: `,
+      folder === undefined ? wipeOther : wipe,
+      `, ${addAgain}`,
+    ),
+  startEmpty: either("start with an empty folder", `${wipeOther}, ${addAgain}`),
+  joinEmpty: either("empty its data folder and start it with --join", `${wipeOther}, ${addAgain}`),
+  joinNew: either('start it with --join and run "kvraft member add"', 'run "etcdctl member add"'),
+  comeBackEmpty: either("as a new member: empty the folder", "as a new member: ", wipe),
+  emptyCopy: either("stop this server and empty the folder", `stop this server and ${wipeOther}`),
+  emptyAll: either("empty the folders of all servers", `for each server ${wipeOther}`),
+  removeGone: either(
+    'remove those that are gone with "kvraft member remove"',
+    'remove those that are gone with "etcdctl member remove"',
+  ),
+  restoreAll: either(
+    "run kvraft snapshot restore with the same backup for every server",
+    "run etcdutl snapshot restore with the same snapshot for every server",
+  ),
+  serverAt: (place: number): Advice => either(`the server with "me" ${place}`, "another server"),
+  ownPlace: either('its own "me"', "its own --name and --initial-advertise-peer-urls"),
+  sameList: either("give all servers the same list", "give all servers the same --initial-cluster"),
+  otherPlace: (given: number, own: number): Advice =>
+    either(
+      `"me" is ${given}; choose another dataDir, or set "me" to ${own}; if the folder is a copy of that server's, empty it`,
+      `this server has place ${given}; give the --name and --initial-cluster of its first start, or `,
+      wipe,
+    ),
+  peerSettings: either(
+    "membership.peerUrls and the address at which it listens",
+    "--initial-advertise-peer-urls, --listen-peer-urls and --initial-cluster",
+  ),
+  otherFolder: either("choose another dataDir", "choose another --data-dir"),
+  ownFolder: either("give each node its own dataDir", "give each member its own --data-dir"),
+  authenticatePeers: either(
+    "set clusterKey or peerTls on all servers",
+    `${peerTls}, and --peer-trusted-ca-file`,
+  ),
+  encryptPeers: either("set peerTls", peerTls),
+  samePeerTls: either("give all members the setting peerTls", peerTls),
+  freeSpace: either("delete keys, or raise limits.quotaBytes on the servers", compact),
+  raiseQuota: either("delete keys and compact, or raise limits.quotaBytes", compact),
+  lowerQuota: either("lower limits.quotaBytes", "lower --quota-backend-bytes"),
+  etcdListen: either("the setting etcd.listen", "--listen-client-urls or --listen-client-http-urls"),
+  metricsListen: either("the setting metrics.listen", "--listen-metrics-urls"),
 };
-
-/** Stand for the arguments of a piece of advice. */
-const [anyText, anyWord] = ["\u0001", "\u0002"];
-
-function rewordings(wipe: string): readonly (readonly [RegExp, string])[] {
-  const addAgain = `${wipe}, ${addAgainAdvice}`;
-  const compact =
-    'delete keys and run "etcdctl compact" and "etcdctl defrag", or raise --quota-backend-bytes';
-  const peerTls = "give all members https peer URLs with --peer-cert-file and --peer-key-file";
-  const pairs: readonly (readonly [string, string])[] = [
-    [replaceNodeAdvice, `replace this member: ${addAgain}`],
-    [advice.joinAgain(anyText), addAgain],
-    [advice.replaceSetBack(anyText, anyWord), `replace member $2: ${addAgain}`],
-    [advice.startEmpty, addAgain],
-    [advice.joinEmpty, addAgain],
-    [advice.joinNew, 'run "etcdctl member add"'],
-    [advice.comeBackEmpty, `as a new member: ${wipe}`],
-    [advice.emptyCopy, `stop this server and ${wipe}`],
-    [advice.emptyAll, `for each server ${wipe}`],
-    [advice.removeGone, 'remove those that are gone with "etcdctl member remove"'],
-    [advice.restoreAll, "run etcdutl snapshot restore with the same snapshot for every server"],
-    [advice.serverAt(anyWord), "another server"],
-    [advice.ownPlace, "its own --name and --initial-advertise-peer-urls"],
-    [advice.sameList, "give all servers the same --initial-cluster"],
-    [
-      advice.otherPlace(anyWord, anyWord),
-      `this server has place $1; give the --name and --initial-cluster of its first start, or ${wipe}`,
-    ],
-    [advice.peerSettings, "--initial-advertise-peer-urls, --listen-peer-urls and --initial-cluster"],
-    [advice.otherFolder, "choose another --data-dir"],
-    [advice.ownFolder, "give each member its own --data-dir"],
-    [advice.authenticatePeers, `${peerTls}, and --peer-trusted-ca-file`],
-    [advice.encryptPeers, `unencrypted; ${peerTls}`],
-    [advice.samePeerTls, peerTls],
-    [advice.freeSpace, compact],
-    [advice.raiseQuota, compact],
-    [advice.lowerQuota, "lower --quota-backend-bytes"],
-    [advice.setting("etcd.listen"), "(--listen-client-urls or --listen-client-http-urls)"],
-    [advice.setting("metrics.listen"), "(--listen-metrics-urls)"],
-  ];
-  return pairs.map(([own, ofEtcd]) => {
-    const escaped = own.replaceAll(/[.()]/g, "\\$&");
-    return [
-      new RegExp(escaped.replaceAll(anyText, "([^;]{1,500}?)").replaceAll(anyWord, "(\\w+)"), "g"),
-      ofEtcd,
-    ];
-  });
-}
-
-/** Returns a function that rewords the advice in a message. In a flat data directory, removing `member` wipes nothing. */
-export function inEtcdDialect(isFlat: boolean): (message: string) => string {
-  const all = rewordings(isFlat ? "empty its --data-dir" : 'remove the folder "member" from its --data-dir');
-  return (message) => all.reduce((text, [own, ofEtcd]) => text.replace(own, ofEtcd), message);
-}

@@ -1,4 +1,5 @@
-import { type Explanation, KvraftError, replaceNodeAdvice } from "./error.ts";
+import { advice } from "./advice.ts";
+import { type Explanation, KvraftError } from "./error.ts";
 
 /** A file whose bytes are lost: the device cannot read them (EIO), or a table that is in use has gone. */
 export class UnreadableFile extends KvraftError {
@@ -14,6 +15,6 @@ export function isDamage(error: unknown): error is KvraftError {
 
 /** `action` is the operation that failed, with the path of the file. */
 export function damagedFile(action: string, damage: string, cause?: unknown): KvraftError {
-  const explanation = { action, problem: "the file is damaged", damage, advice: replaceNodeAdvice };
+  const explanation = { action, problem: "the file is damaged", damage, advice: advice.replaceNode };
   return new KvraftError("CORRUPTION", explanation, { cause });
 }

@@ -1,3 +1,5 @@
+import type { Advice, Dialect } from "./advice.ts";
+
 /**
  * All kinds of failures that the environment can cause. Programs may rely on the codes. The messages are for people
  * and may change.
@@ -44,10 +46,14 @@ export interface Explanation {
   /** What exactly is wrong in a damaged file. */
   readonly damage?: string;
   /** If it begins with a capital letter, it is a sentence of its own. */
-  readonly advice?: string | undefined;
+  readonly advice?: string | Advice | undefined;
 }
 
-function textOf({ action, problem, damage, advice }: Explanation): string {
+function textOf(
+  { action, problem, damage, advice: given }: Explanation,
+  dialect: Dialect = "kvraft",
+): string {
+  const advice = typeof given === "object" ? given[dialect] : given;
   const found = damage === undefined ? problem : `${problem} (${damage})`;
   const text = action === undefined ? found : `Cannot ${action}: ${found}`;
   return advice === undefined ? text : `${text}${/^[A-Z]/.test(advice) ? "." : ";"} ${advice}`;
@@ -75,6 +81,12 @@ export function explanationOf(error: KvraftError): Explanation {
   return explanations.get(error) ?? { problem: error.message };
 }
 
+/** Returns the error with its advice in the words of `dialect`. Call it where an error is shown or leaves the server. */
+export function inDialect(error: KvraftError, dialect: Dialect | undefined): KvraftError {
+  const message = textOf(explanationOf(error), dialect);
+  return message === error.message ? error : new KvraftError(error.code, message, { cause: error });
+}
+
 /** For a report that prints the file and the advice separately. */
 export function problemOf(error: KvraftError): string {
   const { damage, problem } = explanationOf(error);
@@ -96,18 +108,7 @@ export class LostFolder extends KvraftError {
   }
 }
 
-/**
- * The advice for an operator whose node has a damaged or unusable data folder. Never advise restoring the folder from a
- * copy: an older copy lacks votes and log entries that the node has already confirmed to other members.
- */
-export const replaceNodeAdvice =
-  "replace this node: empty its data folder, start the server with --join, then run kvraft member replace";
-
 /** Returns the text of any thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
-
-/** How a server without the flag --join becomes a new member. */
-export const addAgainAdvice =
-  'run "etcdctl member remove" and "etcdctl member add", and start it with --initial-cluster-state=existing';

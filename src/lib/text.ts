@@ -34,6 +34,11 @@ export function shellWord(text: string): string {
   return /^[\p{L}\p{N}_@%+:,./-]+$/u.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
+/** The same for a path, which no command may take for a flag. */
+export function shellPath(path: string): string {
+  return shellWord(path.replace(/^-/, "./-"));
+}
+
 /** Leaves out the middle of a message that quotes a huge input. Its end has the advice. */
 export function briefly(problem: string): string {
   if (problem.length <= 5000) return problem;

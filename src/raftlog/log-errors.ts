@@ -1,4 +1,5 @@
-import { type ErrorCode, type Explanation, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
+import { advice, joined } from "../lib/advice.ts";
+import { type ErrorCode, type Explanation, KvraftError } from "../lib/error.ts";
 
 /** Where a log file is damaged or unusable, with what was expected and found there. `kvraft doctor` prints this. */
 interface LogPlace {
@@ -24,9 +25,13 @@ export function setBackError(folder: string, batchMin: number, lastBatch: number
   const found = lastBatch === 0 ? "no batch" : `its end after batch ${lastBatch}`;
   return new LogError(
     "CORRUPTION",
-    `Cannot use the Raft log: "${folder}" was set back to an earlier state, or has lost its end: wanted ${wanted}, found ` +
-      `${found}. The node would forget writes that it acknowledged. Nothing was changed; put the newest files back, or ` +
-      replaceNodeAdvice,
+    {
+      action: "use the Raft log",
+      problem:
+        `"${folder}" was set back to an earlier state, or has lost its end: wanted ${wanted}, found ${found}. The node ` +
+        "would forget writes that it acknowledged. Nothing was changed",
+      advice: joined("put the newest files back, or ", advice.replaceNode),
+    },
     { path: folder, offset: 0, wanted, found },
   );
 }
@@ -41,7 +46,7 @@ export function damageError(path: string, offset: number, expected: string, foun
     {
       action: "read the Raft log",
       problem: `"${path}" is damaged at byte ${offset}: expected ${expected}, found ${found}; nothing was changed`,
-      advice: replaceNodeAdvice,
+      advice: advice.replaceNode,
     },
     { path, offset, wanted: expected, found },
   );

@@ -200,8 +200,11 @@ function checkOwner(path: string, what: string, found: string, wanted: string): 
   if (found === wanted) return;
   throw new LogError(
     "IDENTITY",
-    `Cannot use the Raft log: "${path}" belongs to ${what} ${found}, this ${what} is ${wanted}; nothing was changed; ` +
-      advice.ownFolder,
+    {
+      action: "use the Raft log",
+      problem: `"${path}" belongs to ${what} ${found}, this ${what} is ${wanted}; nothing was changed`,
+      advice: advice.ownFolder,
+    },
     { path, offset: 0, wanted: `a segment of ${what} ${wanted}`, found: `one of ${what} ${found}` },
   );
 }

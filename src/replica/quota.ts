@@ -4,7 +4,7 @@ import type { Clock } from "../env/clock.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { fileBytesOf } from "../leveldb/properties.ts";
 import type { Store } from "../leveldb/store.ts";
-import { advice } from "../lib/advice.ts";
+import { advice, type Dialect, worded } from "../lib/advice.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import { Defragmentation } from "./defragmentation.ts";
 import type { Driver } from "./driver.ts";
@@ -14,6 +14,7 @@ export interface QuotaOptions {
   readonly clock: Clock;
   /** The server's limits. Do not cache the values, because `quotaBytes` may change while the server runs. */
   readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
+  readonly dialect?: Dialect | undefined;
   readonly store: Store;
   readonly machine: Pick<StateMachine, "freedCount">;
   readonly persister: Pick<Persister, "bytes" | "firstIndex">;
@@ -119,7 +120,7 @@ export class Quota {
     this.staysExceeded = isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
     this.#ownProblem = isExceeded
       ? `The data folder holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
-        `${formatSize(bytesMax)}; ${advice.freeSpace}; ` +
+        `${formatSize(bytesMax)}; ${worded(advice.freeSpace, this.#options.dialect)}; ` +
         "kvraft du shows what takes the space"
       : "";
     if (this.isTight) this.#freeSpace();

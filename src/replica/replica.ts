@@ -6,10 +6,10 @@ import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { Store } from "../leveldb/store.ts";
 import { parseFindableAddress } from "../lib/address.ts";
-import { advice, etcdLines } from "../lib/advice.ts";
+import { advice, etcdLines, joined } from "../lib/advice.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";
-import { KvraftError, LostFolder, messageOf, withoutAdvice } from "../lib/error.ts";
+import { inDialect, KvraftError, LostFolder, messageOf, withoutAdvice } from "../lib/error.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -334,7 +334,7 @@ export class Replica {
       env.clock.soon(() => retired(error));
     } else if (env.clock.monotonicMs() - this.#toldDamageAtMs >= damageEveryMs) {
       this.#toldDamageAtMs = env.clock.monotonicMs();
-      log("error", error.message);
+      log("error", inDialect(error, config.dialect).message);
       this.driver.transferLeadership();
     }
     return this.driver.isRetired;
@@ -347,7 +347,7 @@ export class Replica {
     const member = `The member ${ownProfile(config, level).address} has a damaged file`;
     const text = this.metDamage(error)
       ? `${member}, and repairs itself: ${withoutAdvice(error)}`
-      : `${member}: ${error.message}`;
+      : `${member}: ${inDialect(error, config.dialect).message}`;
     const cause = { cause: error };
     return error instanceof UnreadableFile
       ? new UnreadableFile(text, cause)
@@ -429,7 +429,7 @@ export class Replica {
     const { env, config, log } = this.#options;
     const { store, driver, machine } = this;
     const parts = { store, driver, machine, persister: this.log, retiredLogs: this.#retiredLogs };
-    return new Quota({ ...parts, clock: env.clock, limits: config.limits, log });
+    return new Quota({ ...parts, clock: env.clock, limits: config.limits, dialect: config.dialect, log });
   }
 
   #makeHistory(): HistoryCompaction {
@@ -443,7 +443,12 @@ export class Replica {
       clock: env.clock,
       ...(!config.etcd?.keepHistory && { quota }),
     };
-    return new HistoryCompaction({ ...parts, history: config.history, log: (line) => log("error", line) });
+    return new HistoryCompaction({
+      ...parts,
+      history: config.history,
+      dialect: config.dialect,
+      log: (line) => log("error", line),
+    });
   }
 
   #makeTime(): ClusterTime {
@@ -529,6 +534,7 @@ export class Replica {
       clock: env.clock,
       nodeId: this.identity.nodeId,
       dataDir: config.dataDir,
+      dialect: config.dialect,
       folder,
       log,
       failed,
@@ -695,7 +701,7 @@ export class Replica {
     if (config.etcd?.dialect) log("warn", etcdLines.removed);
     const error = new LostFolder({
       problem: `Node ${this.identity.nodeId} was removed from the cluster ${this.identity.clusterId} (${why}): it stops`,
-      advice: `To use this server again, ${advice.joinAgain(config.dataDir)}`,
+      advice: joined("To use this server again, ", advice.joinAgain(config.dataDir)),
     });
     env.clock.after(removedLingerMs, () => failed(error));
   }

@@ -1,6 +1,6 @@
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Socket } from "../env/net/net.ts";
-import { advice } from "../lib/advice.ts";
+import { advice, type Dialect, worded } from "../lib/advice.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { Connection } from "./connection.ts";
@@ -23,6 +23,7 @@ export interface PortSecurity {
    * order to log in as that peer.
    */
   readonly address?: string;
+  readonly dialect?: Dialect | undefined;
 }
 
 /** Checks TLS and the cluster key on a listener's incoming connections, before they are passed to the `ListenerOwner`. */
@@ -52,7 +53,7 @@ export class PortGuard<Context> {
     if (tls?.role === role && socket.isEncrypted !== true)
       return role === "client"
         ? "this port uses TLS, and the client does not; give the client --cacert or the setting tls"
-        : `this port uses TLS, and the dialling server does not; ${advice.samePeerTls}`;
+        : `this port uses TLS, and the dialling server does not; ${worded(advice.samePeerTls, this.#security.dialect)}`;
     if (role === "client") return undefined;
     if (
       tls?.role === role &&

@@ -10,7 +10,7 @@ import { realEnv } from "../env/real-env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
 import type { Address } from "../lib/address.ts";
-import type { KvraftError } from "../lib/error.ts";
+import { inDialect, type KvraftError } from "../lib/error.ts";
 import { type OwnServer, ownServer } from "../replica/members/profile.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
 import { Services } from "../service/services.ts";
@@ -311,7 +311,7 @@ export class KVServer {
     if (this.#router.ignoresFrames) return;
     this.#isStopping = true;
     this.#router.ignoresFrames = true;
-    this.#log("error", error.message);
+    this.#logError(error);
     if (isRepairedLater)
       this.#log(
         "warn",
@@ -323,6 +323,10 @@ export class KVServer {
     void this.#disconnect().then(() => this.#end(isRepairedLater ? undefined : error, false));
   }
 
+  #logError(error: KvraftError): void {
+    this.#log("error", inDialect(error, this.#config.dialect).message);
+  }
+
   /** Flushes the applied state to disk and closes the store. Returns an error if the flush fails or the folder is gone. */
   #closeStore(): KvraftError | undefined {
     try {
@@ -330,12 +334,12 @@ export class KVServer {
       if (gone === undefined) this.#node?.replica.flushAndCloseStore();
       else {
         this.#node?.replica.store.close();
-        this.#log("error", gone.message);
+        this.#logError(gone);
       }
       return gone;
     } catch (error) {
       const cause = asKvraftError(error);
-      this.#log("error", cause.message);
+      this.#logError(cause);
       return cause;
     }
   }
@@ -368,6 +372,6 @@ export class KVServer {
   async #end(error: KvraftError | undefined, isInOrder = error === undefined): Promise<void> {
     await this.#closeConnections();
     this.#lifecycle.close(isInOrder);
-    this.#ended.resolve(error);
+    this.#ended.resolve(error && inDialect(error, this.#config.dialect));
   }
 }

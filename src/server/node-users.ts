@@ -4,7 +4,7 @@ import { decodeCommand, usersCommand } from "../kv/command.ts";
 import type { Status } from "../kv/result-status.ts";
 import { clusterLogin } from "../kv/users/login.ts";
 import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
-import { advice } from "../lib/advice.ts";
+import { advice, worded } from "../lib/advice.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Replica, ReplicaOptions } from "../replica/replica.ts";
@@ -88,7 +88,8 @@ export class NodeUsers {
     this.#owesWarning = false;
     this.#options.log(
       "warn",
-      `Users are on, but anybody can get around them by connecting as a server; ${advice.authenticatePeers}`,
+      "Users are on, but anybody can get around them by connecting as a server; " +
+        worded(advice.authenticatePeers, this.#options.config.dialect),
     );
   }
 

@@ -2,6 +2,7 @@ import { defaultSlowRequestMs } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Address } from "../lib/address.ts";
 import type { BackupStatus } from "../lib/backup-status.ts";
+import { inDialect } from "../lib/error.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { Forwarder } from "../native/forwarder.ts";
 import { NativeRequests } from "../native/native-requests.ts";
@@ -191,6 +192,7 @@ export class Node implements Answerer {
       quota: replica.quota,
       revisionsInUse: replica.history.inUse,
       limits: config.limits,
+      dialect: config.dialect,
       audit: options.audit,
       isJoining: () => identity.state === "joined" && !members.hasAppliedOwnMembership,
     });
@@ -250,6 +252,7 @@ export class Node implements Answerer {
       nodeId: identity.nodeId,
       address: ownServer(config),
       level,
+      dialect: config.dialect,
       listed: config.servers,
       join: options.join,
       others: () => replica.addresses.joinAddresses,
@@ -307,7 +310,7 @@ export class Node implements Answerer {
       ...stalls,
       replica.quota.problem,
       replica.boots.problem,
-      damage?.message ?? "",
+      damage === undefined ? "" : inDialect(damage, config.dialect).message,
       this.#options.rejoinProblem() ?? "",
     ].filter((text) => text !== "");
     const warnings = [...this.services.snapshots.warnings, ...this.#options.securityWarnings()];

@@ -4,7 +4,7 @@ import type { Net } from "../env/net/net.ts";
 import { type FeatureLevel, wideLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
-import { advice } from "../lib/advice.ts";
+import { advice, type Dialect, worded } from "../lib/advice.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -30,6 +30,7 @@ export interface OwnAddressOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
   readonly nodeId: NodeId;
+  readonly dialect: Dialect | undefined;
   /** This node's own entry in the setting `servers`. */
   readonly address: OwnServer;
   /** The highest feature level that this node supports (kv/DESIGN.md). */
@@ -127,7 +128,7 @@ export class OwnAddress {
     const [listed, own] = [`${known.peerUrls}`, `${this.#own.peerUrls}`];
     if (listed === this.#loggedMembers) return;
     this.#loggedMembers = listed;
-    const follow = `at its next start, change ${advice.peerSettings} to match`;
+    const follow = `at its next start, change ${worded(advice.peerSettings, this.#options.dialect)} to match`;
     const update = `"etcdctl member update ${known.nodeId} --peer-urls ${own}"`;
     const way = this.#wasListed
       ? follow

@@ -237,6 +237,7 @@ export class ServerPorts implements BudgetedPort {
       security: {
         ...(address && this.#options.security.ofPort(roles.roles)),
         address: formatAddress(peerAddressOf(config.servers[config.me]!)),
+        dialect: config.dialect,
       },
       clientConnectionsMax: () => this.#clientsMax,
       outputBytesMax: limits.clientOutputBytes,

@@ -3,6 +3,7 @@ import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
 import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
+import type { Dialect } from "../lib/advice.ts";
 import type { OwnServer } from "../replica/members/profile.ts";
 import type { CallCounts } from "./call-counts.ts";
 import type { RequestSummary } from "./request-summary.ts";
@@ -15,7 +16,7 @@ export interface PortHost<Settings> {
   readonly tls: ReloadableTls | undefined;
   readonly dataDir: string;
   /** Set with `etcd.dialect`. */
-  readonly inEtcdDialect?: (message: string) => string;
+  readonly dialect?: Dialect | undefined;
   readonly limits: Limits;
   readonly timings: Timings;
   readonly keySeparators: string;

@@ -10,6 +10,7 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import { isReadOnly } from "../kv/transaction/transaction.ts";
 import { resultForRetry } from "../kv/users/apply-check.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
+import type { Dialect } from "../lib/advice.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import type { EntryId } from "../raft/types.ts";
@@ -39,6 +40,7 @@ import { Watches } from "./watch/watches.ts";
 
 export interface RequestProcessorOptions {
   readonly clock: Clock;
+  readonly dialect?: Dialect | undefined;
   readonly machine: StateMachine;
   readonly driver: Pick<
     Driver,

@@ -1,5 +1,6 @@
 import { suggest } from "../../config/suggest.ts";
-import { addAgainAdvice, KvraftError } from "../../lib/error.ts";
+import { addAgain } from "../../lib/advice.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { type ListenUrl, parseListenUrl } from "../../lib/listen-url.ts";
 import { abridged } from "../../lib/text.ts";
 import { etcdFlags } from "./flag-table.ts";
@@ -120,7 +121,7 @@ export function flagsOfArguments(args: readonly string[]): Map<string, FlagValue
       if (name === "join")
         throw new KvraftError(
           "USAGE",
-          `Cannot start: etcd has no --join; remove the folder "member" from --data-dir, ${addAgainAdvice}`,
+          `Cannot start: etcd has no --join; remove the folder "member" from --data-dir, ${addAgain}`,
         );
       const near = suggest(name, [...etcdFlags.keys(), ...actions]);
       const advice = near === undefined ? "remove it" : `did you mean --${near}?`;

@@ -6,7 +6,7 @@ import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
-import { shellWord } from "../../lib/text.ts";
+import { shellPath, shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import { newClusterKey } from "../cert/key.ts";
 import type { Call, Command, Context } from "../context.ts";
@@ -168,7 +168,7 @@ function nextSteps(path: string, { servers, rejoin }: Answers): string {
   const endpoints = `-e ${shellWord(servers.map(formatAddress).join(","))}`;
   return [
     `Wrote ${path}. The cluster forms when all of its servers have started${rejoin ? ", and you have asked for it" : ""}.`,
-    `  Start this server:  kvraft server ${shellWord(path.replace(/^-/, "./-"))}`,
+    `  Start this server:  kvraft server ${shellPath(path)}`,
     ...(rejoin ? [`  Form it, once:      kvraft form ${endpoints}`] : []),
     `  See the cluster:    kvraft status ${endpoints}`,
     "Anybody who reaches the port can read and write, until you set up TLS and users.",

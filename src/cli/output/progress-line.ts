@@ -3,8 +3,6 @@ import type { Output } from "../context.ts";
 
 /** The shortest time between two updates of the progress line. */
 const redrawMs = 100;
-/** `runInTurns` yields to the event loop after about this many milliseconds of work. */
-const turnMs = 50;
 
 /**
  * A line that shows the progress of a long task. Each update replaces the text of the line. Nothing is written when the
@@ -33,25 +31,6 @@ export class ProgressLine {
   clear(): void {
     if (this.#isShown) this.#output.write("\r\x1b[K");
     this.#isShown = false;
-  }
-}
-
-/**
- * Runs a generator to its end and returns its result. The generator yields its progress. About every `turnMs`
- * milliseconds, this function passes the latest progress to `show`. Then it lets the event loop run, so that the
- * process can react to a signal.
- */
-export async function runInTurns<T, P extends ExaminationProgress>(
-  steps: Generator<P, T>,
-  show: (progress: P) => void,
-): Promise<T> {
-  let turnEndsMs = 0;
-  for (let step = steps.next(); ; step = steps.next()) {
-    if (step.done) return step.value;
-    if (performance.now() < turnEndsMs) continue;
-    show(step.value);
-    await new Promise((resume) => setImmediate(resume));
-    turnEndsMs = performance.now() + turnMs;
   }
 }
 

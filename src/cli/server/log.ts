@@ -46,8 +46,8 @@ export class ServerLog {
   /** Lines less severe than this level are dropped. `logLevel` and `logFormat` may be changed at any time. */
   logLevel: LogLevel = defaultLogLevel;
   logFormat: LogFormat = "text";
-  /** Set in etcd's dialect: rewords each line. JSON lines then also have etcd's fields `ts` and `msg`. */
-  inEtcdDialect: ((line: string) => string) | undefined;
+  /** Whether JSON lines also have etcd's fields `ts` and `msg`. */
+  hasEtcdFields = false;
   readonly #output: Pick<Output, "write">;
   readonly #clock: Clock;
   readonly #isJournal: boolean;
@@ -97,13 +97,12 @@ export class ServerLog {
     this.#kinds.clear();
   }
 
-  #write(level: LogLevel, line: string, more: number): void {
-    this.#lastMessage = line;
-    const message = this.inEtcdDialect?.(line) ?? line;
+  #write(level: LogLevel, message: string, more: number): void {
+    this.#lastMessage = message;
     const time = new Date(this.#clock.wallMs()).toISOString();
     const prefix = this.#isJournal ? journalPrefixByLevel[level] : "";
     if (this.logFormat === "json") {
-      const ofEtcd = this.inEtcdDialect && { ts: time, msg: message };
+      const ofEtcd = this.hasEtcdFields && { ts: time, msg: message };
       const json = JSON.stringify({ time, level, message, ...ofEtcd, ...(more > 0 && { more }) });
       this.#output.write(`${prefix}${withoutControls(json)}\n`);
       return;

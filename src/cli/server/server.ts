@@ -1,8 +1,6 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { BunClock } from "../../env/bun-clock.ts";
-import { nodeFs } from "../../env/node-modules.ts";
 import { type Address, parseFindableAddress } from "../../lib/address.ts";
-import { inEtcdDialect } from "../../lib/advice.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
@@ -137,10 +135,7 @@ export async function runWithLog(
       serverLog = new ServerLog(logOutputOf(context, config.logTo), new BunClock());
     serverLog.logLevel = config.logLevel;
     serverLog.logFormat = config.logFormat ?? "text";
-    if (config.etcd?.dialect)
-      serverLog.inEtcdDialect = inEtcdDialect(
-        !config.etcd.importDataDir || nodeFs().existsSync(`${config.dataDir}/identity`),
-      );
+    serverLog.hasEtcdFields = config.etcd?.dialect === true;
     for (const text of warnings) serverLog.log("warn", text);
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {

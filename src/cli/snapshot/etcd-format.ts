@@ -1,11 +1,12 @@
 import { chmodSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Backup } from "../../backup/backup.ts";
+import { runInTurns } from "../../env/in-turns.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import { usageError } from "../args.ts";
 import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
-import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
+import { ProgressLine, percentOf } from "../output/progress-line.ts";
 
 export const forceExportFlag: Flag = {
   name: "force",

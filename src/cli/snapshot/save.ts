@@ -1,6 +1,7 @@
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
 import type { EntryRange, StoppedNode } from "../../directory/stopped-node.ts";
+import { runInTurns } from "../../env/in-turns.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { checkFree } from "../../env/storage/storage.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
@@ -11,7 +12,7 @@ import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../output/messages.ts";
 import { jsonLine, keysText, roundedSize } from "../output/output.ts";
-import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
+import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
 import { s3Flags, serviceOf, splitAddress, withStorage } from "./places.ts";

@@ -1,6 +1,7 @@
+import { runInTurns } from "../../env/in-turns.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
 import type { Context } from "../context.ts";
-import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
+import { ProgressLine, percentOf } from "../output/progress-line.ts";
 
 /** Runs the steps to their end or until `signal`, and shows their progress after `verb`. */
 export async function showSteps<T>(
@@ -9,9 +10,8 @@ export async function showSteps<T>(
   steps: Generator<ExaminationProgress, T>,
   signal?: AbortSignal,
 ): Promise<T> {
-  using running = steps;
   const line = new ProgressLine(context.stderr);
-  return await runInTurns(running, (progress) => {
+  return await runInTurns(steps, (progress) => {
     signal?.throwIfAborted();
     line.show(() => `${verb}: ${percentOf(progress)}`);
   }).finally(() => line.clear());

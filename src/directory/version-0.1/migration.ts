@@ -3,6 +3,7 @@
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { SqliteTables } from "../../env/tables/sqlite-tables.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { shellPath } from "../../lib/text.ts";
 import { StoppedNode } from "../stopped-node.ts";
 import { readOldIdentity } from "./old-identity.ts";
 
@@ -23,20 +24,20 @@ export function refuseOldFolders(servers: readonly StartingServer[], hasOthers: 
     return identity === undefined ? [] : [{ dataDir, ...identity }];
   });
   if (old[0] === undefined) return;
-  const moves = old.map(({ dataDir }) => `mv ${word(dataDir)} ${word(`${dataDir}-0.1`)}`);
+  const moves = old.map(({ dataDir }) => `mv ${shellPath(dataDir)} ${shellPath(`${dataDir}-0.1`)}`);
   const source = mostAdvanced(old.filter(({ isMember }) => isMember).map(({ dataDir }) => dataDir));
   const cannot = `Cannot use ${JSON.stringify(old[0].dataDir)}: kvraft 0.1 wrote it`;
   if (source === undefined) throw refusal(`${cannot}, and it holds no data; move it away:`, moves);
-  const backup = word(`${source}-0.1.kvraft`);
+  const backup = shellPath(`${source}-0.1.kvraft`);
   const others = hasOthers
     ? " Stop all servers first, and run the first command for each. Then restore the same backup on all of them: the one " +
       "with the highest term, and of those the one with the highest entry."
     : "";
   throw refusal(`${cannot}.${others} These commands carry its data over:`, [
-    `kvraft snapshot save ${backup} --data-dir ${word(source)} --uncommitted`,
+    `kvraft snapshot save ${backup} --data-dir ${shellPath(source)} --uncommitted`,
     ...moves,
     ...servers.map(
-      ({ configPath }) => `kvraft snapshot restore ${backup} ${configPath ? word(configPath) : ""}`,
+      ({ configPath }) => `kvraft snapshot restore ${backup} ${configPath ? shellPath(configPath) : ""}`,
     ),
   ]);
 }
@@ -56,10 +57,4 @@ function mostAdvanced(folders: readonly string[]): string | undefined {
     return { folder, ...last };
   });
   return ends.sort((a, b) => b.term - a.term || b.index - a.index)[0]?.folder;
-}
-
-/** Returns a path as one word of a shell, which no command takes for a flag. */
-function word(path: string): string {
-  const text = path.startsWith("-") ? `./${path}` : path;
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -1,7 +1,7 @@
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { queryOf } from "../../kv/query.ts";
 import { allKeys } from "../../kv/users/permissions.ts";
-import { advice } from "../../lib/advice.ts";
+import { advice, worded } from "../../lib/advice.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { isListedAsLearner } from "../../service/members/listed-role.ts";
@@ -135,7 +135,7 @@ async function alarm(
   if (action !== getAlarms && action !== deactivate)
     throw ownError(
       code.unimplemented,
-      `an alarm cannot be raised by hand; to stop writes, ${advice.lowerQuota}`,
+      `an alarm cannot be raised by hand; to stop writes, ${worded(advice.lowerQuota, call.host.dialect)}`,
     );
   const full = kind === anyAlarm || kind === noSpace ? await membersOverQuota(call.host) : [];
   const header = call.header(call.db.appliedRevision);
@@ -143,7 +143,7 @@ async function alarm(
   if (kind !== noSpace || !full.includes(memberID)) return { header };
   throw ownError(
     code.failedPrecondition,
-    `the alarm ends by itself when the member is within its quota; ${advice.raiseQuota}`,
+    `the alarm ends by itself when the member is within its quota; ${worded(advice.raiseQuota, call.host.dialect)}`,
   );
 }
 

@@ -51,7 +51,7 @@ async function health({ host, readiness }: Probed, query: URLSearchParams): Prom
     .checks(query.get("serializable") === "true" ? "live" : "ready")
     .find(({ isOk }) => !isOk);
   const hasAlarm = !query.getAll("exclude").includes("NOSPACE") && (await isFull(host));
-  const lacksLeader = host.inEtcdDialect !== undefined && failed?.name === "leader";
+  const lacksLeader = host.dialect !== undefined && failed?.name === "leader";
   const reason = hasAlarm ? "ALARM NOSPACE" : lacksLeader ? "RAFT NO LEADER" : (failed?.reason ?? "");
   return jsonResponse({ health: `${reason === ""}`, reason }, reason === "" ? 200 : 503);
 }
@@ -82,7 +82,7 @@ function allChecks({ host, readiness }: Probed, kind: Kind, excluded: readonly s
   const own = readiness
     .checks(kind)
     .filter((check) => !excluded.includes(check.name) && names.some((name) => isPartOf(check, kind, name)));
-  if (host.inEtcdDialect === undefined) return own;
+  if (host.dialect === undefined) return own;
   return [...own, ...names.map((name) => etcdCheck(host, kind, name, own))];
 }
 

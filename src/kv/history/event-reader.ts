@@ -1,6 +1,7 @@
+import { advice } from "../../lib/advice.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
-import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError } from "../../lib/error.ts";
 import type { StateStore, StoreIterator } from "../state-store.ts";
 import {
   type EventKind,
@@ -94,7 +95,7 @@ export function* eventsFrom(
     throw new MissingEvents("CORRUPTION", {
       action: "read the events",
       problem: error.message,
-      advice: replaceNodeAdvice,
+      advice: advice.replaceNode,
     });
   } finally {
     iterator.close();

@@ -1,6 +1,7 @@
+import { advice } from "../../lib/advice.ts";
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import { patiently } from "../../lib/cold-read.ts";
-import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError } from "../../lib/error.ts";
 import type { Steps } from "../execution.ts";
 import { leasePrefix, signingKeysKey, userKey, usersPrefix } from "../keys.ts";
 import { attachedRowKey, decodeLeaseTimes, leaseIdIn, leaseRowKey } from "../lease/lease-rows.ts";
@@ -137,6 +138,6 @@ function incomplete(revision: number): KvraftError {
   return new KvraftError("CORRUPTION", {
     action: "read the history",
     problem: `a part of revision ${revision} is missing`,
-    advice: replaceNodeAdvice,
+    advice: advice.replaceNode,
   });
 }

@@ -13,10 +13,11 @@
  */
 import type { Disk, DiskFile } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
+import { advice, joined } from "../../lib/advice.ts";
 import { type Bytes, equalBytes, toHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter, readU32 } from "../../lib/codec.ts";
-import { KvraftError, LostFolder, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError, LostFolder } from "../../lib/error.ts";
 import type { Boot } from "../../rpc/hello.ts";
 
 const fileName = "boots";
@@ -141,7 +142,7 @@ function missing(folder: string, path: string): KvraftError {
     problem:
       `its list of starts, "${path}", is missing, so the other members cannot tell whether the folder is ` +
       "a copy",
-    advice: `put the file back, or ${replaceNodeAdvice}`,
+    advice: joined("put the file back, or ", advice.replaceNode),
   });
 }
 
@@ -149,7 +150,7 @@ function damaged(path: string, number: number): KvraftError {
   return new KvraftError("CORRUPTION", {
     action: `use "${path}"`,
     problem: `start ${number} is damaged`,
-    advice: replaceNodeAdvice,
+    advice: advice.replaceNode,
   });
 }
 
@@ -165,7 +166,7 @@ function checkHeader(path: string, found: Bytes): void {
   throw new KvraftError("CORRUPTION", {
     action: `use "${path}"`,
     problem: `its first ${headerBytes} bytes are damaged`,
-    advice: replaceNodeAdvice,
+    advice: advice.replaceNode,
   });
 }
 

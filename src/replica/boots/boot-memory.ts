@@ -18,10 +18,11 @@
  */
 import type { Disk, DiskFile } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
+import { advice, joined } from "../../lib/advice.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, readU32 } from "../../lib/codec.ts";
-import { KvraftError, LostFolder, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError, LostFolder } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
@@ -125,7 +126,7 @@ export class BootMemory {
       throw new LostFolder({
         action: `use "${folder}"`,
         problem: `"${path}" is missing, so this node cannot tell a copy of another member's folder from the folder`,
-        advice: `put the file back, or ${replaceNodeAdvice}`,
+        advice: joined("put the file back, or ", advice.replaceNode),
       });
     const slots = [0, slotBytes].map((at) => decodeSlot(path, bytes.subarray(at, at + slotBytes)));
     const [first, second] = slots;
@@ -134,7 +135,7 @@ export class BootMemory {
       throw new KvraftError("CORRUPTION", {
         action: `use "${path}"`,
         problem: "both of its slots are damaged",
-        advice: replaceNodeAdvice,
+        advice: advice.replaceNode,
       });
     return slot;
   }

@@ -4,6 +4,7 @@ import { encodeCommand } from "../../kv/command.ts";
 import { nobody } from "../../kv/command-head.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
+import type { Dialect } from "../../lib/advice.ts";
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type KvraftError, LostFolder } from "../../lib/error.ts";
 import { isQuorum, isRefused, isVoter } from "../../raft/quorum.ts";
@@ -22,6 +23,7 @@ export interface MemberBootsOptions {
   readonly clock: Clock;
   readonly nodeId: NodeId;
   readonly dataDir: string;
+  readonly dialect: Dialect | undefined;
   readonly folder: DataFolder;
   readonly raft: Raft;
   readonly machine: StateMachine;
@@ -324,7 +326,7 @@ export class MemberBoots {
   }
 
   get #ownAdvice(): string {
-    return folderAdvice(this.#options.nodeId, this.#options.dataDir);
+    return folderAdvice(this.#options.nodeId, this.#options.dataDir, this.#options.dialect);
   }
 
   #isRefused(id: NodeId): boolean {
@@ -401,8 +403,8 @@ export class MemberBoots {
   }
 
   #refused(nodeId: NodeId, bootId: string, text: string): void {
-    const { nameOf, raft } = this.#options;
-    const line = `Refused ${nameOf(nodeId)}: ${text}. ${folderAdvice(nodeId, undefined)}`;
+    const { nameOf, raft, dialect } = this.#options;
+    const line = `Refused ${nameOf(nodeId)}: ${text}. ${folderAdvice(nodeId, undefined, dialect)}`;
     this.#warnings.tell(line, `refused ${nodeId}`);
     const isGone = (id: NodeId) => id !== this.#options.nodeId && this.#isRefused(id);
     if (isRefused(raft.configuration, isGone))

@@ -10,10 +10,10 @@ import { type Applied, readManifest } from "../../leveldb/manifest.ts";
 import { removeStoreLeftovers } from "../../leveldb/run/run-folder.ts";
 import type { Store } from "../../leveldb/store.ts";
 import { formatAddresses } from "../../lib/address.ts";
-import { advice } from "../../lib/advice.ts";
+import { advice, joined } from "../../lib/advice.ts";
 import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { KvraftError, LostFolder, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError, LostFolder, messageOf } from "../../lib/error.ts";
 import type { FileScrub } from "../../lib/file-scrub.ts";
 import type { Entry, Index, NodeId } from "../../raft/types.ts";
 import { removeLogLeftovers } from "../../raftlog/leftovers.ts";
@@ -173,11 +173,14 @@ export class DataFolder {
   get whyGone(): KvraftError | undefined {
     const { dataDir } = this.#config;
     if (this.boots.isIn(this.#env.disk, dataDir)) return undefined;
-    return new KvraftError(
-      "NOT_FOUND",
-      `Cannot go on with "${dataDir}": it was removed, moved or replaced while this server used it. Nothing more is ` +
-        `written there. If the folder still exists, put it back and start the server; else ${replaceNodeAdvice}`,
-    );
+    return new KvraftError("NOT_FOUND", {
+      action: `go on with "${dataDir}"`,
+      problem: "it was removed, moved or replaced while this server used it. Nothing more is written there",
+      advice: joined(
+        "If the folder still exists, put it back and start the server; else ",
+        advice.replaceNode,
+      ),
+    });
   }
 
   /** Records that this node has joined a cluster, perhaps under an id that it has claimed. Returns the new identity. */
@@ -270,7 +273,7 @@ export function openDataFolder(
         problem:
           `"${part}" holds data, but the file identity is missing, so this server cannot tell which node the ` +
           "data belongs to",
-        advice: replaceNodeAdvice,
+        advice: advice.replaceNode,
       });
   createBoots(env.disk, dataDir);
   const identity = aloneIdentity(config.me, newId(env) as NodeId);
@@ -316,7 +319,7 @@ export function corruptLog(dataDir: string, why: string): KvraftError {
   return new KvraftError("CORRUPTION", {
     action: `use "${logFolder(dataDir)}"`,
     problem: why,
-    advice: replaceNodeAdvice,
+    advice: advice.replaceNode,
   });
 }
 
@@ -450,11 +453,11 @@ function checkMayJoin(
 function checkIdentity(config: ServerConfig, identity: FolderIdentity): void {
   const { dataDir, me } = config;
   if (identity.state !== "joined" && identity.origin?.founders === undefined && identity.place !== me)
-    throw new KvraftError(
-      "IDENTITY",
-      `Cannot use "${dataDir}": it belongs to the server in place ${identity.place} of the list, and ` +
-        advice.otherPlace(me, identity.place),
-    );
+    throw new KvraftError("IDENTITY", {
+      action: `use "${dataDir}"`,
+      problem: `it belongs to the server in place ${identity.place} of the list`,
+      advice: advice.otherPlace(me, identity.place),
+    });
 }
 
 /** Throws if the Raft log lacks the last entry that the store has applied. */

@@ -4,9 +4,10 @@ import { compactCommand } from "../../kv/command.ts";
 import type { Steps } from "../../kv/execution.ts";
 import { historyLevel } from "../../kv/feature-level.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
+import type { Dialect } from "../../lib/advice.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { inDialect, KvraftError } from "../../lib/error.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import type { ClusterTime } from "../cluster-time.ts";
@@ -26,6 +27,7 @@ export interface HistoryCompactionOptions {
   readonly raft: Pick<Raft, "term">;
   readonly driver: Pick<Driver, "isReady" | "propose" | "sealUpTo" | "applied">;
   readonly time: Pick<ClusterTime, "leaseMs" | "isRunning" | "prepare" | "nextStampMs">;
+  readonly dialect?: Dialect | undefined;
   readonly log: (line: string) => void;
 }
 
@@ -139,7 +141,8 @@ export class HistoryCompaction {
     if (!(error instanceof KvraftError || error instanceof DecodeError)) throw error;
     if (error.message === this.#problem) return;
     this.#problem = error.message;
-    this.#options.log(`Old revisions are kept, because this node cannot find their age: ${error.message}`);
+    const { message } = error instanceof KvraftError ? inDialect(error, this.#options.dialect) : error;
+    this.#options.log(`Old revisions are kept, because this node cannot find their age: ${message}`);
   }
 
   /**

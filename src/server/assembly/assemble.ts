@@ -1,12 +1,13 @@
 /** The one place that puts a server together. It loads the code of a port, or of backups, only if the setting is there. */
 
 import type { ServerConfig } from "../../config/config.ts";
+import { isFlat } from "../../directory/layout.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
-import { advice } from "../../lib/advice.ts";
+import { advice, worded } from "../../lib/advice.ts";
 import { isDamage } from "../../lib/damage.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { inDialect, KvraftError } from "../../lib/error.ts";
 import { tcpUrlsOf } from "../../lib/listen-url.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";
@@ -26,9 +27,31 @@ export async function assembleServer(
   stopsPreparing?: AbortSignal,
 ): Promise<KVServer> {
   const { env = realEnv(), log = () => {} } = options;
-  const { http, etcd, metrics, backup, bcryptCost } = given;
-  await checkBackups(given);
-  const config = { ...given, dataDir: await prepareDirectory(env, given, log, stopsPreparing) };
+  let config = withFolder(given, given.dataDir);
+  try {
+    await checkBackups(config);
+    config = withFolder(given, await prepareDirectory(env, config, log, stopsPreparing));
+    return await startParts(config, { ...options, env, log }, stopsPreparing);
+  } catch (error) {
+    throw error instanceof KvraftError ? inDialect(error, config.dialect) : error;
+  }
+}
+
+function withFolder(config: ServerConfig, dataDir: string): ServerConfig {
+  return {
+    ...config,
+    dataDir,
+    ...(config.etcd?.dialect && { dialect: isFlat(dataDir) ? "etcdFlat" : "etcd" }),
+  };
+}
+
+async function startParts(
+  config: ServerConfig,
+  options: KVServerOptions & Required<Pick<KVServerOptions, "env" | "log">>,
+  stopsPreparing: AbortSignal | undefined,
+): Promise<KVServer> {
+  const { env, log } = options;
+  const { http, etcd, metrics, backup, bcryptCost, dialect } = config;
   await signOwnCertificates(env, config);
   // All code is loaded first, so that the server cannot stop between the starts of its parts.
   const httpPort = http && (await import("./http-port.ts"));
@@ -46,12 +69,16 @@ export async function assembleServer(
     throw error;
   }
   try {
-    if (http) opening("http.listen", () => httpPort!.openHttpPort(server, { ...config, http }, log, env));
+    if (http)
+      opening("the setting http.listen", () => httpPort!.openHttpPort(server, { ...config, http }, log, env));
     const port =
-      etcd && opening("etcd.listen", () => etcdPort!.openEtcdPort(server, { ...config, etcd }, log, env));
+      etcd &&
+      opening(worded(advice.etcdListen, dialect), () =>
+        etcdPort!.openEtcdPort(server, { ...config, etcd }, log, env),
+      );
     if (metrics) {
       const host = { ...portHostOf(server, config), settings: metrics, env, log };
-      const listener = opening("metrics.listen", () =>
+      const listener = opening(worded(advice.metricsListen, dialect), () =>
         metricsPort!.openMetricsPort(host, port?.readiness ?? server.monitor),
       );
       server.closeAtStop(() => listener.close());
@@ -110,6 +137,6 @@ function opening<Port>(setting: string, open: () => Port): Port {
     return open();
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
-    throw new KvraftError(error.code, `${error.message} ${advice.setting(setting)}`);
+    throw new KvraftError(error.code, `${error.message} (${setting})`);
   }
 }

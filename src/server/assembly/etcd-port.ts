@@ -9,11 +9,11 @@ import { portHostOf } from "./port-host-of.ts";
 /** Opens the etcd port of a running server. It closes when the server stops. Throws KvraftError if it cannot be opened. */
 export function openEtcdPort(
   server: KVServer,
-  { etcd, ...config }: Pick<ServerConfig, "limits" | "timings"> & { readonly etcd: EtcdSettings },
+  { etcd, ...config }: Pick<ServerConfig, "limits" | "timings" | "dialect"> & { readonly etcd: EtcdSettings },
   log: EtcdHost["log"],
   env: EtcdHost["env"],
 ): EtcdPort {
-  const port = new EtcdPort({ ...portHostOf(server, { ...config, etcd }), settings: etcd, env, log });
+  const port = new EtcdPort({ ...portHostOf(server, config), settings: etcd, env, log });
   server.closeAtStop(
     () => port.close(),
     () => port.drain(),

@@ -1,7 +1,5 @@
 import type { ServerConfig } from "../../config/config.ts";
-import { isFlat } from "../../directory/layout.ts";
 import { buildOfProgram } from "../../env/program-version.ts";
-import { inEtcdDialect } from "../../lib/advice.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import type { PortHost } from "../../service/port-host.ts";
 import type { KVServer } from "../kv-server.ts";
@@ -12,9 +10,9 @@ export function portHostOf(
   {
     limits,
     timings,
-    etcd,
+    dialect,
     keySeparators = defaultKeySeparators,
-  }: Pick<ServerConfig, "keySeparators" | "etcd" | "limits" | "timings">,
+  }: Pick<ServerConfig, "keySeparators" | "dialect" | "limits" | "timings">,
 ): Omit<PortHost<never>, "settings" | "env" | "log"> {
   return {
     services: gateway,
@@ -22,7 +20,7 @@ export function portHostOf(
     address,
     tls: security.tls,
     dataDir,
-    ...(etcd?.dialect && { inEtcdDialect: inEtcdDialect(isFlat(dataDir)) }),
+    dialect,
     limits,
     timings,
     keySeparators,

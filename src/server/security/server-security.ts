@@ -10,7 +10,7 @@ import { type Certificate, problemOfTrust } from "../../env/crypto/tls.ts";
 import { TlsFiles, type TlsSources } from "../../env/crypto/tls-files.ts";
 import { readGivenFile } from "../../env/disk/read-given-file.ts";
 import type { Env } from "../../env/env.ts";
-import { advice } from "../../lib/advice.ts";
+import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ConnectionInfo } from "../../native/connection-info.ts";
 import type { Member } from "../../replica/members/members.ts";
@@ -53,6 +53,7 @@ export class ServerSecurity {
    */
   readonly env: Env;
   readonly #host: string;
+  readonly #dialect: Dialect | undefined;
   readonly #peerTls: TlsFiles | undefined;
   /** Present if dialling needs other files or rules than listening. */
   readonly #dialTls: TlsFiles | undefined;
@@ -78,6 +79,7 @@ export class ServerSecurity {
     const problemOf = (own: Certificate, issuers: readonly Certificate[]) =>
       problemOfOwn(own, issuers, env.clock.wallMs());
     this.#host = host;
+    this.#dialect = config.dialect;
     this.#log = log;
     this.tls = tls && new TlsFiles(tls, problemOf);
     const peerFiles = (sources: TlsSources | undefined, check: typeof problemOf): TlsFiles | undefined =>
@@ -278,7 +280,8 @@ export class ServerSecurity {
     if (this.tls !== undefined && this.#peerTls === undefined && serverCount > 1)
       this.#log(
         "warn",
-        `Clients use TLS, but the members send all data to each other ${advice.encryptPeers}`,
+        "Clients use TLS, but the members send all data to each other unencrypted; " +
+          worded(advice.encryptPeers, this.#dialect),
       );
     this.#warnOfExpiry();
   }

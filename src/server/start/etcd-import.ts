@@ -14,6 +14,7 @@ import type { Disk } from "../../env/disk/disk.ts";
 import { isEtcdLogFile } from "../../env/disk/etcd-folder.ts";
 import { renameDurably } from "../../env/disk/rename-durably.ts";
 import type { Env } from "../../env/env.ts";
+import { runInTurns } from "../../env/in-turns.ts";
 import { EtcdSnapshot } from "../../etcd/snapshot/etcd-snapshot.ts";
 import { type RestoredWal, readRestoredWal } from "../../etcd/snapshot/restored-wal.ts";
 import { Store } from "../../leveldb/store.ts";
@@ -26,7 +27,7 @@ import { isMemberName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Founders } from "../../replica/folder/identity.ts";
 import { whileAnswering } from "./preparing-ports.ts";
-import { StartProgress } from "./start-progress.ts";
+import { startProgress } from "./start-progress.ts";
 
 type Log = (level: LogLevel, line: string) => void;
 
@@ -131,28 +132,24 @@ async function importDatabase(
 ): Promise<string> {
   const founders = foundersOf(wal, config);
   const { db: path, newDb } = memberLayoutOf(config.dataDir);
-  const progress = new StartProgress(
-    env.clock,
-    (line) => log("info", `importing "${path}": ${line}`),
-    signal,
-  );
+  const progress = startProgress(env.clock, (line) => log("info", `importing "${path}": ${line}`), signal);
   using opened = new DisposableStack();
   const file = opened.adopt(env.disk.open(path, "read"), (each) => each.close());
   const snapshot = opened.adopt(new EtcdSnapshot(path, file, newDb), (each) => each.close());
-  const checked = await progress.inTurns("reading", snapshot.check());
+  const checked = await runInTurns(snapshot.check(), progress("reading"), env.clock);
   if (snapshot.appliedIndex !== wal.members.length)
     throw refusal(config, "its database and its WAL are not those of one finished restore", restoreAgain);
   snapshot.checkSizes(config.limits.keyBytes);
   // The files differ on each machine, so the servers compare their content. The cluster id follows from the members.
   const { revision, keys, level } = checked;
-  const hash = await progress.inTurns("hashing", hashRows(snapshot, keys));
+  const hash = await runInTurns(hashRows(snapshot, keys), progress("hashing"), env.clock);
   const checksum = hash.finish(new Map(Object.entries({ clusterId: wal.clusterId, revision })));
   const origin = { checksum, servers: formatAddresses(founders.servers), level, founders };
   await prepareFolder(
     checked,
     snapshot.rows(),
     { revision, place: wal.place, origin },
-    { env, config: { ...config, dataDir: newDb }, progress: (each) => progress.tell("writing", each) },
+    { env, config: { ...config, dataDir: newDb }, progress: progress("writing") },
   );
   return `${keys} keys at revision ${revision}`;
 }

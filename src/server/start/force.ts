@@ -24,7 +24,7 @@ import { ServerSecurity } from "../security/server-security.ts";
 import { buildForcedNode, type ForcedNode, soleOrigin } from "./forced-node.ts";
 import { runningMembers } from "./old-cluster.ts";
 import { whileAnswering } from "./preparing-ports.ts";
-import { StartProgress } from "./start-progress.ts";
+import { type StartProgress, startProgress } from "./start-progress.ts";
 
 interface Forcing extends KVServerOptions {
   readonly env: Env;
@@ -55,11 +55,7 @@ export async function forceNewCluster(
       "--force-new-cluster is ignored, because the last start had it too; remove it. To force a new cluster again, " +
         "start once without it, and then with it",
     );
-  const progress = new StartProgress(
-    env.clock,
-    (line) => log("info", `forcing a new cluster: ${line}`),
-    signal,
-  );
+  const progress = startProgress(env.clock, (line) => log("info", `forcing a new cluster: ${line}`), signal);
   const forcing = { ...options, config, level, log, progress };
   try {
     log("warn", await whileAnswering(forcing, () => force(forcing)));

@@ -10,6 +10,7 @@ import { newNodeName } from "../../directory/forced-swap.ts";
 import { prepareFolder } from "../../directory/restore.ts";
 import type { StoppedNode } from "../../directory/stopped-node.ts";
 import type { Env } from "../../env/env.ts";
+import { runInTurns } from "../../env/in-turns.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { formatAddresses } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -48,8 +49,8 @@ export async function buildForcedNode(
   node: StoppedNode,
   progress: StartProgress,
 ): Promise<ForcedNode> {
-  await progress.inTurns("replaying the log", node.replay());
-  const state = await progress.inTurns("reading", describe(node));
+  await runInTurns(node.replay(), progress("replaying the log"), env.clock);
+  const state = await runInTurns(describe(node), progress("reading"), env.clock);
   checkSpace(env, given.dataDir, state.bytes);
   const revision = given.etcd?.keepRevision ? state.revision : restoredRevision(state);
   const origin = soleOrigin(env, given, state);
@@ -59,7 +60,7 @@ export async function buildForcedNode(
     state,
     savedRows(node),
     { revision, place: 0, origin },
-    { env, config, progress: (each) => progress.tell("writing", each) },
+    { env, config, progress: progress("writing") },
   );
   const { clusterId } = origin.founders!;
   await found(env, config, level, clusterId);

@@ -3,7 +3,7 @@
 import type { ListedServer } from "../../config/config.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { formatAddress } from "../../lib/address.ts";
-import { advice } from "../../lib/advice.ts";
+import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Identity } from "../../replica/folder/identity.ts";
 import type { Members } from "../../replica/members/members.ts";
@@ -26,13 +26,14 @@ export function answerFormed(
   identity: Identity,
   level: FeatureLevel,
   request: FormRequest,
+  dialect: Dialect | undefined,
 ): FormReply {
   const { place, nodeId, clusterId } = identity;
   const backup = originChecksum(identity);
   const state = identity.state === "joined" ? "formed" : identity.state;
   const isSame = request.prepare === undefined || request.prepare.clusterId === clusterId;
   const text =
-    disagreementWith(servers, identity, request) ??
+    disagreementWith(servers, identity, request, dialect) ??
     (isSame ? "" : `This server is already part of cluster ${clusterId}`);
   return { place, nodeId, backup, state, clusterId, accepted: text === "", text, level };
 }
@@ -90,6 +91,7 @@ export function differenceOfFolders(
   servers: readonly ListedServer[],
   identity: Identity,
   replies: FormReplies,
+  dialect: Dialect | undefined,
 ): string | undefined {
   const backups = new Map([[identity.place, originChecksum(identity)]]);
   for (const [place, { backup, stance }] of replies) if (stance !== "importing") backups.set(place, backup);
@@ -99,7 +101,7 @@ export function differenceOfFolders(
     .map(([place, backup]) => `${formatServer(servers[place]!)} has ${describeBackup(backup)}`);
   const wayOut =
     identity.origin?.founders === undefined
-      ? `${advice.restoreAll}, or ${advice.emptyAll}`
+      ? `${worded(advice.restoreAll, dialect)}, or ${worded(advice.emptyAll, dialect)}`
       : "run etcdutl snapshot restore on each machine with the same snapshot, members, token and --bump-revision";
   return `the data folders differ: ${told.join(", ")}; ${wayOut}`;
 }
@@ -108,17 +110,20 @@ export function disagreementWith(
   servers: readonly ListedServer[],
   identity: Identity,
   request: FormRequest,
+  dialect: Dialect | undefined,
 ): string | undefined {
   const own = formatServers(servers);
   // Name each server in the error texts, instead of saying "this server". The sender of the request may log these texts too,
   // and in its log "this server" would mean the wrong one.
   const address = servers[identity.place];
-  const here = address === undefined ? advice.serverAt(identity.place) : formatServer(address);
-  const there = advice.serverAt(request.place);
+  const here =
+    address === undefined ? worded(advice.serverAt(identity.place), dialect) : formatServer(address);
+  const there = worded(advice.serverAt(request.place), dialect);
+  const sameList = worded(advice.sameList, dialect);
   if (request.servers !== own)
-    return `The server lists differ: ${here} has ${own}, ${there} has ${request.servers}; ${advice.sameList}`;
+    return `The server lists differ: ${here} has ${own}, ${there} has ${request.servers}; ${sameList}`;
   if (request.place === identity.place || request.place >= servers.length)
-    return `Two servers claim place ${identity.place} of the list; give each ${advice.ownPlace}`;
+    return `Two servers claim place ${identity.place} of the list; give each ${worded(advice.ownPlace, dialect)}`;
   const backup = originChecksum(identity);
   if (request.backup !== backup)
     return `The data folders differ: ${here} has ${describeBackup(backup)}, ${there} has ${describeBackup(request.backup)}`;

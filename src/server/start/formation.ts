@@ -4,9 +4,9 @@ import type { Clock, Timer } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { formatAddress } from "../../lib/address.ts";
-import { advice } from "../../lib/advice.ts";
+import { addAgain, advice, type Dialect, joined, worded } from "../../lib/advice.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
-import { addAgainAdvice, KvraftError } from "../../lib/error.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { shellWord } from "../../lib/text.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { aloneIdentity, type Identity } from "../../replica/folder/identity.ts";
@@ -36,6 +36,7 @@ import {
 export interface FormationOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly folder: string;
+  readonly dialect: Dialect | undefined;
   readonly servers: readonly ListedServer[];
   readonly identity: Identity;
   /** The highest feature level (kv/DESIGN.md) that this server allows for the new cluster. */
@@ -186,7 +187,8 @@ export class Formation {
    * accepted request contains the new cluster's id and members, this server saves them.
    */
   #accept(request: FormRequest): string | undefined {
-    const disagreement = disagreementWith(this.#options.servers, this.#identity, request);
+    const { servers, dialect } = this.#options;
+    const disagreement = disagreementWith(servers, this.#identity, request, dialect);
     if (disagreement !== undefined) return disagreement;
     this.#options.majority?.asked(request);
     // A proposal names this node only if the node has accepted before.
@@ -199,10 +201,10 @@ export class Formation {
     }
     const { nodeId } = this.#identity;
     if (members.list[0]?.nodeId !== request.nodeId) return "Only the first voter proposes a cluster";
-    if (!this.#takesMajority && (request.place !== 0 || members.list.length !== this.#options.servers.length))
+    if (!this.#takesMajority && (request.place !== 0 || members.list.length !== servers.length))
       return "It forms a cluster only with all servers of the list";
     if (!members.incoming.includes(nodeId))
-      return `Its folder was emptied while the cluster was formed; ${advice.emptyAll} and start again`;
+      return `Its folder was emptied while the cluster was formed; ${worded(advice.emptyAll, dialect)} and start again`;
     this.#become({ ...this.#identity, state: "forming", clusterId, members });
     return undefined;
   }
@@ -252,7 +254,8 @@ export class Formation {
       const reply = decodeFormReply(new ByteReader(result.body));
       if (!reply.accepted || reply.place === place) return reply;
       const server = formatServer(this.#options.servers[place]!);
-      const text = `${server} says that its place is ${reply.place}; give each server ${advice.ownPlace}`;
+      const own = worded(advice.ownPlace, this.#options.dialect);
+      const text = `${server} says that its place is ${reply.place}; give each server ${own}`;
       return { ...reply, accepted: false, text };
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -412,16 +415,20 @@ export class Formation {
     const { folder } = this.#options;
     const member = formatAddress(server);
     const way = this.#options.membership.reservedOnly
-      ? addAgainAdvice
+      ? addAgain
       : `start it with --join ${shellWord(member)}, and run kvraft member replace`;
-    throw new KvraftError(
-      "IDENTITY",
-      `Cannot join: the data folder "${folder}" ${this.#whatFolderIs()}, but ${member} belongs to the formed cluster ` +
-        `${reply.clusterId}; a server that lost its folder must not vote again, also not with a folder that was restored. ` +
-        `Bring this server back ${advice.comeBackEmpty}, ${way}. ` +
-        "If another cluster is to take the place of that one, stop all its servers, and empty or " +
-        "restore the folders of all of them",
-    );
+    throw new KvraftError("IDENTITY", {
+      action: "join",
+      problem:
+        `the data folder "${folder}" ${this.#whatFolderIs()}, but ${member} belongs to the formed cluster ` +
+        `${reply.clusterId}; a server that lost its folder must not vote again, also not with a folder that was restored`,
+      advice: joined(
+        "Bring this server back ",
+        advice.comeBackEmpty,
+        `, ${way}. If another cluster is to take the place of that one, stop all its servers, and empty or restore the ` +
+          "folders of all of them",
+      ),
+    });
   }
 
   /**
@@ -502,7 +509,7 @@ export class Formation {
       .filter((place) => !replies.get(place)?.accepted)
       .map((place) => formatServer(servers[place]!));
     const refusals = [...replies.values()].filter(({ accepted }) => !accepted);
-    const difference = differenceOfFolders(servers, this.#identity, replies);
+    const difference = differenceOfFolders(servers, this.#identity, replies, this.#options.dialect);
     const reasons = new Set(difference === undefined ? refusals.map(({ text }) => text) : [difference]);
     for (const text of this.#refusedDials.values()) reasons.add(text);
     if (replies.size < this.#ends.size) for (const text of this.#whyAllAreNeeded(replies)) reasons.add(text);

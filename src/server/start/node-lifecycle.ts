@@ -15,9 +15,10 @@ import type { DiskLock } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, reservationLevel } from "../../kv/feature-level.ts";
 import { type Address, placeOf } from "../../lib/address.ts";
+import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { isDamage } from "../../lib/damage.ts";
-import { KvraftError, LostFolder, messageOf, replaceNodeAdvice, withoutAdvice } from "../../lib/error.ts";
+import { KvraftError, LostFolder, messageOf, withoutAdvice } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../../replica/folder/data-folder.ts";
 import {
@@ -173,7 +174,7 @@ export class NodeLifecycle {
     const token = config.membership?.token;
     if (this.#formation !== undefined) return { ...this.#formation.answer(request), token };
     const reply = {
-      ...answerFormed(foundingServers(config, this.identity), this.identity, level, request),
+      ...answerFormed(foundingServers(config, this.identity), this.identity, level, request, config.dialect),
       token,
       reserved: reservedFor(request.nodeId, this.node?.replica.members.inForce),
     };
@@ -371,6 +372,7 @@ export class NodeLifecycle {
     const formation = new Formation({
       env,
       folder: config.dataDir,
+      dialect: config.dialect,
       servers: foundingServers(config, folder.identity),
       identity: folder.identity,
       level: levelMax,
@@ -429,9 +431,11 @@ export class NodeLifecycle {
       },
       ({ clusterId, flags, claimedId }) => {
         if (isLate && claimedId === undefined)
-          throw new LostFolder(
-            `Cannot join: "${config.dataDir}" is a copy from before its node became a member; ${replaceNodeAdvice}`,
-          );
+          throw new LostFolder({
+            action: "join",
+            problem: `"${config.dataDir}" is a copy from before its node became a member`,
+            advice: advice.replaceNode,
+          });
         const identity = folder.joined(clusterId, claimedId);
         if (claimedId !== undefined) {
           log("info", `this server has claimed the reserved member ${claimedId} of cluster ${clusterId}`);
@@ -590,7 +594,7 @@ function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {
 }
 
 function damageOf({ why }: RejoinMark): KvraftError {
-  return new KvraftError("CORRUPTION", { problem: why, advice: replaceNodeAdvice });
+  return new KvraftError("CORRUPTION", { problem: why, advice: advice.replaceNode });
 }
 
 function isLoss(error: unknown): error is KvraftError {

@@ -1,5 +1,5 @@
 import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/address.ts";
-import { advice } from "../../lib/advice.ts";
+import { advice, worded } from "../../lib/advice.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { isMemberName, isServerName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -116,9 +116,9 @@ export class Joins {
    * have different node ids.
    */
   #whyNotLetIn(nodeId: NodeId, profile: Profile): MemberRefusal | undefined {
-    const { members, raft } = this.#context.replica;
+    const [{ members, raft }, { dialect }] = [this.#context.replica, this.#context.config];
     if (wasRemoved(members.inForce, nodeId)) {
-      const text = `Node ${nodeId} was removed from the cluster; ${advice.startEmpty}`;
+      const text = `Node ${nodeId} was removed from the cluster; ${worded(advice.startEmpty, dialect)}`;
       return { status: raft.isSettled ? "ErrMembers" : "ErrBusy", text, reason: "removed" };
     }
     const [level, supported] = [this.#context.replica.levelRaiser.inLog, profile.level ?? 1];
@@ -135,7 +135,7 @@ export class Joins {
     const member = progress.find((each) => each.nodeId === nodeId);
     if (member !== undefined) return this.#whyNotMoved(member, profile);
     if (progress.length >= membersMax) {
-      const text = `The cluster has ${progress.length} members already; ${advice.removeGone}`;
+      const text = `The cluster has ${progress.length} members already; ${worded(advice.removeGone, dialect)}`;
       return { status: "ErrMembers", text };
     }
     const taken = progress.flatMap((member) => (member.active ? (inCommon(member, profile) ?? []) : []))[0];
@@ -162,7 +162,7 @@ export class Joins {
     if (isSameProfile(member, profile) || announced === undefined || announced === address) return undefined;
     const text =
       `The admitted process of node ${member.nodeId} announces the address ${announced}, not ${address}; if the data ` +
-      `folder of this server is a copy, ${advice.emptyCopy}`;
+      `folder of this server is a copy, ${worded(advice.emptyCopy, this.#context.config.dialect)}`;
     return { status: "ErrBusy", text };
   }
 }

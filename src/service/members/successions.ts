@@ -1,5 +1,5 @@
 import { permitLevel } from "../../kv/feature-level.ts";
-import { advice } from "../../lib/advice.ts";
+import { advice, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { encodeMembers, type Member, type Members } from "../../replica/members/members.ts";
 import { withLearner } from "../../replica/members/membership.ts";
@@ -160,19 +160,24 @@ export class Successions {
 
   /** Returns the member whose place the server claims, or why it cannot have one now. */
   #placeOf(nodeId: NodeId, profile: Profile, { oldId, perDay }: Rejoin): Member | MemberRefusal {
-    const { clock } = this.#context;
+    const [{ clock }, { dialect }] = [this.#context, this.#context.config];
     const { members } = this.#context.replica;
     if (this.#configurations.isChanging) return busy("another change of the members is under way");
     if (members.inForce.removed.some((gone) => gone.nodeId === oldId && gone.wasReplaced === undefined))
       return final(
-        `node ${oldId} was removed from the cluster by a command; to use this server again, ${advice.joinEmpty}`,
+        `node ${oldId} was removed from the cluster by a command; to use this server again, ` +
+          worded(advice.joinEmpty, dialect),
       );
     const places = placesOf(members.inForce, oldId, profile);
     const place = places[0];
     if (place === undefined)
-      return busy(`no member has the name or the address of this server; to add it, ${advice.joinNew}`);
+      return busy(
+        `no member has the name or the address of this server; to add it, ${worded(advice.joinNew, dialect)}`,
+      );
     if (places.length > 1)
-      return busy(`this server could be ${places.map(nameOf).join(" or ")}; ${advice.removeGone}`);
+      return busy(
+        `this server could be ${places.map(nameOf).join(" or ")}; ${worded(advice.removeGone, dialect)}`,
+      );
     const living = [place, ...successorsOf(members.inForce, place)].find(
       (member) => member.nodeId !== nodeId && this.#isHeard(member.nodeId),
     );

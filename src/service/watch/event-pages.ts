@@ -5,8 +5,9 @@ import type { EventPage, PageEvent, Selection } from "../../kv/history/watch-mes
 import { isInRange } from "../../kv/key-range.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
+import { advice } from "../../lib/advice.ts";
 import { ColdRead } from "../../lib/cold-read.ts";
-import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
+import { KvraftError } from "../../lib/error.ts";
 import { LastRecords } from "./last-records.ts";
 import { indexOfRevision, type RecentEvents } from "./recent-events.ts";
 import { SharedPages, type Step } from "./shared-pages.ts";
@@ -227,7 +228,7 @@ export class EventPages {
       throw new KvraftError("CORRUPTION", {
         action: "read the events",
         problem: `a value of revision ${revision} is missing`,
-        advice: replaceNodeAdvice,
+        advice: advice.replaceNode,
       });
     if (isRecent) this.#recent.keep(event, field, record);
     return record;

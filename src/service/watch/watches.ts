@@ -6,10 +6,11 @@ import type { EventKind } from "../../kv/history/event-row.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
+import type { Dialect } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
 import { ColdRead, coldReadsMax } from "../../lib/cold-read.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { inDialect, KvraftError } from "../../lib/error.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
 import type { Driver } from "../../replica/driver.ts";
 import type { RevisionsInUse } from "../../replica/history/revisions-in-use.ts";
@@ -43,6 +44,7 @@ export interface WatchesOptions {
   /** Records the revisions that watchers still need, so that the leader does not compact them yet. */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly limits: { readonly keyBytes: number };
+  readonly dialect?: Dialect | undefined;
 }
 
 interface SourceWatchers {
@@ -561,7 +563,7 @@ export class Watches implements HistoryListener {
    */
   #endUnreadable(watcher: Watcher, error: unknown): void {
     if (!(error instanceof KvraftError)) throw error;
-    this.#end(watcher, { status: "ErrLevelDB", text: error.message });
+    this.#end(watcher, { status: "ErrLevelDB", text: inDialect(error, this.#options.dialect).message });
   }
 
   #end(watcher: Watcher, ending: Ending): void {

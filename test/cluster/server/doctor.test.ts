@@ -2,8 +2,9 @@ import { describe, expect, test } from "bun:test";
 import { type Diagnosis, examineDataFolder } from "../../../src/directory/examination.ts";
 import type { CheckEnv } from "../../../src/leveldb/check/check-store.ts";
 import { filesOf, readManifest, writeManifest } from "../../../src/leveldb/manifest.ts";
+import { advice } from "../../../src/lib/advice.ts";
 import { concatBytes } from "../../../src/lib/bytes.ts";
-import { KvraftError, replaceNodeAdvice } from "../../../src/lib/error.ts";
+import { KvraftError } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
 import { membersOf } from "../../../src/replica/members/members.ts";
@@ -135,7 +136,7 @@ describe("damage", () => {
     expect([...new Set(findings.map(({ file }) => file))].toSorted()).toEqual(
       [`${folder}/identity`, segment!, runs[0]!, runs[1]!].toSorted(),
     );
-    for (const { advice } of findings) expect(advice).toBe(replaceNodeAdvice);
+    for (const finding of findings) expect(finding.advice).toBe(advice.replaceNode.kvraft);
     // The parts without damage are still shown.
     expect(store!.rows).toBeGreaterThan(10);
     expect(log!.segments).toBe(pathsOf(disk, "log", ".log").length);

@@ -202,7 +202,7 @@ test("a folder of another place is refused and not changed, and a folder with an
   const machine = world.machines[1]!;
   const before = machine.disk.snapshot();
   expect(() => machine.start({ me: 0 })).toThrow(
-    'it belongs to the server in place 1 of the list, and "me" is 0',
+    'it belongs to the server in place 1 of the list; "me" is 0',
   );
   expect(machine.disk.snapshot()).toEqual(before);
   machine.start({ servers: world.addresses.slice(0, 2) });

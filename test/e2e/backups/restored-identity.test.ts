@@ -164,7 +164,7 @@ test("a prepared folder starts only at its own place, with its own list, and wit
   expect(await refused()).toContain("was prepared from a backup for the servers");
   cluster.configure(0);
   writeFileSync(server!.configPath, readFileSync(server!.configPath, "utf8").replace('"me": 0', '"me": 1'));
-  expect(await refused()).toContain('it belongs to the server in place 0 of the list, and "me" is 1');
+  expect(await refused()).toContain('it belongs to the server in place 0 of the list; "me" is 1');
   cluster.configure(0);
   expect(await refused(["--join", cluster.address(1)])).toMatch(
     /Cannot join a cluster: the data folder ".*" was prepared from a backup/,

@@ -16,8 +16,8 @@ import { defaultLimits, defaultTimings, type ServerConfig } from "../../../src/c
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { SqliteTables } from "../../../src/env/tables/sqlite-tables.ts";
 import { Store } from "../../../src/leveldb/store.ts";
+import { advice as pieces } from "../../../src/lib/advice.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { replaceNodeAdvice } from "../../../src/lib/error.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { Persister } from "../../../src/raftlog/persister.ts";
 import { createBoots, DataFolder } from "../../../src/replica/folder/data-folder.ts";
@@ -142,7 +142,7 @@ test("doctor prints every problem to stdout, with status 1", async () => {
   flip(join(folder, "identity"), 20);
   const { status, out, err } = await new World().run("doctor", folder);
   expect([status, err]).toEqual([1, ""]);
-  const advice = replaceNodeAdvice;
+  const advice = pieces.replaceNode.kvraft;
   expect(out).toContain(
     `wrong: "${folder}/identity"; found: its checksum fails; wanted: a whole identity; ${advice}\n`,
   );

@@ -1,21 +1,35 @@
 import { expect, test } from "bun:test";
-import { advice, inEtcdDialect } from "../../../src/lib/advice.ts";
-import { replaceNodeAdvice } from "../../../src/lib/error.ts";
+import { advice, joined } from "../../../src/lib/advice.ts";
+import { explanationOf, inDialect, KvraftError } from "../../../src/lib/error.ts";
 import { folderAdvice } from "../../../src/replica/boots/set-back-advice.ts";
 
 test("each piece of advice has a wording for etcd", () => {
-  const { setting, ...pieces } = advice;
-  const texts = Object.values(pieces).map((piece) => (typeof piece === "string" ? piece : piece("1", "2")));
-  for (const text of [...texts, setting("etcd.listen"), replaceNodeAdvice, folderAdvice("ab12", undefined)]) {
-    expect(inEtcdDialect(false)(text)).not.toBe(text);
-    expect(inEtcdDialect(false)(text)).not.toMatch(/kvraft|--join|"me"|dataDir|limits\.|empty/);
+  for (const piece of Object.values(advice)) {
+    const { kvraft, etcd, etcdFlat } = typeof piece === "function" ? piece("1", "2") : piece;
+    for (const text of [etcd, etcdFlat]) {
+      expect(text).not.toBe(kvraft);
+      expect(text).not.toMatch(/kvraft|--join|"me"|dataDir|limits\.|empty (?!its --data-dir)/);
+    }
+    expect(etcdFlat).not.toContain('folder "member"');
   }
 });
 
 test("a set-back member is wiped as its layout needs, and the warnings stay", () => {
-  const text = folderAdvice("ab12", "/var/lib/etcd (old)");
-  expect(inEtcdDialect(false)(text)).toMatch(
+  expect(folderAdvice("ab12", "/var/lib/etcd; old", "etcd")).toMatch(
     /have a leader, replace member ab12: remove the folder "member".*keep every folder$/,
   );
-  expect(inEtcdDialect(true)(text)).toContain("empty its --data-dir");
+  expect(folderAdvice("ab12", "data", "etcdFlat")).toContain("empty its --data-dir");
+  expect(folderAdvice("ab12", undefined, "etcd")).toContain("empty its --data-dir");
+});
+
+test("an error keeps its advice on the way to another thread, and a user's text is never taken for advice", () => {
+  const problem = `the key "${advice.otherFolder.kvraft}" is wrong`;
+  const sent = new KvraftError("LOCKED", { problem, advice: joined("stop it, or ", advice.otherFolder) });
+  const error = new KvraftError(sent.code, structuredClone(explanationOf(sent)));
+  expect(error.message).toBe(`${problem}; stop it, or choose another dataDir`);
+  expect(inDialect(error, undefined)).toBe(error);
+  expect(inDialect(error, "etcd")).toMatchObject({
+    code: "LOCKED",
+    message: `${problem}; stop it, or choose another --data-dir`,
+  });
 });

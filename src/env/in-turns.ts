@@ -1,0 +1,22 @@
+import { BunClock } from "./bun-clock.ts";
+import type { Clock } from "./clock.ts";
+
+/** Signals, probes and the messages to systemd need turns of the event loop. */
+const turnMs = 50;
+
+/** Runs a generator to its end. Between its turns, `show` gets the progress, and may throw to end the work. */
+export async function runInTurns<Progress, Result>(
+  steps: Generator<Progress, Result>,
+  show: (progress: Progress) => void,
+  clock: Clock = new BunClock(),
+): Promise<Result> {
+  using own = steps;
+  for (let turnEndsMs = 0; ; ) {
+    const step = own.next();
+    if (step.done) return step.value;
+    if (clock.monotonicMs() < turnEndsMs) continue;
+    await new Promise<void>((resume) => clock.soon(resume));
+    show(step.value);
+    turnEndsMs = clock.monotonicMs() + turnMs;
+  }
+}
