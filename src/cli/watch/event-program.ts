@@ -1,5 +1,7 @@
 import { existsSync } from "node:fs";
 import type { WatchEvent } from "../../client/kv-client.ts";
+import { formatDuration } from "../../config/units.ts";
+import type { Clock } from "../../env/clock.ts";
 import { codeOf } from "../../env/error-code.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { cannotStart, notFound } from "../cannot-start.ts";
@@ -11,6 +13,7 @@ import { showBytes } from "../prompt/quoting.ts";
 
 /** When the watch stops, the processes of a running program get SIGTERM, and SIGKILL after this many milliseconds. */
 const graceMs = 2_000;
+const slowRunMs = 30_000;
 
 /** How a run has ended. A number is the status with which kvraft should exit: the program cannot start, or was stopped. */
 type RunResult = "succeeded" | "failed" | number;
@@ -20,13 +23,23 @@ export class EventProgram {
   readonly #words: readonly string[];
   readonly #stderr: Output;
   readonly #encoding: Encoding;
+  readonly #clock: Clock;
+  readonly #runTimeoutMs: number | undefined;
   #running: ProcessTree | undefined;
   #isStopped = false;
 
-  constructor(words: readonly string[], stderr: Output, encoding: Encoding) {
+  constructor(
+    words: readonly string[],
+    stderr: Output,
+    encoding: Encoding,
+    clock: Clock,
+    runTimeoutMs?: number,
+  ) {
     this.#words = words;
     this.#stderr = stderr;
     this.#encoding = encoding;
+    this.#clock = clock;
+    this.#runTimeoutMs = runTimeoutMs;
   }
 
   /**
@@ -52,7 +65,7 @@ export class EventProgram {
     } catch (error) {
       if (codeOf(error) !== "E2BIG") return cannotStart(this.#stderr, name, error);
       const why = `the key has ${key.length} bytes, which do not fit into KVRAFT_KEY`;
-      this.#stderr.write(`kvraft: ${JSON.stringify(name)} did not run for revision ${revision}: ${why}\n`);
+      this.#tell(`did not run for revision ${revision}: ${why}`);
       return "failed";
     }
   }
@@ -83,14 +96,36 @@ export class EventProgram {
       stdin,
       "shared",
     );
-    const status = await this.#running.child.exited;
+    const status = await this.#statusOf(this.#running, revision);
     // After a signal, `stop` may follow: Ctrl-C reaches the program and kvraft at the same time.
     if (this.#running.child.signalCode === null) this.#running = undefined;
     if (this.#isStopped) return exitStatus.done;
     if (status === 0) return "succeeded";
-    this.#stderr.write(
-      `kvraft: ${JSON.stringify(this.#words[0])} ended with status ${status} for revision ${revision}\n`,
-    );
+    if (status !== undefined) this.#tell(`ended with status ${status} for revision ${revision}`);
     return "failed";
+  }
+
+  /** Returns undefined if the run took too long. Then all its processes have ended, so the next run is alone. */
+  async #statusOf(run: ProcessTree, revision: number): Promise<number | undefined> {
+    const timeoutMs = this.#runTimeoutMs;
+    const hasRun = (ms: number): string => `has run for ${formatDuration(ms)} for revision ${revision}`;
+    let stopped: Promise<void> | undefined;
+    const warning = this.#clock.after(slowRunMs, () => {
+      const way = timeoutMs === undefined ? "; --run-timeout ends such a run" : "";
+      if (stopped === undefined) this.#tell(`${hasRun(slowRunMs)}, and later changes wait for it${way}`);
+    });
+    const end = (ms: number): void => {
+      this.#tell(`${hasRun(ms)}, and is stopped by --run-timeout`);
+      stopped = run.stop(graceMs);
+    };
+    const limit = timeoutMs === undefined ? undefined : this.#clock.after(timeoutMs, () => end(timeoutMs));
+    const status = await run.child.exited;
+    warning.cancel();
+    limit?.cancel();
+    return stopped === undefined ? status : stopped.then(() => undefined);
+  }
+
+  #tell(text: string): void {
+    this.#stderr.write(`kvraft: ${JSON.stringify(this.#words[0])} ${text}\n`);
   }
 }

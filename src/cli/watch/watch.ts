@@ -1,4 +1,5 @@
 import type { Watch, WatchEvent, WatchOptions } from "../../client/kv-client.ts";
+import { BunClock } from "../../env/bun-clock.ts";
 import { eventJson } from "../../json/records.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
@@ -10,13 +11,17 @@ import { durationWithUnit } from "../kv/lifetime-flags.ts";
 import { numberFlag, rangeFlags, rangeOfFlags, rangeOptions } from "../kv/range-flags.ts";
 import { writeField } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
+import { tellWarning } from "../output/messages.ts";
 import { decodeArgument, jsonText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { EventProgram } from "./event-program.ts";
 import { runOnChange } from "./on-change.ts";
+import { waitingForServers } from "./wait-for-servers.ts";
+import { watchDoubts } from "./watch-doubts.ts";
 
 const defaultSettle = "200ms";
 const settleMsMax = 3_600_000;
+const runTimeoutMsMax = 24 * 3_600_000;
 
 export const watchCommand: Command = {
   name: "watch",
@@ -33,6 +38,8 @@ export const watchCommand: Command = {
     { name: "type", value: "TYPE,...", summary: "only these types of change: put, delete, expired" },
     { name: "previous", summary: "also print the value that the key had before" },
     { name: "limit", value: "N", summary: "end after N changes" },
+    { name: "wait", summary: "if no server answers at the start, wait for one" },
+    { name: "run-timeout", value: "DURATION", summary: "stop a run of the command after this time" },
     {
       name: "exec",
       value: "COMMAND...",
@@ -63,9 +70,12 @@ export const watchCommand: Command = {
     "Steady writes delay a run by at most ten times --settle. A run that fails is repeated after 1 s, and then ever more",
     "slowly, up to a minute. When the history has lost changes, the command runs, and the watch goes on.",
     "",
+    "A run that lasts 30 s gives a warning. One that --run-timeout stops has failed. The command inherits the environment,",
+    "but no flags: name the servers in KVRAFT_ENDPOINTS.",
+    "",
     "Exit status:",
     "  0    Ctrl-C or --limit has ended the watch",
-    "  3    no server answered at the start",
+    "  3    no server answered at the start, without --wait",
     "  4    the next changes are not kept any more; stderr names the oldest revision for --from",
     "  126  the command cannot be started; 127 if it was not found",
   ].join("\n"),
@@ -73,15 +83,19 @@ export const watchCommand: Command = {
     "kvraft watch greeting",
     "kvraft watch --prefix user/ --from 120 -o json",
     "kvraft watch settings --type put --exec sh -c 'cat > settings.txt'",
-    "kvraft watch --prefix web/ --settle 1s --on-change ./reload.sh",
+    "kvraft watch --prefix web/ --wait --run-timeout 1m --on-change ./reload.sh",
   ],
   run: async (context, call) => {
     const options = optionsOf(call);
     const limit = numberFlag(call, "limit", watchCommand) ?? Number.POSITIVE_INFINITY;
     const settleMs = settleMsOf(call);
-    const program = call.program && new EventProgram(call.program, context.stderr, call.settings.encoding);
+    const runTimeoutMs = runTimeoutMsOf(call);
+    const program =
+      call.program &&
+      new EventProgram(call.program, context.stderr, call.settings.encoding, new BunClock(), runTimeoutMs);
     const problem = program?.check();
     if (problem !== undefined) return problem;
+    for (const doubt of watchDoubts(context, call)) tellWarning(context, doubt);
     return withClient(context, call.settings, async (client) => {
       const onDelay = (reason: string | undefined) =>
         context.stderr.write(
@@ -92,9 +106,11 @@ export const watchCommand: Command = {
       try {
         return await untilInterrupted(context, (signal) => {
           const watched = { ...options, onDelay, signal };
-          return settleMs === undefined
-            ? printEvents(context, call.settings, client.watch(watched), limit, program)
-            : runOnChange(client, watched, program!, settleMs);
+          const watch = () =>
+            settleMs === undefined
+              ? printEvents(context, call.settings, client.watch(watched), limit, program)
+              : runOnChange(client, watched, program!, settleMs);
+          return call.flags.has("wait") ? waitingForServers(context.stderr, signal, watch) : watch();
         });
       } catch (error) {
         if (!(error instanceof Interruption)) throw error;
@@ -124,6 +140,19 @@ function settleMsOf({ flags }: Call): number | undefined {
   if (settleMs !== undefined && settleMs <= settleMsMax) return settleMs;
   throw usageError(
     `--settle is ${JSON.stringify(text)}, must be a duration up to 1h with its unit, like 500ms`,
+    watchCommand,
+  );
+}
+
+function runTimeoutMsOf({ flags, program }: Call): number | undefined {
+  const text = flags.get("run-timeout")?.toString();
+  if (text === undefined) return undefined;
+  if (program === undefined)
+    throw usageError("--run-timeout is for --on-change and --exec; write it before them", watchCommand);
+  const ms = durationWithUnit(text);
+  if (ms !== undefined && ms > 0 && ms <= runTimeoutMsMax) return ms;
+  throw usageError(
+    `--run-timeout is ${JSON.stringify(text)}, must be a duration up to 24h with its unit, like 1m`,
     watchCommand,
   );
 }

@@ -71,7 +71,7 @@ export async function keepFollowing(
   }
 }
 
-function isOutage(error: unknown): boolean {
+export function isOutage(error: unknown): boolean {
   return (
     error instanceof KVError && error.outcome === "not-done" && !["Aborted", "Closed"].includes(error.code)
   );

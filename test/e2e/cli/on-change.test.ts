@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { binary, cleanEnvironment } from "../binary.ts";
+import { binary, cleanEnvironment, kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, track } from "../processes.ts";
 import { until } from "../wait.ts";
@@ -11,18 +11,21 @@ import { until } from "../wait.ts";
 afterAll(cleanUp);
 
 /** Each run that gets past `script` notes its revision. */
-function startWatch(cluster, script = "true") {
+function startWatch(cluster, script = "true", flags = []) {
   const command = ["sh", "-c", `${script} && echo $KVRAFT_REVISION >> runs`];
   const options = {
     cwd: cluster.folder,
     env: cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints }),
-    stderr: "ignore",
+    stderr: Bun.file(join(cluster.folder, "stderr")),
   };
-  const child = track(Bun.spawn([binary, "watch", "--prefix", "a/", "--on-change", ...command], options));
+  const child = track(
+    Bun.spawn([binary, "watch", "--prefix", "a/", ...flags, "--on-change", ...command], options),
+  );
   const path = join(cluster.folder, "runs");
   const runs = () => (existsSync(path) ? readFileSync(path, "utf8").trim().split("\n").map(Number) : []);
   return {
     child,
+    told: (text) => until(text, () => readFileSync(join(cluster.folder, "stderr"), "utf8").includes(text)),
     runsUpTo: (revision) => until(`a run for ${revision}`, () => runs().at(-1) === revision && runs()),
   };
 }
@@ -48,6 +51,8 @@ test("a failed run is repeated, 50 keys are one run, and a compaction during an 
   expect([await child.exited, await child.stdout.text()]).toEqual([0, ""]);
   for (const [flags, code] of [
     ["--settle 1s", 2],
+    ["--run-timeout 1s", 2],
+    ["--run-timeout 0s --on-change true", 2],
     ["--settle 5 --on-change true", 2],
     ["--from 1 --on-change true", 2],
     ["--on-change ./missing", 127],
@@ -86,4 +91,38 @@ test("the command and a cache follow a server that was set back to an earlier re
   await runsUpTo(old);
   await until("the cache is set back", () => cache.revision === old);
   expect(cache.get("a/1")).toBe("old");
+});
+
+test("--wait outlasts servers that start later, and --run-timeout ends a hung run with its processes", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const revision = await cluster.client({ timeoutMs: 30_000 }).put("a/1", "1");
+  await cluster.stop(0);
+  // The first run ends with status 0 at SIGTERM, and leaves a process that ignores it.
+  const hang = "trap 'exit 0' TERM; (trap '' TERM; exec sleep 600) & echo $! > hung; wait";
+  const script = `if [ -e hung ]; then ! grep -qs ') S' /proc/$(cat hung)/stat || echo 0 >> runs; else ${hang}; fi`;
+  const flags = ["--wait", "--timeout", "300ms", "--run-timeout", "2s"];
+  const { child, told, runsUpTo } = startWatch(cluster, script, flags);
+  await told("the watch waits for a server");
+  cluster.restart(0);
+  expect(await runsUpTo(revision)).toEqual([revision]);
+  await told("stopped by --run-timeout");
+  child.kill();
+});
+
+test("a folder without --prefix and flags that the command does not get give a warning", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  await cluster.stop(0);
+  const warningsOf = async (line, env = {}) => {
+    const { stderr, code } = await kvraft(
+      ["watch", "--timeout", "100ms", "-e", cluster.endpoints, ...line.split(" ")],
+      { env },
+    );
+    expect(code).toBe(3);
+    return stderr.match(/warning: .*/g) ?? [];
+  };
+  expect(await warningsOf("a/ --on-change true")).toEqual([
+    expect.stringContaining("--prefix"),
+    expect.stringContaining("KVRAFT_ENDPOINTS"),
+  ]);
+  expect(await warningsOf("a --on-change true", { KVRAFT_ENDPOINTS: cluster.endpoints })).toEqual([]);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { ChangeRuns } from "../../../src/cli/watch/change-runs.ts";
+import { EventProgram } from "../../../src/cli/watch/event-program.ts";
 import { World } from "../../cluster/server/world.ts";
 
 /** Returns when the runs begin, in steps of 100 ms of virtual time. A burst settles in two steps. */
@@ -34,4 +35,21 @@ test("steady writes do not starve the command", async () => {
 test("a failed run is repeated ever more slowly, and a change does not wait for that", async () => {
   expect(await runsFor([0], { failures: 3 })).toEqual([0, 10, 30, 70]);
   expect(await runsFor([0, 40], { failures: 3 })).toEqual([0, 10, 30, 42]);
+});
+
+test("a run that lasts 30 s gives one warning, and goes on", async () => {
+  const world = new World(0);
+  const told = [];
+  const program = new EventProgram(
+    ["sleep", "600"],
+    { write: (text) => told.push(text) },
+    "bytes",
+    world.clock,
+  );
+  const run = program.runForRevision(7);
+  await world.run(29_000);
+  expect(told).toEqual([]);
+  await world.run(100_000);
+  await program.stop();
+  expect([await run, told]).toEqual([0, [expect.stringMatching(/30s for revision 7.*--run-timeout/)]]);
 });
