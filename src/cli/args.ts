@@ -80,7 +80,13 @@ export function parseCommandLine<Command extends Syntax>(
   checkCount(command, rest);
   const ownNames = new Set(command.flags.map((flag) => flag.name));
   const flags = new Map([...values].filter(([flagName]) => ownNames.has(flagName)));
-  return { kind: "call", command, call: { settings, positionals: rest, flags, ...(program && { program }) } };
+  const repeated = new Map(
+    command.flags
+      .filter(({ name, isRepeatable }) => isRepeatable && flags.has(name))
+      .map(({ name }) => [name, given.filter((flag) => flag.name === name).map(({ value }) => value!)]),
+  );
+  const extras = { ...(program && { program }), ...(repeated.size > 0 && { repeated }) };
+  return { kind: "call", command, call: { settings, positionals: rest, flags, ...extras } };
 }
 
 /**

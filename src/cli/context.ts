@@ -184,6 +184,8 @@ export interface Flag {
   readonly takesBytes?: true;
   /** Whether everything after this flag is a program to run and its arguments, as with `watch --exec`. */
   readonly takesProgram?: true;
+  /** Whether each use of the flag counts. Otherwise the last one does. */
+  readonly isRepeatable?: true;
   /** Help does not show this flag. It is for programs that start kvraft, such as `kvraft dev`, and not for people. */
   readonly isHidden?: true;
 }
@@ -243,6 +245,8 @@ export interface Call {
    * --timeout, are in `settings`.
    */
   readonly flags: ReadonlyMap<string, string | true>;
+  /** All values of each flag with `isRepeatable` that was given. */
+  readonly repeated?: ReadonlyMap<string, readonly string[]>;
 }
 
 /**

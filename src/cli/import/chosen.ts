@@ -1,19 +1,19 @@
 import { KVError } from "../../client/kv-error.ts";
-import { concatBytes } from "../../lib/bytes.ts";
+import { concatBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { DamagedLine, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
 
-/** Yields the entries from the line of --from on. They have the prefix, and their errors name the line. */
+/** Yields the entries that --from and --exclude leave. They have the prefix, and their errors name the line. */
 export async function* chosen(
   entries: AsyncIterable<ImportEntry>,
   reading: Reading,
 ): AsyncGenerator<ImportEntry> {
-  const { from, prefix } = reading.options;
+  const { from, prefix, isExcluded, trims } = reading.options;
   for await (const entry of entries) {
     if (entry.line < from) continue;
     const read = (): ImportedPut => {
       try {
-        const put = entry.read();
+        const put = trims ? trimmed(entry.read()) : entry.read();
         return prefix === undefined ? put : { ...put, key: concatBytes([prefix, put.key]) };
       } catch (error) {
         throw isTooLarge(error)
@@ -21,13 +21,24 @@ export async function* chosen(
           : new DamagedLine(entry.line, messageOf(error));
       }
     };
-    yield { ...entry, read };
+    if (isExcluded === undefined) yield { ...entry, read };
+    else {
+      const put = read();
+      if (!isExcluded(fromUtf8(put.key.subarray(prefix?.length)))) yield { ...entry, read: () => put };
+    }
   }
   if (reading.lineCount < from - 1)
     throw new KvraftError(
       "INVALID_ARGUMENT",
       `--from is ${from}, but there are only ${reading.lineCount} lines`,
     );
+}
+
+/** Removes what editors and `echo` put around a text. Text of several lines keeps the indentation of its first. */
+export function trimmed(put: ImportedPut): ImportedPut {
+  const text = fromUtf8Strict(put.value)?.trimEnd();
+  if (text === undefined || text.includes("\0")) return put;
+  return { ...put, value: toUtf8(text.includes("\n") ? text.replace(/^\ufeff/, "") : text.trimStart()) };
 }
 
 export function isTooLarge(error: unknown): error is KVError {

@@ -43,8 +43,11 @@ export async function entriesOf(
   const head = textOf(input);
   const lines = head.split(/\r\n|\n|\r/);
   const hasTableFlag = options.hasHeader !== undefined || options.delimiter !== undefined;
-  if (!hasTableFlag && continuesInRecords(lines, options)) return jsonLines(input.all(), reading);
+  if (!hasTableFlag && !options.isNested && continuesInRecords(lines, options))
+    return jsonLines(input.all(), reading);
   const format = options.format ?? recognised(head, lines, name, options);
+  if (options.isNested && format !== "json" && format !== "yaml")
+    throw new KvraftError("USAGE", `Cannot use --nested with the format ${format}; it is for json and yaml`);
   if (format !== "csv" && format !== "tsv" && hasTableFlag)
     throw new KvraftError(
       "USAGE",
@@ -178,7 +181,7 @@ function isYaml(lines: readonly string[]): boolean {
   return isMember(lines[0]!) && lines.every((line) => /^([\s\]}]|\.\.\.)/.test(line) || isMember(line));
 }
 
-function formatOfName(name: string): Format | undefined {
+export function formatOfName(name: string): Format | undefined {
   const plain = name.toLowerCase().replace(/\.gz$/, "");
   if (/\.(csv|tsv|tab)$/.test(plain)) return "csv";
   if (plain.endsWith(".properties")) return "properties";

@@ -1,10 +1,11 @@
 /** Reads a folder in which each file is a key. What cannot be read is an error, because a sync would delete its key. */
-import { readdirSync, realpathSync, statSync } from "node:fs";
+import { readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { readGivenFile } from "../../env/disk/read-given-file.ts";
 import { changedBytesMax } from "../../kv/state-limits.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { type Exclusion, isBookkeeping, isLitter } from "./exclusion.ts";
 import type { ImportedPut } from "./reading.ts";
 
 const gitFolder = ".git";
@@ -18,8 +19,19 @@ export function namesFolder(path: string): boolean {
   }
 }
 
+/** What `folderPuts` has seen, as paths below the folder. */
+export interface FolderNotes {
+  readonly litter: string[];
+  /** The files that were read, with links resolved. */
+  readonly read: Set<string>;
+}
+
 /** Yields each file with its exact bytes. The key is its path below the folder. */
-export function folderPuts(folder: string): Generator<ImportedPut> {
+export function* folderPuts(
+  folder: string,
+  isExcluded: Exclusion,
+  notes: FolderNotes,
+): Generator<ImportedPut> {
   const root = realpathSync(folder);
   /** `above` has the real paths of the folders that lead to `names`. */
   function* putsAt(names: readonly string[], above: readonly string[]): Generator<ImportedPut> {
@@ -31,15 +43,32 @@ export function folderPuts(folder: string): Generator<ImportedPut> {
     if (above.includes(real))
       throw unreadable(path, "it is a link to a folder that contains it; remove the link");
     if (namesFolder(real)) {
-      for (const name of attempt(path, () => readdirSync(real)))
-        if (name !== gitFolder) yield* putsAt([...names, name], [...above, real]);
+      for (const name of attempt(path, () => readdirSync(real)).sort()) {
+        const below = [...names, name].join("/");
+        if (isExcluded(namesFolder(join(real, name)) ? `${below}/` : below)) continue;
+        if (isLitter(name)) notes.litter.push(below);
+        if (!isBookkeeping(name)) yield* putsAt([...names, name], [...above, real]);
+      }
       return;
     }
     const value = readGivenFile(real, changedBytesMax);
     if (value === undefined) throw unreadable(path, "it was removed meanwhile; try again");
+    notes.read.add(steps.join("/"));
     yield { type: "put", key: toUtf8(names.join("/")), value };
   }
-  return putsAt([], []);
+  const version = mountedVersionOf(root);
+  yield* putsAt([], []);
+  if (mountedVersionOf(root) !== version)
+    throw unreadable(folder, "Kubernetes has updated it meanwhile; try again");
+}
+
+/** The kubelet changes all files of a mount at once, by turning this link. */
+function mountedVersionOf(root: string): string | undefined {
+  try {
+    return readlinkSync(join(root, "..data"));
+  } catch {
+    return undefined;
+  }
 }
 
 function attempt<Result>(path: string, read: () => Result): Result {

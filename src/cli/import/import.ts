@@ -1,4 +1,4 @@
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
@@ -13,21 +13,16 @@ import { showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { chosen } from "./chosen.ts";
 import { entriesOf } from "./entries.ts";
-import { folderPuts, namesFolder } from "./folder-reader.ts";
+import { exclusionOf } from "./exclusion.ts";
+import { namesFolder } from "./folder-reader.ts";
 import { ImportJob } from "./import-job.ts";
-import {
-  DamagedLine,
-  formats,
-  type ImportEntry,
-  type ImportedPut,
-  Reading,
-  type ReadingOptions,
-} from "./reading.ts";
+import { DamagedLine, formats, type ImportEntry, Reading, type ReadingOptions } from "./reading.ts";
 import { syncPrefix } from "./sync.ts";
-import { wantedKeys } from "./sync-plan.ts";
+import { fileSource, folderSource, tellSkipped } from "./sync-source.ts";
 import { isTimeZone } from "./time.ts";
 
 const shownKeysMax = 10;
+const folderFlags = ["sync", "prefix", "dry-run", "trim", "exclude", "strip-prefix", "no-strip-prefix"];
 
 export const importCommand: Command = {
   name: "import",
@@ -44,6 +39,16 @@ export const importCommand: Command = {
       name: "dry-run",
       summary: "store nothing; print the format and the first keys, or what --sync would do",
     },
+    { name: "strip-prefix", summary: "for --sync: the keys of the source have P already, as in an export" },
+    { name: "no-strip-prefix", summary: "for --sync: write P also before keys that begin with it" },
+    {
+      name: "exclude",
+      value: "GLOB",
+      isRepeatable: true,
+      summary: "neither store nor delete these keys; may be repeated",
+    },
+    { name: "trim", summary: "remove the blanks and line breaks around each text" },
+    { name: "nested", summary: "make a key such as db/host of each leaf of a JSON or YAML document" },
     { name: "from", value: "LINE", summary: "begin with this line, to continue an import that ended early" },
     { name: "header", summary: "the first row of a table of two columns is a header" },
     { name: "no-header", summary: "the first row of a table of two columns is a key and its value" },
@@ -80,8 +85,9 @@ export const importCommand: Command = {
     "also by Ctrl-C, stderr names the line from which --from continues.",
     "",
     "--sync writes only what differs, in one transaction, and leaves keys with a lease alone. The prefix must end with a",
-    "separator, such as / or :. In a folder, each file is a key with its exact bytes, and .git is skipped. An empty source,",
-    "an unreadable file and a link out of the folder are refused. The present keys and the changes may be 10,000 together.",
+    "separator, such as / or :. In a folder, each file is a key with its exact bytes. The files of git, editors and",
+    "operating systems are skipped. An empty or doubtful source, an unreadable file and a link out of the folder are",
+    "refused. The present keys and the changes may be 10,000 together.",
     "",
     "Exit status:",
     "  0  all lines are stored",
@@ -96,10 +102,16 @@ export const importCommand: Command = {
     "kvraft import --dry-run --prefix app/ settings.csv",
     "etcdctl get '' --prefix -w json | kvraft import -",
     "kvraft import --from 40001 all.jsonl",
-    "kvraft import settings/ --prefix app/ --sync",
+    "kvraft import settings/ --prefix app/ --sync --trim --exclude '*.md'",
+    "kvraft import values.yaml --prefix app/ --sync --nested",
   ],
   run: async (context, call) => {
     if (call.flags.has("sync")) return sync(context, call);
+    if (eitherFlag(call, "strip-prefix") !== undefined)
+      throw usageError(
+        "--strip-prefix and --no-strip-prefix are for --sync; leave out --prefix instead",
+        importCommand,
+      );
     if (namesFolder(call.positionals[0]!))
       throw new KvraftError(
         "IO_ERROR",
@@ -143,33 +155,26 @@ export const importCommand: Command = {
 };
 
 async function sync(context: Context, call: Call): Promise<number> {
-  const { prefix, ...options } = optionsOf(call);
+  const { prefix, ...reading } = optionsOf(call);
   const [path] = call.positionals as [string];
   if (prefix === undefined) throw usageError("--sync needs --prefix P, such as --prefix app/", importCommand);
   if (call.flags.has("from"))
     throw usageError("--sync needs the whole source; leave out --from", importCommand);
-  const useless = [...call.flags.keys()].find((name) => !["sync", "prefix", "dry-run"].includes(name));
+  const useless = [...call.flags.keys()].find((name) => !folderFlags.includes(name));
   if (useless !== undefined && namesFolder(path))
     throw usageError(`The files of a folder are stored as they are; leave out --${useless}`, importCommand);
-  const puts = namesFolder(path) ? folderPuts(path) : wholeFilePuts(context, call, new Reading(options));
-  return syncPrefix(context, call, prefix, await wantedKeys(puts, prefix));
+  const options = { ...reading, prefix, hasPrefix: eitherFlag(call, "strip-prefix") };
+  const source = namesFolder(path)
+    ? await folderSource(context, path, options)
+    : await fileSource(context, sourceOf(context, call).chunks(), path, options);
+  return syncPrefix(context, call, options, source);
 }
 
-async function* wholeFilePuts(context: Context, call: Call, reading: Reading): AsyncGenerator<ImportedPut> {
-  const entries = await entriesOf(sourceOf(context, call).chunks(), call.positionals[0]!, reading);
-  let skipped = 0;
-  for await (const entry of chosen(entries, reading)) {
-    const put = entry.read();
-    if (put.hasLease) skipped++;
-    else yield put;
-  }
-  for (const warning of reading.warnings) tellWarning(context, warning);
-  tellSkipped(context, skipped);
-  if (reading.isPartial)
-    throw new KvraftError(
-      "INVALID_ARGUMENT",
-      "Cannot sync: the file lacks keys, which would be deleted; export all of them",
-    );
+/** Returns true for --NAME, false for --no-NAME, and undefined without both. */
+function eitherFlag({ flags }: Call, name: string): boolean | undefined {
+  const [isOn, isOff] = [flags.has(name), flags.has(`no-${name}`)];
+  if (isOn && isOff) throw usageError(`--${name} and --no-${name} contradict each other`, importCommand);
+  return isOn || isOff ? isOn : undefined;
 }
 
 function optionsOf(call: Call): ReadingOptions {
@@ -179,14 +184,22 @@ function optionsOf(call: Call): ReadingOptions {
     if (text === undefined || value !== undefined) return value;
     throw usageError(`--${name} is ${JSON.stringify(text)}, must be ${wanted}`, importCommand);
   };
-  const [hasHeader, hasNone] = [call.flags.has("header"), call.flags.has("no-header")];
-  if (hasHeader && hasNone) throw usageError("--header and --no-header contradict each other", importCommand);
+  const [prefix, globs] = [bytesFlag(call, "prefix"), call.repeated?.get("exclude")];
+  const odd = globs?.find((glob) => /^(!|$)/.test(glob));
+  if (odd !== undefined)
+    throw usageError(
+      `--exclude is ${JSON.stringify(odd)}, must be a glob such as '*.md', without ! first`,
+      importCommand,
+    );
   return {
     from: numberFlag(call, "from", importCommand) ?? 1,
-    prefix: bytesFlag(call, "prefix"),
-    hasHeader: hasHeader || hasNone ? hasHeader : undefined,
+    prefix,
+    isExcluded: globs && exclusionOf(globs, prefix === undefined ? "" : fromUtf8(prefix)),
+    trims: call.flags.has("trim"),
+    isNested: call.flags.has("nested"),
+    hasHeader: eitherFlag(call, "header"),
     format: flag("format", `one of ${formats.join(", ")}`, (text) =>
-      formats.find((name) => name === text.toLowerCase()),
+      formats.find((name) => name === text.toLowerCase().replace(/^dotenv$/, "env")),
     ),
     delimiter: flag("delimiter", "one character other than a quote, or tab", (text) =>
       text === "tab" || text === "\\t" ? "\t" : /^[^"\r\n]$/u.exec(text)?.[0],
@@ -270,10 +283,6 @@ function surveyText(
   );
   const lines = [...shown, ...(count > shown.length ? ["..."] : [])].map((line) => `  ${line}\n`);
   return `format: ${format}\nwould import ${keysText(count)}\n${lines.join("")}`;
-}
-
-function tellSkipped(context: Context, skipped: number): void {
-  if (skipped > 0) context.stderr.write(`left out ${keysText(skipped)} with a lease\n`);
 }
 
 /**

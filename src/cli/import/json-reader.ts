@@ -2,12 +2,15 @@
 import { jsonValuesMax, measureJson } from "../../client/request-size.ts";
 import { compactJson, endOfBlanks, endOfValue, memberOf } from "../../json/value-bytes.ts";
 import { type Bytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
+import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { readLines } from "../input.ts";
 import { JsonWindow } from "./json-window.ts";
+import { leafEntries, needsMapping, openJson } from "./nested.ts";
 import { DamagedLine, damaged, type ImportEntry, notUtf8, type Reading } from "./reading.ts";
 import {
   type Fields,
+  isExportedField,
   isKeyField,
   isValueField,
   originOf,
@@ -50,6 +53,7 @@ export async function* jsonEntries(
   const window = new JsonWindow(chunks);
   let shape: Shape | undefined;
   for (let next = await window.next(); next !== ""; next = await window.next()) {
+    if (next === "[" && reading.options.isNested) throw needsMapping(window.line);
     if (next === "[") yield* items(window, reading);
     else if (next === "," && shape === "record") window.take(1);
     else if (next !== "{" || shape === "keys")
@@ -67,7 +71,8 @@ export async function* jsonEntries(
 type Shape = "lines" | "record" | "etcd" | "keys";
 
 /** Looks at the object that comes next, and takes nothing. */
-async function shapeOf(window: JsonWindow, { options: { format } }: Reading): Promise<Shape> {
+async function shapeOf(window: JsonWindow, { options: { format, isNested } }: Reading): Promise<Shape> {
+  if (isNested) return "keys";
   const names: string[] = [];
   let at = await window.afterBlanks(1);
   let hasField = false;
@@ -153,12 +158,26 @@ async function* keys(window: JsonWindow, reading: Reading): AsyncGenerator<Impor
     const text = window.take(await window.afterValue(0));
     // Only the comma shows that the value is whole.
     await takeComma(window, "}");
+    if (reading.options.isNested) {
+      if (line >= reading.options.from)
+        yield* leafEntries([name], checkedJson(text, line), openJson, reading, line);
+      continue;
+    }
     const read = () => {
       const value = parse(text, "wanted a JSON value");
       const stored = typeof value === "string" ? value : fromUtf8(compactJson(text));
       return { type: "put", key: textBytes(name, "key"), value: textBytes(stored, "value") } as const;
     };
     yield { line, bytes: text.length, read };
+  }
+}
+
+function checkedJson(text: Bytes, line: number): Bytes {
+  try {
+    parse(text, "wanted a JSON value");
+    return compactJson(text);
+  } catch (error) {
+    throw new DamagedLine(line, messageOf(error));
   }
 }
 
@@ -215,6 +234,7 @@ function recordEntry(text: Bytes, reading: Reading, line: number, isLine: boolea
     const fields = parse(text, wantedRecord);
     if (typeof fields !== "object" || fields === null || Array.isArray(fields))
       throw found(text, wantedRecord);
+    if (reading.format === undefined) reading.hasOtherFields = !Object.keys(fields).every(isExportedField);
     return putOfAny(fields as Fields, reading, line, isLine, (name) =>
       fromUtf8(memberOf(compactJson(text), name)),
     );

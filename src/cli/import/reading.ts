@@ -1,5 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import type { Exclusion } from "./exclusion.ts";
 
 export const formats = [
   "kvraft",
@@ -23,6 +24,9 @@ export interface ReadingOptions {
   readonly timeZone?: string | undefined;
   readonly dateOrder?: "dmy" | "mdy" | undefined;
   readonly prefix?: Bytes | undefined;
+  readonly isExcluded?: Exclusion | undefined;
+  readonly trims?: boolean | undefined;
+  readonly isNested?: boolean | undefined;
   /** The first line to import. */
   readonly from: number;
 }
@@ -46,6 +50,8 @@ export interface ImportEntry {
   read(): ImportedPut;
 }
 
+const leafWarningsMax = 100;
+
 /** The state of reading one file, which the readers of all formats share. */
 export class Reading {
   readonly options: ReadingOptions;
@@ -55,6 +61,8 @@ export class Reading {
   lineCount = 0;
   /** Whether the file itself says that it lacks keys. */
   isPartial = false;
+  /** Whether a record of JSON has had fields that no export writes. */
+  hasOtherFields = false;
   readonly #warnings = new Map<string, { line: number; count: number }>();
   readonly #withdrawn = new Set<string>();
 
@@ -68,6 +76,12 @@ export class Reading {
     const warning = this.#warnings.get(text) ?? { line, count: 0 };
     warning.count++;
     this.#warnings.set(text, warning);
+  }
+
+  /** For a text that names a key. Beyond a limit, such warnings are only counted. */
+  warnOfLeaf(line: number, text: string): void {
+    const isTold = this.#warnings.size < leafWarningsMax;
+    this.warn(line, isTold ? text : "further leaves will be exported with another type or shape");
   }
 
   /** Takes a warning back, also for the lines to come. */

@@ -26,6 +26,10 @@ export function fieldNamed(name: string): string | undefined {
   return fieldNames.get(name.trim().toLowerCase());
 }
 
+export function isExportedField(name: string): boolean {
+  return fieldNamed(name) !== undefined || ["created", "modified", "count"].includes(name);
+}
+
 export const isKeyField = (name: string): boolean => keyForms.some((form) => form.name === fieldNamed(name));
 export const isValueField = (name: string): boolean =>
   valueForms.some((form) => form.name === fieldNamed(name));

@@ -6,8 +6,9 @@ import { nameOfKey } from "../../client/writes/key-turns.ts";
 import { operations } from "../../client/writes/operations.ts";
 import { formatSize } from "../../config/units.ts";
 import { changedBytesMax, readBytesMax, visitedKeysMax } from "../../kv/state-limits.ts";
-import { type Bytes, compareBytes, concatBytes, equalBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, concatBytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
+import type { Exclusion } from "./exclusion.ts";
 import type { ImportedPut } from "./reading.ts";
 
 /** What happens to a key that differs. `skip` is for a key of the source that has a lease in the cluster. */
@@ -27,7 +28,10 @@ export interface SyncPlan {
   readonly conditions: readonly Comparison[];
 }
 
-type Present = Pick<ScannedRecord, "key" | "modified"> & { readonly hasLease: boolean };
+type Present = Pick<ScannedRecord, "key" | "modified"> & {
+  readonly hasLease: boolean;
+  readonly isKept: boolean;
+};
 
 /** Reads a whole source, and puts the prefix before its keys. The last value of a repeated key wins. */
 export async function wantedKeys(
@@ -49,6 +53,7 @@ export async function planSync(
   client: Client,
   prefix: Bytes,
   wanted: readonly ImportedPut[],
+  isExcluded: Exclusion,
 ): Promise<SyncPlan> {
   const missing = new Map(wanted.map((put) => [nameOfKey(put.key), put]));
   const steps: SyncStep[] = [];
@@ -58,8 +63,10 @@ export async function planSync(
   for await (const record of scan) {
     const { key, modified } = record;
     const hasLease = record.lease !== undefined;
-    checkCount(present.push({ key, modified, hasLease }));
     const put = missing.get(nameOfKey(key));
+    const isKept = put === undefined && isExcluded(fromUtf8(key.subarray(prefix.length)));
+    checkCount(present.push({ key, modified, hasLease, isKept }));
+    if (isKept) continue;
     missing.delete(nameOfKey(key));
     if (hasLease) {
       if (put !== undefined) steps.push({ action: "skip", key });
@@ -109,11 +116,14 @@ function isEqual({ value, expires }: ScannedRecord, put: ImportedPut): boolean {
 
 /**
  * Each condition covers one key and the gap up to the next. So it fails when the key is changed or deleted, and when a key
- * is added. One condition on the whole prefix would miss a deletion. The owner of a lease may go on writing its key.
+ * is added. One condition on the whole prefix would miss a deletion. The owner of a lease may go on writing its key,
+ * and anybody an excluded one.
  */
 function conditionsOf(prefix: Bytes, present: readonly Present[]): Comparison[] {
   const before = (next: Present | undefined) => ({ prefix, ...(next && { end: next.key }) });
-  const ofKeys = present.map(({ key, modified, hasLease }, at) => {
+  const ofKeys = present.map(({ key, modified, hasLease, isKept }, at) => {
+    if (isKept)
+      return compare.missing({ start: concatBytes([key, Uint8Array.of(0)]), ...before(present[at + 1]) });
     const range = { start: key, ...before(present[at + 1]) };
     return hasLease ? compare.leaseOf(range).isNot(0) : compare.modifiedOf(range).is(modified);
   });

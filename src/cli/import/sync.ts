@@ -1,35 +1,31 @@
-import { type Bytes, equalBytes, toUtf8 } from "../../lib/bytes.ts";
+import { nameOfKey } from "../../client/writes/key-turns.ts";
+import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellProblem, tellWarning } from "../output/messages.ts";
+import { tellProblem } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
-import type { ImportedPut } from "./reading.ts";
 import { applySync, planSync, type SyncPlan, type SyncStep } from "./sync-plan.ts";
+import { cannotSync, type SyncOptions, type SyncSource } from "./sync-source.ts";
 
 /** Runs `import --sync` with the keys of a source that was read whole, and returns the exit status. */
 export function syncPrefix(
   context: Context,
   call: Call,
-  prefix: Bytes,
-  wanted: readonly ImportedPut[],
+  options: SyncOptions,
+  source: SyncSource,
 ): Promise<number> {
-  if (wanted.length === 0)
-    throw new KvraftError(
-      "INVALID_ARGUMENT",
-      "Cannot sync: the source has no keys; kvraft delete --prefix empties a prefix",
-    );
+  const { prefix } = options;
+  if (source.wanted.length === 0)
+    throw cannotSync("the source has no keys; kvraft delete --prefix empties a prefix");
   return withClient(context, call.settings, async (client) => {
     await checkPrefix(client, prefix);
-    if (wanted.every(({ key }) => equalBytes(key.subarray(prefix.length, 2 * prefix.length), prefix)))
-      tellWarning(
-        context,
-        "the keys of the source begin with the prefix, and get it twice; export with --strip-prefix",
-      );
-    const plan = await planSync(client, prefix, wanted);
+    const plan = await planSync(client, prefix, source.wanted, source.isExcluded);
+    if (options.hasPrefix === undefined) checkPrefixIsNotDoubled(prefix, source, plan);
+    checkIsNoErrorPage(prefix, source, plan);
     const revision = call.flags.has("dry-run") ? plan.revision : await applySync(client, plan);
     if (revision === undefined) {
       const problem = `somebody has changed ${quoteWord(prefix)} meanwhile; check with --dry-run, and sync again`;
@@ -52,6 +48,42 @@ async function checkPrefix(client: Client, prefix: Bytes): Promise<void> {
     `Cannot sync ${quoteWord(prefix)}: that could delete the keys of others; ` +
       "wanted a name that ends with a separator, such as --prefix app/",
   );
+}
+
+/** An export has whole keys. A sync would move each of them one folder down. */
+function checkPrefixIsNotDoubled(prefix: Bytes, { wanted }: SyncSource, plan: SyncPlan): void {
+  const names = wanted.map(({ key }) => key.subarray(prefix.length));
+  const deleted = new Set(
+    plan.steps.filter(({ action }) => action === "delete").map(({ key }) => nameOfKey(key)),
+  );
+  const isDoubled =
+    names.every((name) => equalBytes(name.subarray(0, prefix.length), prefix)) && !keepsAnyKey(plan);
+  if (!isDoubled && !names.some((name) => deleted.has(nameOfKey(name)))) return;
+  throw cannotSync(
+    `keys of the source begin with ${quoteWord(prefix)}, and would get it twice; ` +
+      "give --strip-prefix to store them under their own names, or --no-strip-prefix if twice is meant",
+  );
+}
+
+/** The keys that a failed download gives: `404: Not Found`, a page of HTML, or an error in JSON. */
+const errorPageKey = /^([45]\d\d$|<(!doctype|html|\?xml)|(message|errors?|detail)$)/i;
+
+function checkIsNoErrorPage(prefix: Bytes, { wanted, guessedFormat }: SyncSource, plan: SyncPlan): void {
+  if (
+    guessedFormat === undefined ||
+    keepsAnyKey(plan) ||
+    !plan.steps.some(({ action }) => action === "delete")
+  )
+    return;
+  if (!wanted.some(({ key }) => errorPageKey.test(fromUtf8(key.subarray(prefix.length))))) return;
+  throw cannotSync(
+    `the source looks like the error page of a server, and has none of the keys of ${quoteWord(prefix)}; ` +
+      `check the file, or give --format ${guessedFormat}`,
+  );
+}
+
+function keepsAnyKey({ steps, unchanged }: SyncPlan): boolean {
+  return unchanged > 0 || steps.some(({ action }) => action === "change");
 }
 
 function reportOf({ flags, settings }: Call, { steps, unchanged }: SyncPlan, revision: number): string {

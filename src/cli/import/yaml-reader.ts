@@ -6,6 +6,7 @@ import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { abridged } from "../../lib/text.ts";
 import { LongText, textLengthMax } from "./long-text.ts";
+import { leafEntries, needsMapping, type Opener } from "./nested.ts";
 import { DamagedLine, damaged, type ImportEntry, type ImportedPut, type Reading } from "./reading.ts";
 import { isKeyField, isValueField, putOfAny, textBytes } from "./record.ts";
 import { textLines } from "./text-lines.ts";
@@ -50,11 +51,14 @@ function tooLong(line: number): DamagedLine {
 class Plain {
   readonly text: string;
   readonly json: string;
+  /** Whether it is a number that JSON cannot spell, such as `0755`. */
+  readonly isOddNumber: boolean;
 
   constructor(text: string, value: unknown) {
     this.text = value === null && text !== "" ? "null" : text;
     const isJsonNumber = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i.test(text);
     this.json = typeof value !== "number" ? String(value) : isJsonNumber ? text : JSON.stringify(text);
+    this.isOddNumber = typeof value === "number" && !isJsonNumber;
   }
 }
 
@@ -67,6 +71,8 @@ class PieceParser {
   readonly #taken = new Set<number>();
   /** About how many bytes the values have, with each alias counted in full. */
   #size = 0;
+  /** The line of the top-level member that is being converted. */
+  #line = 0;
   /** A document in brackets needs no indentation, so its lines tell nothing. */
   canCut = true;
 
@@ -98,6 +104,7 @@ class PieceParser {
         throw new DamagedLine(first - 1 + found.line, found.problem);
       }
       const line = lineAt(contents?.range[0]);
+      if (isSeq(contents) && this.#reading.options.isNested) throw needsMapping(line);
       if (isSeq(contents)) for (const item of contents.items) yield this.#record(item, lineAt(item.range[0]));
       else if (isMap(contents)) {
         this.#checkIsNoRecord(
@@ -116,8 +123,8 @@ class PieceParser {
   }
 
   #checkIsNoRecord(names: readonly string[], line: number): void {
-    if (this.#reading.options.format !== undefined || !names.some(isKeyField) || !names.some(isValueField))
-      return;
+    const { format, isNested } = this.#reading.options;
+    if (format !== undefined || isNested || !names.some(isKeyField) || !names.some(isValueField)) return;
     const ways =
       'write it as an item of a list ("- key: a"), or give --format yaml to store each member as a key';
     throw new DamagedLine(line, `the mapping may be one record; ${ways}`);
@@ -129,6 +136,10 @@ class PieceParser {
     for (const [name, value] of members) {
       if (name !== "<<" && this.#isMerge(pair.key) && this.#taken.has(hashOf(name))) continue;
       this.#taken.add(hashOf(name));
+      if (this.#reading.options.isNested) {
+        yield* leafEntries([name], value, openYaml, this.#reading, line);
+        continue;
+      }
       const read = (): ImportedPut => ({
         type: "put",
         key: textBytes(name, "key"),
@@ -159,6 +170,7 @@ class PieceParser {
 
   #measure(line: number, convert: () => void): number {
     this.#size = 0;
+    this.#line = line;
     try {
       convert();
     } catch (error) {
@@ -203,6 +215,8 @@ class PieceParser {
     const [given, member] = [this.#valueOf(key), this.#valueOf(value)];
     const name = given instanceof Uint8Array ? fromUtf8(given) : given instanceof Plain ? given.text : given;
     if (typeof name !== "string") throw damaged("found a list or a mapping as a key, wanted text");
+    if (given instanceof Plain && this.#reading.options.isNested)
+      this.#reading.warnOfLeaf(this.#line, `the name ${abridged(name)} will be exported as text, in quotes`);
     const merged = [member].flat();
     if (!this.#isMerge(key) || !merged.every((each) => each instanceof Map)) return members.set(name, member);
     for (const [name, value] of merged.flatMap((each) => [...each]))
@@ -215,6 +229,19 @@ class PieceParser {
     if (!this.#yaml.isScalar(key) || key.source !== "<<") return false;
     return key.tag === undefined ? key.type === "PLAIN" : key.tag === "tag:yaml.org,2002:merge";
   }
+}
+
+const openYaml: Opener<unknown> = (value) => {
+  if (value instanceof Map && value.size > 0) return [...value];
+  if (typeof value === "string" || value instanceof Uint8Array) return { stored: value, isText: true };
+  if (value instanceof Plain) return { stored: value.isOddNumber ? value.text : value.json, isText: false };
+  const change = becomesText(value) ? "has an item that will be exported as text, in quotes" : undefined;
+  return { stored: jsonOf(value), isText: false, change };
+};
+
+function becomesText(value: unknown): boolean {
+  if (value instanceof Map || Array.isArray(value)) return [...value.values()].some(becomesText);
+  return value instanceof Uint8Array || (value instanceof Plain && value.isOddNumber);
 }
 
 function hashOf(name: string): number {

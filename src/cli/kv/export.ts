@@ -1,19 +1,17 @@
 import type { Scan, ScannedRecord } from "../../client/kv-client.ts";
-import { fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
-import { KvraftError } from "../../lib/error.ts";
-import { abridged } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context, Output, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
-import { type LineWriter, writeLines } from "../output/line-writer.ts";
-import { tellWarning } from "../output/messages.ts";
+import { writeLines } from "../output/line-writer.ts";
+import { tellProblem, tellWarning } from "../output/messages.ts";
 import { NewFile } from "../output/new-file.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
-import { quoteWord } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
+import { checkDocument, type DocumentLayout, writeDocument } from "./export-document.ts";
 import { type ExportFormat, exportFormats } from "./export-formats.ts";
+import { nestedFormats } from "./nested-formats.ts";
 import {
   bytesFlag,
   numberFlag,
@@ -34,17 +32,28 @@ export const exportCommand: Command = {
   flags: [
     ...rangeFlags,
     revisionFlag,
-    { name: "format", value: "NAME", summary: "env, json, yaml, or kvraft for lines of JSON (default)" },
+    {
+      name: "format",
+      value: "NAME",
+      summary: "env, dotenv, json, yaml, or kvraft for lines of JSON (default)",
+    },
     { name: "strip-prefix", summary: "write the keys without the P of --prefix" },
+    { name: "env-names", summary: "write db/max-conn as DB_MAX_CONN" },
+    {
+      name: "nested",
+      summary: "for json and yaml: write each folder as a mapping, and numbers without quotes",
+    },
+    { name: "fail-if-empty", summary: "without keys, write nothing and end with status 1" },
   ],
   details: [
     "Writes one JSON object for each key into a new file, or to stdout. kvraft import reads them, in this or another",
     "cluster. Any bytes are kept: keys and values that are not UTF-8 text are in keyBase64 and valueBase64. All keys are",
     "from the same moment.",
     "",
-    "The formats env, json and yaml are for other programs, and have only keys and values. json and yaml are one object",
-    "with a text for each key. env has lines NAME='value', which a shell can source. If the format cannot hold a key or",
-    "its value, the command names the key, writes nothing, and ends with status 2.",
+    "The other formats are for other programs, and have only keys and values. json and yaml are one object with a text",
+    "for each key. env has lines NAME='value' for a shell, and dotenv has such lines for Node.js, Bun, dotenv and",
+    "python-dotenv. If the format cannot hold a key or its value, the command names the key, writes nothing, and ends with",
+    "status 2.",
     "",
     "An existing file is not overwritten, and the new file gets its name when it is complete. Ctrl-C leaves no file. An",
     "export has no old values, and import gives the keys new revisions. For a complete backup use kvraft snapshot save.",
@@ -54,6 +63,8 @@ export const exportCommand: Command = {
     "kvraft export --prefix user/ users.jsonl",
     "kvraft export | gzip > all.jsonl.gz",
     "kvraft export --prefix app/ --strip-prefix --format env app.env",
+    "kvraft export --prefix app/ --strip-prefix --format dotenv --env-names --fail-if-empty .env",
+    "kvraft export --prefix app/ --strip-prefix --format yaml --nested",
   ],
   run: async (context, call) => {
     const [path] = call.positionals;
@@ -63,18 +74,24 @@ export const exportCommand: Command = {
       ...rangeOptions(rangeOfFlags(call, exportCommand)),
       ...(revision === undefined ? {} : { revision }),
     };
-    const layout = { format: formatOf(context, call), strippedBytes: strippedBytesOf(call) };
+    const layout = layoutOf(context, call);
     const settings: Settings = { ...call.settings, format: "json" };
     return withClient(context, settings, async (client) => {
       const scan = (output: Pick<Output, "send">) =>
-        write(context, client.scan(options), layout, settings, output);
-      if (path === undefined || path === "-") {
-        await scan(context.stdout);
-        return exitStatus.done;
-      }
-      const file = new NewFile(path);
+        write(context, call, client.scan(options), layout, output);
+      const isForStdout = path === undefined || path === "-";
+      const file = isForStdout ? undefined : new NewFile(path);
       try {
-        const exported = await untilInterrupted(context, () => scan(file));
+        const exported = await (file ? untilInterrupted(context, () => scan(file)) : scan(context.stdout));
+        if (exported === 0 && call.flags.has("fail-if-empty")) {
+          tellProblem(
+            context,
+            "ErrNoKey",
+            "kvraft: Cannot export: there are no keys; check --prefix and the servers",
+          );
+          return exitStatus.negative;
+        }
+        if (file === undefined) return exitStatus.done;
         file.finish();
         context.stdout.write(
           call.settings.format === "json"
@@ -83,36 +100,40 @@ export const exportCommand: Command = {
         );
         return exitStatus.done;
       } finally {
-        file.close();
+        file?.close();
       }
     });
   },
 };
 
-interface Layout {
-  /** Undefined for kvraft's own lines. */
-  readonly format: ExportFormat | undefined;
-  /** So many bytes are left out at the start of each key. */
-  readonly strippedBytes: number;
-}
+/** The format is undefined for kvraft's own lines. */
+type Layout = Omit<DocumentLayout, "format"> & { readonly format: ExportFormat | undefined };
 
-function formatOf(
-  context: Context,
-  { flags, positionals: [path = ""], settings }: Call,
-): ExportFormat | undefined {
-  const name = flags.get("format")?.toString().toLowerCase();
-  const ending = /\.(env|json|ya?ml|csv|tsv|properties)$/i.exec(path)?.[0];
-  if (name === undefined && ending !== undefined)
+function layoutOf(context: Context, call: Call): Layout {
+  const { flags, settings } = call;
+  const name = flags.get("format")?.toString().toLowerCase() ?? "kvraft";
+  const names = flags.has("nested") ? "nested" : flags.has("env-names") ? "variables" : "keys";
+  const format = (names === "nested" ? nestedFormats : exportFormats).get(name);
+  const refusal = (problem: string) => usageError(problem, exportCommand);
+  if (name !== "kvraft" && !exportFormats.has(name))
+    throw refusal(`--format is ${JSON.stringify(name)}, must be env, dotenv, json, yaml or kvraft`);
+  if (names === "nested" && flags.has("env-names"))
+    throw refusal("--nested and --env-names contradict each other");
+  if (format === undefined && names !== "keys")
+    throw refusal(
+      names === "nested"
+        ? "--nested needs --format json or yaml"
+        : "--env-names needs --format, such as env or dotenv",
+    );
+  if (format !== undefined && settings.encoding !== "bytes")
+    throw refusal(`--format ${name} writes text; leave out --${settings.encoding}`);
+  const ending = /\.(env|json|ya?ml|csv|tsv|properties)$/i.exec(call.positionals[0] ?? "")?.[0];
+  if (!flags.has("format") && ending !== undefined)
     tellWarning(
       context,
-      `the file gets lines of JSON, although it ends with ${ending}; give --format env, json, yaml or kvraft`,
+      `the file gets lines of JSON, although it ends with ${ending}; give --format env, dotenv, json, yaml or kvraft`,
     );
-  if (name === undefined || name === "kvraft") return undefined;
-  if (!exportFormats.has(name))
-    throw usageError(`--format is ${JSON.stringify(name)}, must be env, json, yaml or kvraft`, exportCommand);
-  if (settings.encoding !== "bytes")
-    throw usageError(`--format ${name} writes text; leave out --${settings.encoding}`, exportCommand);
-  return exportFormats.get(name);
+  return { format, names, strippedBytes: strippedBytesOf(call) };
 }
 
 function strippedBytesOf(call: Call): number {
@@ -122,66 +143,33 @@ function strippedBytesOf(call: Call): number {
   return prefix.length;
 }
 
+/** Returns the number of keys. */
 async function write(
   context: Context,
+  call: Call,
   records: Scan<ScannedRecord>,
-  { format, strippedBytes }: Layout,
-  settings: Settings,
+  { format, ...layout }: Layout,
   output: Pick<Output, "send">,
-): Promise<number> {
-  if (format === undefined)
-    return writeRecords(context, records, output, (lines, record) =>
-      printRecord(lines, record.key.subarray(strippedBytes), record, settings),
-    );
-  // A first pass over the same revision finds a refusal, so that a pipe does not get half a file.
-  let left = await checkedCount(context, records, format, strippedBytes);
-  const [first, last] = format.frame(left);
-  if (first !== undefined) await output.send(toUtf8(`${first}\n`));
-  const count = await writeRecords(context, records, output, (lines, { key, value }) =>
-    lines.text(format.entryOf(fromUtf8Strict(key.subarray(strippedBytes))!, value, --left === 0)),
-  );
-  if (last !== undefined) await output.send(toUtf8(`${last}\n`));
-  return count;
-}
-
-/** Returns the number of records. Throws at the first that the format cannot hold. */
-async function checkedCount(
-  context: Context,
-  records: Scan<ScannedRecord>,
-  format: ExportFormat,
-  strippedBytes: number,
-): Promise<number> {
-  let [count, expiring] = [0, 0];
-  for await (const { key, value, lease, expires } of records) {
-    const name = fromUtf8Strict(key.subarray(strippedBytes));
-    const problem = name === undefined ? "it is not UTF-8 text" : format.problemOf(name, value);
-    if (problem !== undefined)
-      throw new KvraftError(
-        "INVALID_ARGUMENT",
-        `Cannot export the key ${abridged(quoteWord(key), 200)} in this format: ${problem}; --format kvraft holds any key`,
-      );
-    count++;
-    if ((lease ?? expires) !== undefined) expiring++;
-  }
-  if (expiring > 0)
-    tellWarning(context, `this format leaves out the lease or the time to live of ${keysText(expiring)}`);
-  return count;
-}
-
-async function writeRecords(
-  context: Context,
-  records: Scan<ScannedRecord>,
-  output: Pick<Output, "send">,
-  writeRecord: (lines: LineWriter, record: ScannedRecord) => void,
 ): Promise<number> {
   const progress = new ProgressLine(context.stderr);
-  let count = 0;
   const isShown = !context.stdout.isTerminal || output !== context.stdout;
+  let written = 0;
+  const onKey = (): void => {
+    if (++written % progressKeys === 0 && isShown) progress.show(() => `exporting: ${written} keys`);
+  };
   try {
-    return await writeLines(output, records, (lines, record) => {
-      writeRecord(lines, record);
-      if (++count % progressKeys === 0 && isShown) progress.show(() => `exporting: ${count} keys`);
-    });
+    if (format === undefined) {
+      const settings: Settings = { ...call.settings, format: "json" };
+      return await writeLines(output, records, (lines, record) => {
+        printRecord(lines, record.key.subarray(layout.strippedBytes), record, settings);
+        onKey();
+      });
+    }
+    // A first pass over the same revision finds a refusal, so that a pipe does not get half a file.
+    const count = await checkDocument(context, records, { format, ...layout });
+    if (count > 0 || !call.flags.has("fail-if-empty"))
+      await writeDocument(records, { format, ...layout }, output, onKey);
+    return count;
   } finally {
     progress.clear();
   }

@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { resultGone } from "../../../src/client/kv-error.ts";
 import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
 import { shellOf } from "./shell.ts";
 import { onStage } from "./stage.ts";
@@ -127,5 +128,138 @@ test(
     for (const flag of ["", " --dry-run"])
       expect(await run(sync() + flag, lines(5001, 2))).toEqual(refusal(4, "sync longer prefixes"));
     expect(await stage.client.get("app/k0")).toBe("1");
+  }),
+);
+
+test(
+  "a sync whose answer is lost succeeds only if its conditions were true",
+  onStage(async (stage) => {
+    for (const [isTrue, status] of [
+      [false, 1],
+      [true, 0],
+    ]) {
+      const own = stage.world.client();
+      const lost = Promise.reject.bind(Promise, resultGone("run a transaction", 7, isTrue));
+      // biome-ignore lint/suspicious/noThenProperty: this is the shape of a transaction
+      own.transaction = () => ({ if: () => ({ then: () => lost() }) });
+      expect((await shellOf(stage, () => own)(sync(), "a=1")).status).toBe(status);
+    }
+  }),
+);
+
+test(
+  "a doubtful source is refused with the flag that decides, and that flag works",
+  onStage(async (stage) => {
+    const [run, { client }] = [shellOf(stage), stage];
+    const keys = async () => (await run("list app/ --keys")).out.trim().split("\n").join(" ");
+    const reset = async () => {
+      await client.deleteRange({ prefix: "app/" });
+      for (const key of ["app/a", "app/b"]) await client.put(key, "1");
+    };
+    await reset();
+    const own = (await run("export --prefix app/")).out;
+    const withOthers = `${own}{"key":"other","value":"1"}\n`;
+    for (const [name, content, flag, after] of [
+      ["own.jsonl", own, "--strip-prefix", "app/a app/b"],
+      ["own.jsonl", own, "--no-strip-prefix", "app/app/a app/app/b"],
+      ["all.jsonl", withOthers, "--no-strip-prefix", "app/app/a app/app/b app/other"],
+      ["a.json", "404: Not Found", "--format yaml", "app/404"],
+      ["a.yaml", "404: Not Found", "--format yaml", "app/404"],
+      ["a.json", '{"message":"Not Found","status":"404"}', "--format json", "app/message app/status"],
+      ["a.properties", "<html>\n", "--format properties", "app/<html>"],
+      ["a.json", "c=1", "--format env", "app/c"],
+      ["a.env", '{"c":1}', "--format json", "app/c"],
+      ["a.yaml", '{"key":"c","value":"1"}', "--format kvraft", "app/c"],
+      ["a.json", '{"a":"1","key":"k","value":"v"}', "--format json", "app/a app/key app/value"],
+      ["a.json", '{"a":"1","key":"k","value":"v"}', "--format kvraft", "app/k"],
+    ]) {
+      await reset();
+      const line = sync(name);
+      const files = { [name]: content };
+      for (const dry of ["", " --dry-run"])
+        expect(await run(line + dry, "", files)).toEqual(refusal(2, flag));
+      expect(await keys()).toBe("app/a app/b");
+      expect(await run(`${line} ${flag}`, "", files)).toMatchObject({ status: 0, err: "" });
+      expect(await keys()).toBe(after);
+    }
+    await reset();
+    expect(await run(`${sync()} --strip-prefix`, withOthers)).toEqual(refusal(2, "other"));
+    for (const [name, content] of [
+      ["a.yaml", '{"a":1,"message":2}'],
+      ["a.json", '{"key":"a","value":"1","created":1,"modified":1,"count":1}'],
+      ["a.jsonl", '{"key":"a","value":"1","note":""}'],
+      ["a.tsv", "key\tvalue\na\t1"],
+    ])
+      expect(await run(sync(name), "", { [name]: content })).toMatchObject({ status: 0, err: "" });
+    // A folder that is named like the prefix is no doubt once the cluster has it.
+    await client.put("app/app/x", "1");
+    await client.delete("app/a");
+    expect(await run(sync(), "app/x=2")).toMatchObject({ status: 0, err: "" });
+  }),
+);
+
+test(
+  "a mounted ConfigMap gives each key once, and bookkeeping is neither stored nor deleted",
+  onStage(async (stage) => {
+    const run = shellOf(stage);
+    const version = "..2026_12_29_03_00_00.123456789";
+    const litter = [".DS_Store", "._COLOUR", ".COLOUR.swp", "COLOUR~", "db/.gitkeep", "db/Thumbs.db"];
+    const folder = folderWith({
+      [`${version}/COLOUR`]: "blue",
+      ".hidden": "1",
+      ...Object.fromEntries(litter.map((name) => [name, ""])),
+    });
+    symlinkSync(version, join(folder, "..data"));
+    symlinkSync("..data/COLOUR", join(folder, "COLOUR"));
+    symlinkSync("ada@host.123", join(folder, ".#COLOUR"));
+    await stage.client.put("app/.gitignore", "kept");
+    expect(await run(sync(folder))).toMatchObject({ status: 0, err: expect.stringContaining("left out 7") });
+    expect((await run("list")).out).toBe("app/.gitignore\tkept\napp/.hidden\t1\napp/COLOUR\tblue\n");
+    expect(await run(sync(folderWith({ ".gitkeep": "" })))).toEqual(refusal(2, "no keys"));
+  }),
+);
+
+test(
+  "--exclude leaves keys alone on both sides, also while others write them",
+  onStage(async (stage) => {
+    const [run, { client, world }] = [shellOf(stage), stage];
+    for (const key of ["app/old", "app/secret/a", "app/db/notes.md", "app/x/top"]) await client.put(key, "0");
+    const files = { a: "1", "README.md": "1", "secret/b": "1", top: "1", "y/top": "1" };
+    const flags = "--exclude *.md --exclude app/secret/ --exclude /top";
+    const own = world.client();
+    const transaction = own.transaction.bind(own);
+    own.transaction = () => own.put("app/secret/a", "2") && transaction();
+    expect((await shellOf(stage, () => own)(`${sync(folderWith(files))} ${flags}`)).status).toBe(0);
+    const expected = "app/a\t1\napp/db/notes.md\t0\napp/secret/a\t2\napp/y/top\t1\n";
+    expect((await run("list")).out).toBe(expected);
+    for (const line of [sync(), "import - --prefix app/"]) {
+      expect((await run(`${line} ${flags}`, JSON.stringify(files))).status).toBe(0);
+      expect((await run("list")).out).toBe(expected);
+    }
+    for (const glob of ["", "!a"])
+      expect(await run(`${sync()} --exclude=${glob}`, "a=1")).toEqual(refusal(2, "--exclude"));
+  }),
+);
+
+test(
+  "--trim removes what an editor adds to a text, and a file that git ignores gives a warning",
+  onStage(async (stage) => {
+    const run = shellOf(stage);
+    const folder = folderWith({
+      ".gitignore": "local*\n",
+      a: "\ufeff db1 \r\n",
+      b: "  x:\n  y:\n\n",
+      c: Uint8Array.of(0xff, 0x0a),
+      "local key": "",
+    });
+    expect((await run(sync(folder))).err).not.toContain("warning");
+    Bun.spawnSync(["git", "init", "-q", folder]);
+    expect((await run(`${sync(folder)} --trim`)).err).toContain('warning: git ignores "local key"');
+    expect((await run("list")).out).toBe(
+      'app/a\tdb1\napp/b\t"  x:\\n  y:"\napp/c\t"\\xff\\n"\napp/local key\t\n',
+    );
+    expect((await run(`${sync(folder)} --exclude local*`)).err).not.toContain("warning");
+    await run("import - --trim", '{"d":"1\\n"}');
+    expect(await stage.client.get("d")).toBe("1");
   }),
 );

@@ -34,7 +34,10 @@ test.each(
   const revision = await client.namespace(`${file}/`).batch(puts);
   expect(
     await run(`export ${file} --prefix ${file}/ --strip-prefix --format ${file.split(".")[1]}`),
-  ).toMatchObject({ code: 0, stderr: "" });
+  ).toMatchObject({
+    code: 0,
+    stderr: file.endsWith(".env") ? expect.stringContaining("--format dotenv") : "",
+  });
   const { stdout, stderr } = await run(`import ${file} --prefix ${file}/ --sync`);
   expect(stdout + stderr).toBe(
     `synced at revision ${revision}: 0 added, 0 changed, 0 deleted, ${puts.length} unchanged\n`,

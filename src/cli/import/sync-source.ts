@@ -1,0 +1,134 @@
+/** Reads the whole source of a sync. A key that is missed here would be deleted, so every doubt is an error. */
+import { type Bytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { abridged } from "../../lib/text.ts";
+import type { Context } from "../context.ts";
+import { tellWarning } from "../output/messages.ts";
+import { keysText } from "../output/output.ts";
+import { quoteWord } from "../prompt/quoting.ts";
+import { chosen, trimmed } from "./chosen.ts";
+import { entriesOf, formatOfName } from "./entries.ts";
+import { type Exclusion, isBookkeeping } from "./exclusion.ts";
+import { type FolderNotes, folderPuts } from "./folder-reader.ts";
+import { ignoredByGit } from "./git-ignored.ts";
+import { type Format, type ImportedPut, Reading, type ReadingOptions } from "./reading.ts";
+import { wantedKeys } from "./sync-plan.ts";
+
+export interface SyncSource {
+  /** The keys have the prefix. */
+  readonly wanted: readonly ImportedPut[];
+  /** Present keys that it matches stay as they are. */
+  readonly isExcluded: Exclusion;
+  /** The format of a file, unless --format has named it. */
+  readonly guessedFormat?: Format | undefined;
+}
+
+export interface SyncOptions extends ReadingOptions {
+  readonly prefix: Bytes;
+  /** Whether the keys of the source have the prefix already. Undefined if no flag says it. */
+  readonly hasPrefix: boolean | undefined;
+}
+
+const shownNamesMax = 5;
+
+export async function folderSource(
+  context: Context,
+  path: string,
+  options: SyncOptions,
+): Promise<SyncSource> {
+  const { isExcluded = () => false, trims } = options;
+  const notes: FolderNotes = { litter: [], read: new Set() };
+  const puts = folderPuts(path, isExcluded, notes).map((put) => (trims ? trimmed(put) : put));
+  const wanted = await wantedKeys(withoutPrefix(puts, options), options.prefix);
+  if (notes.litter.length > 0)
+    context.stderr.write(
+      `left out ${notes.litter.length} of other programs' files: ${listOf(notes.litter)}\n`,
+    );
+  const ignored = ignoredByGit(path, [...notes.read]);
+  if (ignored.length > 0)
+    tellWarning(
+      context,
+      `git ignores ${listOf(ignored)}, but the sync does not; --exclude leaves a file out`,
+    );
+  return { wanted, isExcluded: (name) => isBookkeeping(name) || isExcluded(name) };
+}
+
+export async function fileSource(
+  context: Context,
+  chunks: AsyncIterable<Bytes>,
+  path: string,
+  options: SyncOptions,
+): Promise<SyncSource> {
+  const reading = new Reading({ ...options, prefix: undefined });
+  let [count, skipped] = [0, 0];
+  async function* puts(): AsyncGenerator<ImportedPut> {
+    for await (const entry of chosen(await entriesOf(chunks, path, reading), reading)) {
+      const put = entry.read();
+      count++;
+      if (put.hasLease) skipped++;
+      else yield put;
+    }
+  }
+  const wanted = await wantedKeys(withoutPrefix(puts(), options), options.prefix);
+  for (const warning of reading.warnings) tellWarning(context, warning);
+  tellSkipped(context, skipped);
+  if (reading.isPartial) throw cannotSync("the file lacks keys, which would be deleted; export all of them");
+  const guessedFormat = options.format === undefined ? reading.format : undefined;
+  if (guessedFormat !== undefined) checkEnding(path, guessedFormat);
+  if (
+    guessedFormat === "kvraft" &&
+    count === 1 &&
+    reading.hasOtherFields &&
+    !/\.(jsonl|ndjson)(\.gz)?$/i.test(path)
+  )
+    throw cannotSync(
+      'the object has "key" and "value" among other members; ' +
+        "give --format json to store each member as a key, or --format kvraft for one record",
+    );
+  return { wanted, isExcluded: options.isExcluded ?? (() => false), guessedFormat };
+}
+
+export function tellSkipped(context: Context, skipped: number): void {
+  if (skipped > 0) context.stderr.write(`left out ${keysText(skipped)} with a lease\n`);
+}
+
+export function cannotSync(problem: string): KvraftError {
+  return new KvraftError("INVALID_ARGUMENT", `Cannot sync: ${problem}`);
+}
+
+/** What a file may hold besides the format of its ending. */
+const relatedFormats: Partial<Record<Format, readonly Format[]>> = {
+  json: ["kvraft", "etcd", "consul"],
+  yaml: ["json", "etcd", "consul"],
+  csv: ["tsv"],
+};
+
+function checkEnding(path: string, found: Format): void {
+  const named = formatOfName(path);
+  if (named === undefined || named === found || relatedFormats[named]?.includes(found)) return;
+  throw cannotSync(
+    `the name of ${JSON.stringify(path)} says ${named}, but its content has the format ${found}; ` +
+      `check the file, or give --format ${found}`,
+  );
+}
+
+async function* withoutPrefix(
+  puts: AsyncIterable<ImportedPut> | Iterable<ImportedPut>,
+  { prefix, hasPrefix, isExcluded }: SyncOptions,
+): AsyncGenerator<ImportedPut> {
+  if (!hasPrefix) return yield* puts;
+  for await (const put of puts) {
+    if (Buffer.compare(put.key.subarray(0, prefix.length), prefix) !== 0)
+      throw cannotSync(
+        `--strip-prefix found the key ${abridged(quoteWord(put.key), 200)}, which does not begin with ` +
+          `${quoteWord(prefix)}; export only that prefix, or --exclude the others`,
+      );
+    const key = put.key.subarray(prefix.length);
+    if (!isExcluded?.(fromUtf8(key))) yield { ...put, key };
+  }
+}
+
+function listOf(names: readonly string[]): string {
+  const shown = names.slice(0, shownNamesMax).map((name) => quoteWord(toUtf8(name)));
+  return shown.join(", ") + (names.length > shown.length ? ` and ${names.length - shown.length} more` : "");
+}

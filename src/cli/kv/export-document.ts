@@ -1,0 +1,129 @@
+/** Writes keys as one document for another program, or refuses before the first byte. */
+import { type Bytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { abridged } from "../../lib/text.ts";
+import type { Context, Output } from "../context.ts";
+import { tellWarning } from "../output/messages.ts";
+import { keysText } from "../output/output.ts";
+import { quoteWord } from "../prompt/quoting.ts";
+import type { ExportFormat } from "./export-formats.ts";
+
+export interface DocumentLayout {
+  readonly format: ExportFormat;
+  /** So many bytes are left out at the start of each key. */
+  readonly strippedBytes: number;
+  readonly names: "keys" | "variables" | "nested";
+}
+
+interface Exported {
+  readonly key: Bytes;
+  readonly value: Bytes;
+  readonly lease?: string | undefined;
+  readonly expires?: number | undefined;
+}
+
+const pieceLength = 64 * 1024;
+const shownKeysMax = 5;
+
+/** Returns the number of keys that the document will have. Throws at the first that it cannot hold. */
+export async function checkDocument(
+  context: Context,
+  records: AsyncIterable<Exported>,
+  layout: DocumentLayout,
+): Promise<number> {
+  const clashOf = { keys: () => undefined, variables: sameNames(), nested: keysAsFolders() }[layout.names];
+  const doubts = new Map<string, { shown: string[]; count: number }>();
+  let [count, expiring] = [0, 0];
+  for await (const record of records) {
+    const { key, value, lease, expires } = record;
+    const name = nameOf(record, layout);
+    if (name === undefined) continue;
+    const problem = layout.format.problemOf(name, value) ?? clashOf(name, key);
+    if (problem !== undefined) throw cannotExport(key, problem);
+    for (const text of layout.format.doubtsOf?.(value) ?? []) {
+      const doubt = doubts.get(text) ?? { shown: [], count: 0 };
+      if (++doubt.count <= shownKeysMax) doubt.shown.push(shown(key));
+      doubts.set(text, doubt);
+    }
+    count++;
+    if ((lease ?? expires) !== undefined) expiring++;
+  }
+  for (const [text, { shown, count }] of doubts)
+    tellWarning(
+      context,
+      `${shown.join(", ")}${count > shown.length ? ` and ${count - shown.length} more` : ""}: ${text}`,
+    );
+  if (expiring > 0)
+    tellWarning(context, `this format leaves out the lease or the time to live of ${keysText(expiring)}`);
+  return count;
+}
+
+/** Writes records that `checkDocument` has accepted. Stops when the output takes no more. */
+export async function writeDocument(
+  records: AsyncIterable<Exported>,
+  layout: DocumentLayout,
+  output: Pick<Output, "send">,
+  onKey: () => void,
+): Promise<void> {
+  let piece = "";
+  let previous: string | undefined;
+  for await (const record of records) {
+    const name = nameOf(record, layout);
+    if (name === undefined) continue;
+    piece += layout.format.entryOf(name, record.value, previous);
+    previous = name;
+    onKey();
+    if (piece.length < pieceLength) continue;
+    if (!(await output.send(toUtf8(piece)))) return;
+    piece = "";
+  }
+  await output.send(toUtf8(piece + layout.format.endOf(previous)));
+}
+
+/** Returns undefined for the empty key by which Consul marks a folder, unless the document holds it as an ordinary key. */
+function nameOf(
+  { key, value }: Exported,
+  { format, strippedBytes, names }: DocumentLayout,
+): string | undefined {
+  const name = fromUtf8Strict(key.subarray(strippedBytes));
+  if (name === undefined) throw cannotExport(key, "it is not UTF-8 text");
+  const isFolder = value.length === 0 && key.at(-1) === 0x2f;
+  if (isFolder && (names !== "keys" || format.problemOf(name, value) !== undefined)) return undefined;
+  // Letters beyond ASCII stay, and are refused: as _ they would give a name that nobody expects.
+  return names === "variables"
+    ? name.replaceAll(/[\0-\x7f]/g, (mark) => (/\w/.test(mark) ? mark.toUpperCase() : "_"))
+    : name;
+}
+
+type ClashFinder = (name: string, key: Bytes) => string | undefined;
+
+function sameNames(): ClashFinder {
+  const taken = new Map<string, string>();
+  return (name, key) => {
+    const other = taken.get(name);
+    taken.set(name, shown(key));
+    return other && `it would be ${abridged(name, 200)}, as ${other} is`;
+  };
+}
+
+/** Other keys may lie between `a` and `a/b`, but all of them begin with `a`. */
+function keysAsFolders(): ClashFinder {
+  let starts: { name: string; key: string }[] = [];
+  return (name, key) => {
+    starts = starts.filter((start) => name.startsWith(start.name));
+    const other = starts.find((start) => name[start.name.length] === "/");
+    starts.push({ name, key: shown(key) });
+    return other && `its folder ${other.key} is a key, too, and --nested has no place for both`;
+  };
+}
+
+function shown(key: Bytes): string {
+  return abridged(quoteWord(key), 200);
+}
+
+function cannotExport(key: Bytes, problem: string): KvraftError {
+  return new KvraftError(
+    "INVALID_ARGUMENT",
+    `Cannot export the key ${shown(key)} in this format: ${problem}; --format kvraft holds any key`,
+  );
+}

@@ -1,0 +1,70 @@
+/** The formats of `export --nested`, in which each folder of keys is a mapping. Its keys are neighbours, so both stream. */
+import { compactJson } from "../../json/value-bytes.ts";
+import { equalBytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { jsonText } from "../output/output.ts";
+import { type ExportFormat, exportFormats, yamlSafe, yamlString, yamlValue } from "./export-formats.ts";
+
+const levelsMax = 200;
+
+/** Whether a value is written without quotes. Importing that must give the same bytes, so a list must be compact. */
+export function isTypedLeaf(text: string): boolean {
+  if (/^(true|false|null|\{\}|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?)$/.test(text)) return true;
+  if (!text.startsWith("[")) return false;
+  try {
+    const bytes = toUtf8(text);
+    return Array.isArray(JSON.parse(text)) && equalBytes(compactJson(bytes), bytes);
+  } catch {
+    return false;
+  }
+}
+
+export const nestedFormats: ReadonlyMap<string, ExportFormat> = new Map(
+  Object.entries<ExportFormat>({
+    json: {
+      problemOf: problemIn("json"),
+      entryOf(key, value, previous) {
+        const { names, shared } = pathOf(key, previous);
+        const text = fromUtf8Strict(value)!;
+        const members = names.map((name, at) => `\n${indent(at + 1)}${jsonText(name)}: `).slice(shared);
+        const before = previous === undefined ? "{" : `${closing(previous, shared + 1)},`;
+        return before + members.join("{") + (isTypedLeaf(text) ? text : jsonText(text));
+      },
+      endOf: (last) => (last === undefined ? "{}\n" : `${closing(last, 0)}\n`),
+    },
+    yaml: {
+      problemOf: problemIn("yaml"),
+      entryOf(key, value, previous) {
+        const { names, shared } = pathOf(key, previous);
+        const text = fromUtf8Strict(value) ?? "";
+        const members = names.map((name, at) => `${indent(at)}${yamlString(name)}:`).slice(shared);
+        return `${members.join("\n")} ${isTypedLeaf(text) ? yamlSafe(text) : yamlValue(value)}\n`;
+      },
+      endOf: (last) => (last === undefined ? "{}\n" : ""),
+    },
+  }),
+);
+
+function problemIn(flatFormat: string): ExportFormat["problemOf"] {
+  return (key, value) => {
+    const names = key.split("/");
+    if (names.length > levelsMax) return `it has more than ${levelsMax} levels`;
+    const longest = names.reduce((a, b) => (yamlString(a).length < yamlString(b).length ? b : a));
+    return exportFormats.get(flatFormat)!.problemOf(longest, value);
+  };
+}
+
+/** `shared` counts the folders that the previous key has opened already. */
+function pathOf(key: string, previous = ""): { names: string[]; shared: number } {
+  const [names, folders] = [key.split("/"), previous.split("/").slice(0, -1)];
+  return { names, shared: names.findIndex((name, at) => at === names.length - 1 || name !== folders[at]) };
+}
+
+/** Closes the objects around a key, except for the outer `kept`. */
+function closing(key: string, kept: number): string {
+  const braces = key.split("/").map((_, at) => `\n${indent(at)}}`);
+  return braces.slice(kept).reverse().join("");
+}
+
+function indent(level: number): string {
+  return "  ".repeat(level);
+}
