@@ -4,6 +4,7 @@ import { importCommand } from "./import/import.ts";
 import { casCommand } from "./kv/cas.ts";
 import { compactHistoryCommand } from "./kv/compact.ts";
 import { deleteCommand } from "./kv/delete.ts";
+import { editCommand } from "./kv/edit.ts";
 import { expireKeyCommand, persistCommand } from "./kv/expire.ts";
 import { exportCommand } from "./kv/export.ts";
 import { getCommand } from "./kv/get.ts";
@@ -39,6 +40,7 @@ import { watchCommand } from "./watch/watch.ts";
 export const keyCommands: readonly Command[] = [
   putKeyCommand,
   getCommand,
+  editCommand,
   deleteCommand,
   listCommand,
   incrementCommand,

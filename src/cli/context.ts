@@ -10,7 +10,7 @@ import type { InterruptStatus } from "./exit-status.ts";
  * use the process or the disk directly:
  *
  * - `server` and `dev` run servers.
- * - `lock`, `elect` and `watch --exec` run another program.
+ * - `lock`, `elect`, `edit` and `watch --exec` run another program.
  * - `doctor`, `snapshot`, `export`, `import`, `init`, `cert` and `auth reset` read or write files.
  * - The interactive prompt of `repl` and `dev` reads the keyboard, and keeps its history in a file.
  */
@@ -137,6 +137,9 @@ export interface Environment {
   /** The password of the user who logs in. Alternatively, KVRAFT_PASSWORD_FILE names a file that contains it. */
   readonly KVRAFT_PASSWORD?: string | undefined;
   readonly KVRAFT_PASSWORD_FILE?: string | undefined;
+  /** The editor of `edit`, as a line of the shell. VISUAL comes first. */
+  readonly VISUAL?: string | undefined;
+  readonly EDITOR?: string | undefined;
   readonly XDG_CONFIG_HOME?: string | undefined;
   readonly XDG_STATE_HOME?: string | undefined;
 }

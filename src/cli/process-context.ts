@@ -17,12 +17,12 @@ import { isTerminal } from "./terminal-modes.ts";
  * `process.exit` follows the command.
  */
 export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdout" | "stderr"> {
-  const { XDG_CONFIG_HOME, XDG_STATE_HOME } = process.env;
+  const { XDG_CONFIG_HOME, XDG_STATE_HOME, VISUAL, EDITOR } = process.env;
   const own = Object.entries(process.env).filter(([name]) => /^(KVRAFT|ETCD)_/.test(name));
   const dialling = { exitsSoon, hasConnected: false };
   return {
     stdin: processStdin(),
-    environment: { ...Object.fromEntries(own), XDG_CONFIG_HOME, XDG_STATE_HOME },
+    environment: { ...Object.fromEntries(own), XDG_CONFIG_HOME, XDG_STATE_HOME, VISUAL, EDITOR },
     homeDir: homeFolder(),
     readFile: async (path, bytesMax, pipeWaitMs) =>
       pipeWaitMs === undefined ? readGivenFile(path, bytesMax) : readGivenValue(path, bytesMax, pipeWaitMs),
