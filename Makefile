@@ -202,6 +202,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 #bench store: The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
 #bench compression: What the compression of the embedded store saves and costs: KEYS=300000, BLOCK=4096
 #bench data: Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
+#bench changes: history --prefix and undo on a long history: REVISIONS=1000000
 #bench deletion: One deletion of many keys, and the end of a lease with many: KEYS=1000000, LEASED=100000
 #bench leases: Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
 #bench watch: Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100

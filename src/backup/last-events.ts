@@ -3,18 +3,18 @@
  * keys alone do not tell what it has deleted. So a move that keeps the revision takes these events along.
  */
 import { rowBytesMax } from "../kv/history/event-log.ts";
+import { type EventRow, eventsIn } from "../kv/history/event-reader.ts";
 import {
   type EventKind,
   eventKinds,
   eventRowKey,
   eventRowPlace,
   lastFlag,
-  readRowHead,
   unknownWallMs,
   writeRowHead,
 } from "../kv/history/event-row.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
-import { ByteReader, ByteWriter } from "../lib/codec.ts";
+import { ByteWriter } from "../lib/codec.ts";
 import type { StateRow } from "./state-row.ts";
 
 export interface LastEvent {
@@ -26,28 +26,21 @@ type Row = Pick<StateRow, "key" | "value">;
 
 /** Sees the rows of a state in the order of their keys, and keeps those that hold the newest events. */
 export class LastEventRows {
-  #rows: { readonly first: number; readonly value: Bytes }[] = [];
+  #rows: EventRow[] = [];
 
   see({ key, value }: Row): void {
     const place = eventRowPlace(key);
     if (place === undefined) return;
     if (place.part === 0) this.#rows = [];
-    this.#rows.push({ first: place.revision, value: copyBytes(value) });
+    this.#rows.push({ place, row: copyBytes(value) });
   }
 
   /** `last` is the revision of the state. Returns no event if its history begins after that. */
   eventsOf(last: number): LastEvent[] {
-    const events: LastEvent[] = [];
-    for (const { first, value } of this.#rows) {
-      const reader = new ByteReader(value);
-      readRowHead(reader);
-      for (let revision = first; reader.remaining > 0; ) {
-        const [kind, key] = [reader.u8(), reader.bytes()];
-        if (revision === last) events.push({ kind: eventKinds[kind & ~lastFlag]!, key });
-        if (kind >= lastFlag) revision++;
-      }
-    }
-    return events;
+    return this.#rows
+      .flatMap((row) => [...eventsIn(row)])
+      .filter(({ revision }) => revision === last)
+      .map(({ kind, key }) => ({ kind, key }));
   }
 }
 

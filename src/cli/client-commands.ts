@@ -1,5 +1,8 @@
 import { authCommands } from "./auth/auth-commands.ts";
 import type { Command } from "./context.ts";
+import { historyCommand } from "./history/history.ts";
+import { rollbackCommand } from "./history/rollback.ts";
+import { undoCommand } from "./history/undo.ts";
 import { importCommand } from "./import/import.ts";
 import { casCommand } from "./kv/cas.ts";
 import { compactHistoryCommand } from "./kv/compact.ts";
@@ -8,11 +11,9 @@ import { editCommand } from "./kv/edit.ts";
 import { expireKeyCommand, persistCommand } from "./kv/expire.ts";
 import { exportCommand } from "./kv/export.ts";
 import { getCommand } from "./kv/get.ts";
-import { historyCommand } from "./kv/history.ts";
 import { incrementCommand } from "./kv/increment.ts";
 import { listCommand } from "./kv/list.ts";
 import { putKeyCommand } from "./kv/put.ts";
-import { rollbackCommand } from "./kv/rollback.ts";
 import { ttlCommand } from "./kv/ttl.ts";
 import { leaderTransferCommand } from "./leader/transfer.ts";
 import { leaseGrantCommand } from "./lease/grant.ts";
@@ -47,6 +48,7 @@ export const keyCommands: readonly Command[] = [
   casCommand,
   txnCommand,
   historyCommand,
+  undoCommand,
   rollbackCommand,
   watchCommand,
   compactHistoryCommand,

@@ -87,6 +87,7 @@ export type Client = Pick<
   | "scan"
   | "count"
   | "versions"
+  | "changes"
   | "watch"
   | "put"
   | "putIfAbsent"

@@ -20,6 +20,7 @@ import { attemptTimeoutMs } from "./client-limits.ts";
 import { jsonOf, parseJson } from "./json-values.ts";
 import { hasCode, KVError } from "./kv-error.ts";
 import type { LeaderRequest } from "./leader/leader-call.ts";
+import { type ChangesOptions, changesOf, type RevisionChanges } from "./reads/changes.ts";
 import {
   type RangeOptions,
   RangeReads,
@@ -38,7 +39,7 @@ import { readStale, type Stale, type StaleOptions } from "./reads/stale-read.ts"
 import { type BatchChange, CompoundWrites, readRevision, transactionOf } from "./writes/compound-writes.ts";
 import { runWithLifetime } from "./writes/default-lifetime.ts";
 import { readKept, readRecord, readText } from "./writes/kept-value.ts";
-import { deleteRange } from "./writes/range-deletion.ts";
+import { type DeleteRangeOptions, deleteRange } from "./writes/range-deletion.ts";
 import { exactText, type NextValue, ReadThenWrite } from "./writes/read-then-write.ts";
 import { NewTransaction } from "./writes/transaction-builder.ts";
 
@@ -136,6 +137,19 @@ export class KeyClient {
   versions(key: GivenBytes, options: VersionsOptions = {}): Scan<KeyVersion> {
     checkOptions("read the versions", options, optionsOf.versions);
     return this.#ranges.versions(key, options);
+  }
+
+  /**
+   * Lists the revisions that have changed keys of a range, the newest first, back to the last compaction. Each has its
+   * keys, its time and its user, and no values. It needs the right to read the whole range. Rejects as `get` does.
+   *
+   * @example
+   * for await (const { revision, user, keys } of client.changes({ prefix: "app/", limit: 10 }))
+   *   console.log(revision, user, keys.length);
+   */
+  changes(options: ChangesOptions = {}): AsyncIterable<RevisionChanges> {
+    checkOptions("read the changes", options, optionsOf.changes);
+    return changesOf(this.#ranges, options);
   }
 
   /**
@@ -285,7 +299,7 @@ export class KeyClient {
    * Rejects as `put` does. If the call fails after it has deleted some keys, the error has the outcome `unknown`. Repeat the
    * call to delete the rest.
    */
-  async deleteRange(range: GivenRange, options: WriteOptions = {}): Promise<number> {
+  async deleteRange(range: GivenRange, options: DeleteRangeOptions = {}): Promise<number> {
     checkOptions("delete the range", options, optionsOf.deleteRange);
     return deleteRange(this.#core.send, this.#ranges, rangeToDelete(range), options);
   }

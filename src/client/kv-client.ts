@@ -87,7 +87,9 @@ export { type ErrorCode, KvraftError } from "../lib/error.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
 export type { GivenServers } from "./arguments/given-options.ts";
 export type { KVErrorCode, Outcome } from "./kv-error.ts";
+export type { ChangedKey, ChangesOptions, RevisionChanges } from "./reads/changes.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
+export type { DeleteRangeOptions } from "./writes/range-deletion.ts";
 export type {
   Activity,
   Auth,

@@ -8,6 +8,7 @@ import type { Lease } from "./lease/lease.ts";
 import type { LeaseOptions } from "./lease/leases.ts";
 import type { LockOptions } from "./lock/acquisition.ts";
 import type { Leadership, Lock } from "./lock/lock.ts";
+import { type ChangesOptions, changedKey, type RevisionChanges } from "./reads/changes.ts";
 import type { RangeOptions, ReadOptions, ScanOptions, VersionsOptions } from "./reads/range-reads.ts";
 import { Scan } from "./reads/scan.ts";
 import {
@@ -15,6 +16,7 @@ import {
   KeyVersion,
   RecordOfKey,
   type ScannedRecord,
+  withOrigin,
   withoutPrefix,
 } from "./reads/scanned-record.ts";
 import type { Stale, StaleOptions } from "./reads/stale-read.ts";
@@ -24,6 +26,7 @@ import type { Watch } from "./watch/open-watch.ts";
 import { WatchEvent, type WatchUpdate } from "./watch/watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch/watch-options.ts";
 import type { BatchChange } from "./writes/compound-writes.ts";
+import type { DeleteRangeOptions } from "./writes/range-deletion.ts";
 import type { NextValue } from "./writes/read-then-write.ts";
 import { NewTransaction } from "./writes/transaction-builder.ts";
 
@@ -169,7 +172,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
   versions(key: GivenBytes, options: VersionsOptions = {}): Scan<KeyVersion> {
     return Scan.map(this.#client.versions(this.#key(key), options), (version) => {
       const { revision, isDeleted, value, created, count } = version;
-      return new KeyVersion(
+      const own = new KeyVersion(
         version.key.slice(this.#prefix.length),
         revision,
         isDeleted,
@@ -178,7 +181,15 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
         count,
         version,
       );
+      return withOrigin(own, version);
     });
+  }
+
+  changes(options: ChangesOptions = {}): AsyncIterable<RevisionChanges> {
+    return mapped(this.#client.changes(this.#range(options)), (changes) => ({
+      ...changes,
+      keys: changes.keys.map(({ type, key }) => changedKey(type, key.slice(this.#prefix.length))),
+    }));
   }
 
   async batch(changes: Iterable<BatchChange>, options: PutOptions = {}): Promise<number> {
@@ -188,7 +199,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     );
   }
 
-  async deleteRange(range: GivenRange, options: WriteOptions = {}): Promise<number> {
+  async deleteRange(range: GivenRange, options: DeleteRangeOptions = {}): Promise<number> {
     // `{}` must not become the whole namespace.
     rangeToDelete(range);
     return this.#client.deleteRange(this.#range(range), options);
@@ -258,13 +269,14 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
 
   #update<Update extends WatchUpdate>(update: Update): Update {
     const events = update.events.map(
-      ({ type, revision, key, record, previous }) =>
+      ({ type, revision, key, record, previous, ...origin }) =>
         new WatchEvent(
           type,
           revision,
           key.slice(this.#prefix.length),
           this.#record(record),
           this.#record(previous),
+          origin,
         ),
     );
     return { ...update, events };

@@ -5,6 +5,7 @@ import type { KeyVersion } from "../client/reads/scanned-record.ts";
 import type { Role, RolePermission } from "../client/users/user-list.ts";
 import type { WatchEvent } from "../client/watch/watch-event.ts";
 import { isUtf8 } from "../env/is-utf8.ts";
+import type { ChangeOrigin } from "../kv/history/origin.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { type Bytes, type Encoding, fromUtf8, toHex } from "../lib/bytes.ts";
 
@@ -40,18 +41,31 @@ export function lifetimeFields({ lease, expires }: KeyRecord): Record<string, st
   };
 }
 
-export function versionJson(key: Bytes, version: KeyVersion, encoding?: Encoding): object {
-  const { isDeleted, revision } = version;
-  if (isDeleted) return { ...jsonField("key", key, encoding), type: "delete", revision };
-  return { ...recordJson(key, { ...version, modified: revision }, encoding), type: "put", revision };
+export function originJson({ timeMs, user }: ChangeOrigin): { time?: string; user?: string } {
+  return {
+    ...(timeMs !== undefined && { time: new Date(timeMs).toISOString() }),
+    ...(user !== undefined && { user }),
+  };
 }
 
-export function eventJson(
-  { type, revision, key, record, previous }: WatchEvent,
-  encoding?: Encoding,
-): object {
+export function versionJson(key: Bytes, version: KeyVersion, encoding?: Encoding): object {
+  const { isDeleted, revision } = version;
+  const fields = isDeleted
+    ? jsonField("key", key, encoding)
+    : recordJson(key, { ...version, modified: revision }, encoding);
+  return { ...fields, type: isDeleted ? "delete" : "put", revision, ...originJson(version) };
+}
+
+export function eventJson(event: WatchEvent, encoding?: Encoding): object {
+  const { type, revision, key, record, previous } = event;
   const fields = record === undefined ? jsonField("key", key, encoding) : recordJson(key, record, encoding);
-  return { ...fields, type, revision, previous: previous && recordJson(key, previous, encoding) };
+  return {
+    ...fields,
+    type,
+    revision,
+    previous: previous && recordJson(key, previous, encoding),
+    ...originJson(event),
+  };
 }
 
 export function roleJson({ name, permissions }: Role, encoding?: Encoding): object {

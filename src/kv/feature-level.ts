@@ -60,6 +60,9 @@ export const incarnationLevel = 7;
 /** From this level on, the files of the store may keep their history apart, which older builds cannot read. */
 const splitLevel = 7;
 
+/** From this feature level on, the history keeps the user who has made each revision. */
+export const authorsLevel = 8;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

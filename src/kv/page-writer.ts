@@ -1,5 +1,6 @@
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
+import { type ChangeOrigin, encodeOrigin } from "./history/origin.ts";
 import type { KeyRange } from "./key-range.ts";
 import { encodeKeyRecord, encodeLife, type KeyRecord } from "./key-record.ts";
 import { userKey } from "./keys.ts";
@@ -21,11 +22,12 @@ export function writePage(
   read: RangeRead,
   revision: number,
   limits: SliceLimits,
+  originOf?: (revision: number) => ChangeOrigin,
 ): void {
   const at = read.revision === 0 ? revision : read.revision;
   output.varint(at);
   const page = new PageSink(output, store, read, at === revision ? undefined : at, limits);
-  const rest = page.write();
+  const rest = page.write(read.withOrigins && originOf);
   output.u8(pageEnd);
   output.varint(page.count);
   output.u8(rest === undefined ? 0 : 1);
@@ -67,9 +69,9 @@ class PageSink implements ScanSink {
    * - `{ revision }`, the next revision to read, if the read lists the versions of one key
    * - `{ keys }`, the remaining keys, for any other read
    */
-  write(): Partial<RangeRead> | undefined {
+  write(originOf: ((revision: number) => ChangeOrigin) | undefined): Partial<RangeRead> | undefined {
     const { keys, reads } = this.#read;
-    if (reads === "versions") return this.#versions((keys as readonly Bytes[])[0]!);
+    if (reads === "versions") return this.#versions((keys as readonly Bytes[])[0]!, originOf);
     const rest = isList(keys) ? this.#list(keys) : this.#range(keys);
     return rest === undefined ? undefined : { keys: rest };
   }
@@ -78,7 +80,10 @@ class PageSink implements ScanSink {
    * Writes the versions of a key into the page, newest first. If the page ends early, returns the revision at which the next
    * page starts. Returns undefined if the read is complete.
    */
-  #versions(key: Bytes): Partial<RangeRead> | undefined {
+  #versions(
+    key: Bytes,
+    originOf: ((revision: number) => ChangeOrigin) | undefined,
+  ): Partial<RangeRead> | undefined {
     let last = 0;
     try {
       for (const version of this.#store.versions(userKey(key), this.#sequence)) {
@@ -87,10 +92,12 @@ class PageSink implements ScanSink {
         const record = { ...version, modified: sequence };
         if (!this.#mayVisit() || !this.#hasRoomFor(key.length + record.value.length))
           return { revision: last - 1 };
+        const origin = originOf?.(sequence);
         this.#output.u8(isDeleted ? deletedRow : recordRow);
         this.#output.bytes(key);
         if (isDeleted) this.#output.varint(sequence);
         else encodeKeyRecord(this.#output, record);
+        if (origin !== undefined) encodeOrigin(this.#output, origin);
         this.count++;
         last = sequence;
       }

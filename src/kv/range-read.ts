@@ -3,12 +3,16 @@
  * result. Each page contains the request for the next page, so a server keeps nothing between two pages, and any member can
  * answer the next request.
  *
- *     range-read := reads u8 (0 records, 1 keys, 2 count, 3 versions; 4 and 5: lease/lease-read.ts; 6 heads),
- *                   flags u8 (1 reverse, 2 list of keys), revision varint, limit varint, bytesMax varint, range | keys
+ *     range-read := reads u8 (0 records, 1 keys, 2 count, 3 versions; 4 and 5: lease/lease-read.ts; 6 heads; 7 changes),
+ *                   flags u8 (1 reverse, 2 list of keys, 4 origins), revision varint, limit varint, bytesMax varint,
+ *                   range | keys, [cursor]
+ *     cursor     := after varint, keysMax varint, revision varint (0 at the start), part varint    only if reads = 7
  *     keys       := count varint, (key bytes)*
  *     page       := revision varint, row*, 0, count varint, hasNext u8 (0 or 1), [next bytes]
  *     row        := 1, key bytes, [record]                    without a record when only keys are read
  *                 | 2, key bytes, revision varint             only if reads = 3: the key was deleted at this revision
+ *
+ * With the flag 4, an origin (history/origin.ts) follows each version. history/change-piece.ts has the pages of changes.
  *
  * `reads` selects the kind of result. `revision` in a page is the revision of the state that the page was read from. `next`
  * is the encoded request for the next page. `RangeRead` and `Page` explain the remaining fields.
@@ -17,6 +21,7 @@
  */
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
+import type { RowPlace } from "./history/event-row.ts";
 import { decodeRange, encodeRange, type KeyRange } from "./key-range.ts";
 import { decodeKeyRecord, type KeyRecord } from "./key-record.ts";
 import { visitedKeysMax } from "./state-limits.ts";
@@ -26,7 +31,11 @@ export interface RangeRead {
    * Selects the kind of result. With "versions", the read returns all retained versions of one key, newest first. "heads"
    * are records with empty values, and need level 5.
    */
-  readonly reads: "records" | "heads" | "keys" | "count" | "versions" | "leases" | "lease-keys";
+  readonly reads: "records" | "heads" | "keys" | "count" | "versions" | "leases" | "lease-keys" | "changes";
+  /** Only for "versions": whether each has its time and its user. */
+  readonly withOrigins?: true;
+  /** Only for "changes". Their `limit` is for each page. */
+  readonly changes?: ChangesCursor;
   /** Whether to read the keys in descending order. */
   readonly isReverse: boolean;
   /** The revision at which to read; 0 means the current one. If `reads` is "versions", later versions are left out. */
@@ -44,6 +53,15 @@ export interface RangeRead {
    * If `reads` is "versions", this must be a list with one key.
    */
   readonly keys: KeyRange | readonly Bytes[];
+}
+
+export interface ChangesCursor {
+  /** Only later revisions are listed. */
+  readonly after: number;
+  /** The most keys that are listed for one revision and row. */
+  readonly keysMax: number;
+  /** The last row of events that was read. */
+  readonly before?: RowPlace;
 }
 
 /** A key and its record. The record is undefined when only keys are read. */
@@ -75,9 +93,10 @@ export const listKeysMax = visitedKeysMax;
  */
 export const rangeReadBytesMax = 4 * 1024 * 1024;
 
-const kinds = ["records", "keys", "count", "versions", "leases", "lease-keys", "heads"] as const;
+const kinds = ["records", "keys", "count", "versions", "leases", "lease-keys", "heads", "changes"] as const;
 const reverseFlag = 1;
 const listFlag = 2;
+const originsFlag = 4;
 export const pageEnd = 0;
 export const recordRow = 1;
 export const deletedRow = 2;
@@ -85,13 +104,19 @@ export const deletedRow = 2;
 export function encodeRangeRead(writer: ByteWriter, read: RangeRead): void {
   const { keys } = read;
   writer.u8(kinds.indexOf(read.reads));
-  writer.u8((read.isReverse ? reverseFlag : 0) | (isList(keys) ? listFlag : 0));
+  writer.u8(
+    (read.isReverse ? reverseFlag : 0) | (isList(keys) ? listFlag : 0) | (read.withOrigins ? originsFlag : 0),
+  );
   writer.varint(read.revision);
   writer.varint(read.limit);
   writer.varint(read.bytesMax);
-  if (!isList(keys)) return encodeRange(writer, keys);
-  writer.varint(keys.length);
-  for (const key of keys) writer.bytes(key);
+  if (isList(keys)) {
+    writer.varint(keys.length);
+    for (const key of keys) writer.bytes(key);
+  } else encodeRange(writer, keys);
+  if (read.changes === undefined) return;
+  const { after, keysMax, before } = read.changes;
+  for (const number of [after, keysMax, before?.revision ?? 0, before?.part ?? 0]) writer.varint(number);
 }
 
 /** Decodes a `RangeRead`. Its keys share memory with `reader.source`. Throws DecodeError. */
@@ -101,7 +126,7 @@ export function decodeRangeRead(reader: ByteReader): RangeRead {
   const reads = kinds[reader.u8()];
   if (reads === undefined) throw new DecodeError("a range is read in an unknown way");
   const flags = reader.u8();
-  if ((flags & ~(reverseFlag | listFlag)) !== 0)
+  if ((flags & ~(reverseFlag | listFlag | (reads === "versions" ? originsFlag : 0))) !== 0)
     throw new DecodeError(`a read of a range has the unknown flags ${flags}`);
   const [revision, limit, bytesMax] = [reader.varint(), reader.varint(), reader.varint()];
   const keys = (flags & listFlag) === 0 ? decodeRange(reader) : decodeKeys(reader);
@@ -109,7 +134,21 @@ export function decodeRangeRead(reader: ByteReader): RangeRead {
     throw new DecodeError("versions are read of exactly one key");
   if (isAboutLeases({ reads }) && flags + revision + limit > 0)
     throw new DecodeError("leases are read forward, as a range of the present state, and without a limit");
-  return { reads, isReverse: (flags & reverseFlag) !== 0, revision, limit, bytesMax, keys };
+  const read = { reads, isReverse: (flags & reverseFlag) !== 0, revision, limit, bytesMax, keys };
+  if (reads === "changes") return { ...read, changes: decodeCursor(reader, flags, revision) };
+  return (flags & originsFlag) === 0 ? read : { ...read, withOrigins: true };
+}
+
+function decodeCursor(reader: ByteReader, flags: number, newest: number): ChangesCursor {
+  const [after, keysMax, revision, part] = [
+    reader.varint(),
+    reader.varint(),
+    reader.varint(),
+    reader.varint(),
+  ];
+  if (flags !== 0 || revision > newest || part > 0xffff_ffff)
+    throw new DecodeError("changes are read of a range, and go on before their revision");
+  return { after, keysMax, ...(revision > 0 && { before: { revision, part } }) };
 }
 
 /** Decodes a page. Keys and values are views of the reader's source. Throws DecodeError. */

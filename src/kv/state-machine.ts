@@ -29,9 +29,11 @@ import { Overdue } from "./expiry/overdue.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import { allowFilesOf, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./feature-level.ts";
 import { ChangeFeed } from "./history/change-feed.ts";
+import { writeChangePage } from "./history/change-page.ts";
 import type { HistoryListener } from "./history/event-log.ts";
 import { type Event, MissingEvents } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
+import { type ChangeOrigin, originFrom } from "./history/origin.ts";
 import type { KeyRecord } from "./key-record.ts";
 import {
   bootsKey,
@@ -57,6 +59,7 @@ import { SessionTable, type SessionVerdict } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { AtSequence, StateStore } from "./state-store.ts";
 import { isStillPermitted, principalsLosingRights, resultForRetry } from "./users/apply-check.ts";
+import { clusterLogin } from "./users/login.ts";
 import type { ReadonlyUserTable } from "./users/user-table.ts";
 
 /** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
@@ -403,6 +406,8 @@ export class StateMachine {
     }
     if (state.users.meta.isEnabled && !isStillPermitted(state.users, command))
       return this.#deny(index, data, command, clockMs);
+    state.events.principal =
+      state.users.meta.isEnabled && principal !== clusterLogin.principal ? principal : 0;
     if (command.type === "transaction" || command.type === "renew" || command.type === "expire") {
       this.#running = { index, data, command, execution: begin(state, command) };
       return this.#run(this.#running);
@@ -511,14 +516,18 @@ export class StateMachine {
     const { store, featureLevel, revision } = this.#state;
     // Feature level 1 does not allow reads of past revisions, so hide the old versions that the store may still have.
     if (featureLevel < historyLevel) store.raiseHistoryFloor(revision);
-    writePage(
-      output,
-      store,
-      read.revision === 0 ? { ...read, revision: this.revision } : read,
-      revision,
-      limits,
-    );
+    const pinned = read.revision === 0 ? { ...read, revision: this.revision } : read;
+    if (read.reads === "changes") writeChangePage(output, this.#state, pinned, this.compactRevision, limits);
+    else writePage(output, store, pinned, revision, limits, this.originOf);
   }
+
+  /** Returns when and by whom a revision was made, as far as the history knows. Throws as the store does. */
+  readonly originOf = (revision: number): ChangeOrigin => {
+    const { events, users } = this.#state;
+    const found =
+      revision > this.compactRevision && revision <= this.revision ? events.authorOf(revision) : undefined;
+    return found === undefined ? {} : originFrom(users, found.wallMs, found.principal);
+  };
 
   /**
    * Yields the events from `revision` up to the current revision, or from a later `part` of it. Requires `hasEventsOf`. The

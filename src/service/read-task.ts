@@ -192,7 +192,11 @@ export class ReadTask {
       read.refused("ErrCompacted", text, { oldestRevision });
       return "done";
     }
-    const present = revision === 0 ? this.#revisionWithoutOverdue(read) : machine.revision;
+    // Changes say nothing about which keys are alive.
+    const present =
+      revision === 0 && read.range.reads !== "changes"
+        ? this.#revisionWithoutOverdue(read)
+        : machine.revision;
     if (typeof present !== "number") return present;
     assert(present <= machine.revision, "a page shows a revision that this member has applied");
     revisionsInUse.note(revision === 0 ? present : revision);

@@ -1,4 +1,4 @@
-import { newEventIterator, rowOf } from "../kv/history/event-reader.ts";
+import type { ChangeOrigin } from "../kv/history/origin.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -94,26 +94,13 @@ export class ReplicaStatus {
     }
   }
 
-  /**
-   * Returns when the row of events with `revision` was begun, in ms since 1970. That is up to a second before the revision,
-   * or a minute below level 5. Returns undefined if this node's history does not have the revision, or cannot be read.
-   */
-  wallTimeOf(revision: number): number | undefined {
-    if (revision > this.revision) return undefined;
-    const { machine, store } = this.#replica;
-    if (revision <= machine.compactRevision) return undefined;
-    const iterator = newEventIterator(store);
+  /** Returns when and by whom a revision was made. It is empty if this node's history lacks it, or cannot be read. */
+  originOf(revision: number): ChangeOrigin {
     try {
-      const leaseMs = machine.timeOf(revision);
-      const row = rowOf(iterator, revision);
-      if (row?.timeMs === leaseMs) return row.wallMs;
-      // The newest row is only in memory. For older rows this sum would be too late: the lease clock stops in outages.
-      return leaseMs + machine.wallOffsetMs;
+      return this.#replica.machine.originOf(revision);
     } catch (error) {
-      if (error instanceof KvraftError) return undefined;
+      if (error instanceof KvraftError) return {};
       throw error;
-    } finally {
-      iterator.close();
     }
   }
 

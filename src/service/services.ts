@@ -1,4 +1,5 @@
 import type { Socket, SocketHandler } from "../env/net/net.ts";
+import type { ChangeOrigin } from "../kv/history/origin.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { ChangeSource } from "../replica/history/change-source.ts";
@@ -142,8 +143,8 @@ export class Services {
     return ageMs === "unknown" ? undefined : ageMs;
   }
 
-  wallTimeOf(revision: number): number | undefined {
-    return this.member?.status.wallTimeOf(revision);
+  originOf(revision: number): ChangeOrigin {
+    return this.member?.status.originOf(revision) ?? {};
   }
 
   /**

@@ -7,6 +7,7 @@ import { emptyKey, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { keysText } from "../quantities.ts";
 import { lastFolderOf } from "../separators.ts";
+import { ChangesButton } from "./folder-changes.tsx";
 import { RollbackButton } from "./folder-rollback.tsx";
 import { type Listing, pagesOf, queryOf, rowsMax } from "./listing.ts";
 
@@ -55,6 +56,7 @@ export function FolderDetails({ prefix, linkOf }: { prefix: string; linkOf: (key
             {exporting.isBusy ? "Exporting…" : "Export"}
           </Button>
         )}
+        <ChangesButton prefix={prefix} />
         {isFolder && <RollbackButton prefix={prefix} />}
         {hasKeys && prefix !== "" && (
           <ChangeButton

@@ -11,10 +11,10 @@ const effects = {
   revert: "gets its old value",
   delete: "is deleted",
   skip: "stays: it has a lease, or its time to live is over",
-  conflict: "stays: it changed after the preview",
+  conflict: "stays: it has changed since",
 };
 
-interface Rollback {
+export interface Rollback {
   readonly dryRun: boolean;
   readonly to: number;
   readonly revision: number;
@@ -30,7 +30,7 @@ async function rollBack(prefix: string, query: Query): Promise<Rollback> {
   return response.json().catch(unreadable);
 }
 
-const changesIn = ({ counts }: Rollback) => counts.restore + counts.revert + counts.delete;
+export const changesIn = ({ counts }: Rollback) => counts.restore + counts.revert + counts.delete;
 
 export function RollbackButton({ prefix }: { prefix: string }) {
   const [isOpen, setOpen] = useState(false);
@@ -72,7 +72,7 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
           Rolled back {keysText(count)}. To undo that, roll back to revision {revision}.
           {counts.conflict > 0 && ` Left ${keysText(counts.conflict)} that changed after the preview.`}
         </p>
-        {counts.conflict > 0 && <Keys keys={keys.filter(({ action }) => action === "conflict")} />}
+        {counts.conflict > 0 && <EffectTable keys={keys.filter(({ action }) => action === "conflict")} />}
       </Form>
     );
   const confirm = async () =>
@@ -89,12 +89,12 @@ function Steps({ prefix, close }: { prefix: string; close: () => void }) {
         delete.
         {keys.length < count + counts.skip && " The list has the first of each kind."}
       </p>
-      <Keys keys={keys} />
+      <EffectTable keys={keys} />
     </Form>
   );
 }
 
-function Keys({ keys }: Pick<Rollback, "keys">) {
+export function EffectTable({ keys }: Pick<Rollback, "keys">) {
   return (
     <Table
       rows={keys}

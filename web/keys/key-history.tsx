@@ -8,11 +8,12 @@ import { changedLines } from "./changed-lines.ts";
 import { getKey, keptTtl, putKey, type Version } from "./key-calls.ts";
 import { ValueView } from "./value-view.tsx";
 
-interface Change {
+export interface Change {
   readonly type: string;
   readonly revision: number;
   /** Up to a minute early. Absent for a version from before the last compaction. */
   readonly time?: string;
+  readonly user?: string;
 }
 
 const versionsPerPage = 10;
@@ -25,7 +26,7 @@ export function historyOf(key: string, limit: number, revision?: number) {
   });
 }
 
-function timeOf({ time }: Change) {
+export function timeOf({ time }: Pick<Change, "time">) {
   if (time === undefined) return "unknown";
   const style = { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" } as const;
   return (
@@ -60,6 +61,7 @@ export function History({ name, current }: { name: string; current: Version | nu
         columns={{
           Revision: ({ revision }) => revision,
           Time: timeOf,
+          ...(data?.versions.some(({ user }) => user) && { User: ({ user }: Change) => user }),
           Value: (change) =>
             change.type === "put" ? <code>{previewOf(change)}</code> : <Badge tone="bad">deleted</Badge>,
           Actions: (change) =>

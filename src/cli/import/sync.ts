@@ -4,6 +4,7 @@ import { KvraftError } from "../../lib/error.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { tellUndo } from "../history/undo-hint.ts";
 import { tellProblem } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
@@ -33,6 +34,7 @@ export function syncPrefix(
       return exitStatus.negative;
     }
     context.stdout.write(reportOf(call, plan, revision));
+    tellUndo(context, call.settings, prefix, revision === plan.revision ? [] : [revision]);
     return exitStatus.done;
   });
 }

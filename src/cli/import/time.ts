@@ -27,7 +27,7 @@ function plainTime(text: string): number | undefined {
 }
 
 /** Date.parse would guess the zone and the order of day and month. Returns 0 if the text is no time. */
-function spelledTime(given: string, { timeZone, dateOrder }: ReadingOptions, shown: string): number {
+export function spelledTime(given: string, { timeZone, dateOrder }: ReadingOptions, shown: string): number {
   const text = given
     .toLowerCase()
     .replaceAll(/\s+/g, " ")

@@ -1,9 +1,18 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
 import { recordJson } from "../../json/records.ts";
-import type { Bytes } from "../../lib/bytes.ts";
-import type { Settings } from "../context.ts";
+import type { ChangeOrigin } from "../../kv/history/origin.ts";
+import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import type { Flag, Settings } from "../context.ts";
 import type { LineWriter } from "../output/line-writer.ts";
 import { encodeText, jsonField, jsonText } from "../output/output.ts";
+
+export const longFlag: Flag = { name: "long", summary: "also print the time and the user of each change" };
+
+/** Adds the two fields of --long. The time is one that --to and --since take. */
+export function writeOrigin(lines: LineWriter, { timeMs, user = "-" }: ChangeOrigin): void {
+  lines.text(timeMs === undefined ? "-" : new Date(timeMs).toISOString());
+  lines.field(toUtf8(user));
+}
 
 /** Writes a key and its value as one line: separated by a tab, or as one JSON object. */
 export function printRecord(lines: LineWriter, key: Bytes, record: KeyRecord, settings: Settings): void {

@@ -9,7 +9,7 @@ import { exitStatus, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { durationWithUnit } from "../kv/lifetime-flags.ts";
 import { numberFlag, rangeFlags, rangeOfFlags, rangeOptions } from "../kv/range-flags.ts";
-import { writeField } from "../kv/record-lines.ts";
+import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
 import { tellWarning } from "../output/messages.ts";
 import { decodeArgument, jsonText } from "../output/output.ts";
@@ -37,6 +37,7 @@ export const watchCommand: Command = {
     { name: "from", value: "N", summary: "begin with the changes of revision N (default: the next change)" },
     { name: "type", value: "TYPE,...", summary: "only these types of change: put, delete, expired" },
     { name: "previous", summary: "also print the value that the key had before" },
+    longFlag,
     { name: "limit", value: "N", summary: "end after N changes" },
     { name: "wait", summary: "if no server answers at the start, wait for one" },
     { name: "run-timeout", value: "DURATION", summary: "stop a run of the command after this time" },
@@ -62,6 +63,8 @@ export const watchCommand: Command = {
     "Prints one line for each change: the revision, put, delete or expired, the key, and the value. --previous adds a",
     "fifth field. Without a key or a range, all keys are watched. When a server fails, the watch goes on at another",
     "one, and no change is missed or repeated. --timeout limits only the start.",
+    "",
+    "--long adds the time and the user after the revision.",
     "",
     "--exec runs a command without a shell, for one change after the other. The command gets the value on stdin, and",
     "KVRAFT_KEY, KVRAFT_TYPE and KVRAFT_REVISION in its environment. When it fails, the watch says so and goes on.",
@@ -108,7 +111,7 @@ export const watchCommand: Command = {
           const watched = { ...options, onDelay, signal };
           const watch = () =>
             settleMs === undefined
-              ? printEvents(context, call.settings, client.watch(watched), limit, program)
+              ? printEvents(context, call, client.watch(watched), limit, program)
               : runOnChange(client, watched, program!, settleMs);
           return call.flags.has("wait") ? waitingForServers(context.stderr, signal, watch) : watch();
         });
@@ -129,7 +132,7 @@ function settleMsOf({ flags }: Call): number | undefined {
       throw usageError("--settle is for --on-change; add that, or leave it out", watchCommand);
     return undefined;
   }
-  const useless = ["from", "previous", "limit"].find((name) => flags.has(name));
+  const useless = ["from", "previous", "long", "limit"].find((name) => flags.has(name));
   if (useless !== undefined)
     throw usageError(
       `--on-change does not run for single changes; leave out --${useless}, or use --exec`,
@@ -173,6 +176,7 @@ function optionsOf(call: Call): WatchOptions {
     ...(from !== undefined && { from }),
     types,
     previous: call.flags.has("previous"),
+    authors: call.flags.has("long"),
   };
 }
 
@@ -190,7 +194,7 @@ function keysOf(call: Call): WatchOptions {
 /** Prints up to `limit` events of the watch, and runs the --exec program for each. Returns the exit status. */
 async function printEvents(
   { stdout, stderr }: Context,
-  settings: Settings,
+  { settings, flags }: Call,
   watch: Watch,
   limit: number,
   program: EventProgram | undefined,
@@ -205,7 +209,7 @@ async function printEvents(
     if (revision < from - 1)
       stderr.write(`kvraft: the server has revision ${revision}; the watch waits for revision ${from}\n`);
     for (const event of events) {
-      writeEvent(lines, event, settings);
+      writeEvent(lines, event, settings, flags.has("long"));
       await lines.endLine();
       if (!(await lines.flush())) return exitStatus.done;
       const result = await program?.runForEvent(event);
@@ -216,10 +220,11 @@ async function printEvents(
   return exitStatus.done;
 }
 
-function writeEvent(lines: LineWriter, event: WatchEvent, settings: Settings): void {
+function writeEvent(lines: LineWriter, event: WatchEvent, settings: Settings, isLong: boolean): void {
   const { type, revision, key, record, previous } = event;
   if (settings.format === "json") return lines.text(jsonText(eventJson(event, settings.encoding)));
   lines.text(`${revision}`);
+  if (isLong) writeOrigin(lines, event);
   lines.text(type);
   writeField(lines, key, settings);
   if (record !== undefined) writeField(lines, record.value, settings);

@@ -103,7 +103,14 @@ export const optionsOf = {
   ),
   count: knows([...read, ...bounds], revision, range),
   scan: knows(scan, revision, range, limit, trap(orderNames, ["reverse"], "use reverse")),
-  versions: knows([...read, "limit"], revision, limit),
+  versions: knows([...read, "limit", "authors"], revision, limit),
+  changes: knows(
+    [...read, ...bounds, "since", "limit", "maxKeys"],
+    revision,
+    limit,
+    trap(/^(from|after)$/, ["since"], "use since"),
+    range,
+  ),
   put: knows([...write, ...lives], ...lifetime, ...conditions, ifRevision),
   rename: knows(
     [...write, ...lives, "overwrite"],
@@ -113,13 +120,13 @@ export const optionsOf = {
   ),
   write: knows(write, ...conditions),
   delete: knows(write, ...conditions, ifRevision, oneKey),
-  deleteRange: knows(write, ...conditions, noLimit, {
+  deleteRange: knows([...write, "onRevision"], ...conditions, noLimit, {
     ...range,
     advice: "give prefix, start and end in the first argument",
   }),
   compact: knows(call, trap(/^whileheld$/, [], "a compaction cannot depend on a lock")),
   snapshot: knows(["fresh", "from"]),
-  watch: knows([...watch, "from"], trap(startNames, ["from"], "use from"), ...watchTraps),
+  watch: knows([...watch, "from", "authors"], trap(startNames, ["from"], "use from"), ...watchTraps),
   // The options of `scan` apply to the keys that exist at the start.
   follow: knows([...watch, ...scan], trap(startNames, ["from"], "use watch with from"), ...watchTraps),
   cache: knows(

@@ -17,6 +17,7 @@ import {
   type RowPage,
   readRecords,
   readVersions,
+  readVersionsWithOrigins,
   type ScannedRecord,
 } from "./scanned-record.ts";
 
@@ -42,6 +43,8 @@ export interface ScanOptions extends RangeOptions {
 export interface VersionsOptions extends ReadOptions {
   /** The call returns at most this many versions. Default: no limit. */
   readonly limit?: number;
+  /** If true, each version has `timeMs` and `user`, unless it is older than the last compaction. */
+  readonly authors?: boolean;
 }
 
 /** Says how to decode each page of a read whose result arrives in several pages, such as a scan. */
@@ -118,7 +121,12 @@ export class RangeReads {
   versions(key: GivenBytes, options: VersionsOptions): Scan<KeyVersion> {
     const asked = rangeRead("versions", [keyOf(key)], checkRevision(options.revision));
     const limit = checkLimit(options.limit);
-    return this.#scan({ name: "read the versions", decode: readVersions }, { ...asked, limit }, options);
+    const hasAuthors = options.authors === true;
+    return this.#scan(
+      { name: "read the versions", decode: hasAuthors ? readVersionsWithOrigins : readVersions },
+      { ...asked, limit, ...(hasAuthors && { withOrigins: true }) },
+      options,
+    );
   }
 
   #scan<Row>(read: PagedRead<Row>, asked: RangeRead, options: CallOptions): Scan<Row> {
@@ -153,9 +161,13 @@ export class RangeReads {
 
 /**
  * These error texts show that a server is too old for a range read. Version 0.2 sends the first text for any range read.
- * Version 0.3 sends the second text for a read that lists leases.
+ * Version 0.3 sends the second text for a read that lists leases, and 0.8 for one of changes. The third is for authors.
  */
-const oldRefusals = [`method ${method.range} is no request`, "a range is read in an unknown way"];
+const oldRefusals = [
+  `method ${method.range} is no request`,
+  "a range is read in an unknown way",
+  "a read of a range has the unknown flags",
+];
 
 function isFromOldServer(error: unknown): boolean {
   return error instanceof KVError && oldRefusals.some((text) => error.message.includes(text));

@@ -1,3 +1,4 @@
+import { type ChangeOrigin, decodeOrigin } from "../../kv/history/origin.ts";
 import { decodeLifetime, endless, withLifetime } from "../../kv/key-record.ts";
 import { deletedRow, pageEnd, type RangeRead, recordRow } from "../../kv/range-read.ts";
 import { type Bytes, emptyBytes, fromUtf8, fromUtf8Strict } from "../../lib/bytes.ts";
@@ -145,6 +146,10 @@ export class KeyVersion {
   declare readonly lease?: string;
   /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
   declare readonly expires?: number;
+  /** With the option `authors`: when the change was made, in ms since 1970. Up to a second early. */
+  declare readonly timeMs?: number;
+  /** With the option `authors`: who made the change. Absent for an expiry, and while users are off. */
+  declare readonly user?: string;
 
   constructor(
     key: Bytes,
@@ -212,7 +217,19 @@ export function readVersions(payload: ByteReader): RowPage<KeyVersion> {
   return readPage(payload, readVersionRow);
 }
 
-function readPage<Row>(
+export function readVersionsWithOrigins(payload: ByteReader): RowPage<KeyVersion> {
+  return readPage(payload, (_, mark) => withOrigin(readVersionRow(payload, mark), decodeOrigin(payload)));
+}
+
+/** Gives `target` those fields of an origin that are known. */
+export function withOrigin<Target extends ChangeOrigin>(
+  target: Target,
+  { timeMs, user }: ChangeOrigin,
+): Target {
+  return Object.assign(target, timeMs !== undefined && { timeMs }, user !== undefined && { user });
+}
+
+export function readPage<Row>(
   payload: ByteReader,
   readRow: (payload: ByteReader, mark: number) => Row,
 ): RowPage<Row> {

@@ -1,9 +1,10 @@
 import type { EventKind } from "../../kv/history/event-row.ts";
+import type { ChangeOrigin } from "../../kv/history/origin.ts";
 import { decodeEventPage } from "../../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, copyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
-import { inspect, readable, ScannedRecord } from "../reads/scanned-record.ts";
+import { inspect, readable, ScannedRecord, withOrigin } from "../reads/scanned-record.ts";
 import { keptValue } from "../writes/kept-value.ts";
 
 /** A change of a key. Several watches of one client may get the same object, so a program must not change its bytes. */
@@ -17,6 +18,10 @@ export class WatchEvent {
   readonly record: ScannedRecord | undefined;
   /** The key's record before the change. Set only if the watch has the option `previous` and the key existed. */
   readonly previous: ScannedRecord | undefined;
+  /** With the option `authors`: when the change was made, in ms since 1970. Up to a second early. */
+  declare readonly timeMs?: number;
+  /** With the option `authors`: who made the change. Absent for an expiry, and while users are off. */
+  declare readonly user?: string;
 
   constructor(
     type: EventKind,
@@ -24,12 +29,14 @@ export class WatchEvent {
     key: Bytes,
     record?: ScannedRecord,
     previous?: ScannedRecord,
+    origin?: ChangeOrigin,
   ) {
     this.type = type;
     this.revision = revision;
     this.key = key;
     this.record = record;
     this.previous = previous;
+    if (origin !== undefined) withOrigin(this, origin);
   }
 
   /** The key as text. Bytes that are not UTF-8 become U+FFFD. */
@@ -86,9 +93,9 @@ export function readEventPage(payload: ByteReader): UpdatePage {
       record,
     );
   const updates: { revision: number; events: WatchEvent[] }[] = [];
-  for (const { kind, revision, record, previous, key: received } of events) {
+  for (const { kind, revision, record, previous, origin, key: received } of events) {
     const key = copyBytes(received);
-    const event = new WatchEvent(kind, revision, key, kept(key, record), kept(key, previous));
+    const event = new WatchEvent(kind, revision, key, kept(key, record), kept(key, previous), origin);
     const last = updates.at(-1);
     if (last?.revision === revision) last.events.push(event);
     else updates.push({ revision, events: [event] });

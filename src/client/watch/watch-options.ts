@@ -40,6 +40,8 @@ export interface WatchOptions extends FollowOptions {
   readonly from?: number;
   /** Only events of these types. Default: `put`, `delete` and `expired`. */
   readonly types?: readonly EventKind[];
+  /** If true, each event has `timeMs` and `user`. All servers must have version 0.9.0 or later. */
+  readonly authors?: boolean;
 }
 
 /** The maximum size of a watched key or range bound, so that the request fits into a frame. No stored key is this large. */
@@ -55,7 +57,12 @@ export function selectionOf(options: WatchOptions): Selection {
     throw new TypeError(
       `Cannot use ${shown(types)} as types: wanted a list with some of ${eventKinds.join(", ")}`,
     );
-  return { range, kinds: [...types], withPrevious: options.previous === true };
+  return {
+    range,
+    kinds: [...types],
+    withPrevious: options.previous === true,
+    ...(options.authors === true && { withOrigins: true }),
+  };
 }
 
 function watchedRange(options: FollowOptions): KeyRange {

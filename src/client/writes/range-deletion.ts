@@ -1,12 +1,18 @@
 import type { KeyRange } from "../../kv/key-range.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
-import type { CallOptions } from "../call-options.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import type { CallOptions, WriteOptions } from "../call-options.ts";
 import { keysPerSliceMax } from "../client-limits.ts";
 import { KVError, withoutPromise } from "../kv-error.ts";
 import { type RangeReads, rangeRead } from "../reads/range-reads.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { transactionOf } from "./compound-writes.ts";
+
+export interface DeleteRangeOptions extends WriteOptions {
+  /** Called with the revision of each transaction that has deleted keys. */
+  readonly onRevision?: (revision: number) => void;
+}
 
 /** The name of the call in error messages. */
 const name = "delete the range";
@@ -19,11 +25,18 @@ export async function deleteRange(
   send: SendChange,
   reads: RangeReads,
   range: KeyRange,
-  options: CallOptions,
+  { onRevision, ...options }: DeleteRangeOptions,
 ): Promise<number> {
-  const deleteAtOnce = (slice: KeyRange) => {
+  const deleteAtOnce = async (slice: KeyRange) => {
     const operation = { type: "delete-range", range: slice, returnsPrevious: false } as const;
-    return send(name, changeOf(transactionOf([], [operation])), readCount, options);
+    const { count, revision } = await send(
+      name,
+      changeOf(transactionOf([], [operation])),
+      readCount,
+      options,
+    );
+    if (count > 0) onRevision?.(revision);
+    return count;
   };
   try {
     return await deleteAtOnce(range);
@@ -69,9 +82,9 @@ async function keyAt(
  * Decodes the number of deleted keys from a transaction's result. Skips the first two bytes: whether the comparisons were
  * true, and the status of the deletion.
  */
-function readCount(payload: ByteReader): number {
+function readCount(payload: ByteReader, { revision }: AnswerHead): { count: number; revision: number } {
   payload.pass(2);
-  return payload.varint();
+  return { count: payload.varint(), revision };
 }
 
 function isTooMuch(error: unknown): boolean {

@@ -34,10 +34,13 @@ export interface RollbackPlan {
  */
 export type RollbackAction = "restore" | "revert" | "delete" | "skip";
 
-interface RollbackStep {
-  readonly action: RollbackAction;
+/** What a rollback needs of an old record, which may come from a backup. */
+export type OldRecord = Pick<ScannedRecord, "key" | "value" | "lease" | "expires" | "remainingMs">;
+
+export interface RollbackStep {
+  readonly action: RollbackAction | "conflict";
   readonly key: Bytes;
-  readonly old: ScannedRecord | undefined;
+  readonly old: OldRecord | undefined;
   /** The last change of the key at the preview, or 0 if it did not exist. */
   readonly modified: number;
   /** What the step adds to a transaction. The present value counts, because a comparison may read it. */
@@ -45,7 +48,7 @@ interface RollbackStep {
 }
 
 export interface RollbackSummary {
-  /** A `conflict` is a key that changed after the preview. */
+  /** A `conflict` is a key that changed after the preview, or after a revision that is undone. */
   readonly counts: Record<RollbackAction | "conflict", number>;
   /** The first keys of each kind. */
   readonly samples: { readonly action: RollbackAction | "conflict"; readonly key: Bytes }[];
@@ -76,27 +79,28 @@ export async function planRollback(
   return { range, to, revision };
 }
 
-/** Yields a step for each key that differs between the two revisions, in the order of the keys. */
-async function* stepsOf(
+export function rollbackSteps(
   client: RollbackClient,
-  plan: RollbackPlan,
+  { range, signal, to, revision }: RollbackPlan,
   nowMs: number,
 ): AsyncGenerator<RollbackStep> {
-  const { range, signal } = plan;
-  const read = (revision: number) =>
-    client.scan({ ...range, revision, ...(signal && { signal }) })[Symbol.asyncIterator]();
-  const [olds, news] = [read(plan.to), read(plan.revision)];
+  const read = (revision: number) => client.scan({ ...range, revision, ...(signal && { signal }) });
+  return stepsBetween(read(to), read(revision), nowMs);
+}
+
+/** Yields a step for each key that differs between two sorted lists, in the order of the keys. */
+export async function* stepsBetween(
+  oldRecords: AsyncIterable<OldRecord, undefined>,
+  presentRecords: AsyncIterable<ScannedRecord, undefined>,
+  nowMs: number,
+): AsyncGenerator<RollbackStep> {
+  const [olds, news] = [oldRecords[Symbol.asyncIterator](), presentRecords[Symbol.asyncIterator]()];
   try {
     let [old, present] = [(await olds.next()).value, (await news.next()).value];
     while (old !== undefined || present !== undefined) {
       const order = old === undefined ? 1 : present === undefined ? -1 : compareBytes(old.key, present.key);
-      const [before, after] = [order <= 0 ? old : undefined, order >= 0 ? present : undefined];
-      const action = actionOf(before, after, nowMs);
-      if (action !== undefined) {
-        const { key } = (before ?? after)!;
-        const bytes = 2 * key.length + Math.max(before?.value.length ?? 0, after?.value.length ?? 0);
-        yield { action, key, old: before, modified: after?.modified ?? 0, bytes };
-      }
+      const step = stepFor(order <= 0 ? old : undefined, order >= 0 ? present : undefined, nowMs);
+      if (step !== undefined) yield step;
       if (order <= 0) old = (await olds.next()).value;
       if (order >= 0) present = (await news.next()).value;
     }
@@ -105,8 +109,21 @@ async function* stepsOf(
   }
 }
 
+/** Returns undefined if the key is as it was. */
+export function stepFor(
+  old: OldRecord | undefined,
+  present: ScannedRecord | undefined,
+  nowMs: number,
+): RollbackStep | undefined {
+  const key = (old ?? present)?.key;
+  const action = key && actionOf(old, present, nowMs);
+  if (key === undefined || action === undefined) return undefined;
+  const bytes = 2 * key.length + Math.max(old?.value.length ?? 0, present?.value.length ?? 0);
+  return { action, key, old, modified: present?.modified ?? 0, bytes };
+}
+
 function actionOf(
-  old: ScannedRecord | undefined,
+  old: OldRecord | undefined,
   present: ScannedRecord | undefined,
   nowMs: number,
 ): RollbackAction | undefined {
@@ -125,43 +142,44 @@ function actionOf(
   return present === undefined ? "restore" : "revert";
 }
 
-export async function previewRollback(
-  client: RollbackClient,
-  plan: RollbackPlan,
-  nowMs: number,
-): Promise<RollbackSummary> {
+export async function previewSteps(steps: AsyncIterable<RollbackStep>): Promise<RollbackSummary> {
   const summary = emptySummary();
-  for await (const { action, key } of stepsOf(client, plan, nowMs)) note(summary, action, key);
+  for await (const { action, key } of steps) note(summary, action, key);
   return summary;
 }
 
-/** Carries out the plan. If it fails after a change, the KVError has the outcome `unknown`. */
-export async function applyRollback(
+/** If it fails after a change, the KVError has the outcome `unknown`, and `again` says what does the rest. */
+export async function applySteps(
   client: RollbackClient,
-  plan: RollbackPlan,
-  nowMs: number,
+  steps: AsyncIterable<RollbackStep>,
+  again: string,
+  onRevision?: (revision: number) => void,
 ): Promise<RollbackSummary> {
   const summary = emptySummary();
   let [batch, bytes] = [[] as RollbackStep[], 0];
+  const write = async (): Promise<void> => {
+    const revision = await applyBatch(client, batch, summary);
+    if (revision !== undefined) onRevision?.(revision);
+  };
   try {
-    for await (const step of stepsOf(client, plan, nowMs)) {
-      if (step.action === "skip") {
-        note(summary, "skip", step.key);
+    for await (const step of steps) {
+      if (step.action === "skip" || step.action === "conflict") {
+        note(summary, step.action, step.key);
         continue;
       }
       if (batch.length === batchKeysMax || bytes + step.bytes > batchBytesMax) {
-        await applyBatch(client, batch, summary);
+        await write();
         [batch, bytes] = [[], 0];
       }
       batch.push(step);
       bytes += step.bytes;
     }
-    await applyBatch(client, batch, summary);
+    await write();
     return summary;
   } catch (error) {
     const done = changesIn(summary);
     if (done === 0 || !(error instanceof KVError)) throw error;
-    const advice = `${done} keys are done, roll back to revision ${plan.to} again for the rest`;
+    const advice = `${done} keys are done, ${again} for the rest`;
     throw new KVError("unknown", error.code, `${withoutPromise(error)}; ${advice}`);
   }
 }
@@ -170,14 +188,18 @@ export function changesIn({ counts }: RollbackSummary): number {
   return counts.restore + counts.revert + counts.delete;
 }
 
-/** Writes the steps in one transaction. When keys have changed meanwhile, it tries again without them. */
+/** Writes the steps in one transaction, and returns its revision. It tries again without keys that have changed. */
 async function applyBatch(
   client: RollbackClient,
   batch: readonly RollbackStep[],
   summary: RollbackSummary,
-): Promise<void> {
-  let steps = batch;
-  while (steps.length > 0 && !(await tryToWrite(client, steps))) {
+): Promise<number | undefined> {
+  for (let steps = batch; steps.length > 0; ) {
+    const revision = await tryToWrite(client, steps);
+    if (revision !== undefined) {
+      for (const { action, key } of steps) note(summary, action, key);
+      return revision;
+    }
     const records = await client.getMany(steps.map(({ key }) => key));
     steps = steps.filter(({ key, modified }, at) => {
       const isUnchanged = (records[at]?.modified ?? 0) === modified;
@@ -185,25 +207,27 @@ async function applyBatch(
       return isUnchanged;
     });
   }
-  for (const { action, key } of steps) note(summary, action, key);
+  return undefined;
 }
 
-async function tryToWrite(client: RollbackClient, steps: readonly RollbackStep[]): Promise<boolean> {
+async function tryToWrite(
+  client: RollbackClient,
+  steps: readonly RollbackStep[],
+): Promise<number | undefined> {
   const conditions = steps.map(({ key, modified }) => compare.modifiedOf(key).is(modified));
   const writes = steps.map(({ key, old }) =>
     old === undefined ? operations.delete(key) : operations.put(key, old.value, { expires: old.expires }),
   );
   try {
-    return (
-      await client
-        .transaction()
-        .if(...conditions)
-        .then(...writes)
-    ).isTrue;
+    const { isTrue, revision } = await client
+      .transaction()
+      .if(...conditions)
+      .then(...writes);
+    return isTrue ? revision : undefined;
   } catch (error) {
     // The answer was lost, and the servers have kept only the branch.
     if (error instanceof KVError && error.code === "ErrResultGone" && error.isTrue !== undefined)
-      return error.isTrue;
+      return error.isTrue ? error.revision : undefined;
     throw error;
   }
 }

@@ -2,7 +2,8 @@ import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { KeyVersion, ScannedRecord } from "../../client/kv-client.ts";
 import { FolderScan } from "../../client/reads/folder-scan.ts";
 import { presentRevisionOf } from "../../client/reads/present-revision.ts";
-import { jsonField, recordJson, versionJson } from "../../json/records.ts";
+import { jsonField, originJson, recordJson, versionJson } from "../../json/records.ts";
+import type { ChangeOrigin } from "../../kv/history/origin.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes, successorOf, toHex } from "../../lib/bytes.ts";
 import { folderAtDepth, nextFolderOf } from "../../lib/key-separators.ts";
@@ -133,18 +134,18 @@ function queryOf({ after: _, ...given }: GivenParameters): string {
 async function history(call: ApiCall): Promise<HttpResponse> {
   const { client, given, host, turns } = call;
   const key = given.key!;
-  const page = new ListPage<{ version: KeyVersion; timeMs: number | undefined }>(call);
+  const page = new ListPage<{ version: KeyVersion; origin: ChangeOrigin }>(call);
   for await (const version of client.versions(key, {
     ...atRevision(given.revision),
     limit: page.rowsMax + 1,
   })) {
-    const timeMs = await turns.run(() => host.services.wallTimeOf(version.revision));
-    if (!page.add({ version, timeMs }, key.length + version.value.length)) break;
+    const origin = await turns.run(() => host.services.originOf(version.revision));
+    if (!page.add({ version, origin }, key.length + version.value.length)) break;
   }
   return page.response(() => ({
-    versions: page.rows.map(({ version, timeMs }) => ({
+    versions: page.rows.map(({ version, origin }) => ({
       ...versionJson(key, version),
-      time: timeMs === undefined ? undefined : new Date(timeMs).toISOString(),
+      ...originJson(origin),
     })),
   }));
 }

@@ -87,6 +87,7 @@ export const parameters = {
   ),
   revision: whole("Reads the database as it was at this revision."),
   from: whole("The first revision whose changes are wanted. Default: the next revision."),
+  since: whole("Only the changes after this revision."),
   to: {
     description: "A revision, or how long ago, such as 10m.",
     schema: { type: "string", pattern: `^([1-9][0-9]{0,14}|${duration})$`, examples: ["10m"] },
@@ -103,6 +104,7 @@ export const parameters = {
   stale: flag("Reads the data of this member, even without a majority. The newest writes may be missing."),
   all: flag("Allows an empty prefix, which means all keys."),
   previous: flag("Adds the record that the key had before the change."),
+  authors: flag("Adds the time and the user of each change."),
   verbose: flag("Lists the checks that pass, too."),
   check: name("The name of one check.", "leader"),
   holder: name("Tells others who holds the lock. It becomes the value of the lock's key.", "worker-1"),

@@ -1,4 +1,4 @@
-import { applyRollback, planRollback, previewRollback } from "../../client/writes/rollback.ts";
+import { applySteps, planRollback, previewSteps, rollbackSteps } from "../../client/writes/rollback.ts";
 import { rollbackJson } from "../../json/rollback.ts";
 import { rangeOfPrefix } from "../../kv/key-range.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
@@ -30,7 +30,10 @@ export const rollbackRoute: Route = {
     const { start, end } = rangeOfPrefix(prefix);
     const present = await planRollback(client, { start, ...(end && { end }) }, to);
     const plan = { ...present, revision: previewed ?? present.revision, signal: exchange.signal };
-    const summary = await (dryRun ? previewRollback : applyRollback)(client, plan, host.env.clock.wallMs());
+    const steps = rollbackSteps(client, plan, host.env.clock.wallMs());
+    const summary = await (dryRun
+      ? previewSteps(steps)
+      : applySteps(client, steps, `roll back to revision ${plan.to} again`));
     return jsonResponse(rollbackJson(plan, summary, dryRun));
   },
 };

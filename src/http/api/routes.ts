@@ -2,6 +2,7 @@ import { HttpError, quoted } from "../../port/http-error.ts";
 import type { HttpRequestHead } from "../../port/request-head.ts";
 import { jsonResponse } from "../../port/response.ts";
 import { wrongMethod } from "../api-errors.ts";
+import { changeRoutes } from "./change-routes.ts";
 import { clusterRoutes } from "./cluster-routes.ts";
 import { healthRoutes } from "./health-routes.ts";
 import { keyRoutes } from "./key-routes.ts";
@@ -18,6 +19,7 @@ import { watchRoute } from "./watch-route.ts";
 export const routes: readonly Route[] = [
   ...keyRoutes,
   ...listRoutes,
+  ...changeRoutes,
   rollbackRoute,
   watchRoute,
   ...leaseRoutes,

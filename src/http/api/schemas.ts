@@ -24,6 +24,11 @@ const record = {
 };
 const records = listOf(named("Record"));
 const keys = listOf(open({}, bytes("key")));
+const origin = { time: record.expires, user: text };
+const effects = {
+  counts: open({ restore: whole, revert: whole, delete: whole, skip: whole, conflict: whole }),
+  keys: listOf(open({ action: oneOf("restore", "revert", "delete", "skip", "conflict") }, bytes("key"))),
+};
 const space = { keys: whole, liveBytes: whole, historyBytes: whole };
 const real = Type.Number();
 const rates = {
@@ -53,17 +58,23 @@ export const schemas = {
     { folders: keys, next: text, nextQuery: text, count: whole },
   ),
   Deleted: open({ deleted: whole }),
-  Rollback: open({
-    dryRun: truth,
-    to: whole,
-    revision: whole,
-    counts: open({ restore: whole, revert: whole, delete: whole, skip: whole, conflict: whole }),
-    keys: listOf(open({ action: oneOf("restore", "revert", "delete", "skip", "conflict") }, bytes("key"))),
+  Rollback: open({ dryRun: truth, to: whole, revision: whole, ...effects }),
+  Undo: open({ dryRun: truth, undone: listOf(whole), revision: whole, ...effects }),
+  Changes: open({
+    changes: listOf(
+      open(
+        {
+          revision: whole,
+          counts: open({ put: whole, delete: whole, expired: whole }),
+          keys: listOf(open({ type: oneOf("put", "delete", "expired") }, bytes("key"))),
+        },
+        origin,
+      ),
+    ),
+    more: truth,
   }),
   History: open({
-    versions: listOf(
-      open({ type: oneOf("put", "delete"), revision: whole }, { ...record, time: record.expires }),
-    ),
+    versions: listOf(open({ type: oneOf("put", "delete"), revision: whole }, { ...record, ...origin })),
     more: truth,
   }),
   ...transactionSchemas,

@@ -24,7 +24,7 @@ export const watchRoute: Route = {
   path: "/v1/watch",
   name: "watch",
   summary: "Receive the changes of a key, a prefix or a range as server-sent events",
-  query: ["key", "prefix", "start", "end", "from", "previous", "encoding"],
+  query: ["key", "prefix", "start", "end", "from", "previous", "authors", "encoding"],
   headers: ["Last-Event-ID"],
   responses: { 200: "text/event-stream" },
   counts: "event streams",

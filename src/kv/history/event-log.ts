@@ -2,10 +2,22 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
 import type { Steps } from "../execution.ts";
-import { shortRowsLevel, wallRowsLevel } from "../feature-level.ts";
+import { authorsLevel, shortRowsLevel, wallRowsLevel } from "../feature-level.ts";
 import type { StateStore } from "../state-store.ts";
-import { type Event, type EventRow, eventsFrom, lastRow, newEventIterator, rowOf } from "./event-reader.ts";
 import {
+  asMissing,
+  type Event,
+  type EventRow,
+  eventsFrom,
+  eventsIn,
+  lastRow,
+  newEventIterator,
+  rowHeadOf,
+  rowOf,
+  storedRowOf,
+} from "./event-reader.ts";
+import {
+  authorFlag,
   changeBytes,
   type EventKind,
   eventKinds,
@@ -14,7 +26,6 @@ import {
   type RowHead,
   type RowPlace,
   readRowHead,
-  rowHeadBytes,
   unknownWallMs,
   writeRowHead,
 } from "./event-row.ts";
@@ -42,6 +53,7 @@ const shortRowMsMax = 1_000;
 export const rowBytesMax = 64 * 1024;
 
 const put = eventKinds.indexOf("put");
+const expired = eventKinds.indexOf("expired");
 
 /**
  * The cluster has two clocks, both in ms:
@@ -77,6 +89,8 @@ export class EventLog {
   listener: HistoryListener | undefined = undefined;
   /** The events that this process has recorded. Not replicated. */
   readonly counts = { puts: 0, deletions: 0 };
+  /** The number of the user whose command is being applied, or 0. */
+  principal = 0;
   readonly #store: StateStore;
   readonly #clocks: Clocks & { readonly featureLevel: number };
   /**
@@ -94,6 +108,12 @@ export class EventLog {
    * row starts with this revision, it continues the previous row, and gets the next `part` number.
    */
   #unfinished = 0;
+  /** The author of the last event in `#row`. */
+  #author = 0;
+  /** The authors of the row that `authorOf` has read last, from its first revision on. Its callers ask for neighbours. */
+  #known:
+    | { readonly first: number; readonly wallMs: number; readonly authors: readonly number[] }
+    | undefined;
   #bytes = 0;
   #lastChangeMs = 0;
   /** True if all events in `#row` are written to the store. */
@@ -132,13 +152,18 @@ export class EventLog {
     this.#revisions = 0;
     this.#unfinished = 0;
     this.#isSaved = true;
+    this.#known = undefined;
     const last = lastRow(this.#store);
     if (last === undefined || last.place.part > 0) return;
-    const revisions = countRevisions(last.row);
+    const events = [...eventsIn(last)];
+    if (events.at(-1)?.isLast !== true)
+      throw new DecodeError("the last row of events ends inside of a revision");
+    const revisions = events.filter(({ isLast }) => isLast).length;
     if (revisions === rowRevisionsMax) return;
     this.#place = last.place;
     this.#head = readRowHead(new ByteReader(last.row));
     this.#revisions = revisions;
+    this.#author = events.at(-1)!.principal;
     this.#row.raw(last.row);
   }
 
@@ -220,6 +245,25 @@ export class EventLog {
     return this.#row.length === 0 ? undefined : { place: this.#place, row: this.#row.copy() };
   }
 
+  /** Returns the user of a complete revision, and when its row was begun. Throws as the store does. */
+  authorOf(revision: number): { readonly principal: number; readonly wallMs: number } | undefined {
+    if (this.#known?.authors[revision - this.#known.first] === undefined) {
+      const isOpen = this.#row.length > 0 && this.#place.part === 0 && revision >= this.#place.revision;
+      const row = isOpen ? { place: this.#place, row: this.#row.view() } : storedRowOf(this.#store, revision);
+      if (row === undefined) return undefined;
+      try {
+        const [first, authors] = [row.place.revision, [] as number[]];
+        for (const event of eventsIn(row)) authors[event.revision - first] = event.principal;
+        this.#known = { first, wallMs: rowHeadOf(row).wallMs, authors };
+      } catch (error) {
+        throw asMissing(error);
+      }
+    }
+    const { first, wallMs, authors } = this.#known!;
+    const principal = authors[revision - first];
+    return principal === undefined ? undefined : { principal, wallMs };
+  }
+
   keepExactTimes(): void {
     this.#times ??= new RevisionTimes();
   }
@@ -233,7 +277,11 @@ export class EventLog {
     const row = this.#row;
     if (row.length > 0 && (row.length + key.length > rowBytesMax || this.#isOld)) this.#end(revision);
     if (row.length === 0) this.#begin(revision);
-    row.u8(kind);
+    const hasAuthor = (kind & ~lastFlag) !== expired && this.#clocks.featureLevel >= authorsLevel;
+    const author = hasAuthor ? this.principal : 0;
+    row.u8(author === this.#author ? kind : kind | authorFlag);
+    if (author !== this.#author) row.varint(author);
+    this.#author = author;
     row.bytes(key);
     this.listener?.changed(revision, eventKinds[kind & ~lastFlag]!, key);
     this.#isSaved = false;
@@ -269,6 +317,7 @@ export class EventLog {
     this.#place = { revision, part: isContinued ? this.#place.part + 1 : 0 };
     const wallMs = Math.max(0, clockMs + wallOffsetMs);
     this.#head = { timeMs: clockMs, wallMs, bytesBefore: this.#bytes };
+    this.#author = 0;
     writeRowHead(this.#row, this.#head);
   }
 
@@ -277,20 +326,4 @@ export class EventLog {
     this.#row.clear();
     this.#revisions = 0;
   }
-}
-
-/** Counts the revisions whose events are stored in `row`. Throws DecodeError if `row` is damaged. */
-function countRevisions(row: Bytes): number {
-  const reader = new ByteReader(row);
-  readRowHead(reader);
-  let count = 0;
-  let kind = lastFlag;
-  while (reader.remaining > 0) {
-    kind = reader.u8();
-    reader.skip();
-    if (kind >= lastFlag) count++;
-  }
-  if (row.length === rowHeadBytes || kind < lastFlag)
-    throw new DecodeError("the last row of events ends inside of a revision");
-  return count;
 }

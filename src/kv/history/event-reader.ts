@@ -1,9 +1,10 @@
 import { advice } from "../../lib/advice.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
-import { ByteReader, DecodeError } from "../../lib/codec.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { StateStore, StoreIterator } from "../state-store.ts";
 import {
+  authorFlag,
   type EventKind,
   eventKinds,
   eventRowKey,
@@ -12,6 +13,7 @@ import {
   type RowHead,
   type RowPlace,
   readRowHead,
+  rowHeadBytes,
 } from "./event-row.ts";
 
 /** A change of a key. */
@@ -25,6 +27,8 @@ export interface Event {
   readonly isLast: boolean;
   /** The `RowPlace.part` of the event's row. */
   readonly part: number;
+  /** The number of the user who has made the change, or 0. */
+  readonly principal: number;
 }
 
 /** A batch of encoded events that is stored as one row. event-row.ts describes the format. */
@@ -91,12 +95,7 @@ export function* eventsFrom(
       }
     if (wanted <= to) throw missing(wanted);
   } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    throw new MissingEvents("CORRUPTION", {
-      action: "read the events",
-      problem: error.message,
-      advice: advice.replaceNode,
-    });
+    throw asMissing(error);
   } finally {
     iterator.close();
   }
@@ -125,6 +124,66 @@ export function restOfRow(
   }
 }
 
+/** Yields the rows before `place`, the newest first, for as long as the caller asks. `open` is as for `eventsFrom`. */
+export function* rowsBefore(
+  store: StateStore,
+  open: EventRow | undefined,
+  place: RowPlace,
+): Generator<EventRow, never> {
+  let last = place;
+  if (open !== undefined && compareBytes(eventRowKey(open.place), eventRowKey(place)) < 0) {
+    yield open;
+    last = open.place;
+  }
+  const iterator = newEventIterator(store);
+  try {
+    for (iterator.seekBefore(eventRowKey(last)); ; iterator.prev()) {
+      const found = rowAt(iterator);
+      if (found === undefined) throw asMissing(missing(last.revision - 1));
+      yield found;
+      last = found.place;
+    }
+  } finally {
+    iterator.close();
+  }
+}
+
+/** Returns the stored row in which the events of `revision` begin, unless the history lacks it. */
+export function storedRowOf(store: StateStore, revision: number): EventRow | undefined {
+  const iterator = newEventIterator(store);
+  try {
+    seekRow(iterator, revision);
+    return rowAt(iterator);
+  } finally {
+    iterator.close();
+  }
+}
+
+export function rowHeadOf({ row }: EventRow): RowHead {
+  return readRowHead(new ByteReader(row));
+}
+
+/** Returns the row as the levels before authors have it. */
+export function withoutAuthors(found: EventRow): Bytes {
+  const writer = new ByteWriter(found.row.length);
+  writer.raw(found.row.subarray(0, rowHeadBytes));
+  for (const { kind, key, isLast } of eventsIn(found)) {
+    writer.u8(eventKinds.indexOf(kind) | (isLast ? lastFlag : 0));
+    writer.bytes(key);
+  }
+  return writer.take();
+}
+
+/** Turns the DecodeError of a row into a KvraftError. Returns any other error as it is. */
+export function asMissing(error: unknown): unknown {
+  if (!(error instanceof DecodeError)) return error;
+  return new MissingEvents("CORRUPTION", {
+    action: "read the events",
+    problem: error.message,
+    advice: advice.replaceNode,
+  });
+}
+
 function missing(revision: number): DecodeError {
   return new DecodeError(`the events of revision ${revision} are missing`);
 }
@@ -144,15 +203,18 @@ function* rowsFrom(iterator: StoreIterator, open: EventRow | undefined, from: Ro
   if (open !== undefined) yield open;
 }
 
-function* eventsIn({ place, row }: EventRow): Generator<Event> {
+/** Throws DecodeError. */
+export function* eventsIn({ place, row }: EventRow): Generator<Event> {
   const reader = new ByteReader(row);
   readRowHead(reader);
+  let principal = 0;
   for (let { revision } = place; reader.remaining > 0; ) {
     const number = reader.u8();
-    const kind = eventKinds[number & ~lastFlag];
+    const kind = eventKinds[number & ~(lastFlag | authorFlag)];
     if (kind === undefined) throw new DecodeError(`an event has the unknown kind ${number}`);
     const isLast = number >= lastFlag;
-    yield { revision, kind, key: reader.bytes(), isLast, part: place.part };
+    if ((number & authorFlag) !== 0) principal = reader.varint();
+    yield { revision, kind, key: reader.bytes(), isLast, part: place.part, principal };
     if (isLast) revision++;
   }
 }

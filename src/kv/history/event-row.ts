@@ -5,11 +5,14 @@
  *
  *     key   := "e", first revision u64, part u32          big endian; `part` is omitted when it is 0
  *     row   := format u8 (1), timeMs u53, wallMs u53, bytesBefore u53, event*
- *     event := kind u8 (0 put, 1 delete, 2 expired; + 128 for the last event of its revision), key bytes
+ *     event := kind u8 (0 put, 1 delete, 2 expired; + 128 for the last event of its revision; + 64 with an author),
+ *              [author varint], key bytes
  *
  * - `timeMs`, `wallMs`: lease time and wall time when the row was begun. Lease time is the cluster's own clock, which stands
  *   still while no leader can commit.
  * - `bytesBefore`: the size of all changes from the beginning of the history to this row, in bytes. See `changeBytes`.
+ * - `author`: the number of the user who has made this event and the following ones, or 0 for nobody. A row begins with 0.
+ *   Only from level 8 on.
  * - `part`: normally 0. If the events of a revision do not fit into one row, they continue in rows with `part` 1, 2, and so
  *   on. These extra rows contain only events of that revision.
  *
@@ -48,6 +51,7 @@ const format = 1;
 export const rowHeadBytes = 25;
 /** This bit in an event's kind byte marks the last event of a revision. */
 export const lastFlag = 0x80;
+export const authorFlag = 0x40;
 /** About how many bytes a version of a key takes on the disk besides the key and the value. */
 const versionOverheadBytes = 24;
 

@@ -8,14 +8,15 @@
  *                | 1 (resume), id varint                   allows the server to send the next page with events
  *                | 2 (progress), id varint                 asks which revision the watch has reached
  *                | 3 (close), id varint
- *     selection := flags u8 (1 put, 2 delete, 4 expired, 8 with previous records), range (key-range.ts)
+ *     selection := flags u8 (1 put, 2 delete, 4 expired, 8 with previous records, 16 with origins), range (key-range.ts)
  *
  *     notice    := number varint, content
  *     content   := 0 (page), count varint, id varint * count, upTo varint, event*
  *                | 1 (progress), id varint                 follows the page that answers the command `progress`
  *                | 2 (end), id varint, status u8, refusal (rpc/reply.ts)
- *     event     := kind u8 (0 put, 1 delete, 2 expired; + 8 with a previous record), revision varint,
+ *     event     := kind u8 (0 put, 1 delete, 2 expired; + 8 with a previous record; + 16 with an origin), revision varint,
  *                  key bytes, [record], [previous record]  (key-record.ts); only a put has a record
+ *                  [origin] (origin.ts)
  *
  * A watch starts at the revision `from`. A page is a batch of events. After a page, the watch has all its events up to and
  * including the revision `upTo` (see `EventPage`). If several watches get the same page, one notice lists all their ids. The
@@ -36,6 +37,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.t
 import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { type EventKind, eventKinds } from "./event-row.ts";
+import { type ChangeOrigin, decodeOrigin, encodeOrigin } from "./origin.ts";
 
 /** The events that a watch wants. */
 export interface Selection {
@@ -47,6 +49,8 @@ export interface Selection {
    * Whether an event comes without its previous record when that is compacted. Otherwise the watch ends with ErrCompacted.
    */
   readonly mayLackPrevious?: boolean;
+  /** Whether each event has its time and its user. */
+  readonly withOrigins?: true;
 }
 
 export type WatchOrder =
@@ -60,6 +64,7 @@ export interface PageEvent {
   readonly key: Bytes;
   readonly record: KeyRecord | undefined;
   readonly previous: KeyRecord | undefined;
+  readonly origin?: ChangeOrigin;
 }
 
 export interface EventPage {
@@ -87,16 +92,16 @@ export function tooManyWatchesText(owner: "client" | "server", most: number): st
 
 const orderTypes = ["open", "resume", "progress", "close"] as const;
 const previousFlag = 8;
+const originFlag = 16;
 
 export function encodeOrder(writer: ByteWriter, order: WatchOrder): void {
   writer.u8(orderTypes.indexOf(order.type));
   writer.varint(order.id);
   if (order.type !== "open") return;
-  const { range, kinds, withPrevious } = order.selection;
+  const { range, kinds, withPrevious, withOrigins } = order.selection;
+  const extras = (withPrevious ? previousFlag : 0) | (withOrigins ? originFlag : 0);
   writer.varint(order.from);
-  writer.u8(
-    kinds.reduce((flags, kind) => flags | (1 << eventKinds.indexOf(kind)), withPrevious ? previousFlag : 0),
-  );
+  writer.u8(kinds.reduce((flags, kind) => flags | (1 << eventKinds.indexOf(kind)), extras));
   encodeRange(writer, range);
 }
 
@@ -121,20 +126,31 @@ export function decodeOrders(reader: ByteReader): WatchOrder[] {
 
 function decodeSelection(reader: ByteReader): Selection {
   const flags = reader.u8();
-  if (flags >= 2 * previousFlag) throw new DecodeError(`a watch has the unknown flags ${flags}`);
+  if (flags >= 2 * originFlag) throw new DecodeError(`a watch has the unknown flags ${flags}`);
   const kinds = eventKinds.filter((_, bit) => (flags & (1 << bit)) !== 0);
-  return { kinds, withPrevious: flags >= previousFlag, range: decodeRange(reader) };
+  const withPrevious = (flags & previousFlag) !== 0;
+  return {
+    kinds,
+    withPrevious,
+    range: decodeRange(reader),
+    ...(flags >= originFlag && { withOrigins: true }),
+  };
 }
 
 /** Encodes a page of events for a watch. The caller writes the notice type and the watch ids before it. */
 export function encodeEventPage(writer: ByteWriter, { upTo, events }: EventPage): void {
   writer.varint(upTo);
-  for (const { kind, revision, key, record, previous } of events) {
-    writer.u8(eventKinds.indexOf(kind) | (previous === undefined ? 0 : previousFlag));
+  for (const { kind, revision, key, record, previous, origin } of events) {
+    writer.u8(
+      eventKinds.indexOf(kind) |
+        (previous === undefined ? 0 : previousFlag) |
+        (origin === undefined ? 0 : originFlag),
+    );
     writer.varint(revision);
     writer.bytes(key);
     if (record !== undefined) encodeKeyRecord(writer, record);
     if (previous !== undefined) encodeKeyRecord(writer, previous);
+    if (origin !== undefined) encodeOrigin(writer, origin);
   }
 }
 
@@ -147,15 +163,16 @@ export function decodeEventPage(reader: ByteReader): EventPage {
   const events: PageEvent[] = [];
   while (reader.remaining > 0) {
     const number = reader.u8();
-    const kind = eventKinds[number & ~previousFlag];
+    const kind = eventKinds[number & ~(previousFlag | originFlag)];
     if (kind === undefined) throw new DecodeError(`an event has the unknown kind ${number}`);
     const revision = reader.varint();
     if (revision < (events.at(-1)?.revision ?? 0) || revision > upTo + 1)
       throw new DecodeError(`an event of revision ${revision} is out of order`);
     const key = reader.bytes();
     const record = kind === "put" ? decodeKeyRecord(reader) : undefined;
-    const previous = number >= previousFlag ? decodeKeyRecord(reader) : undefined;
-    events.push({ kind, revision, key, record, previous });
+    const previous = (number & previousFlag) !== 0 ? decodeKeyRecord(reader) : undefined;
+    const event = { kind, revision, key, record, previous };
+    events.push(number >= originFlag ? { ...event, origin: decodeOrigin(reader) } : event);
   }
   return { upTo, events };
 }

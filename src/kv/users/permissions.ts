@@ -161,6 +161,7 @@ function mayReadPage({ reads, keys }: RangeRead, rights: Rights): boolean {
     case "keys":
     case "count":
     case "versions":
+    case "changes":
       return isList(keys) ? keys.every((key) => rights.mayUse("read", key)) : rights.mayUse("read", keys);
     case "leases":
     case "lease-keys": {

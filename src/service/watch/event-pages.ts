@@ -135,6 +135,8 @@ export class EventPages {
       let event: PageEvent | undefined;
       try {
         event = this.#withRecords(events[at]!, selection, events === bucket.recent);
+        if (event !== undefined && selection.withOrigins)
+          event = { ...event, origin: this.#machine.originOf(event.revision) };
       } catch (error) {
         if (!(error instanceof ColdRead)) throw error;
         if (at > start) break;
@@ -149,6 +151,7 @@ export class EventPages {
       const eventBytes =
         pageEventBytes +
         event.key.length +
+        (event.origin?.user?.length ?? 0) +
         (event.record?.value.length ?? 0) +
         (event.previous?.value.length ?? 0);
       // A large event that fits a frame by itself must not overflow it.

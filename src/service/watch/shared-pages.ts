@@ -51,6 +51,7 @@ function isSame(a: Selection, b: Selection): boolean {
   return (
     a.withPrevious === b.withPrevious &&
     a.mayLackPrevious === b.mayLackPrevious &&
+    a.withOrigins === b.withOrigins &&
     a.kinds.length === b.kinds.length &&
     a.kinds.every((kind, at) => kind === b.kinds[at]) &&
     equalBytes(a.range.start, b.range.start) &&

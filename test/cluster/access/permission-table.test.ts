@@ -58,6 +58,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
     count: page("count", range),
     "get many keys, for each of them": page("records", [key]),
     history: page("versions", [key]),
+    "list changes": page("changes", range),
     "show a lease": { range: leasesRead(lease) },
     "list the keys of a lease": { range: leaseKeysRead(lease) },
     "list all leases": { range: leasesRead() },

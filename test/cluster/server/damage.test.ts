@@ -115,7 +115,7 @@ const readers = [
   ],
   ["a rollback", ["rows"], () => world.wait(client.revisionBefore(world.clock.monotonicMs() - pausedAtMs))],
   ["a command", ["rows"], () => gives(client.compareAndSet("key20", valueFor("key20"), "new"), true)],
-  ["the time of a version", ["rows"], ({ server }) => expect(server.gateway.wallTimeOf(30)).toBeUndefined()],
+  ["the time of a version", ["rows"], ({ server }) => expect(server.gateway.originOf(10)).toEqual({})],
   ["the count for the metrics", ["heads"], ({ server }) => server.monitor.scrape()],
   ["the scrub", ["rows", "filter", "heads", ...opening], ({ server }) => server.scrub()],
   [

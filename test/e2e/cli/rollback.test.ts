@@ -1,4 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { binary } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { Terminal } from "../terminal.ts";
@@ -65,4 +68,42 @@ test("a script rolls back one key, and must say --yes or --dry-run", async () =>
   expect([await client.get("k"), await client.get("k2")]).toEqual(["old", "new"]);
   await client.compact();
   expect((await rollBack("k", "--to", `${to}`, "--yes")).code).toBe(4);
+});
+
+test("at a terminal, a deletion, a sync and a rollback show the undo of exactly their own revisions", async () => {
+  const client = cluster.client({ timeoutMs: 30_000 });
+  const prefix = "it's $x/";
+  const space = client.namespace(prefix);
+  const puts = Array.from({ length: 6000 }, (_, at) => ({ type: "put", key: `${at}`, value: "1" }));
+  const small = await space.put("a", "1");
+  writeFileSync(join(cluster.folder, "a.env"), "b=1");
+  const state = async () => [await space.count(), await space.get("a")];
+  for (const [args, isLarge] of [
+    [["import", "a.env", "--sync"], false],
+    [["delete", "--yes"], true],
+    [["rollback", "--to", `${small}`, "--yes"], true],
+  ]) {
+    if (args[0] === "delete") for (const folder of ["x/", "y/"]) await space.namespace(folder).batch(puts);
+    const before = await state();
+    let isOver = false;
+    const other = (async () => {
+      while (!isOver) await client.increment("other");
+    })();
+    const terminal = new Terminal(["-e", cluster.endpoints, ...args, "--prefix", prefix], cluster.folder);
+    await terminal.see(` -e ${cluster.endpoints}\r\n`, 60_000);
+    isOver = true;
+    await Promise.all([other, terminal.ended()]);
+    const [, line, revisions] = /to take this back: kvraft (undo ([\d ]+) .*)\r/.exec(terminal.shown);
+    const own = await Array.fromAsync(space.changes({ limit: revisions.split(" ").length, maxKeys: 0 }));
+    expect([
+      own
+        .reverse()
+        .map(({ revision }) => revision)
+        .join(" "),
+      own.length > 1,
+    ]).toEqual([revisions, isLarge]);
+    expect(await state()).not.toEqual(before);
+    expect(await Bun.spawn(["sh", "-c", `${binary} ${line} --yes`], { stdout: "ignore" }).exited).toBe(0);
+    expect(await state()).toEqual(before);
+  }
 });

@@ -217,6 +217,27 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await client.deleteRange({ prefix: "undo/" });
   });
 
+  test("the changes of a folder are listed, and one of them is undone", async () => {
+    await client.batch(["a", "<b>"].map((name) => ({ type: "put", key: `slip/${name}`, value: "old" })));
+    let slip = 0;
+    await client.deleteRange({ prefix: "slip/" }, { onRevision: (revision) => (slip = revision) });
+    await client.put("slip/<b>", "late");
+    await page.getByRole("searchbox").fill("slip/");
+    await click("Changes of the keys that start with slip/");
+    await see("2 deleted, such as slip/<b>", "dialog");
+    await expectAccessible();
+    await click(`Undo revision ${slip}`);
+    await see("Left alone: 1 key", "dialog");
+    await expectAccessible();
+    await click("Undo 1 key");
+    await see("Undid 1 key", "dialog");
+    await click("Close");
+    await see("put slip/a", "dialog");
+    await click("Close");
+    expect([await client.get("slip/a"), await client.get("slip/<b>")]).toEqual(["old", "late"]);
+    await client.deleteRange({ prefix: "slip/" });
+  });
+
   test("the search finds a part of a key in any letter case, and goes on when asked", async () => {
     await page.getByRole("searchbox").fill("DARK");
     await page.locator(".matches").getByRole("link", { name: "config/flags/dark-mode" }).click();

@@ -125,3 +125,15 @@ test("leases show to the users whom etcd allows it, on this port only", () =>
     for (const name of ["LeaseLeases", "LeaseTimeToLive"])
       expect(await failureOf(app.call(name, { ID, keys: true }))).toBe("etcdserver: permission denied");
   }));
+
+test("a write through etcd's API has its user in the history, also through a follower", async () => {
+  await using cluster = await Cluster.start({ etcd: {} });
+  using etcd = new GrpcClient(cluster.etcdAddress(((await cluster.awaitLeader()) + 1) % 3));
+  await etcd.enableUsers("app");
+  await etcd.call("Put", { key: "app/a" });
+  await etcd.logIn("app");
+  await etcd.call("DeleteRange", prefix("app"));
+  const env = { KVRAFT_USER: "app", KVRAFT_PASSWORD: "pw-app" };
+  const { stdout } = await cluster.cli(["history", "--prefix", "app/", "--long"], { env });
+  expect(stdout).toMatch(/^\S+\t\S+\tapp\tdelete\tapp\/a\n\S+\t\S+\troot\tput\tapp\/a\n$/);
+});

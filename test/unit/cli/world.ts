@@ -178,6 +178,7 @@ export class FakeClient implements Client {
   }
 
   // test/cluster/coordination runs the commands with these calls against real servers.
+  declare changes: Client["changes"];
   declare expire: Client["expire"];
   declare persist: Client["persist"];
   declare leases: Client["leases"];

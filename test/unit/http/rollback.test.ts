@@ -92,3 +92,33 @@ test("more keys than one transaction takes come back", async () => {
   const records = await world.wait(client.scan().toArray());
   expect(records.map(({ valueText }) => valueText)).toEqual(keys.toSorted());
 });
+
+test("changes are listed in pages, and an undo leaves what has changed since the revision or the preview", async () => {
+  const { world, client, put, all } = await start(3);
+  const keys = Array.from({ length: 30 }, (_, at) => `p/${at}`);
+  const first = await world.wait(
+    client.batch([...keys, "q"].map((key) => ({ type: "put", key, value: "1" }))),
+  );
+  const last = await put("p/0", "since");
+  const changes = async (query) => (await world.ask(`GET /v1/changes?prefix=p/&${query}`)).json;
+  expect(await changes("limit=1")).toEqual({
+    changes: [
+      {
+        revision: last,
+        time: expect.any(String),
+        counts: { put: 1, delete: 0, expired: 0 },
+        keys: [{ type: "put", key: "p/0" }],
+      },
+    ],
+    more: true,
+  });
+  const { changes: older, more } = await changes(`revision=${last - 1}`);
+  expect([older[0].counts.put, older[0].keys.length, more]).toEqual([30, 20, false]);
+  expect((await changes(`since=${last}`)).changes).toEqual([]);
+  const undo = async (query) => (await world.ask(`POST /v1/undo?revision=${first}&prefix=p/&${query}`)).json;
+  expect(await undo("dryRun=1")).toMatchObject({ revision: last, counts: { delete: 29, conflict: 1 } });
+  await put("p/1", "late");
+  expect((await undo(`previewed=${last}`)).counts).toMatchObject({ delete: 28, conflict: 2 });
+  expect(await all()).toEqual({ "p/0": "since", "p/1": "late", q: "1" });
+  expect(await world.statusOf("POST /v1/undo")).toBe(400);
+});

@@ -1,0 +1,193 @@
+import type { RevisionChanges } from "../../client/kv-client.ts";
+import { hasCode } from "../../client/kv-error.ts";
+import { presentRevisionOf } from "../../client/reads/present-revision.ts";
+import { jsonField, originJson, versionJson } from "../../json/records.ts";
+import { eventKinds } from "../../kv/history/event-row.ts";
+import { rangeOfKey, rangeOfPrefix } from "../../kv/key-range.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { usageError } from "../args.ts";
+import type { Call, Client, Command, Context, Settings } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import {
+  bytesFlag,
+  limitFlag,
+  numberFlag,
+  prefixFlag,
+  rangeOptions,
+  revisionFlag,
+} from "../kv/range-flags.ts";
+import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
+import { type LineWriter, writeLines } from "../output/line-writer.ts";
+import { keyNotFound, tellProblem } from "../output/messages.ts";
+import { decodeArgument, jsonText } from "../output/output.ts";
+import { withClient } from "../with-client.ts";
+import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
+
+/** A revision with more keys is summed up in one line. */
+const listedKeysMax = 10;
+
+export const historyCommand: Command = {
+  name: "history",
+  foreignNames: ["versions", "log", "revisions", "blame", "changes"],
+  summary: "Print the old values of a key, or the changes below a prefix, the newest first",
+  usage: "<key> | --prefix P",
+  argumentsMin: 0,
+  argumentsMax: 1,
+  takesBytes: true,
+  keyArguments: 1,
+  flags: [
+    prefixFlag,
+    longFlag,
+    {
+      name: "since",
+      value: "MOMENT",
+      summary: "only changes after a revision, a time, or how long ago, such as 10m",
+    },
+    limitFlag,
+    { ...revisionFlag, summary: "begin with the version of revision N" },
+  ],
+  details: [
+    "Prints one line for each version: the revision, put or delete, and the value. A revision is a number that each",
+    "change of the database raises. kvraft get --revision N reads any key as it was at that moment.",
+    "",
+    `With --prefix, a line has the revision, put, delete or expired, and the key. A revision with more than`,
+    `${listedKeysMax} such keys has one line: the revision, many, the first key, and the numbers. undo takes it back.`,
+    "",
+    "--long adds two fields after the revision: the time, which may be a second early, and the user. - stands for none.",
+    "",
+    "Old versions are kept for an hour by default (the setting history of the servers).",
+    "",
+    "Exit status:",
+    "  0  there are versions or changes",
+    '  1  there are none; stderr says "key not found" or "no changes"',
+  ].join("\n"),
+  examples: [
+    "kvraft history greeting",
+    "kvraft history greeting --limit 5 -o json",
+    "kvraft history --prefix app/ --long --since '10 minutes ago'",
+  ],
+  run: async (context, call) => {
+    const [[text], prefix] = [call.positionals, bytesFlag(call, "prefix")];
+    if ((text === undefined) === (prefix === undefined))
+      throw usageError("history needs either a key or --prefix P", historyCommand);
+    const key = prefix ?? decodeArgument(text!, call.settings.encoding, "key");
+    const limit = numberFlag(call, "limit", historyCommand);
+    const revision = numberFlag(call, "revision", historyCommand);
+    const moment = momentFlag(call, "since", historyCommand);
+    return withClient(context, call.settings, async (client) => {
+      const range = rangeOptions(prefix === undefined ? rangeOfKey(key) : rangeOfPrefix(key));
+      const since = moment === undefined ? 0 : await revisionOf(context, client, range, moment);
+      const bounds = { ...(limit && { limit }), ...(revision && { revision }) };
+      const count = await (prefix === undefined ? printVersions : printChanges)(context, call, client, key, {
+        ...bounds,
+        since,
+      });
+      if (count > 0) return exitStatus.done;
+      if (prefix === undefined && moment === undefined) return keyNotFound(context);
+      tellProblem(context, "ErrNoKey", "no changes");
+      return exitStatus.negative;
+    });
+  },
+};
+
+interface Bounds {
+  readonly since: number;
+  readonly limit?: number;
+  readonly revision?: number;
+}
+
+async function revisionOf(
+  context: Context,
+  client: Client,
+  range: { start: Bytes },
+  moment: GivenMoment,
+): Promise<number> {
+  const target = await targetAt(client, moment);
+  try {
+    // Without a revision, this brings the server up to date, which `revisionBefore` needs.
+    const read = await presentRevisionOf(client, { ...range, ...("revision" in target && target) });
+    return "revision" in target ? read : await client.revisionBefore(target.ageMs);
+  } catch (error) {
+    if (!hasCode(error, "ErrCompacted")) throw error;
+    context.stderr.write(
+      "kvraft: the history does not reach back that far, so earlier changes are missing\n",
+    );
+    return "revision" in target ? target.revision : 0;
+  }
+}
+
+function printVersions(
+  { stdout }: Context,
+  { settings, flags }: Call,
+  client: Client,
+  key: Bytes,
+  { since, ...bounds }: Bounds,
+): Promise<number> {
+  const isLong = flags.has("long");
+  async function* versions() {
+    for await (const version of client.versions(key, { ...bounds, ...(isLong && { authors: true }) })) {
+      if (version.revision <= since) return;
+      yield version;
+    }
+  }
+  return writeLines(stdout, versions(), (lines, version) => {
+    if (settings.format === "json") return lines.text(jsonText(versionJson(key, version, settings.encoding)));
+    lines.text(`${version.revision}`);
+    if (isLong) writeOrigin(lines, version);
+    lines.text(version.isDeleted ? "delete" : "put");
+    if (!version.isDeleted) writeField(lines, version.value, settings);
+  });
+}
+
+interface ChangeLine {
+  readonly changes: RevisionChanges;
+  readonly type: string;
+  readonly key: Bytes;
+}
+
+function printChanges(
+  { stdout }: Context,
+  { settings, flags }: Call,
+  client: Client,
+  prefix: Bytes,
+  bounds: Bounds,
+): Promise<number> {
+  async function* changeLines(): AsyncGenerator<ChangeLine> {
+    let count = 0;
+    for await (const changes of client.changes({ prefix, ...bounds, maxKeys: listedKeysMax + 1 })) {
+      const { keys } = changes;
+      for (const { type, key } of keys.length > listedKeysMax ? [{ ...keys[0]!, type: "many" }] : keys) {
+        yield { changes, type, key };
+        if (++count === bounds.limit) return;
+      }
+    }
+  }
+  return writeLines(stdout, changeLines(), (lines, line) =>
+    writeChange(lines, line, settings, flags.has("long")),
+  );
+}
+
+function writeChange(
+  lines: LineWriter,
+  { changes, type, key }: ChangeLine,
+  settings: Settings,
+  isLong: boolean,
+): void {
+  const { revision, counts } = changes;
+  if (settings.format === "json") {
+    const what =
+      type === "many"
+        ? { ...jsonField("firstKey", key, settings.encoding), counts }
+        : jsonField("key", key, settings.encoding);
+    return lines.text(jsonText({ ...what, type, revision, ...(isLong && originJson(changes)) }));
+  }
+  lines.text(`${revision}`);
+  if (isLong) writeOrigin(lines, changes);
+  lines.text(type);
+  writeField(lines, key, settings);
+  if (type !== "many") return;
+  const sums = eventKinds
+    .filter((kind) => counts[kind] > 0)
+    .map((kind) => `${counts[kind]} ${kind.replace("delete", "deleted")}`);
+  lines.text(sums.join(", "));
+}

@@ -1,0 +1,122 @@
+/** What `rollback` and `undo` share: the preview, the question, and the report. */
+import {
+  applySteps,
+  changesIn,
+  previewSteps,
+  type RollbackStep,
+  type RollbackSummary,
+} from "../../client/writes/rollback.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { usageError } from "../args.ts";
+import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { isYes } from "../kv/delete.ts";
+import { encodeText, jsonLine, keysText } from "../output/output.ts";
+import { ProgressLine } from "../output/progress-line.ts";
+import { quoteWord } from "../prompt/quoting.ts";
+import { tellUndo } from "./undo-hint.ts";
+
+export const confirmationFlags: readonly Flag[] = [
+  { name: "yes", summary: "do not ask" },
+  { name: "dry-run", summary: "only show what would change" },
+];
+
+export interface TakeBack {
+  readonly verbs: { readonly question: string; readonly would: string; readonly did: string };
+  /** Follows the number of keys, as in "from revision 9 to 7". */
+  readonly way: string;
+  /** Since when a key that is left alone has changed, as in "after the preview". */
+  readonly since: string;
+  /** What completes the work after a failure. */
+  readonly again: string;
+  readonly prefix: Bytes | undefined;
+  /** Gives the same steps each time. */
+  steps(nowMs: number): AsyncIterable<RollbackStep>;
+  json(summary: RollbackSummary, isDryRun: boolean): object;
+}
+
+type Action = keyof RollbackSummary["counts"];
+
+export function checkCanConfirm({ stdin }: Context, { flags }: Call, command: Syntax): void {
+  if (!stdin.isTerminal && !flags.has("yes") && !flags.has("dry-run"))
+    throw usageError(`${command.name} cannot ask without a terminal; add --dry-run or --yes`, command);
+}
+
+export async function takeBack(
+  context: Context,
+  call: Call,
+  client: Client,
+  work: TakeBack,
+): Promise<number> {
+  const { flags, settings } = call;
+  const { verbs, way } = work;
+  const nowMs = Date.now();
+  const [isJson, isDryRun] = [settings.format === "json", flags.has("dry-run")];
+  const preview = await previewSteps(withProgress(context, "comparing", work.steps(nowMs)));
+  const count = changesIn(preview);
+  const asks = count > 0 && !isDryRun && !flags.has("yes");
+  if (!isJson || asks)
+    (isJson ? context.stderr : context.stdout).write(
+      linesOf(call, preview, ["restore", "revert", "delete", "skip", "conflict"]),
+    );
+  if (asks && !isYes(await context.ask(`${verbs.question} ${keysText(count)} ${way}? [y/N] `))) {
+    context.stderr.write("nothing was changed\n");
+    return exitStatus.negative;
+  }
+  const written: number[] = [];
+  try {
+    const result =
+      isDryRun || count === 0
+        ? preview
+        : await applySteps(
+            client,
+            withProgress(context, "writing", work.steps(nowMs)),
+            work.again,
+            (revision) => written.push(revision),
+          );
+    const { conflict } = result.counts;
+    const left = conflict === 0 ? "" : `; left ${keysText(conflict)} that changed ${work.since}`;
+    const sum = `${isDryRun ? verbs.would : verbs.did} ${keysText(changesIn(result))} ${way}${left}\n`;
+    const late = linesOf(call, result, conflict > preview.counts.conflict ? ["conflict"] : []);
+    context.stdout.write(isJson ? jsonLine(work.json(result, isDryRun)) : late + sum);
+    return conflict === 0 ? exitStatus.done : exitStatus.negative;
+  } finally {
+    tellUndo(context, settings, work.prefix, written);
+  }
+}
+
+async function* withProgress(
+  { stderr }: Context,
+  doing: string,
+  steps: AsyncIterable<RollbackStep>,
+): AsyncGenerator<RollbackStep> {
+  const progress = new ProgressLine(stderr);
+  let count = 0;
+  try {
+    for await (const step of steps) {
+      if (++count % 100 === 0) progress.show(() => `${doing}: ${count} keys`);
+      yield step;
+    }
+  } finally {
+    progress.clear();
+  }
+}
+
+const reasons: Partial<Record<Action, string>> = { skip: " (a lease, or a time to live that is over)" };
+
+function linesOf(
+  { settings: { encoding } }: Call,
+  { counts, samples }: RollbackSummary,
+  actions: readonly Action[],
+): string {
+  return actions
+    .flatMap((action) => {
+      const keys = samples.filter((sample) => sample.action === action);
+      const texts = keys.map(({ key }) =>
+        encoding === "bytes" ? quoteWord(key) : encodeText(key, encoding),
+      );
+      if (counts[action] > keys.length) texts.push(`... and ${counts[action] - keys.length} more`);
+      return texts.map((text) => `${action.padEnd(8)} ${text}${reasons[action] ?? ""}\n`);
+    })
+    .join("");
+}

@@ -1,0 +1,69 @@
+import { hasCode } from "../../client/kv-error.ts";
+import { planUndo, undoSteps } from "../../client/writes/undo.ts";
+import { undoJson } from "../../json/rollback.ts";
+import { rangeWithin } from "../../kv/key-range.ts";
+import { abridged } from "../../lib/text.ts";
+import { usageError } from "../args.ts";
+import type { Command } from "../context.ts";
+import { bytesFlag, prefixFlag, rangeOptions, wholeNumber } from "../kv/range-flags.ts";
+import { withClient } from "../with-client.ts";
+import { checkCanConfirm, confirmationFlags, takeBack } from "./take-back.ts";
+import { namingBackups } from "./way-to-backup.ts";
+
+export const undoCommand: Command = {
+  name: "undo",
+  foreignNames: ["revert", "undelete"],
+  summary: "Take back the changes of single revisions",
+  usage: "<revision>...",
+  argumentsMin: 1,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  flags: [{ ...prefixFlag, summary: "only the keys that begin with P" }, ...confirmationFlags],
+  details: [
+    "Each key that the revisions have changed gets the state that it had before. Later writes stay: a key that has changed",
+    "since is named as a conflict, and left alone. kvraft history --prefix P lists the revisions.",
+    "",
+    "Like rollback, the command shows the keys and asks, needs --yes without a terminal, and skips keys with a lease.",
+    "A user who may not read all keys needs --prefix.",
+    "",
+    "Exit status:",
+    "  0  the changes are taken back, or there was nothing to do",
+    "  1  the answer was no, or some keys have changed since",
+    "  4  the history does not have the revision",
+    "  5  only a part may be done; repeat the command",
+  ].join("\n"),
+  examples: ["kvraft undo 120", "kvraft undo 120 121 --prefix config/ --dry-run"],
+  run: async (context, call) => {
+    const revisions = call.positionals.map((text) => {
+      const revision = wholeNumber(text);
+      if (revision !== undefined && revision > 0) return revision;
+      const way = "kvraft history lists them, and rollback takes a key or a time";
+      throw usageError(
+        `undo found ${JSON.stringify(abridged(text))}, wanted a revision; ${way}`,
+        undoCommand,
+      );
+    });
+    const prefix = bytesFlag(call, "prefix");
+    checkCanConfirm(context, call, undoCommand);
+    return withClient(context, call.settings, async (client) => {
+      const plan = await namingBackups(
+        planUndo(client, { range: rangeOptions(rangeWithin(prefix)), revisions }),
+      ).catch((error: unknown) => {
+        if (prefix === undefined && hasCode(error, "ErrPermission"))
+          (error as Error).message += "; give --prefix with your own keys";
+        throw error;
+      });
+      const named = `revision${plan.revisions.length > 1 ? "s" : ""} ${abridged(plan.revisions.join(", "), 200)}`;
+      if (plan.keys.length === 0)
+        context.stderr.write(`kvraft: no key${prefix ? " of the prefix" : ""} was changed by ${named}\n`);
+      return takeBack(context, call, client, {
+        verbs: { question: "Undo", would: "would undo", did: "undid" },
+        way: `of ${named}`,
+        since: "since",
+        again: "undo again",
+        prefix,
+        steps: (nowMs) => undoSteps(client, plan, nowMs),
+        json: (summary, isDryRun) => undoJson(plan, summary, isDryRun, call.settings.encoding),
+      });
+    });
+  },
+};
