@@ -27,13 +27,13 @@ export const editCommand: Command = {
   argumentsMax: 1,
   takesBytes: true,
   keyArguments: 1,
-  flags: [{ name: "yes", summary: "store also JSON that has become invalid" }],
+  flags: [{ name: "yes", summary: "store also an emptied value, or JSON that has become invalid" }],
   details: [
     "Opens the value in $VISUAL, $EDITOR or vi, and stores what you save. The key keeps its lease and its time to live. A",
     "missing key is created. The line break that editors add at the end is left out, unless the value had one. A value that",
     "is not text needs --hex or --base64.",
     "",
-    "If the value was JSON and is not any more, the command asks. After any failure, it names a file that has your text.",
+    "It asks before it stores an emptied value or broken JSON. After any failure, it names a file that has your text.",
     "",
     "Exit status:",
     "  0  the value is stored, or you have not changed it",
@@ -103,13 +103,12 @@ async function editAndStore(
       printDone(context, settings, "not changed", { ok: true, changed: false });
       return undefined;
     }
-    if (!flags.has("yes") && isDocument(old) && !isJson(value)) {
-      const reason = "the value was JSON, and is not valid JSON any more";
-      const answer = context.stdin.isTerminal
-        ? await context.ask(`The JSON is not valid. Store it anyway, or edit again? [y/e/N] `)
-        : "";
+    const doubt = flags.has("yes") ? undefined : doubtOf(old, value);
+    if (doubt !== undefined) {
+      const question = `${doubt}. Store it anyway, or edit again? [y/e/N] `;
+      const answer = context.stdin.isTerminal ? await context.ask(question) : "";
       if (/^e(dit)?$/i.test(answer.trim())) continue;
-      if (!isYes(answer)) return { code: "InvalidJson", reason: `${reason}; --yes stores it` };
+      if (!isYes(answer)) return { code: "NotConfirmed", reason: `${doubt}; --yes stores it` };
     }
     const revision = await store(client, key, value, record);
     if (revision === undefined)
@@ -177,6 +176,12 @@ function hasContent(file: EditedFile, content: Bytes): boolean {
   } catch {
     return false;
   }
+}
+
+/** In git and kubectl, an emptied file means "cancel". */
+function doubtOf(old: Bytes, value: Bytes): string | undefined {
+  if (value.length === 0) return "the file is empty";
+  return isDocument(old) && !isJson(value) ? "the JSON is not valid any more" : undefined;
 }
 
 /** A number is JSON, too, but may well become a word. */

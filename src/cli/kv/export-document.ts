@@ -89,10 +89,14 @@ function nameOf(
   if (name === undefined) throw cannotExport(key, "it is not UTF-8 text");
   const isFolder = value.length === 0 && key.at(-1) === 0x2f;
   if (isFolder && (names !== "keys" || format.problemOf(name, value) !== undefined)) return undefined;
-  // Letters beyond ASCII stay, and are refused: as _ they would give a name that nobody expects.
-  return names === "variables"
-    ? name.replaceAll(/[\0-\x7f]/g, (mark) => (/\w/.test(mark) ? mark.toUpperCase() : "_"))
-    : name;
+  return names === "variables" ? variableOf(name) : name;
+}
+
+/** Letters beyond ASCII stay, and are refused: as _ they would give a name that nobody expects. */
+function variableOf(path: string): string {
+  return path
+    .replace(/^[/:]+/, "")
+    .replaceAll(/[\0-\x7f]/g, (mark) => (/\w/.test(mark) ? mark.toUpperCase() : "_"));
 }
 
 type ClashFinder = (name: string, key: Bytes) => string | undefined;

@@ -73,6 +73,7 @@ test("nobody's change is overwritten, and the text is kept after each kind of fa
   }
   expect((await edit("k", withEditor(`echo mine > "$1"; ${binary} expire k 1h`))).code).toBe(0);
   expect((await client.getRecord("k")).expires).toBeNumber();
+  expect([(await edit("k", withEditor(': > "$1"'))).code, await client.get("k")]).toEqual([1, "mine"]);
   await client.put("k", "{}");
   const env = withEditor('echo { > "$1"');
   expect(keptText((await edit("k", env)).stderr)).toBe("{\n");
