@@ -202,6 +202,7 @@ export class Leader {
     }
     if (++this.#heartbeatElapsed < heartbeatTicks) return;
     this.#heartbeatElapsed = 0;
+    this.#reads.beginEmpty();
     this.broadcastHeartbeat();
   }
 

@@ -31,6 +31,11 @@ export class ReadRounds {
     this.#waiting.push(context);
   }
 
+  /** Begins a round without reads, unless reads wait for the present one. Its number tells the host how old a reply is. */
+  beginEmpty(): void {
+    if (this.#round === undefined) this.#counter++;
+  }
+
   /** Moves all waiting reads into a new heartbeat round. `commit` becomes their read index. */
   begin(commit: Index): void {
     assert(this.#round === undefined, "one read round at a time");

@@ -10,6 +10,7 @@ import type { Raft } from "../raft/raft.ts";
 import type { StartResult } from "../raft/raft-options.ts";
 import type { NodeId, RaftMessage, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
+import { VoterClocks } from "./voter-clocks.ts";
 
 /**
  * The interval, in ms, at which an idle leader writes the time to the Raft log. If all nodes restart, the clock by which
@@ -51,20 +52,6 @@ export interface ClusterTimeOptions {
   readonly electionMs: number;
   /** How long a durable write usually takes, in ms. */
   readonly writeMs: () => number;
-}
-
-/**
- * The leader keeps this record for each voter that has replied in the current term. `heardAtMs` is the time of the last
- * reply, on the leader's monotonic clock.
- */
-interface Voter {
-  heardAtMs: number;
-  /**
-   * `wallMs` is the wall time that the voter last reported, in ms since 1970, or undefined before its first report.
-   * `wallAtMs` is when that report arrived, on the leader's monotonic clock.
-   */
-  wallMs: number | undefined;
-  wallAtMs: number;
 }
 
 /**
@@ -125,9 +112,9 @@ export class ClusterTime {
   #correctedIndex = 0;
   /** The timestamp of the last command that this leader proposed, in ms on the lease clock. 0 if there is none. */
   #stampedMs = 0;
-  /** The voters that have replied to this node in the term `#heardTerm`. */
-  readonly #voters = new Map<NodeId, Voter>();
-  #heardTerm: Term = 0;
+  /** When each voter has last replied to this node in the term of `#voterClocks` (monotonic clock, in ms). */
+  readonly #heardAtMs = new Map<NodeId, number>();
+  #voterClocks = new VoterClocks(0);
 
   constructor(options: ClusterTimeOptions) {
     this.#options = options;
@@ -153,7 +140,7 @@ export class ClusterTime {
   quorumAtMs(nowMs = this.#options.clock.monotonicMs()): number {
     const { raft, nodeId } = this.#options;
     return quorumIndex(raft.configuration, (id) =>
-      id === nodeId ? nowMs : (this.#voters.get(id)?.heardAtMs ?? Number.NEGATIVE_INFINITY),
+      id === nodeId ? nowMs : (this.#heardAtMs.get(id) ?? Number.NEGATIVE_INFINITY),
     );
   }
 
@@ -178,7 +165,12 @@ export class ClusterTime {
    *   times.
    */
   stamp(message: RaftMessage): void {
-    if (message.kind === "heartbeat") message.timeMs = this.#heartbeatMs();
+    if (message.kind === "heartbeat") {
+      const nowMs = this.#options.clock.monotonicMs();
+      message.timeMs = this.#heartbeatMs(nowMs);
+      this.#clocksOf(message.term).asked(message.context, nowMs);
+    } else if (message.kind === "request-vote" && !message.preVote)
+      this.#clocksOf(message.term).asked(0, this.#options.clock.monotonicMs());
     else if (message.kind === "heartbeat-reply" || message.kind === "request-vote-reply")
       message.timeMs = this.#ownWallMs;
   }
@@ -205,8 +197,9 @@ export class ClusterTime {
       return;
     }
     const isVote = message.kind === "request-vote-reply" && !message.preVote;
-    if (isVote || message.kind === "heartbeat-reply") this.#heardVoter(from, term, message.timeMs);
-    else if (message.kind === "append-entries-reply") this.#heardVoter(from, term, undefined);
+    const round = message.kind === "heartbeat-reply" ? message.context : 0;
+    if (isVote || message.kind === "heartbeat-reply") this.#heardVoter(from, term, round, message.timeMs);
+    else if (message.kind === "append-entries-reply") this.#heardVoter(from, term, round, undefined);
   }
 
   /**
@@ -296,9 +289,8 @@ export class ClusterTime {
    * Returns the lease time for the next heartbeat, in ms. Until a new leader serves requests, clients cannot renew their
    * leases. So the lease clock stands still until then, and this method returns the last known lease time.
    */
-  #heartbeatMs(): number {
-    const { clock, machine, raft } = this.#options;
-    const nowMs = clock.monotonicMs();
+  #heartbeatMs(nowMs: number): number {
+    const { machine, raft } = this.#options;
     this.#follow(nowMs);
     if (this.#servedTerm === 0) return Math.max(machine.clockMs, this.#toldMs);
     this.#toldTerm = raft.term;
@@ -363,34 +355,30 @@ export class ClusterTime {
     );
   }
 
-  #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
+  #heardVoter(id: NodeId, term: Term, round: number, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
     // Update the lease clock before recording this reply. The clock must not count a period in which the leader had no
     // quorum. `#follow` finds such a period from the time of each voter's last reply, and recording this reply overwrites
     // one of those times.
     this.#follow(nowMs);
-    if (term !== this.#heardTerm) {
-      this.#voters.clear();
-      this.#heardTerm = term;
-    }
-    const voter = this.#voters.get(id);
-    if (voter === undefined) this.#voters.set(id, { heardAtMs: nowMs, wallMs, wallAtMs: nowMs });
-    else {
-      voter.heardAtMs = nowMs;
-      if (wallMs === undefined) return;
-      voter.wallMs = wallMs;
-      voter.wallAtMs = nowMs;
-    }
+    const clocks = this.#clocksOf(term);
+    this.#heardAtMs.set(id, nowMs);
+    if (wallMs !== undefined) clocks.answered(id, round, wallMs, nowMs, this.#ownWallMs);
   }
 
-  /**
-   * Estimates a voter's wall clock: the last value that the voter reported, plus the time since then. Returns undefined if
-   * the voter has reported no value in this term.
-   */
+  /** Forgets the voters of an earlier term. */
+  #clocksOf(term: Term): VoterClocks {
+    if (term > this.#voterClocks.term) {
+      this.#heardAtMs.clear();
+      this.#voterClocks = new VoterClocks(term);
+    }
+    return this.#voterClocks;
+  }
+
+  /** Estimates a voter's wall clock. Returns undefined if the voter has reported no value in this term. */
   #wallOf(id: NodeId, nowMs: number): number | undefined {
     if (id === this.#options.nodeId) return this.#ownWallMs;
-    const voter = this.#heardTerm === this.#servedTerm ? this.#voters.get(id) : undefined;
-    return voter?.wallMs === undefined ? undefined : voter.wallMs + Math.floor(nowMs - voter.wallAtMs);
+    return this.#voterClocks.term === this.#servedTerm ? this.#voterClocks.wallMsOf(id, nowMs) : undefined;
   }
 
   /**

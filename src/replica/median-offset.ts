@@ -1,4 +1,3 @@
-import { voters } from "../raft/quorum.ts";
 import type { Configuration, NodeId } from "../raft/types.ts";
 
 /**
@@ -6,16 +5,18 @@ import type { Configuration, NodeId } from "../raft/types.ts";
  * lease clock.
  *
  * `presentMs` is the offset that the cluster uses now. It is also used for each voter whose offset is unknown. With an even
- * number of voters, there are two middle values, and the function returns the one nearer to `presentMs`.
+ * number of voters, there are two middle values, and the function returns the one nearer to `presentMs`. A joint
+ * configuration has a median in each half, and the nearer one counts too.
  */
 export function medianOffset(
-  configuration: Configuration,
+  { incoming, outgoing }: Configuration,
   presentMs: number,
   offsetOf: (id: NodeId) => number | undefined,
 ): number {
-  const offsets = voters(configuration).map((id) => offsetOf(id) ?? presentMs);
-  offsets.sort((a, b) => a - b);
-  const upper = offsets[Math.floor(offsets.length / 2)]!;
-  const lower = offsets[Math.ceil(offsets.length / 2) - 1]!;
-  return Math.abs(lower - presentMs) < Math.abs(upper - presentMs) ? lower : upper;
+  const nearer = (a: number, b: number) => (Math.abs(a - presentMs) < Math.abs(b - presentMs) ? a : b);
+  const medianOf = (voters: readonly NodeId[]) => {
+    const offsets = voters.map((id) => offsetOf(id) ?? presentMs).sort((a, b) => a - b);
+    return nearer(offsets[Math.ceil(offsets.length / 2) - 1]!, offsets[Math.floor(offsets.length / 2)]!);
+  };
+  return outgoing.length === 0 ? medianOf(incoming) : nearer(medianOf(incoming), medianOf(outgoing));
 }

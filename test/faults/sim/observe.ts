@@ -42,6 +42,8 @@ export interface Observer {
   writeEnded(raft: Raft): void;
   /** Called after a call into the core that may have changed its state. */
   stepped(raft: Raft): void;
+  /** Called when the core has taken this command into its log. */
+  proposed(raft: Raft, command: Bytes): void;
   /** Called when these messages leave the core. */
   sent(raft: Raft, messages: readonly RaftMessage[]): void;
   /** Called when this write leaves the core. */
@@ -152,6 +154,7 @@ Raft.prototype.step = function (this: Raft, message: RaftMessage): string | unde
 Raft.prototype.propose = function (this: Raft, command: Bytes, mayUseReserve?: boolean) {
   meet(this);
   const result = start.call(this, command, mayUseReserve);
+  if (result.ok) observer()?.proposed(this, command);
   observer()?.stepped(this);
   return result;
 };

@@ -980,6 +980,10 @@ export class Simulation implements Observer {
     this.#raft.stepped(raft);
   }
 
+  proposed(raft: Raft, command: Bytes): void {
+    this.#time.proposed(raft, command, this.#processes.get(raft)!.nowMs);
+  }
+
   sent(raft: Raft, messages: readonly RaftMessage[]): void {
     for (const message of messages) this.trace.add(() => this.#named(describeMessage(message)));
     this.#raft.sent(raft, messages);

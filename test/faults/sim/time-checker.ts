@@ -23,11 +23,13 @@ export function changesMembers({ incidents }: Pick<Plan, "incidents">): boolean 
  * of clocks are larger.
  */
 const readingMsMax = 60_000;
+/** A key loses the error of the wall time at its put, and that at its end. So it loses at most twice this many ms. */
+const errorMsMax = 50;
 
 /**
  * Checks the times in the log. Lease time never goes back, and never runs faster than the fastest monotonic clock. Wall
  * time moves only to a value that half of the voters' clocks have reached or passed. So one wrong clock of three moves
- * nothing.
+ * nothing. While all clocks are right, each command that can begin or end a key has the true time.
  */
 export class TimeChecker {
   readonly #machines: readonly Clocks[];
@@ -39,6 +41,8 @@ export class TimeChecker {
   #leaseMs = 0;
   /** The offset of the last clock command. Undefined before the first one. */
   #offsetMs: number | undefined;
+  /** For each core, the offset of the last clock command that it has proposed. */
+  readonly #proposedOffsetsMs = new WeakMap<object, number>();
   /** How many clock commands moved wall time by more than the errors of readings explain. */
   moves = 0;
 
@@ -49,6 +53,20 @@ export class TimeChecker {
     this.#machines = machines;
     this.#haveVotes = haveVotes;
     this.#rateMax = Math.max(1, ...machines.map(({ plan }) => plan.clockRate));
+  }
+
+  proposed(raft: object, data: Bytes, nowMs: number): void {
+    const isRight = ({ skewMsMin, skewMsMax, plan }: Clocks) =>
+      skewMsMin === 0 && skewMsMax === 0 && plan.clockRate === 1;
+    if (!this.#machines.every(isRight)) return;
+    const command = decodeCommand(data);
+    if (command.type === "clock") this.#proposedOffsetsMs.set(raft, command.wallMs - command.timeMs);
+    else if (!["put", "delete", "transaction", "expire"].includes(command.type)) return;
+    const errorMs = Math.round(command.timeMs + this.#proposedOffsetsMs.get(raft)! - epochMs - nowMs);
+    assert(
+      Math.abs(errorMs) <= errorMsMax,
+      `all clocks are right, and the wall time of a ${command.type} command is off by ${errorMs} ms`,
+    );
   }
 
   /** A state machine has applied this command. Only its first application is checked. */

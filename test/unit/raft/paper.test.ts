@@ -298,8 +298,8 @@ describe("elections", () => {
     node.step({ ...accepted(1, 1), from: n3 });
     expect(node.tick(1)).toEqual([]);
     expect(node.tick(1)).toEqual([
-      "n1→n2 heartbeat term 1 commit 1 context 0",
-      "n1→n3 heartbeat term 1 commit 1 context 0",
+      "n1→n2 heartbeat term 1 commit 1 context 1",
+      "n1→n3 heartbeat term 1 commit 1 context 1",
     ]);
   });
 

@@ -278,6 +278,81 @@ function offsetOf({ proposed }: Scene, at = proposed.length - 1): number {
   return proposed[at]!.wallMs - proposed[at]!.timeMs;
 }
 
+/** Runs numbered heartbeat rounds. Each heartbeat and each reply takes the time that `delayMs` gives when it is sent. */
+function runRounds(scene: Scene, ms: number, delayMs: { out: number; back: number }, offMs = 0): void {
+  const { clock, time, raft } = scene;
+  for (let passed = 0; passed < ms; passed += 50) {
+    const round = { term: raft.term, context: Math.floor(clock.monotonicMs()) };
+    for (const to of [b, c]) {
+      time.stamp({ kind: "heartbeat", from: own, to, commit: 0, ...round });
+      clock.after(delayMs.out, () => {
+        const timeMs = new ManualClockNow(clock).ms + offMs;
+        clock.after(delayMs.back, () =>
+          time.heard({ kind: "heartbeat-reply", from: to, to: own, timeMs, ...round }),
+        );
+      });
+    }
+    clock.run(50);
+    time.tick();
+  }
+}
+
+function errorMsOf(scene: Scene): number {
+  expect(scene.time.prepare()).toBe(true);
+  return scene.time.preparedWallMs - new ManualClockNow(scene.clock).ms;
+}
+
+test.each([0, 3_600_000, -3_600_000])(
+  "a slow network moves no wall time, with a leader that is %d ms off",
+  (skewMs) => {
+    const scene = new Scene();
+    scene.clock.skewMs = skewMs;
+    const delays = [
+      [1, 1],
+      [800, 800],
+      [1, 1],
+      [1, 3000],
+      [1, 1],
+      [3000, 1],
+      [1, 1],
+    ];
+    for (const [out, back] of delays)
+      for (let count = 0; count < 10; count++) {
+        runRounds(scene, 500, { out, back });
+        expect(Math.abs(errorMsOf(scene)), `${out} and ${back} ms`).toBeLessThanOrEqual(3);
+      }
+  },
+);
+
+test("a leader that is elected over a slow network has the true time", () => {
+  const scene = new Scene();
+  const last = { index: 7, term: 2 };
+  scene.time.stamp({
+    kind: "request-vote",
+    from: own,
+    to: b,
+    term: 3,
+    preVote: false,
+    isTransfer: false,
+    last,
+  });
+  scene.clock.run(1_600);
+  scene.hear(b, -800, "request-vote-reply");
+  expect(errorMsOf(scene)).toBe(0);
+});
+
+test.each([5_000, -5_000])(
+  "wall time follows two clocks that are set by %d ms, also over a slow network",
+  (offMs) => {
+    const scene = new Scene();
+    runRounds(scene, 2_000, { out: 200, back: 200 });
+    runRounds(scene, 3_000, { out: 200, back: 200 }, offMs);
+    expect(Math.abs(errorMsOf(scene) - offMs)).toBeLessThanOrEqual(250);
+    runRounds(scene, 3_000, { out: 1, back: 1 }, offMs);
+    expect(Math.abs(errorMsOf(scene) - offMs)).toBeLessThanOrEqual(3);
+  },
+);
+
 test("an idle leader writes its lease time once a minute, and a follower never does", () => {
   const scene = new Scene();
   scene.run(300_000);
@@ -304,6 +379,8 @@ test("the median covers the voters of both halves, and the present offset stands
   expect(median(configuration([own, b]), 60, [0, 100])).toBe(100);
   expect(median(configuration([own, b]), 40, [0, 100])).toBe(0);
   expect(median(configuration([own, b, c], [b, c, d]), 50, [1, 40, 70, 900])).toBe(40);
+  // Two voters are a quorum of both halves, so the two silent ones hold nothing back.
+  expect(median(configuration([own, b, c], [b, c, d]), 50, [undefined, 700, 700, undefined])).toBe(700);
 });
 
 test("lease time stops during a long transfer of the leadership, in which nobody can renew a lease", () => {
