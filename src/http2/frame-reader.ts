@@ -104,8 +104,6 @@ export class FrameReader {
 
   get #hasRightLength(): boolean {
     switch (this.type) {
-      case frameType.priority:
-        return this.length === 5;
       case frameType.reset:
       case frameType.windowUpdate:
         return this.length === 4;

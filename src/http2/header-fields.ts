@@ -10,7 +10,7 @@ export interface HeaderField {
 export type RequestHeaders = ReadonlyMap<string, string>;
 
 const validName = /^(?::(?:method|scheme|authority|path)|[!-9;-@[-~]+)$/;
-const invalidValue = /[\0\r\n]/;
+const invalidValue = /[\0\r\n]|^[ \t]|[ \t]$/;
 const hopByHop = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
 
 /** The form of `:authority` is not checked, because etcd's clients 3.4 and 3.5.0 put a URL or a list there. */

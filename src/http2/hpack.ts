@@ -27,7 +27,7 @@ const staticTable: readonly HeaderField[] = `:authority :method=GET :method=POST
 export function encodeHeaders(headers: Readonly<Record<string, string | number>>): Bytes {
   const output = new ByteWriter();
   for (const [givenName, givenValue] of Object.entries(headers)) {
-    const [name, value] = [givenName.toLowerCase(), String(givenValue)];
+    const [name, value] = [givenName.toLowerCase(), String(givenValue).trim()];
     const nameIndex = staticTable.findIndex((field) => field.name === name) + 1;
     if (staticTable[nameIndex - 1]?.value === value) {
       output.u8(0x80 | nameIndex);

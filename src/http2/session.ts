@@ -178,9 +178,14 @@ export class Http2Session {
         return this.#ping(frame);
       case frameType.windowUpdate:
         return this.#windowUpdate(frame);
+      case frameType.priority:
+        if (frame.length === 5) checkPriority(frame);
+        // An error of the stream alone (section 6.3). An idle stream must not be reset (section 6.4).
+        else if (frame.streamId <= this.#lastId && frame.streamId % 2 === 1)
+          this.#refuse(frame.streamId, errorCode.frameSize);
+        return this.#empties.spend(this.#nowMs);
       default:
         // A client's GOAWAY concerns only pushed streams, and unknown frames must be ignored.
-        if (frame.type === frameType.priority) checkPriority(frame);
         return this.#empties.spend(this.#nowMs);
     }
   }

@@ -238,11 +238,12 @@ export class GrpcStream implements StreamHandler, Transport {
   }
 }
 
+/** HTTP/2 allows no space at either end of a value. */
 function percentEncoded(text: string): string {
   return text
     .slice(0, 2000)
     .toWellFormed()
-    .replace(/[^ -$&-~]+/g, encodeURIComponent);
+    .replace(/[^ -$&-~]+|^ | $/g, encodeURIComponent);
 }
 
 /** Returns the trailers of a call that fails. If they are its whole response, they include the headers. */

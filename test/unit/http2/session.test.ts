@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { HpackDecoder } from "../../../src/http2/hpack.ts";
+import { errorBlockOf } from "../../../src/etcd/transport/grpc-stream.ts";
+import { encodeHeaders, HpackDecoder } from "../../../src/http2/hpack.ts";
 import { streamsMax } from "../../../src/http2/session.ts";
 import { EchoServer } from "./echo-server.ts";
 import {
@@ -139,4 +140,32 @@ test("after GOAWAY, a request that was under way is served, and a later one refu
   ]);
   expect(dataOf(server.exchange(frame(DATA, 1, 1, Buffer.from("x"))), 1).toString()).toBe("x");
   expect(server.session.isOver).toBe(true);
+});
+
+test("a PRIORITY frame of the wrong length ends only its stream", () => {
+  const wrong = (id) => frame(PRIORITY, 0, id, Buffer.alloc(4));
+  // Stream 5 is idle, and nobody may reset such a stream.
+  const frames = greeted().exchange(Buffer.concat([open(1), wrong(1), wrong(5), open(3), ping]));
+  expect([resetsOf(frames), only(frames, GOAWAY), only(frames, PING).length]).toEqual([[[1, 6]], [], 1]);
+});
+
+test.each([
+  [" a", [[1, 1]]],
+  ["a ", [[1, 1]]],
+  ["\ta", [[1, 1]]],
+  ["a\t", [[1, 1]]],
+  ["a \tb", []],
+  ["", []],
+])("a request with the field value %j gets the resets %j", (value, resets) => {
+  const request = frame(HEADERS, 4, 1, requestBlock("/", { "x-echo": value }));
+  expect(resetsOf(greeted().exchange(request))).toEqual(resets);
+});
+
+test("no field that the server sends has outer spaces, and the text of an error keeps them", () => {
+  const fieldsOf = (block) => new HpackDecoder().decode(block, 0, block.length);
+  expect(fieldsOf(encodeHeaders({ a: " b c\t" }))).toMatchObject([{ value: "b c" }]);
+  for (const text of [" a b ", `${"a".repeat(1999)} is cut after a space`]) {
+    const { value, isValid } = fieldsOf(errorBlockOf({ code: 3, message: text }, false))[1];
+    expect([value.trim(), isValid, decodeURIComponent(value)]).toEqual([value, true, text.slice(0, 2000)]);
+  }
 });
