@@ -96,12 +96,6 @@ export class KeyValues {
     return this.#machine.compactRevision;
   }
 
-  /** The oldest revision whose events are kept. A restored state may lack those of `compactRevision`. */
-  get oldestEventRevision(): number {
-    const { compactRevision } = this;
-    return this.#machine.hasEventsOf(compactRevision) ? compactRevision : compactRevision + 1;
-  }
-
   /** The newest revision that this member has applied, or has named in an answer. */
   get knownRevision(): number {
     return Math.max(this.#machine.revision, this.#answeredRevision);

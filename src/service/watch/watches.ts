@@ -147,8 +147,11 @@ export class Watches implements HistoryListener {
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
     const { authorizer, afterBarrier } = this.#options;
-    const { revision } = this.#options.machine;
-    const first = Math.max(from, firstChange);
+    const { machine } = this.#options;
+    const { revision } = machine;
+    // The revision to which a restore has jumped has no events.
+    const isEmpty = from === machine.compactRevision && !machine.hasEventsOf(from);
+    const first = Math.max(isEmpty ? from + 1 : from, firstChange);
     const refusal: Ending | undefined =
       authorizer.earlyRefusalOf(sink, { type: "watch", range: selection.range }) ??
       this.#refusalOf(source, selection, first);

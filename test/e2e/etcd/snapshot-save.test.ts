@@ -106,7 +106,7 @@ test("a snapshot needs no temporary folder, and leaves nothing when its client o
   expect(await saved(client)).toMatchObject({ keys: 30 });
 });
 
-test("a restored state without events names a revision from which a watch is served", async () => {
+test("a restored state without events cancels a watch with its own revision, and serves a watch from that", async () => {
   await using first = await Cluster.start(options);
   await first.cli(["snapshot", "save", "backup"]);
   await using cluster = new Cluster(options);
@@ -115,7 +115,11 @@ test("a restored state without events names a revision from which a watch is ser
   await cluster.awaitLeader();
   using client = new GrpcClient(cluster.etcdAddress(0));
   const { compactRevision } = await (await client.watch({ key: "a", startRevision: 2n })).response(1);
+  expect(compactRevision).toBe((await client.call("Range", { key: "a" })).header.revision);
   const resumed = await client.watch({ key: "a", startRevision: compactRevision });
+  const native = cluster.client().watch({ key: "a", from: Number(compactRevision) });
+  await native.started;
   await client.call("Put", { key: "a", value: "new" });
   expect((await resumed.response(1)).events.map(({ kv }) => textOf(kv.value))).toEqual(["new"]);
+  expect((await native.next()).value.events).toMatchObject([{ valueText: "new" }]);
 });

@@ -9,6 +9,7 @@ import { readIdentity } from "../../../src/replica/folder/identity.ts";
 import { prepareDirectory } from "../../../src/server/start/data-directory.ts";
 import { Cluster } from "../cluster.ts";
 import { planMembers } from "../etcd/as-etcd.ts";
+import { GrpcClient } from "../etcd/clients.ts";
 import { freePorts } from "../ports.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
@@ -146,6 +147,13 @@ test.each([["3.7", undefined], ...olderReleases.map((each) => [each, each])])(
       expect(await contentOf(url)).toEqual({ ...content, revision: content.revision + 1000 });
       expect(await idsOf(url)).toMatchObject({ cluster_id, member_id });
       await expect(etcdctl(url, `watch a --rev=${content.revision + 1}`)).rejects.toThrow("compacted");
+      using client = new GrpcClient(new URL(url).host);
+      const watch = async (startRevision) =>
+        (await client.watch({ key: "later", startRevision })).response(1);
+      const present = BigInt(content.revision + 1000);
+      expect((await watch(present - 1n)).compactRevision).toBe(present);
+      await client.call("Put", { key: "later" });
+      expect((await watch(present)).events).toHaveLength(1);
     }
     expect(readdirSync(cluster.dataDir(0))).toEqual(["member"]);
     expect(readdirSync(`${cluster.dataDir(0)}/member/snap`).sort()).toEqual(["db", "db.imported"]);
