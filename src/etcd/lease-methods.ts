@@ -1,3 +1,4 @@
+import { undecidedTtlMs } from "../kv/commands/renew.ts";
 import { leaseIdAt } from "../kv/lease/lease-id.ts";
 import { leaseKeysRead } from "../kv/lease/lease-read.ts";
 import { ttlMsMax } from "../kv/state-limits.ts";
@@ -116,26 +117,45 @@ function secondsOf(ms: number): bigint {
   return BigInt(Math.ceil(ms / 1000));
 }
 
-/** Renews at once, and answers in the order of the requests. */
+/**
+ * Renews at once, and answers in the order of the requests. Only a lease whose fate a long command delays falls behind, so
+ * that the others of the stream do not expire.
+ */
 function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"LeaseKeepAliveRequest"> {
-  let answered = Promise.resolve();
+  type Renewed = { readonly revision: number; readonly ttlMs: number };
+  let inOrder = Promise.resolve();
+  /** For each lease that has fallen behind, its last answer. */
+  const behind = new Map<bigint, Promise<void>>();
   let count = 0;
+  const fail = (error: unknown): void => call.fail(error);
+  const send = (ID: bigint, { revision, ttlMs }: Renewed): void => {
+    count--;
+    call.send({ header: call.header(revision), ID, TTL: secondsOf(ttlMs) });
+  };
+  const answer = (ID: bigint, renewed: Renewed): void => {
+    const isUndecided = renewed.ttlMs === undecidedTtlMs;
+    if (!isUndecided && !behind.has(ID)) return send(ID, renewed);
+    const decided = isUndecided ? call.db.renew(call, leaseOf(ID)) : renewed;
+    const last: Promise<void> = Promise.all([decided, behind.get(ID)]).then(([each]) => {
+      if (behind.get(ID) === last) behind.delete(ID);
+      send(ID, each);
+    }, fail);
+    behind.set(ID, last);
+  };
+  const allAnswered = async (): Promise<void> => {
+    await inOrder;
+    await Promise.all(behind.values());
+  };
   return {
     receive({ ID }) {
       call.host.services.counter?.called(call, true);
-      const renewal = call.db.renew(call, leaseOf(ID));
+      const renewal = call.db.renew(call, leaseOf(ID), true);
       count++;
-      answered = Promise.all([renewal, answered]).then(
-        ([{ revision, ttlMs }]) => {
-          count--;
-          call.send({ header: call.header(revision), ID, TTL: secondsOf(ttlMs) });
-        },
-        (error: unknown) => call.fail(error),
-      );
+      inOrder = Promise.all([renewal, inOrder]).then(([renewed]) => answer(ID, renewed), fail);
       return count < renewalsMax && !call.source.isBacklogged()
         ? undefined
-        : answered.then(() => call.room());
+        : allAnswered().then(() => call.room());
     },
-    ended: () => answered,
+    ended: allAnswered,
   };
 }

@@ -32,7 +32,13 @@ import {
   FeatureLevelCommand,
 } from "./commands/feature-level.ts";
 import { checkPut, encodePut, PutCommand } from "./commands/put.ts";
-import { decodeRenewals, encodeRenew, type Renewal, RenewCommand } from "./commands/renew.ts";
+import {
+  acceptsUndecided,
+  decodeRenewals,
+  encodeRenew,
+  type Renewal,
+  RenewCommand,
+} from "./commands/renew.ts";
 import { decodeSweptRows, encodeSweep, SweepCommand } from "./commands/sweep.ts";
 import { TestCommand } from "./commands/test.ts";
 import { encodeTransactionCommand, TransactionCommand } from "./commands/transaction.ts";
@@ -195,10 +201,10 @@ export function usersCommand(change: UserChange): Bytes {
 }
 
 /** Encodes a client's command to renew leases. `leases` must contain between 1 and `renewalsMax` ids. */
-export function renewCommand(leases: readonly string[]): Bytes {
+export function renewCommand(leases: readonly string[], mayBeUndecided = false): Bytes {
   const ids = new ByteWriter();
   for (const id of leases) ids.id(id);
-  return joinedRenewCommand([{ principal: 0, ids: ids.view() }]);
+  return joinedRenewCommand([{ principal: mayBeUndecided ? acceptsUndecided : 0, ids: ids.view() }]);
 }
 
 /** Encodes the lease renewals of several client requests as a single `renew` command. */

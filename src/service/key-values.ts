@@ -206,8 +206,12 @@ export class KeyValues {
   }
 
   /** Restarts the time to live of a lease. `ttlMs` is 0 if the lease has ended. */
-  async renew(caller: AsyncCaller, lease: string): Promise<Answer & { readonly ttlMs: number }> {
-    const { status, revision, payload } = await this.#write(caller, renewCommand([lease]));
+  async renew(
+    caller: AsyncCaller,
+    lease: string,
+    mayBeUndecided = false,
+  ): Promise<Answer & { readonly ttlMs: number }> {
+    const { status, revision, payload } = await this.#write(caller, renewCommand([lease], mayBeUndecided));
     if (status !== "OK") throw new ServiceError(status, status);
     return { revision, ttlMs: new ByteReader(payload).varint() };
   }

@@ -1,20 +1,21 @@
 import { joinedRenewCommand } from "../kv/command.ts";
 import { nobody } from "../kv/command-head.ts";
-import type { Renewal } from "../kv/commands/renew.ts";
+import { acceptsUndecided, type Renewal, undecidedTtlMs } from "../kv/commands/renew.ts";
 import { leaseIdBytes } from "../kv/lease/lease-rows.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
 import { renewalsMax } from "../kv/state-limits.ts";
 import { assert } from "../lib/assert.ts";
-import { type Bytes, copyBytes, equalBytes } from "../lib/bytes.ts";
+import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import type { Caller, Proposer } from "./caller.ts";
 
 interface RenewalRequest extends Renewal {
   /** Undefined once the request is answered. */
   caller: Caller | undefined;
-  /** The payload of an answer that was given before the entry was applied. */
-  early?: Bytes;
+  readonly mayBeUndecided: boolean;
+  /** The times to live in an answer that was given before the entry was applied. */
+  early?: readonly (number | undefined)[];
 }
 
 /** Merges several lease renewal requests into one log entry, and splits the entry's result among the requests. */
@@ -34,11 +35,12 @@ export class RenewalBatch implements Proposer {
     return this.#idBytes + ids.length <= renewalsMax * leaseIdBytes;
   }
 
-  add(caller: Caller, ids: Bytes): void {
+  add(caller: Caller, { principal, ids }: Renewal): void {
     this.#requests.push({
       caller,
       principal: caller.login?.principal ?? nobody.principal,
       ids: copyBytes(ids),
+      mayBeUndecided: principal === acceptsUndecided,
     });
     this.#idBytes += ids.length;
     this.remainingMs = Math.max(this.remainingMs, caller.remainingMs);
@@ -49,20 +51,17 @@ export class RenewalBatch implements Proposer {
     return joinedRenewCommand(this.#requests);
   }
 
-  /** Asks `ttlOf` for each lease, and answers the requests for which it knows all. */
+  /** Asks `ttlOf` for each lease, and answers the requests for which it knows all, or which accept less. */
   answerEarly(revision: number, ttlOf: (lease: string, principal: number) => number | undefined): void {
-    const payload = new ByteWriter();
     for (const request of this.#requests) {
-      let isKnown = true;
-      payload.clear();
-      for (const ids = new ByteReader(request.ids); ids.remaining > 0; ) {
-        const ttlMs = ttlOf(ids.id(), request.principal);
-        if (ttlMs === undefined) isKnown = false;
-        else payload.varint(ttlMs);
-      }
-      if (!isKnown) continue;
-      request.early = payload.copy();
-      this.#takeCaller(request)?.done({ status: "OK", revision, payload: request.early });
+      const ttlsMs: (number | undefined)[] = [];
+      for (const ids = new ByteReader(request.ids); ids.remaining > 0; )
+        ttlsMs.push(ttlOf(ids.id(), request.principal));
+      if (!request.mayBeUndecided && ttlsMs.includes(undefined)) continue;
+      request.early = ttlsMs;
+      const payload = new ByteWriter();
+      for (const ttlMs of ttlsMs) payload.varint(ttlMs ?? undecidedTtlMs);
+      this.#takeCaller(request)?.done({ status: "OK", revision, payload: payload.copy() });
     }
   }
 
@@ -70,10 +69,11 @@ export class RenewalBatch implements Proposer {
     const reader = new ByteReader(payload);
     for (const request of this.#requests) {
       const start = reader.offset;
-      for (let at = 0; at < request.ids.length; at += leaseIdBytes) reader.varint();
-      const own = payload.subarray(start, reader.offset);
-      assert(equalBytes(request.early ?? own, own), "a renewal is applied as it was answered");
-      this.#takeCaller(request)?.done({ status, revision, payload: own });
+      for (let at = 0; at < request.ids.length / leaseIdBytes; at++) {
+        const ttlMs = reader.varint();
+        assert((request.early?.[at] ?? ttlMs) === ttlMs, "a renewal is applied as it was answered");
+      }
+      this.#takeCaller(request)?.done({ status, revision, payload: payload.subarray(start, reader.offset) });
     }
   }
 

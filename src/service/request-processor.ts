@@ -221,10 +221,10 @@ export class RequestProcessor {
   #renew(caller: Caller, { session, renewals }: RenewCommand): void {
     if (session !== undefined || renewals.length !== 1)
       return caller.refused("NoKeyValue", "Cannot renew the leases: wanted one list of ids, and no session");
-    const { ids } = renewals[0]!;
-    if (this.#renewals?.hasRoomFor(ids) === false) this.#startRenewals();
+    const renewal = renewals[0]!;
+    if (this.#renewals?.hasRoomFor(renewal.ids) === false) this.#startRenewals();
     this.#renewals ??= new RenewalBatch(this.#renewalsAnswered);
-    this.#renewals.add(caller, ids);
+    this.#renewals.add(caller, renewal);
     this.#waitingRenewals++;
     this.#options.driver.schedule();
   }

@@ -1,5 +1,6 @@
 import type { Timer } from "../../env/clock.ts";
 import { renewCommand } from "../../kv/command.ts";
+import { undecidedTtlMs } from "../../kv/commands/renew.ts";
 import { renewalsMax } from "../../kv/state-limits.ts";
 import { method } from "../../rpc/method.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
@@ -69,7 +70,8 @@ export class Renewals {
     });
   }
 
-  async #renew(leases: readonly LeaseState[]): Promise<void> {
+  async #renew(leases: readonly LeaseState[], mayBeUndecided = leases.length > 1): Promise<void> {
+    const undecided: LeaseState[] = [];
     for (const lease of leases) lease.isRenewing = true;
     try {
       const timeoutMs = Math.max(attemptTimeoutMs, leases[0]!.ttlMs);
@@ -77,10 +79,12 @@ export class Renewals {
         this.#core,
         leases.map(({ id }) => id),
         { timeoutMs },
+        mayBeUndecided,
       );
       for (const [at, lease] of leases.entries()) {
         if (lease.lost.aborted) continue;
         if (ttlsMs[at] === lease.ttlMs) lease.sentMs = sentMs;
+        else if (ttlsMs[at] === undecidedTtlMs) undecided.push(lease);
         else lease.end("LeaseLost", "it was revoked or has expired");
       }
     } catch (error) {
@@ -89,6 +93,7 @@ export class Renewals {
     } finally {
       for (const lease of leases) lease.isRenewing = false;
     }
+    if (undecided.length > 0) await this.#renew(undecided, false);
   }
 }
 
@@ -102,8 +107,9 @@ export async function renew(
   core: ClientCore,
   ids: readonly string[],
   options: CallOptions,
+  mayBeUndecided = false,
 ): Promise<{ readonly ttlsMs: readonly number[]; readonly sentMs: number }> {
-  const command = renewCommand(ids);
+  const command = renewCommand(ids, mayBeUndecided);
   let sentMs = 0;
   const { payload } = await core.calls.call(
     {

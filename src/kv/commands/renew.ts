@@ -10,6 +10,9 @@
  * any. It merges all renewals that arrive in one turn of the event loop into one command. The client needs no session,
  * because renewing twice does no harm.
  *
+ * A client that sends `acceptsUndecided` in place of the 0 may get `undecidedTtlMs` for a lease whose fate depends on a
+ * command that is not applied yet. So that lease does not delay the answer for the others. Older leaders ignore the number.
+ *
  * Example, the renewal of one lease: 01 00 08 0123456789ABCDEF.
  */
 
@@ -24,6 +27,10 @@ import type { State } from "../state.ts";
 import { renewalsMax } from "../state-limits.ts";
 import { isPermitted, type Rights } from "../users/permissions.ts";
 import type { ReadonlyUserTable } from "../users/user-table.ts";
+
+export const acceptsUndecided = 1;
+/** No lease has this time to live. The client asks again without `acceptsUndecided`, and that answer waits. */
+export const undecidedTtlMs = 1;
 
 /** The leases that one request renews. */
 export interface Renewal {

@@ -78,6 +78,59 @@ test.each([
   })(),
 );
 
+test(
+  "the revocation of one lease costs a client none of its other leases",
+  behindLongCommand(async ({ admin, holder, sleep, hold, release }) => {
+    const [kept, revoked] = await Promise.all([1, 2].map(() => holder.lease({ ttlMs: 1000 })));
+    await admin.put("logs in", "1");
+    hold();
+    const revocation = admin.leases.revoke(revoked.id);
+    await sleep(2500);
+    expect([kept.lost.aborted, revoked.lost.aborted]).toEqual([false, true]);
+    release();
+    await revocation;
+    expect(await holder.leases.renew(kept.id)).toBe(1000);
+  }),
+);
+
+test(
+  "a lease whose renewal is undecided for a while is kept",
+  behindLongCommand(async ({ admin, holder, soon, sleep, hold, release }) => {
+    const leases = await Promise.all([1, 2].map(() => holder.lease({ ttlMs: 1000 })));
+    await admin.put("logs in", "1");
+    hold();
+    expect(await soon(admin.leases.grant({ id: leases[0].id, ttlMs: 1000 }).catch(() => {}))).toBe("waits");
+    // Two renewals are due meanwhile, and the next one would be too late.
+    await sleep(730);
+    release();
+    await sleep(1000);
+    expect(leases.map(({ lost }) => lost.aborted)).toEqual([false, false]);
+  }),
+);
+
+test(
+  "renewals that were lost with the leadership hold back no answer of a later term",
+  behindLongCommand(async ({ world, admin, holder, sleep, soon, hold }) => {
+    const lease = await holder.leases.grant({ ttlMs: 60_000 });
+    const [first, { leaderId }] = [world.leader, await admin.members()];
+    const renew = () => first.server.gateway.member.db.renew({ source: ownSource, timeoutMs: 5000 }, lease);
+    const followers = world.machines.filter((machine) => machine !== first);
+    for (const follower of followers) follower.crash();
+    for (let count = 0; count < 40; count++, await sleep(2)) renew().catch(() => {});
+    first.mute(true);
+    while (first.server.isLeader) await sleep(50);
+    for (const follower of followers) follower.start();
+    await admin.put("other term", "1");
+    first.mute(false);
+    await sleep(2000);
+    await admin.transferLeadership(leaderId);
+    await renew();
+    expect(first.server.isLeader).toBe(true);
+    hold();
+    expect(await soon(renew())).toMatchObject({ ttlMs: 60_000 });
+  }),
+);
+
 test.each([{ requestsInFlight: 10 }, { uncommittedBytes: 5000 }])(
   "each member takes renewals when other writes have filled %j",
   (limits) =>

@@ -41,9 +41,15 @@ test("renewals pass a long deletion, on each member and port", async () => {
   const writer = held.use(clientOf(members));
   await writer.put("before", "1");
   await renewAll();
+  await clients[0].call("LeaseGrant", { ID: 8n, TTL: 600n });
 
   clients[0].open("DeleteRange", prefix("k")).stream.end();
   await renewAll();
+  // Only applying tells the fate of this lease. The other lease of the stream must not wait for that.
+  clients[0].open("LeaseRevoke", { ID: 8n }).stream.end();
+  await renewAll();
+  const shared = clients[0].open("LeaseKeepAlive", { ID: 8n }, { ID: 7n }, { ID: 8n });
+  shared.stream.end();
   let isApplied = false;
   const write = writer.put("after", "1").then(() => (isApplied = true));
   const waitsMs = [];
@@ -53,6 +59,8 @@ test("renewals pass a long deletion, on each member and port", async () => {
     waitsMs.push(Math.round(performance.now() - startMs));
   }
   await write;
+  expect((await shared.ended).code).toBe(0);
+  expect(shared.responses.map(({ ID, TTL }) => `${ID}: ${TTL}`)).toEqual(["7: 600", "8: 0", "8: 0"]);
   if (process.env["SLOW"])
     console.log(
       `${waitsMs.length} rounds in ${Math.sumPrecise(waitsMs)} ms, the longest ${Math.max(...waitsMs)} ms`,

@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/request-processor.ts",
-      from: "this.#renewals.add(caller, ids);",
-      to: 'const times = new ByteWriter();\nfor (const each = new ByteReader(ids); each.remaining > 0; ) times.varint(this.#options.machine.leases.get(each.id())?.ttlMs ?? 0);\ncaller.done({ status: "OK", revision: 1, payload: times.take() });\nthis.#renewals.add({ remainingMs: 1000, done() {}, refused() {}, unknown() {} }, ids);',
+      from: "this.#renewals.add(caller, renewal);",
+      to: 'const times = new ByteWriter();\nfor (const each = new ByteReader(renewal.ids); each.remaining > 0; ) times.varint(this.#options.machine.leases.get(each.id())?.ttlMs ?? 0);\ncaller.done({ status: "OK", revision: 1, payload: times.take() });\nthis.#renewals.add({ remainingMs: 1000, done() {}, refused() {}, unknown() {} }, renewal);',
     },
     {
       file: "src/service/request-processor.ts",
