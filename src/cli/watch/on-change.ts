@@ -1,7 +1,7 @@
-import type { WatchOptions } from "../../client/kv-client.ts";
-import { presentRevisionOf } from "../../client/reads/present-revision.ts";
+import type { KVRecord, ScannedRecord, WatchOptions } from "../../client/kv-client.ts";
 import { keepFollowing, type RangeFollower } from "../../client/watch/keep-following.ts";
 import { BunClock } from "../../env/bun-clock.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
 import { ChangeRuns } from "./change-runs.ts";
 import type { EventProgram } from "./event-program.ts";
@@ -9,13 +9,15 @@ import type { EventProgram } from "./event-program.ts";
 /** Runs the program of `watch --on-change` until the signal is aborted. Returns an exit status if it cannot be started. */
 export async function runOnChange(
   client: Client,
-  { onDelay, ...options }: WatchOptions & { readonly signal: AbortSignal },
+  { onDelay, types, ...options }: WatchOptions & { readonly signal: AbortSignal },
   program: EventProgram,
   settleMs: number,
 ): Promise<number> {
   const clock = new BunClock();
   const ended = Promise.withResolvers<number>();
   let revision = 0;
+  /** The sum of the hashes of all records in the range. It tells whether the cluster was set back in an outage. */
+  let digest = 0n;
   let wasCutOff = false;
   const runs = new ChangeRuns(clock, settleMs, async () => {
     const result = await program.runForRevision(revision);
@@ -25,13 +27,18 @@ export async function runOnChange(
   const follower: RangeFollower = {
     // The command reads the keys itself. After a gap nobody knows whether they have changed, so it runs.
     async load(range) {
-      revision = await presentRevisionOf(client, range);
+      const scan = client.scan(range);
+      digest = await digestOf(scan);
+      revision = scan.revision!;
       runs.changed();
       return revision;
     },
+    has: async (records) => (await digestOf(records)) === digest,
     update(update) {
       revision = update.revision;
-      if (update.events.length > 0) runs.changed();
+      for (const { key, record, previous } of update.events)
+        digest += hashOf(key, record) - hashOf(key, previous);
+      if (update.events.some(({ type }) => types?.includes(type) ?? true)) runs.changed();
     },
     connected() {
       if (wasCutOff) onDelay?.(undefined);
@@ -42,8 +49,23 @@ export async function runOnChange(
     },
   };
   try {
-    return await Promise.race([ended.promise, keepFollowing(client, clock, options, follower)]);
+    return await Promise.race([
+      ended.promise,
+      keepFollowing(client, clock, { ...options, previous: true }, follower),
+    ]);
   } finally {
     runs.stop();
   }
+}
+
+async function digestOf(records: AsyncIterable<ScannedRecord>): Promise<bigint> {
+  let sum = 0n;
+  for await (const record of records) sum += hashOf(record.key, record);
+  return sum;
+}
+
+function hashOf(key: Bytes, record: KVRecord | undefined): bigint {
+  return record === undefined
+    ? 0n
+    : Bun.hash.wyhash(record.value, Bun.hash.wyhash(key, BigInt(record.modified)));
 }

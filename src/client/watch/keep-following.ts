@@ -1,8 +1,8 @@
 /** The loop of `client.cache` and of `kvraft watch --on-change`: load, watch, and load again when the watch has a gap. */
 import type { Clock } from "../../env/clock.ts";
-import { hasCode, ignoreKVError, KVError } from "../kv-error.ts";
-import { presentRevisionOf } from "../reads/present-revision.ts";
+import { hasCode, KVError } from "../kv-error.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
+import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { RangeReader } from "./follow.ts";
 import type { WatchUpdate } from "./watch-event.ts";
 import { selectionOf, type WatchOptions } from "./watch-options.ts";
@@ -10,6 +10,8 @@ import { selectionOf, type WatchOptions } from "./watch-options.ts";
 export interface RangeFollower {
   /** Takes the range as it is now, and returns that revision. Called at the start, and after each gap. */
   load(range: ScanOptions): Promise<number>;
+  /** Whether these are exactly the records that the load and the updates have told. Called after each outage. */
+  has(records: AsyncIterable<ScannedRecord>): Promise<boolean>;
   /** Gets each later revision that changes the range, and progress reports. */
   update(update: WatchUpdate): void;
   /** Called whenever updates begin to flow, also the first time. */
@@ -39,36 +41,49 @@ export async function keepFollowing(
     if (reason === undefined) follower.connected();
     else follower.cutOff(reason);
   };
+  /** The revision up to which the follower knows the range. Undefined while it must load. */
+  let revision: number | undefined;
   for (;;) {
     let isWatching = false;
     try {
-      let revision = await follower.load(range);
-      // A cluster that was restored during an outage may be behind the watch, which would wait in silence.
-      const endIfSetBack = async (seen: number): Promise<void> => {
-        if ((await presentRevisionOf(client, range)) < seen) watch.close();
-      };
+      if (revision !== undefined && !(await stillHolds(client.scan({ ...range, revision }), follower)))
+        revision = undefined;
+      revision ??= await follower.load(range);
+      // In an outage the cluster may be set back, and reach the same revisions by other changes. So nothing that the watch
+      // delivers afterwards counts, and its first sign of life ends it.
+      let wasDelayed = false;
       const onDelay = (reason: string | undefined): void => {
-        if (reason === undefined) endIfSetBack(revision).catch(ignoreKVError);
-        tell(reason);
+        wasDelayed = true;
+        if (reason === undefined) watch.close();
+        else tell(reason);
       };
       const watch = client.watch({ ...options, from: revision + 1, progress: true, onDelay });
       await watch.started;
       hasStarted = isWatching = true;
       tell(undefined);
       for await (const update of watch) {
+        if (wasDelayed) break;
         // A server that lags reports its own progress.
         if (update.revision <= revision) continue;
         revision = update.revision;
         follower.update(update);
       }
-      tell("the cluster was set back to an earlier revision");
     } catch (error) {
       // A running watch bridges outages by itself, so its other errors are final.
-      if (!hasCode(error, "ErrCompacted") && !(hasStarted && !isWatching && isOutage(error))) throw error;
+      if (hasCode(error, "ErrCompacted")) revision = undefined;
+      else if (!hasStarted || isWatching || !isOutage(error)) throw error;
       tell((error as KVError).message);
+      await new Promise<void>((resume) => clock.after(reloadPauseMs, resume));
     }
-    await new Promise<void>((resume) => clock.after(reloadPauseMs, resume));
   }
+}
+
+/** A cluster that was set back may not have reached the revision of `records` again. */
+function stillHolds(records: AsyncIterable<ScannedRecord>, follower: RangeFollower): Promise<boolean> {
+  return follower.has(records).catch((error: unknown) => {
+    if (hasCode(error, "ErrFutureRevision")) return false;
+    throw error;
+  });
 }
 
 export function isOutage(error: unknown): boolean {

@@ -160,6 +160,7 @@ export class KeyCache implements ReadonlyMap<string, string> {
     };
     const follower = {
       load: (range: ScanOptions) => this.#load(client, range),
+      has: (records: AsyncIterable<ScannedRecord>) => this.#has(records),
       update: (update: WatchUpdate) => this.#apply(update),
       connected: setDelay,
       cutOff: setDelay,
@@ -188,15 +189,32 @@ export class KeyCache implements ReadonlyMap<string, string> {
     for await (const record of scan) {
       bytes += sizeOf(record);
       this.#checkSize(bytes);
-      const known = this.getRecord(record.key);
       gone.delete(nameOf(record.key));
-      if (known?.modified !== record.modified || !equalBytes(known.value, record.value))
-        events.push(new WatchEvent("put", record.modified, record.key, record));
+      if (!this.#knows(record)) events.push(new WatchEvent("put", record.modified, record.key, record));
     }
     const revision = scan.revision!;
     for (const { key } of gone.values()) events.push(new WatchEvent("delete", revision, key));
     this.#apply({ revision, events });
     return revision;
+  }
+
+  async #has(records: AsyncIterable<ScannedRecord>): Promise<boolean> {
+    let count = 0;
+    for await (const record of records) {
+      if (!this.#knows(record)) return false;
+      count++;
+    }
+    return count === this.size;
+  }
+
+  #knows(record: ScannedRecord): boolean {
+    const known = this.getRecord(record.key);
+    const fields = ["modified", "created", "count", "lease", "expires"] as const;
+    return (
+      known !== undefined &&
+      fields.every((field) => known[field] === record[field]) &&
+      equalBytes(known.value, record.value)
+    );
   }
 
   #apply(update: WatchUpdate): void {

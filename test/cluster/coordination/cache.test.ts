@@ -85,3 +85,51 @@ test(
       expect(await errorOf(client.cache(wrong))).toBeInstanceOf(TypeError);
   }),
 );
+
+test.each([
+  ["another value at the same revision", { "s/a": "other", "s/b": "lost" }],
+  ["a missing key", { "s/a": "lost" }],
+  ["one more key", { "s/a": "lost", "s/b": "lost", "s/c": "other" }],
+])("a cache reloads when its server was set back and has passed it, with %s", (_, rewritten) =>
+  onStage(async ({ world, client, program, sleep }) => {
+    const [machine] = world.machines;
+    await client.put("s/kept", "0");
+    await sleep(500);
+    const copy = machine.disk.copy();
+    await client.batch(puts({ "s/a": "lost", "s/b": "lost" }));
+    const reader = await program();
+    const cache = await reader.client.cache({ prefix: "s/" });
+    const seen = [];
+    cache.onChange(() => seen.push(Object.fromEntries(cache)));
+    const resume = reader.holdAnswers();
+    machine.crash();
+    machine.disk = copy;
+    machine.start();
+    const writer = world.client();
+    await writer.batch(puts(rewritten));
+    await writer.put("s/later", "0");
+    resume();
+    await sleep(5000);
+    // No listener sees the two histories mixed.
+    expect([cache.isCurrent, seen]).toEqual([true, [{ ...rewritten, "s/kept": "0", "s/later": "0" }]]);
+  })(),
+);
+
+test(
+  "after an ordinary outage, a cache gets each revision that it has missed",
+  onStage(async ({ client, program, sleep }) => {
+    await client.put("s/a", "0");
+    const reader = await program();
+    const cache = await reader.client.cache({ prefix: "s/" });
+    await client.put("s/timed", "0", { ttlMs: 60_000, lease: await client.leases.grant({ ttlMs: 60_000 }) });
+    await sleep(100);
+    const seen = [];
+    cache.onChange(() => seen.push(cache.get("s/a")));
+    const resume = reader.holdAnswers();
+    await sleep(4000);
+    for (const value of "123") await client.put("s/a", value);
+    resume();
+    await sleep(4000);
+    expect([cache.isCurrent, seen]).toEqual([true, ["1", "2", "3"]]);
+  }),
+);

@@ -73,6 +73,35 @@ test("neither a process that the command leaves behind nor a restart of the serv
   child.kill();
 });
 
+test("the command runs when its server was set back and has passed the old revision, but not after a mere restart", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const client = cluster.client({ timeoutMs: 30_000 });
+  const [data, copy] = [cluster.dataDir(0), join(cluster.folder, "copy")];
+  const first = await client.put("a/1", "old");
+  const { child, runsUpTo, told } = startWatch(cluster, "true", ["--type", "put"]);
+  await runsUpTo(first);
+  await client.delete("a/1");
+  const second = await client.put("a/2", "old");
+  await runsUpTo(second);
+  await cluster.stop(0);
+  cpSync(data, copy, { recursive: true });
+  cluster.restart(0);
+  await told("the watch goes on");
+  const lost = await client.put("a/2", "lost");
+  await runsUpTo(lost);
+  child.kill("SIGSTOP");
+  await cluster.stop(0);
+  rmSync(data, { recursive: true });
+  renameSync(copy, data);
+  cluster.restart(0);
+  const writer = cluster.client({ timeoutMs: 30_000 });
+  await writer.put("a/2", "other");
+  const passed = await writer.put("b", "");
+  child.kill("SIGCONT");
+  expect(await runsUpTo(passed)).toEqual([first, second, lost, passed]);
+  child.kill();
+});
+
 test("the command and a cache follow a server that was set back to an earlier revision", async () => {
   await using cluster = await Cluster.start({ nodes: 1 });
   const client = cluster.client({ timeoutMs: 30_000 });
