@@ -17,8 +17,16 @@ for (const kind of lossKinds)
   });
 
 test("when the only two stores that have some writes are damaged, the members wait safely", async () => {
-  const { reason, coverage } = await runPlan(drawPlan(148865736619829));
-  expect([reason, coverage.hopeless]).toEqual([undefined, 1]);
+  // The third member is away until after the damage, and the others compact their logs meanwhile.
+  const incidents = [{ kind: "kill", target: 1, atMs: 1500, forMs: 3500 }];
+  const losses = [{ kind: "two-rots", target: 2, atMs: 4500, chance: 814583, downMs: 50 }];
+  let hopeless = 0;
+  for (let seed = 1; seed <= 40 && hopeless === 0; seed++) {
+    const { reason, coverage } = await runPlan({ ...drawPlan(148865736619829), seed, incidents, losses });
+    expect(reason, `seed ${seed}`).toBeUndefined();
+    hopeless += coverage.hopeless;
+  }
+  expect(hopeless).toBe(1);
 });
 
 test("a successor that is dropped before it hears that it was let in goes on waiting for its place", async () => {
