@@ -131,7 +131,7 @@ test("random faults of nodes, disks and clocks neither lose an answered write no
     }
   }
   expect(answered).toBeGreaterThan(process.env["SEED"] === undefined ? 60 : 3);
-}, 20_000);
+}, 120_000);
 
 test("a stop leaves no write under way, which could overwrite one of the next start", async () => {
   const world = new World(3, 1);

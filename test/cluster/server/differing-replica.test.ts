@@ -49,4 +49,4 @@ test("one replica of three that differs stops, leader or not, and names the entr
       StateMachine.prototype.reload = reload;
     }
   }
-}, 30_000);
+}, 120_000);

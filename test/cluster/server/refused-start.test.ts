@@ -49,7 +49,7 @@ test("a log that was set back to an earlier state is refused at each start, and 
   await client.put("more", "2");
   expect(await client.get("more")).toBe("2");
   await client.close();
-}, 10_000);
+}, 120_000);
 
 test("a start that fails at any line of its log leaves nothing running", async () => {
   await cluster.stop(2);

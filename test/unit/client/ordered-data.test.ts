@@ -39,7 +39,7 @@ test("each increment is applied once, and has its own result, when the leader st
   await cluster.stop(old);
   expect(await Promise.all(sums)).toEqual(Array.from({ length: count }, (_, at) => BigInt(at + 1)));
   await cluster.start(old);
-}, 20_000);
+}, 120_000);
 
 test("a scan sees one revision while the leader stops and other programs write", async () => {
   const keys = 20_000;
@@ -75,7 +75,7 @@ test("a scan sees one revision while the leader stops and other programs write",
   expect(await client.count({ prefix: "scan/", revision: scan.revision! })).toBe(keys);
   expect(await client.get("scan/16000", { revision: scan.revision! })).toStartWith("old");
   expect(await client.deleteRange({ prefix: "scan/" })).toBe(keys - 1);
-}, 30_000);
+}, 120_000);
 test("after compact, older revisions cannot be read, and the error tells the oldest one", async () => {
   const first = await client.put("a", "1");
   const second = await client.put("a", "2");

@@ -23,7 +23,7 @@ export class RealCluster {
       servers: this.addresses,
       dataDir: join(this.folder, `n${me}`),
       timings: defaultTimings,
-      limits: { ...defaultLimits, valueBytes: 32 * 1024 * 1024 },
+      limits: defaultLimits,
       history: defaultHistory,
       logLevel: "info",
     };

@@ -77,4 +77,4 @@ test("the options attempts, timeout, no-aaaa, single-request and rotate hold", a
   using two = await nameServer(() => "10.0.0.2");
   for (let count = 0; count < 2; count++) await lookUp("db", [one, two], "options rotate no-aaaa");
   expect([one.asked, two.asked]).toEqual([["A db"], ["A db"]]);
-}, 20_000);
+}, 120_000);

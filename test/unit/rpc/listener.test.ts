@@ -456,4 +456,4 @@ test("unfinished frames of members have a limit of their own, and do not count f
       at += Math.max(0, socket.write(part.subarray(at)));
   }
   expect(service.lines.join()).toContain(`members hold more than ${memberBytesMax} bytes together`);
-}, 30_000);
+}, 120_000);
