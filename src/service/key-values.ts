@@ -11,6 +11,7 @@ import {
   usersCommand,
 } from "../kv/command.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
+import { beginsWithJump } from "../kv/history/restored-revision.ts";
 import type { Selection } from "../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { decodeLeasePage, type ListedLease, leasesRead } from "../kv/lease/lease-read.ts";
@@ -94,6 +95,13 @@ export class KeyValues {
 
   get compactRevision(): number {
     return this.#machine.compactRevision;
+  }
+
+  /** The oldest revision from which a watch is served. A state may lack the events of `compactRevision`. */
+  get oldestWatchRevision(): number {
+    const { compactRevision } = this;
+    const isServed = this.#machine.hasEventsOf(compactRevision) || beginsWithJump(this.#machine);
+    return isServed ? compactRevision : compactRevision + 1;
   }
 
   /** The newest revision that this member has applied, or has named in an answer. */

@@ -85,7 +85,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
         header: call.header(0),
         watchId: watch.id,
         canceled: true,
-        compactRevision: BigInt(call.db.compactRevision),
+        compactRevision: BigInt(call.db.oldestWatchRevision),
       });
     }
     if (status === "ErrWrongLeader" && !watch.hasBegun) return this.#creation!.answered(false);

@@ -3,6 +3,7 @@ import { shareMs, TimeShare } from "../../env/scheduler.ts";
 import { historyLevel } from "../../kv/feature-level.ts";
 import type { HistoryListener } from "../../kv/history/event-log.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
+import { beginsWithJump } from "../../kv/history/restored-revision.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
@@ -149,8 +150,7 @@ export class Watches implements HistoryListener {
     const { authorizer, afterBarrier } = this.#options;
     const { machine } = this.#options;
     const { revision } = machine;
-    // The revision to which a restore has jumped has no events.
-    const isEmpty = from === machine.compactRevision && !machine.hasEventsOf(from);
+    const isEmpty = from === machine.compactRevision && beginsWithJump(machine);
     const first = Math.max(isEmpty ? from + 1 : from, firstChange);
     const refusal: Ending | undefined =
       authorizer.earlyRefusalOf(sink, { type: "watch", range: selection.range }) ??
