@@ -3,8 +3,6 @@
  * belong together. The check holds the lock of the folder and changes nothing.
  */
 
-import type { DiskLock } from "../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import {
   type CheckEnv,
   checkStore,
@@ -23,8 +21,9 @@ import { condemnationOf, restoredEntry } from "../replica/folder/data-folder.ts"
 import { type FolderIdentity, readIdentity } from "../replica/folder/identity.ts";
 import { readRefusalNote } from "../replica/folder/refusal-note.ts";
 import { encodeMembers } from "../replica/members/members.ts";
-import { refuseUnfinishedSwap } from "./forced-swap.ts";
-import { findDataFolder, isFlat } from "./layout.ts";
+import { isFlat } from "./layout.ts";
+import { openDirectory } from "./open.ts";
+import { setAsideFolderOf } from "./set-aside.ts";
 
 /** A problem in the data folder, with advice for the operator. */
 export interface Diagnosed extends Finding {
@@ -55,46 +54,25 @@ export interface DoctorProgress extends ExaminationProgress {
  * another process uses the folder.
  */
 export function* examineDataFolder(env: CheckEnv, directory: string): Generator<DoctorProgress, Diagnosis> {
-  const folder = findDataFolder(env.disk, directory);
-  refuseUnfinishedSwap(env.disk, folder, "check");
-  checkIsDataFolder(env, folder);
-  const lock = takeLock(env, folder);
-  try {
-    const examination = new Examination(env, folder);
-    examination.readIdentity();
-    examination.readCondemnation();
-    examination.checkBoots();
-    for (const progress of examination.checkLog()) yield { part: "log", ...progress };
-    for (const progress of examination.checkStore()) yield { part: "store", ...progress };
-    return examination.conclude(isFlat(folder) ? "kvraft" : "etcd");
-  } finally {
-    lock.release();
-  }
-}
-
-/** Throws if `folder` is not a data folder. Call before locking, so that no LOCK file is created in an unrelated folder. */
-function checkIsDataFolder({ disk }: CheckEnv, folder: string): void {
-  const isData = (name: string) => name.endsWith(".log") || name.endsWith(".run") || name === "MANIFEST";
-  const hasData = (part: string) => disk.list(`${folder}/${part}`).some(isData);
-  if (disk.exists(`${folder}/identity`) || hasData("log") || hasData("store")) return;
-  refuseEtcdFolder(disk, folder, "check");
-  const why = disk.exists(folder)
-    ? "it is no node's data folder: it holds no identity, no Raft log and no store"
-    : "there is no such folder";
-  throw new KvraftError(
-    "NOT_FOUND",
-    `Cannot check "${folder}": ${why}; name the dataDir of a server's configuration, or one of the folders serverN that ` +
-      "kvraft dev keeps below its own",
-  );
-}
-
-function takeLock({ disk }: CheckEnv, folder: string): DiskLock {
-  const lock = disk.lock(`${folder}/LOCK`);
-  if (lock !== undefined) return lock;
-  throw new KvraftError(
-    "LOCKED",
-    `Cannot check "${folder}": another process uses it; stop the server that has it as its dataDir, and try again`,
-  );
+  using opened = openDirectory(env.disk, directory, "check");
+  const { folder, objection } = opened.state;
+  const examination = new Examination(env, folder);
+  examination.readIdentity();
+  examination.readCondemnation();
+  examination.checkBoots();
+  for (const progress of examination.checkLog()) yield { part: "log", ...progress };
+  for (const progress of examination.checkStore()) yield { part: "store", ...progress };
+  opened.confirm();
+  const diagnosis = examination.conclude(isFlat(folder) ? "kvraft" : "etcd");
+  if (objection === undefined) return diagnosis;
+  const finding: Diagnosed = {
+    code: "FORMAT",
+    file: directory,
+    found: objection.problem,
+    wanted: "a directory on which a server starts",
+    advice: objection.advice,
+  };
+  return { ...diagnosis, ok: false, findings: [finding, ...diagnosis.findings] };
 }
 
 class Examination {
@@ -125,6 +103,9 @@ class Examination {
     const refusals = readRefusalNote(this.#env.disk, this.#folder);
     if (refusals !== "" && condemned === undefined)
       this.#notes.push(`when this server ran last: ${refusals}`);
+    const aside = setAsideFolderOf(this.#env.disk, this.#folder);
+    if (aside !== undefined)
+      this.#notes.push(`a rejoin has set the files of an earlier node aside, in "${aside}"`);
   }
 
   readIdentity(): void {

@@ -5,22 +5,21 @@
 
 import type { LogLevel, ServerConfig } from "../config/config.ts";
 import type { Disk } from "../env/disk/disk.ts";
-import { namesIn } from "../env/disk/names-in.ts";
 import { isFile } from "../env/disk/path-kind.ts";
 import { renameDurably } from "../env/disk/rename-durably.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
+import { assert } from "../lib/assert.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { isDamage } from "../lib/damage.ts";
+import { KvraftError } from "../lib/error.ts";
+import { checkDataFolder } from "../replica/folder/data-folder.ts";
 import { readIdentity } from "../replica/folder/identity.ts";
 import type { Member } from "../replica/members/members.ts";
 import { profileOf, sharesPeerUrl, titleOf } from "../replica/members/profile.ts";
-import { oldNodePrefix, settleSwap, spentName } from "./forced-swap.ts";
-import { directoryRefusal } from "./inspect.ts";
-import { memberLayoutOf, writeWalNote } from "./layout.ts";
-import { immovablePartOf, isOfNode, moveNodeFiles, takeFolderLock } from "./node-files.ts";
-import { resetMarkName } from "./reset-mark.ts";
-import { learnerFolder, voterFolder } from "./set-aside.ts";
+import { layoutBelow, memberLayoutOf, names, namesWithRole, roleOf, writeWalNote } from "./layout.ts";
+import { immovablePartOf, moveNodeFiles, removeDurably } from "./node-files.ts";
+import { finishInterrupted, lockDataFolder } from "./open.ts";
 import { StoppedNode } from "./stopped-node.ts";
 
 /** The first feature level whose builds know the layout. */
@@ -29,21 +28,24 @@ const noteText =
   "This file holds no data: kvraft keeps the data of this member beside it. etcd needs a folder of this name, so the\n" +
   "file keeps it from starting here.\n";
 
-/** Moves the directory, or finishes its move, unless it must stay flat. Returns the data folder. */
+/**
+ * Moves the directory, or finishes its move, unless it must stay flat. Returns the data folder. `rehearse` throws if the
+ * server could not start afterwards.
+ */
 export function moveFlatDirectory(
   env: Env,
   config: ServerConfig,
   log: (level: LogLevel, line: string) => void,
+  rehearse: () => void,
 ): string {
   const [{ disk }, { dataDir }] = [env, config];
   const { member, db, moveMark } = memberLayoutOf(dataDir);
-  using held = new DisposableStack();
-  held.adopt(takeFolderLock(disk, dataDir), (lock) => lock.release());
+  using _lock = lockDataFolder(disk, dataDir);
   if (!disk.exists(moveMark)) {
-    settleSwap(disk, dataDir);
+    finishInterrupted(disk, dataDir);
     if (!disk.exists(member)) {
       checkNotWiped(env, config);
-      replaceFile(disk, dataDir, "member", toUtf8(noteText));
+      replaceFile(disk, dataDir, names.member, toUtf8(noteText));
     }
     const obstacle = obstacleToMove(disk, config);
     if (obstacle !== undefined) {
@@ -54,40 +56,48 @@ export function moveFlatDirectory(
       );
       return dataDir;
     }
+    rehearse();
   }
   move(disk, dataDir);
   log("info", `moved the data of this member to "${db}"; kvraft 0.7.0 cannot use this directory any more`);
   return db;
 }
 
-function obstacleToMove(disk: Disk, { dataDir, levelMax = layoutLevel }: ServerConfig): string | undefined {
+function obstacleToMove(disk: Disk, config: ServerConfig): string | undefined {
+  const { dataDir, levelMax = layoutLevel } = config;
   if (levelMax < layoutLevel) return `levelMax is below ${layoutLevel}`;
   const part = immovablePartOf(disk, dataDir);
-  return part && `"${part}" is a mount or a link`;
+  if (part !== undefined) return `"${part}" is a mount or a link`;
+  try {
+    checkDataFolder(disk, config);
+    return undefined;
+  } catch (error) {
+    // The start reports it, or repairs it.
+    if (error instanceof KvraftError) return "no server can start on it as it is";
+    throw error;
+  }
 }
 
 function move(disk: Disk, dataDir: string): void {
-  const { member, snap, db, newDb, moveMark } = memberLayoutOf(dataDir);
+  const { member, snap, db, newDb, newMember, moveMark } = memberLayoutOf(dataDir);
   // A killed process may have left its last rename unsynced.
   for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);
   if (isFile(disk, member)) renameDurably(disk, member, moveMark);
   if (!disk.exists(member)) {
     // A copy of an empty `member` would start as an empty database.
-    writeWalNote(disk, `${member}.empty/wal`);
-    renameDurably(disk, `${member}.empty`, member);
+    writeWalNote(disk, layoutBelow(newMember).wal);
+    renameDurably(disk, newMember, member);
   }
-  const oldNodes = namesIn(dataDir).filter(
-    (name) => name === voterFolder || name === learnerFolder || name.startsWith(oldNodePrefix),
-  );
+  const oldNodes = disk.listFolders(dataDir).filter((name) => roleOf(name) === "old node");
   if (!disk.exists(db)) {
+    assert(disk.exists(moveMark), "no file moves before the mark is there");
     for (const name of oldNodes) moveNodeFiles(disk, `${dataDir}/${name}`, `${newDb}/${name}`, () => true);
-    const marks = ["rejoin", resetMarkName, spentName];
-    moveNodeFiles(disk, dataDir, newDb, (name) => isOfNode(name) || marks.includes(name));
+    moveNodeFiles(disk, dataDir, newDb, (name) => roleOf(name) === "node" || roleOf(name) === "mark");
     renameDurably(disk, newDb, db);
   }
   // etcdutl restores only into an empty directory, so nothing may remain when a person removes `member`.
-  for (const name of ["log", "store", ...oldNodes]) disk.removeFolder?.(`${dataDir}/${name}`);
-  disk.remove(`${dataDir}/LOCK`);
+  removeDurably(disk, dataDir, [...namesWithRole("part"), ...oldNodes, names.lock]);
+  assert(!disk.exists(`${dataDir}/${names.identity}`), "the node has left before the mark goes");
   disk.remove(moveMark);
   disk.syncFolder(dataDir);
 }
@@ -105,12 +115,13 @@ function checkNotWiped(env: Env, config: ServerConfig): void {
       ),
     );
   if (stranger === undefined || members.length === 0) return;
-  throw directoryRefusal(
-    config,
-    `"member" is missing, but beside it lies the data of a cluster without the listed server ${titleOf(stranger)}`,
-    "To wipe this member, empty the whole directory. To go on with its data, list only its members in " +
+  throw new KvraftError("FORMAT", {
+    action: `use "${config.dataDir}"`,
+    problem: `"member" is missing, but beside it lies the data of a cluster without the listed server ${titleOf(stranger)}`,
+    advice:
+      "To wipe this member, empty the whole directory. To go on with its data, list only its members in " +
       `--initial-cluster: ${members.map(titleOf).join(", ")}`,
-  );
+  });
 }
 
 function membersIn(env: Env, folder: string): readonly Member[] {

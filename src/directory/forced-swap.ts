@@ -9,36 +9,36 @@
 import type { Disk } from "../env/disk/disk.ts";
 import { renameDurably } from "../env/disk/rename-durably.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
+import { assert } from "../lib/assert.ts";
 import { emptyBytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
+import { names } from "./layout.ts";
 import { deleteNodeFiles, moveNodeFiles } from "./node-files.ts";
-
-export const newNodeName = "force-new";
-export const spentName = "force-spent";
-export const oldNodePrefix = "before-force-";
-const leavingName = "force-leaving";
-const arrivingName = "force-arriving";
 
 /** Puts the node in `force-new` in the place of the present one. Returns the folder that has the old files. */
 export function swapNodes(disk: Disk, dataDir: string, newClusterId: string): string {
-  replaceFile(disk, dataDir, leavingName, toUtf8(newClusterId));
+  assert(!isSwapping(disk, dataDir), "one swap ends before the next begins");
+  assert(
+    disk.exists(`${dataDir}/${names.forceNew}/${names.identity}`),
+    "the new node is there before the old one leaves",
+  );
+  replaceFile(disk, dataDir, names.forceLeaving, toUtf8(newClusterId));
   settleSwap(disk, dataDir);
-  return `${dataDir}/${oldNodePrefix}${newClusterId}`;
+  return `${dataDir}/${names.beforeForce}${newClusterId}`;
 }
 
 /** Finishes a swap that has begun, or deletes a new node that has not got so far. */
 export function settleSwap(disk: Disk, dataDir: string): void {
   const [built, leaving, arriving] = [
-    `${dataDir}/${newNodeName}`,
-    `${dataDir}/${leavingName}`,
-    `${dataDir}/${arrivingName}`,
+    `${dataDir}/${names.forceNew}`,
+    `${dataDir}/${names.forceLeaving}`,
+    `${dataDir}/${names.forceArriving}`,
   ];
   if (!disk.exists(built) && !isSwapping(disk, dataDir)) return;
   // A killed process may have left its last change of a mark unsynced.
   syncMarks(disk, dataDir);
   const newClusterId = disk.read(leaving);
   if (newClusterId !== undefined) {
-    moveNodeFiles(disk, dataDir, `${dataDir}/${oldNodePrefix}${fromUtf8(newClusterId)}`);
+    moveNodeFiles(disk, dataDir, `${dataDir}/${names.beforeForce}${fromUtf8(newClusterId)}`);
     renameDurably(disk, leaving, arriving);
   }
   if (disk.exists(arriving)) {
@@ -50,30 +50,20 @@ export function settleSwap(disk: Disk, dataDir: string): void {
   disk.removeFolder?.(built);
 }
 
-/** Throws for a folder that has parts of two nodes. */
-export function refuseUnfinishedSwap(disk: Disk, dataDir: string, action: string): void {
-  if (isSwapping(disk, dataDir))
-    throw new KvraftError(
-      "FORMAT",
-      `Cannot ${action} "${dataDir}": its server was stopped while it forced a new cluster; start the server, which ` +
-        "finishes that",
-    );
-}
-
 export function isForceSpent(disk: Disk, dataDir: string): boolean {
-  return disk.exists(`${dataDir}/${spentName}`);
+  return disk.exists(`${dataDir}/${names.forceSpent}`);
 }
 
 /** Durably records whether this start has the setting. */
 export function setForceSpent(disk: Disk, dataDir: string, isSpent: boolean): void {
   if (isSpent === isForceSpent(disk, dataDir)) return;
-  if (isSpent) return replaceFile(disk, dataDir, spentName, emptyBytes);
-  disk.remove(`${dataDir}/${spentName}`);
+  if (isSpent) return replaceFile(disk, dataDir, names.forceSpent, emptyBytes);
+  disk.remove(`${dataDir}/${names.forceSpent}`);
   syncMarks(disk, dataDir);
 }
 
-function isSwapping(disk: Disk, dataDir: string): boolean {
-  return [leavingName, arrivingName].some((name) => disk.exists(`${dataDir}/${name}`));
+export function isSwapping(disk: Disk, dataDir: string): boolean {
+  return [names.forceLeaving, names.forceArriving].some((name) => disk.exists(`${dataDir}/${name}`));
 }
 
 function syncMarks(disk: Disk, dataDir: string): void {

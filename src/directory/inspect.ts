@@ -1,86 +1,158 @@
-/** Judges a data directory. What a person has done to `member` must have the effect that it has in etcd, or be refused. */
-import type { ServerConfig } from "../config/config.ts";
+/**
+ * Tells what a data directory holds, and only reads. What a person has done to `member` must have the effect that it has in
+ * etcd, or be refused.
+ */
+import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { Disk } from "../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import { namesIn } from "../env/disk/names-in.ts";
-import { isFile, isFolder } from "../env/disk/path-kind.ts";
+import { etcdContentOf } from "../env/disk/etcd-folder.ts";
+import { isFile, isFolder, namesIn } from "../env/disk/path-kind.ts";
 import { isBolt } from "../etcd/snapshot/bolt-file.ts";
 import { KvraftError } from "../lib/error.ts";
-import { isStarted, readIdentity } from "../replica/folder/identity.ts";
-import { newNodeName } from "./forced-swap.ts";
-import { isImportUnfinished, memberLayoutOf } from "./layout.ts";
+import { type FolderIdentity, isStarted, readIdentity } from "../replica/folder/identity.ts";
+import { isSwapping } from "./forced-swap.ts";
+import { layoutBelow, type MemberLayout, memberLayoutOf, names, namesWithRole, roleOf } from "./layout.ts";
+import { readMark } from "./set-aside.ts";
+import { type OldIdentity, readOldIdentity } from "./version-0.1/old-identity.ts";
 
-/** `member` is kvraft's data in etcd's layout, and `etcd` is data of etcd. A crash has interrupted the last two. */
-export type DirectoryContent = "nothing" | "flat" | "member" | "etcd" | "move" | "import";
+/** Why no server may start, and the way out. */
+export interface Objection {
+  readonly problem: string;
+  readonly advice: string;
+}
+
+/** What a data folder holds. */
+export type FolderContent =
+  | { readonly kind: "empty" }
+  /** A crash has interrupted a force, or a rejoin, so the files of a node lie in two folders. */
+  | { readonly kind: "swapping" }
+  | { readonly kind: "setting aside"; readonly target: string }
+  /** `waiting`: a server has started, and belongs to no cluster yet. */
+  | { readonly kind: "restoring" | "prepared" | "waiting" | "member"; readonly identity: FolderIdentity }
+  | { readonly kind: "version 0.1"; readonly identity: OldIdentity; readonly error: KvraftError }
+  /** Without `error`, there is a log or a store, but no identity. */
+  | { readonly kind: "unreadable"; readonly error?: KvraftError };
+
+export type DirectoryState = (
+  | FolderContent
+  /** Data of etcd, which a start with `importDataDir` may import. */
+  | { readonly kind: "etcd" }
+  /** A crash has interrupted the move to etcd's layout, or an import. */
+  | { readonly kind: "moving" | "importing" }
+  /** It is another program's, or half of a member, or has two databases. */
+  | ({ readonly kind: "refused" } & Objection)
+) & {
+  /** The data folder, or where it will be. */
+  readonly folder: string;
+  /** The folder is as `kind` says, but something around it shows that a person has meant another content. */
+  readonly objection?: Objection | undefined;
+};
+
+export type EtcdLayoutSettings = Pick<EtcdSettings, "importDataDir" | "walDir">;
 
 export const restoreAgain =
   'Move the directory away, and run "etcdutl snapshot restore FILE --data-dir DIR" with the flags of this member';
 
-/** Throws FORMAT if no server may start on the directory. Changes nothing. */
-export function judgeDirectory(disk: Disk, config: ServerConfig): DirectoryContent {
-  const { dataDir } = config;
-  const layout = memberLayoutOf(dataDir);
-  const { member, db, moveMark } = layout;
-  if (isImportUnfinished(disk, layout)) return "import";
-  const isFlat = hasFlatState(disk, dataDir);
-  if (disk.exists(moveMark) && !isFile(disk, db) && !(isFlat && disk.exists(db))) return "move";
-  const usesMember = config.etcd?.importDataDir === true || isFolder(disk, db);
-  if (isFlat && !(usesMember && isFolder(disk, member))) return "flat";
-  if (disk.exists(moveMark) || (isFlat && !(isFile(disk, db) && isOfEarlierImport(disk, dataDir))))
-    throw directoryRefusal(
-      config,
-      'it holds data of kvraft beside the folder "member"',
-      "To go on with that data, move the folder away. To use the folder, move all else away",
-    );
-  if (isFolder(disk, db)) {
-    checkMember(disk, config);
-    return "member";
+export function inspectDirectory(disk: Disk, directory: string, etcd?: EtcdLayoutSettings): DirectoryState {
+  const layout = memberLayoutOf(directory);
+  const { member, db, moveMark, walNote } = layout;
+  if (isImportUnfinished(disk, layout)) return { kind: "importing", folder: db };
+  const [hasFlat, isMoving] = [hasFlatState(disk, directory), disk.exists(moveMark)];
+  if (isMoving && !isFile(disk, db) && !(hasFlat && disk.exists(db))) return { kind: "moving", folder: db };
+  const imports = etcd?.importDataDir === true;
+  const usesMember = imports || isMoving || isFolder(disk, db);
+  if (hasFlat && !(usesMember && isFolder(disk, member)))
+    return { ...contentOf(disk, directory), folder: directory };
+  if (isMoving || (hasFlat && !(isFile(disk, db) && isOfEarlierImport(disk, directory))))
+    return {
+      kind: "refused",
+      folder: directory,
+      problem: 'it holds data of kvraft beside the folder "member"',
+      advice: "To go on with that data, move the folder away. To use the folder, move all else away",
+    };
+  if (isFolder(disk, db)) return inspectMember(disk, member);
+  if (imports && disk.exists(db)) return { kind: "etcd", folder: db };
+  const folder = imports ? db : directory;
+  if (isFile(disk, member)) return { kind: "empty", folder, objection: onlyNote };
+  const expectsMember = (imports || disk.exists(walNote)) && disk.exists(member);
+  const objection =
+    (expectsMember ? remainsOf(disk, layout) : etcdContentOf(disk, directory)) ??
+    (imports ? strayWalOf(disk, etcd.walDir) : undefined);
+  return objection === undefined ? { kind: "empty", folder } : { kind: "refused", folder, ...objection };
+}
+
+/** For a folder `member`, or a copy of one, that has a data folder. */
+export function inspectMember(disk: Disk, member: string): DirectoryState {
+  const layout = layoutBelow(member);
+  if (isImportUnfinished(disk, layout)) return { kind: "importing", folder: layout.db };
+  return { ...contentOf(disk, layout.db), folder: layout.db, objection: objectionTo(disk, layout) };
+}
+
+function contentOf(disk: Disk, folder: string): FolderContent {
+  if (isSwapping(disk, folder)) return { kind: "swapping" };
+  const mark = readMark(disk, folder);
+  if (mark?.stage === "moving") return { kind: "setting aside", target: `${folder}/${mark.folder}` };
+  try {
+    const identity = readIdentity(disk, folder);
+    if (identity !== undefined) return { kind: kinds[identity.state], identity };
+    return { kind: hasLogOrStore(disk, folder) ? "unreadable" : "empty" };
+  } catch (error) {
+    if (!(error instanceof KvraftError)) throw error;
+    const identity = error.code === "FORMAT" ? readOldIdentity(disk, folder) : undefined;
+    return identity === undefined ? { kind: "unreadable", error } : { kind: "version 0.1", identity, error };
   }
-  if (usesMember && disk.exists(db)) return "etcd";
-  checkEmpty(disk, config);
-  return "nothing";
 }
 
-export function directoryRefusal({ dataDir }: ServerConfig, why: string, wayOut: string): KvraftError {
-  return new KvraftError("FORMAT", `Cannot use "${dataDir}": ${why}. ${wayOut}`);
+const kinds = {
+  restoring: "restoring",
+  prepared: "prepared",
+  alone: "waiting",
+  forming: "waiting",
+  formed: "member",
+  joined: "member",
+} as const;
+
+/** Beside a file `db`, which a later restore has brought, the mark is only a leftover. */
+function isImportUnfinished(disk: Disk, { importMark, db }: MemberLayout): boolean {
+  return disk.exists(importMark) && !isFile(disk, db);
 }
 
-function hasFlatState(disk: Disk, dataDir: string): boolean {
+function hasFlatState(disk: Disk, directory: string): boolean {
   return (
-    ["identity", "rejoin", newNodeName].some((name) => disk.exists(`${dataDir}/${name}`)) ||
-    ["store", "log"].some(
-      (name) => isFolder(disk, `${dataDir}/${name}`) && disk.list(`${dataDir}/${name}`).some(isData),
-    )
+    [names.identity, names.rejoin, ...namesWithRole("swap")].some((name) =>
+      disk.exists(`${directory}/${name}`),
+    ) || hasLogOrStore(disk, directory)
   );
 }
 
-function isData(name: string): boolean {
-  return /^(\d+-\d+\.log|\d+\.run|MANIFEST)$/.test(name);
+function hasLogOrStore(disk: Disk, folder: string): boolean {
+  const isData = (name: string): boolean => /^(\d+-\d+\.log|\d+\.run|MANIFEST)$/.test(name);
+  return namesWithRole("part").some(
+    (part) => !isFile(disk, `${folder}/${part}`) && disk.list(`${folder}/${part}`).some(isData),
+  );
 }
 
 /** 0.7.0 imports beside `member`, and may have been interrupted. */
-function isOfEarlierImport(disk: Disk, dataDir: string): boolean {
-  const identity = readIdentity(disk, dataDir);
+function isOfEarlierImport(disk: Disk, directory: string): boolean {
+  const identity = readIdentity(disk, directory);
   return identity !== undefined && !isStarted(identity) && identity.origin?.founders !== undefined;
 }
 
-function checkMember(disk: Disk, config: ServerConfig): void {
-  const { member, db, wal } = memberLayoutOf(config.dataDir);
-  // Closing a descriptor of LOCK would end the lock of another server in this process.
-  const snapshot = disk.list(db).find((name) => name !== "LOCK" && isSnapshot(disk, `${db}/${name}`));
+function objectionTo(disk: Disk, { member, db, wal }: MemberLayout): Objection | undefined {
+  // Only strangers are opened: closing a descriptor of LOCK would end the lock of a server in this process.
+  const snapshot = disk
+    .list(db)
+    .find((name) => roleOf(name) === undefined && isSnapshot(disk, `${db}/${name}`));
   const foreign = snapshot === undefined ? walFileIn(disk, wal) : `${db}/${snapshot}`;
   if (foreign !== undefined)
-    throw directoryRefusal(
-      config,
-      `"${foreign}" is a file of etcd among the data of kvraft, and copying it there has restored nothing`,
-      `${restoreAgain}. To go on with the present data instead, remove that file`,
-    );
-  if (!isFolder(disk, wal) && disk.exists(`${db}/identity`))
-    throw directoryRefusal(
-      config,
-      `"${wal}" is missing, but the data and the log of the member are still in "${db}"`,
-      `To wipe the member, remove all of "${member}". To go on with its data, create the missing folder`,
-    );
+    return {
+      problem: `"${foreign}" is a file of etcd among the data of kvraft, and copying it there has restored nothing`,
+      advice: `${restoreAgain}. To go on with the present data instead, remove that file`,
+    };
+  if (isFolder(disk, wal) || !disk.exists(`${db}/${names.identity}`)) return undefined;
+  return {
+    problem: `"${wal}" is missing, but the data and the log of the member are still in "${db}"`,
+    advice: `To wipe the member, remove all of "${member}". To go on with its data, create the missing folder`,
+  };
 }
 
 function isSnapshot(disk: Disk, path: string): boolean {
@@ -89,31 +161,28 @@ function isSnapshot(disk: Disk, path: string): boolean {
   return isBolt(opened.adopt(disk.open(path, "read"), (file) => file.close()));
 }
 
-function checkEmpty(disk: Disk, config: ServerConfig): void {
-  const { dataDir, etcd } = config;
-  const { member, db } = memberLayoutOf(dataDir);
-  if (isFile(disk, member))
-    throw directoryRefusal(
-      config,
-      'it has only the note "member" of kvraft 0.7.0, and no data. That version keeps the data beside the note, so a ' +
-        'copy of "member" is an empty backup',
-      "Restore a snapshot, or a copy of the whole directory. To begin without data, remove the note",
-    );
-  if (etcd?.importDataDir !== true || !disk.exists(member)) refuseEtcdFolder(disk, dataDir, "use");
-  if (etcd?.importDataDir !== true) return;
+const onlyNote: Objection = {
+  problem:
+    'it has only the note "member" of kvraft 0.7.0, and no data. That version keeps the data beside the note, so a ' +
+    'copy of "member" is an empty backup',
+  advice: "Restore a snapshot, or a copy of the whole directory. To begin without data, remove the note",
+};
+
+function remainsOf(disk: Disk, { member, db }: MemberLayout): Objection | undefined {
   const file = firstFileIn(disk, member);
-  if (file !== undefined)
-    throw directoryRefusal(
-      config,
-      `it has the file "${file}", but the data, "${db}", is missing`,
-      `Put a whole copy of "member" there. To begin without data, remove all of "${member}"`,
-    );
-  if (etcd.walDir !== undefined && walFileIn(disk, etcd.walDir) !== undefined)
-    throw directoryRefusal(
-      config,
-      `it is empty, but "${etcd.walDir}" holds a WAL`,
-      "Correct the paths, or move that WAL away",
-    );
+  if (file === undefined) return undefined;
+  return {
+    problem: `it has the file "${file}", but the data, "${db}", is missing`,
+    advice: `Put a whole copy of "member" there. To begin without data, remove all of "${member}"`,
+  };
+}
+
+function strayWalOf(disk: Disk, walDir: string | undefined): Objection | undefined {
+  if (walDir === undefined || walFileIn(disk, walDir) === undefined) return undefined;
+  return {
+    problem: `it is empty, but "${walDir}" holds a WAL`,
+    advice: "Correct the paths, or move that WAL away",
+  };
 }
 
 function walFileIn(disk: Disk, folder: string): string | undefined {
@@ -123,7 +192,8 @@ function walFileIn(disk: Disk, folder: string): string | undefined {
 
 /** `member` and `wal` may be fresh mounts. */
 function firstFileIn(disk: Disk, folder: string): string | undefined {
-  for (const name of namesIn(folder).filter((each) => each !== "lost+found")) {
+  for (const name of namesIn(disk, folder)) {
+    if (name === names.lostAndFound) continue;
     const path = `${folder}/${name}`;
     const found = isFolder(disk, path) ? firstFileIn(disk, path) : path;
     if (found !== undefined) return found;

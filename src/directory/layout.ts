@@ -1,46 +1,107 @@
 /**
- * A data directory in etcd's layout. People and tools take `member` for the member, so all its data lies there:
+ * The names in a data directory. In etcd's layout, people and tools take `member` for the member, so all data lies there:
  *
  *     member/snap/db/       the data folder. etcd needs a file of this name, so it cannot start here
  *     member/wal/README     tools look for this folder, and some archivers drop an empty one
  *
  * A directory that is itself the data folder is called flat.
  */
-
 import type { Disk } from "../env/disk/disk.ts";
-import { isFile, isFolder } from "../env/disk/path-kind.ts";
+import { isFile } from "../env/disk/path-kind.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import { toUtf8 } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
+
+/**
+ * What a name in a data folder is. Any other name, such as that of an audit log or a key, is a person's, and stays as it is.
+ *
+ * - `node`: a small file of the node. `replica/folder` reads and writes it.
+ * - `part`: a folder of the node.
+ * - `mark`: a note for the next start, which stays when the node is replaced.
+ * - `swap`: exists only while a forced node is built and takes the place of the old one.
+ * - `old node`: a folder with the files of an earlier node, for a person to delete.
+ * - `no data`: says nothing about the content.
+ */
+export type NameRole = "node" | "part" | "mark" | "swap" | "old node" | "no data";
+
+const table = {
+  identity: ["identity", "node"],
+  boots: ["boots", "node"],
+  admitted: ["admitted", "node"],
+  condemned: ["condemned", "node"],
+  condemnedBoots: ["condemned-boots", "node"],
+  refusals: ["refusals", "node"],
+  store: ["store", "part"],
+  log: ["log", "part"],
+  rejoin: ["rejoin", "mark"],
+  authReset: ["auth-reset", "mark"],
+  forceSpent: ["force-spent", "mark"],
+  forceNew: ["force-new", "swap"],
+  forceLeaving: ["force-leaving", "swap"],
+  forceArriving: ["force-arriving", "swap"],
+  setAside: ["set-aside", "old node"],
+  setAsideLearner: ["set-aside-learner", "old node"],
+  /** The id of the forced cluster follows. */
+  beforeForce: ["before-force-", "old node"],
+  lock: ["LOCK", "no data"],
+  lostAndFound: ["lost+found", "no data"],
+  /** In a flat directory, a file of this name keeps etcd out: the note. */
+  member: ["member", "no data"],
+} as const satisfies Record<string, readonly [string, NameRole]>;
+
+export const names = Object.fromEntries(Object.entries(table).map(([key, [name]]) => [key, name])) as {
+  readonly [Key in keyof typeof table]: (typeof table)[Key][0];
+};
+
+/** The temporary file of `replaceFile` has the role of the file that it replaces. */
+export function roleOf(name: string): NameRole | undefined {
+  const own = name.startsWith(names.beforeForce) ? names.beforeForce : name.replace(/\.new$/, "");
+  return Object.values(table).find(([each]) => each === own)?.[1];
+}
+
+export function namesWithRole(role: NameRole): string[] {
+  return Object.values(table).flatMap(([name, own]) => (own === role ? name : []));
+}
 
 export interface MemberLayout {
-  /** In a flat directory, a file of this name keeps etcd out: the note. */
   readonly member: string;
   readonly snap: string;
   readonly wal: string;
+  readonly walNote: string;
   readonly db: string;
   /** An import or a move fills this folder, which then becomes `db`. */
   readonly newDb: string;
+  /** A move makes this folder, which then becomes `member`. */
+  readonly newMember: string;
   /** The note has this name while a flat directory is being moved. */
   readonly moveMark: string;
   /** etcd's file `db` has this name while an import takes its place. */
   readonly importMark: string;
+  /** And this name afterwards. */
+  readonly imported: string;
 }
 
 const dbPath = "/member/snap/db";
 const walNoteName = "README";
-const walNote = "kvraft keeps its log, with all other data of this member, in the folder ../snap/db.\n";
+const walNoteText = "kvraft keeps its log, with all other data of this member, in the folder ../snap/db.\n";
 
 export function memberLayoutOf(directory: string): MemberLayout {
-  const [member, db] = [`${directory}/member`, directory + dbPath];
+  return layoutBelow(`${directory}/${names.member}`);
+}
+
+/** `member` may be a copy with another name. */
+export function layoutBelow(member: string): MemberLayout {
+  const db = `${member}/snap/db`;
   return {
     member,
     snap: `${member}/snap`,
     wal: `${member}/wal`,
+    walNote: `${member}/wal/${walNoteName}`,
     db,
     newDb: `${db}.new`,
+    newMember: `${member}.empty`,
     moveMark: `${member}.moving`,
     importMark: `${db}.replaced`,
+    imported: `${db}.imported`,
   };
 }
 
@@ -48,27 +109,17 @@ export function isFlat(dataFolder: string): boolean {
   return !dataFolder.endsWith(dbPath);
 }
 
-/** Beside a file `db`, which a later restore has brought, the mark is only a leftover. */
-export function isImportUnfinished(disk: Disk, { importMark, db }: MemberLayout): boolean {
-  return disk.exists(importMark) && !isFile(disk, db);
-}
-
-/** Returns the data folder for a path that a person has given: that folder, its data directory, or `member`. */
-export function findDataFolder(disk: Disk, path: string): string {
-  const layout = memberLayoutOf(path);
-  if (disk.exists(layout.moveMark) || isImportUnfinished(disk, layout))
-    throw new KvraftError(
-      "FORMAT",
-      `Cannot use "${path}": its server was stopped while it moved the data to "${layout.db}"; start the server, ` +
-        "which finishes that",
-    );
-  if (disk.exists(`${path}/identity`)) return path;
-  return [layout.db, `${path}/snap/db`].find((folder) => isFolder(disk, folder)) ?? path;
+/** A server that has only waited for its cluster has a data folder, but no log and no store. */
+export function holdsData(disk: Pick<Disk, "exists">, directory: string): boolean {
+  const { db, newDb } = memberLayoutOf(directory);
+  const hasNode = (folder: string): boolean =>
+    namesWithRole("part").some((part) => disk.exists(`${folder}/${part}`));
+  return [directory, db, newDb].some(hasNode) || isFile(disk, db);
 }
 
 /** Creates a data folder if it is missing. In etcd's layout, a crash never leaves it without `wal`. */
 export function createDataFolder(disk: Disk, folder: string): void {
-  const wal = folder.endsWith(dbPath) ? memberLayoutOf(folder.slice(0, -dbPath.length)).wal : undefined;
+  const wal = isFlat(folder) ? undefined : memberLayoutOf(folder.slice(0, -dbPath.length)).wal;
   if (wal !== undefined) disk.createFolder(wal, "private");
   disk.createFolder(folder, "private");
   if (wal !== undefined) writeWalNote(disk, wal);
@@ -76,5 +127,5 @@ export function createDataFolder(disk: Disk, folder: string): void {
 
 export function writeWalNote(disk: Disk, wal: string): void {
   disk.createFolder(wal, "private");
-  if (!disk.exists(`${wal}/${walNoteName}`)) replaceFile(disk, wal, walNoteName, toUtf8(walNote));
+  if (!disk.exists(`${wal}/${walNoteName}`)) replaceFile(disk, wal, walNoteName, toUtf8(walNoteText));
 }

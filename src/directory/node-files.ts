@@ -1,37 +1,14 @@
-/** The files of a data folder that make up its node. Others, such as an audit log or a key, are not the node's. */
+/** Moves and deletes the files of a data folder that make up its node. */
 
-import type { Disk, DiskLock } from "../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import { advice, joined } from "../lib/advice.ts";
-import { KvraftError } from "../lib/error.ts";
-import { createDataFolder } from "./layout.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import { isFolder } from "../env/disk/path-kind.ts";
+import { namesWithRole, roleOf } from "./layout.ts";
 
-const parts = ["/store", "/log", ""];
-
-export function isOfNode(name: string): boolean {
-  return /^(identity|boots|admitted|condemned|condemned-boots|refusals)(\.new)?$/.test(name);
-}
-
-/** Creates the data folder if it is missing, and locks it. */
-export function lockDataFolder(disk: Disk, folder: string): DiskLock {
-  refuseEtcdFolder(disk, folder, "use");
-  createDataFolder(disk, folder);
-  return takeFolderLock(disk, folder);
-}
-
-export function takeFolderLock(disk: Disk, folder: string): DiskLock {
-  const lock = disk.lock(`${folder}/LOCK`);
-  if (lock !== undefined) return lock;
-  throw new KvraftError("LOCKED", {
-    action: `open "${folder}"`,
-    problem: "the folder is locked by another process",
-    advice: joined("stop it, or ", advice.otherFolder),
-  });
-}
+const parts = [...namesWithRole("part").map((name) => `/${name}`), ""];
 
 /** Returns the path of `log` or `store`, if it keeps `moveNodeFiles` from working. */
 export function immovablePartOf(disk: Disk, folder: string): string | undefined {
-  const name = ["log", "store"].find((each) => disk.isMountOrLink?.(folder, each));
+  const name = namesWithRole("part").find((each) => disk.isMountOrLink?.(folder, each));
   return name && `${folder}/${name}`;
 }
 
@@ -40,7 +17,7 @@ export function moveNodeFiles(
   disk: Disk,
   from: string,
   to: string,
-  isMoved: (name: string) => boolean = isOfNode,
+  isMoved = (name: string): boolean => roleOf(name) === "node",
 ): void {
   for (const part of parts) {
     const names = disk.list(from + part).filter((name) => part !== "" || isMoved(name));
@@ -58,4 +35,12 @@ export function deleteNodeFiles(disk: Disk, folder: string): void {
     // Also when it is empty: a process that was killed here has left its removals unsynced.
     if (disk.exists(folder + part)) disk.syncFolder(folder + part);
   }
+}
+
+/** Durably removes files, and folders that hold no file. It syncs also if they are gone: a killed process may not have. */
+export function removeDurably(disk: Disk, folder: string, names: readonly string[]): void {
+  for (const path of names.map((name) => `${folder}/${name}`))
+    if (isFolder(disk, path)) disk.removeFolder?.(path);
+    else disk.remove(path);
+  disk.syncFolder(folder);
 }

@@ -7,15 +7,13 @@
  * Example: "0123456789abcdef 1798000000000\n".
  */
 
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
 import { fromUtf8, toUtf8 } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
 import { newId } from "../replica/folder/ids.ts";
-import { findDataFolder } from "./layout.ts";
+import { names } from "./layout.ts";
+import { openDirectory } from "./open.ts";
 
-export const resetMarkName = "auth-reset";
 /**
  * The maximum age, in ms, of the file `auth-reset`, which makes a starting server disable authentication for the whole
  * cluster. An older file is ignored. Otherwise a forgotten file could take effect at a restart weeks later.
@@ -32,22 +30,13 @@ export interface ResetMark {
  * if `directory` has no data folder, and LOCKED if its server is running.
  */
 export function writeResetMark(env: Env, directory: string): void {
-  const folder = findDataFolder(env.disk, directory);
-  refuseEtcdFolder(env.disk, folder, "mark");
-  const action = `Cannot mark "${folder}" for a reset`;
-  if (!env.disk.exists(`${folder}/identity`))
-    throw new KvraftError(
-      "NOT_FOUND",
-      `${action}: it is not the data folder of a server; name the dataDir of a member`,
-    );
-  const lock = env.disk.lock(`${folder}/LOCK`);
-  if (lock === undefined)
-    throw new KvraftError("LOCKED", `${action}: its server is running; stop that server first`);
-  try {
-    replaceFile(env.disk, folder, resetMarkName, toUtf8(`${newId(env)} ${env.clock.wallMs()}\n`));
-  } finally {
-    lock.release();
-  }
+  using opened = openDirectory(env.disk, directory, "mark");
+  replaceFile(
+    env.disk,
+    opened.state.folder,
+    names.authReset,
+    toUtf8(`${newId(env)} ${env.clock.wallMs()}\n`),
+  );
 }
 
 /**
@@ -55,7 +44,7 @@ export function writeResetMark(env: Env, directory: string): void {
  * treats the file as too old.
  */
 export function readResetMark({ disk }: Env, folder: string): ResetMark | undefined {
-  const path = `${folder}/${resetMarkName}`;
+  const path = `${folder}/${names.authReset}`;
   const content = disk.exists(path) ? disk.read(path) : undefined;
   if (content === undefined) return undefined;
   const [, id = "", time] = /^([0-9a-f]{16}) (\d{1,16})\n$/.exec(fromUtf8(content)) ?? [];

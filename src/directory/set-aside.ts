@@ -13,8 +13,10 @@
  */
 import type { Disk } from "../env/disk/disk.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
+import { assert } from "../lib/assert.ts";
 import { emptyBytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
+import { names } from "./layout.ts";
 import { deleteNodeFiles, moveNodeFiles } from "./node-files.ts";
 
 export interface RejoinMark {
@@ -24,26 +26,23 @@ export interface RejoinMark {
   readonly oldId: string;
   readonly clusterId: string;
   /** From `clearing` on. A learner's files have a folder of their own, so that they never replace those of a voter. */
-  readonly folder?: typeof voterFolder | typeof learnerFolder;
+  readonly folder?: typeof names.setAside | typeof names.setAsideLearner;
   /** Whether all other voters hold what the files hold. */
   readonly isSpare?: boolean;
 }
 
-export const voterFolder = "set-aside";
-export const learnerFolder = "set-aside-learner";
-const markName = "rejoin";
 const spareName = "spare";
 
 /** A damaged mark counts as none. The folder is then judged by its other files, and a half-moved one is damaged. */
 export function readMark(disk: Disk, dataDir: string): RejoinMark | undefined {
-  const bytes = disk.read(`${dataDir}/${markName}`);
+  const bytes = disk.read(`${dataDir}/${names.rejoin}`);
   const [text = "", checksum] = fromUtf8(bytes ?? emptyBytes).split("\n");
   return checksum === checksumOf(text) ? (JSON.parse(text) as RejoinMark) : undefined;
 }
 
 export function writeMark(disk: Disk, dataDir: string, mark: RejoinMark): void {
   const text = JSON.stringify(mark);
-  replaceFile(disk, dataDir, markName, toUtf8(`${text}\n${checksumOf(text)}\n`));
+  replaceFile(disk, dataDir, names.rejoin, toUtf8(`${text}\n${checksumOf(text)}\n`));
 }
 
 function checksumOf(text: string): string {
@@ -51,7 +50,7 @@ function checksumOf(text: string): string {
 }
 
 export function removeMark(disk: Disk, dataDir: string): void {
-  disk.remove(`${dataDir}/${markName}`);
+  disk.remove(`${dataDir}/${names.rejoin}`);
 }
 
 /** Does what a mark at `clearing` or `moving` has left to do. Returns the mark after that. */
@@ -60,6 +59,7 @@ export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | un
   // A killed process may have left the mark unsynced. If a power cut set it back, moved files would be deleted.
   if (mark !== undefined) disk.syncFolder(dataDir);
   if (mark?.stage !== "clearing" && mark?.stage !== "moving") return mark;
+  assert(mark.folder !== undefined, "a mark names its folder from the permit on");
   const target = `${dataDir}/${mark.folder}`;
   if (mark.stage === "clearing") {
     deleteNodeFiles(disk, target);
@@ -72,9 +72,16 @@ export function finishSettingAside(disk: Disk, dataDir: string): RejoinMark | un
   return done;
 }
 
+/** Returns the folder that has the files of an earlier node, if there is one. */
+export function setAsideFolderOf(disk: Disk, dataDir: string): string | undefined {
+  return [names.setAside, names.setAsideLearner]
+    .map((name) => `${dataDir}/${name}`)
+    .find((path) => disk.exists(`${path}/${names.identity}`));
+}
+
 /** Deletes the folders whose content all other voters held when they were set aside. Returns their paths. */
 export function deleteSpareFolders(disk: Disk, dataDir: string): string[] {
-  const paths = [learnerFolder, voterFolder]
+  const paths = [names.setAsideLearner, names.setAside]
     .map((name) => `${dataDir}/${name}`)
     .filter((path) => disk.exists(`${path}/${spareName}`));
   for (const path of paths) deleteNodeFiles(disk, path);

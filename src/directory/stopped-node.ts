@@ -5,8 +5,7 @@
 
 import type { Backup } from "../backup/backup.ts";
 import type { StateRow } from "../backup/state-row.ts";
-import type { Disk, DiskLock } from "../env/disk/disk.ts";
-import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import type { Disk } from "../env/disk/disk.ts";
 import { OverlayDisk } from "../env/disk/overlay-disk.ts";
 import type { Env } from "../env/env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
@@ -28,14 +27,14 @@ import {
   decodeLogMembers,
   followStore,
 } from "../replica/folder/data-folder.ts";
-import { type FolderIdentity, type Identity, isStarted, readIdentity } from "../replica/folder/identity.ts";
 import { type Members, noMembers } from "../replica/members/members.ts";
-import { refuseUnfinishedSwap } from "./forced-swap.ts";
-import { readOldIdentity } from "./version-0.1/old-identity.ts";
+import { inspectDirectory } from "./inspect.ts";
+import { type OpenDirectory, openDirectory } from "./open.ts";
 import { OldStateMachine } from "./version-0.1/old-state-machine.ts";
 
 export interface StoppedNodeOptions {
   readonly env: Pick<Env, "disk" | "tables">;
+  /** The data folder. For `open`, also its data directory. */
   readonly folder: string;
   /** What an error says cannot be done with the folder. Default: "back up". */
   readonly action?: string;
@@ -46,6 +45,8 @@ export interface StoppedNodeOptions {
   /** Receives the messages from opening the log and the store, which a server would print at startup. */
   readonly report: (line: string) => void;
 }
+
+type HeldFolder = Pick<OpenDirectory, "state" | "confirm" | "release">;
 
 /** A range of log entries. Both ends are included. */
 export interface EntryRange {
@@ -71,7 +72,7 @@ export class StoppedNode {
   /** Warnings that this data folder may have lost writes or hold a wrong state. If there are any, prefer another node. */
   readonly doubts: readonly string[];
   readonly #options: StoppedNodeOptions;
-  readonly #lock: DiskLock;
+  readonly #opened: HeldFolder;
   readonly #log: Persister;
   readonly #store: Store;
   readonly #machine: Replay;
@@ -88,42 +89,35 @@ export class StoppedNode {
    * - CORRUPTION or FORMAT when a start of the node would fail too, for example because a file is damaged
    */
   static open(options: StoppedNodeOptions): StoppedNode {
-    const { env, folder } = options;
-    refuseEtcdFolder(env.disk, folder, "back up");
-    refuseUnfinishedSwap(env.disk, folder, "back up");
-    const old = readOldIdentity(env.disk, folder);
-    if (old?.isMember === false) throw hasNoData(folder);
-    const identity = old ?? readFormed(env.disk.exists(folder), readIdentity(env.disk, folder), folder);
-    const lock = env.disk.lock(`${folder}/LOCK`);
-    if (lock === undefined)
-      throw new KvraftError(
-        "LOCKED",
-        `Cannot back up "${folder}": a server uses it; stop that server, or back up the running cluster without --data-dir`,
-      );
-    try {
-      return new StoppedNode(options, identity, old !== undefined, lock);
-    } catch (error) {
-      lock.release();
-      throw error;
-    }
+    using onFailure = new DisposableStack();
+    const opened = onFailure.use(openDirectory(options.env.disk, options.folder, "back up"));
+    const { folder } = opened.state;
+    const node = new StoppedNode({ ...options, folder }, opened);
+    onFailure.move();
+    if (node.#log.lastIndex > 0) return node;
+    node.close();
+    throw new KvraftError("IDENTITY", {
+      action: `back up "${folder}"`,
+      problem:
+        "its log and its store are empty: they were lost, or its server has joined and got no data yet",
+      advice: "use another node's folder",
+    });
   }
 
-  /** Opens the folder of a member, whose lock the caller holds. */
+  /** Opens the data folder of a member, whose lock the caller holds. */
   static openLocked(options: StoppedNodeOptions): StoppedNode {
-    const identity = readFormed(true, readIdentity(options.env.disk, options.folder), options.folder);
-    return new StoppedNode(options, identity, false, { release: () => {} });
+    const state = inspectDirectory(options.env.disk, options.folder);
+    return new StoppedNode(options, { state, confirm: () => {}, release: () => {} });
   }
 
-  private constructor(
-    options: StoppedNodeOptions,
-    identity: Pick<Identity, "nodeId" | "clusterId">,
-    isOld: boolean,
-    lock: DiskLock,
-  ) {
+  private constructor(options: StoppedNodeOptions, opened: HeldFolder) {
+    const { state } = opened;
+    assert(state.kind === "member" || state.kind === "version 0.1", "only a member has a state");
+    const { identity, objection } = state;
     const { env, folder, report, action = "back up" } = options;
     this.#options = options;
     this.clusterId = identity.clusterId;
-    this.#lock = lock;
+    this.#opened = opened;
     const disk = new OverlayDisk(env.disk);
     const workers = { start: () => assert(false, "a store that nobody writes to needs no worker") as never };
     this.#log = Persister.open(disk, `${folder}/log`, identity, { segmentBytesMax }, report);
@@ -149,14 +143,17 @@ export class StoppedNode {
         );
       const { index } = this.#store.applied;
       this.#index = index;
-      this.#machine = isOld
-        ? new OldStateMachine(this.#store)
-        : replayOf(new StateMachine(this.#store, index, options.level));
+      this.#machine =
+        state.kind === "version 0.1"
+          ? new OldStateMachine(this.#store)
+          : replayOf(new StateMachine(this.#store, index, options.level));
       const known = Math.max(index, this.#log.readRaftState().hardState.commit);
       const { lastIndex } = this.#log;
       this.uncommitted = known < lastIndex ? { first: known + 1, last: lastIndex } : undefined;
       this.#target = options.withUncommitted ? lastIndex : Math.min(known, lastIndex);
-      this.doubts = doubtsAbout(env.disk, folder, this.#log.lastBatch);
+      const refused =
+        objection === undefined ? [] : [`no server starts on this directory: ${objection.problem}`];
+      this.doubts = [...refused, ...doubtsAbout(env.disk, folder, this.#log.lastBatch)];
     } catch (error) {
       this.#store.close();
       this.#log.close();
@@ -232,6 +229,7 @@ export class StoppedNode {
         const key = iterator.key();
         yield { key, ...this.#store.getRecord(key)! };
       }
+      this.#opened.confirm();
     } finally {
       iterator.close();
     }
@@ -240,7 +238,7 @@ export class StoppedNode {
   close(): void {
     this.#store.close();
     this.#log.close();
-    this.#lock.release();
+    this.#opened.release();
   }
 
   [Symbol.dispose](): void {
@@ -317,30 +315,3 @@ function logBatchOf(disk: Disk, folder: string): number {
 }
 
 const allKeysEnd = Uint8Array.of(0xff);
-
-function readFormed(exists: boolean, identity: FolderIdentity | undefined, folder: string): Identity {
-  if (identity === undefined) {
-    const why = exists
-      ? "it has no identity file, so it is not the data folder of a node"
-      : "there is no such folder";
-    throw new KvraftError(
-      "NOT_FOUND",
-      `Cannot back up "${folder}": ${why}; name the dataDir of a server's configuration`,
-    );
-  }
-  if (isStarted(identity) && (identity.state === "formed" || identity.state === "joined")) return identity;
-  if (identity.origin !== undefined)
-    throw new KvraftError(
-      "IDENTITY",
-      `Cannot back up "${folder}": it was prepared from a backup, and its cluster is not formed yet; use that backup ` +
-        `(checksum ${identity.origin.checksum})`,
-    );
-  throw hasNoData(folder);
-}
-
-function hasNoData(folder: string): KvraftError {
-  return new KvraftError(
-    "IDENTITY",
-    `Cannot back up "${folder}": its server is part of no cluster yet, and has no data`,
-  );
-}

@@ -1,4 +1,5 @@
-import { isFresh, type ResetMark, resetMarkName } from "../directory/reset-mark.ts";
+import { names } from "../directory/layout.ts";
+import { isFresh, type ResetMark } from "../directory/reset-mark.ts";
 import { argon2 } from "../env/crypto/passwords.ts";
 import { decodeCommand, usersCommand } from "../kv/command.ts";
 import type { Status } from "../kv/result-status.ts";
@@ -151,7 +152,7 @@ export class NodeUsers {
     this.#mark = undefined;
     log("warn", line);
     try {
-      env.disk.remove(`${config.dataDir}/${resetMarkName}`);
+      env.disk.remove(`${config.dataDir}/${names.authReset}`);
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
       log("warn", error.message);

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { memberLayoutOf } from "../../directory/layout.ts";
+import { holdsData } from "../../directory/layout.ts";
 import { apiVersion } from "../../etcd/version.ts";
 import type { Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -34,7 +34,7 @@ export async function runAsEtcd(
     generate: async (warn) => {
       const flags = ports.fillIn(await gather(context, ofArguments, warn));
       const dataDir = context.environment["KVRAFT_DATADIR"] || dataDirOfFlags(flags);
-      yaml = translateFlags(flags, hasData(dataDir), warn);
+      yaml = translateFlags(flags, holdsData({ exists: existsSync }, dataDir), warn);
       return yaml;
     },
   };
@@ -43,13 +43,6 @@ export async function runAsEtcd(
   // A problem of the settings names its line, so they are printed in any case.
   await readServerConfig(context, source).finally(() => context.stdout.write(yaml));
   return exitStatus.done;
-}
-
-/** A server that has only waited for its cluster has a data folder, but no log and no store. */
-function hasData(dataDir: string): boolean {
-  const { db, newDb } = memberLayoutOf(dataDir);
-  const hasNode = (folder: string): boolean => existsSync(`${folder}/log`) || existsSync(`${folder}/store`);
-  return [dataDir, db, newDb].some(hasNode) || (existsSync(db) && !existsSync(`${db}/.`));
 }
 
 /** A flag overrides its variable, and a file replaces both. */

@@ -45,6 +45,7 @@ export const snapshotRestoreCommand: Command = {
     "Each key keeps its history: created, modified and count. New revisions begin 2^32 after the last one of the backup,",
     "so they repeat none of the old cluster. Two clusters from one backup use the same revisions: save a new backup",
     "after each restore. The backup is checked before anything is written. If the command was interrupted, run it again.",
+    "Another restore replaces the folder, as long as no server has started on it.",
     "",
     "Exit status:",
     "  0  the folder is ready",
@@ -63,13 +64,13 @@ export const snapshotRestoreCommand: Command = {
     const point = pointOf(call, snapshotRestoreCommand);
     checkSource(context, call, { path: configPath }, snapshotRestoreCommand);
     const given = await readConfig(context, configPath, folderFlag(call, "data-dir", snapshotRestoreCommand));
-    const { checkRestorable, restore } = await import("../../directory/restore.ts");
+    const { restore } = await import("../../directory/restore.ts");
     const { realEnv } = await import("../../env/real-env.ts");
-    const { findDataFolder } = await import("../../directory/layout.ts");
+    const { findFolder } = await import("../../directory/open.ts");
     const env = realEnv();
-    const config = { ...given, dataDir: findDataFolder(env.disk, given.dataDir) };
     // Check the target folder first, to fail early: verifying the backup may take minutes.
-    checkRestorable(env, config.dataDir);
+    const target = findFolder(env.disk, given.dataDir, "restore into");
+    const config = { ...given, dataDir: target.folder };
     const service = serviceOf(call, path, snapshotRestoreCommand, config.backup);
     return withBackup(context, { place: path, service, point }, async ({ reader, checked, folded }) => {
       reader.checkSizes?.(config.limits.keyBytes);
@@ -84,6 +85,10 @@ export const snapshotRestoreCommand: Command = {
         line.clear();
         const { dataDir, me, servers } = config;
         const { keys, checksum } = checked;
+        if (target.kind === "prepared")
+          context.stderr.write(
+            `replaced an earlier restore for place ${target.identity.place}, which no server had used\n`,
+          );
         if (folded !== undefined && servers.length > 1 && folded.to !== call.flags.get("to"))
           context.stderr.write(`restore the other servers with --to ${folded.to}\n`);
         context.stdout.write(

@@ -161,7 +161,7 @@ async function saveRunning(
 async function saveFolder(
   context: Context,
   path: string,
-  directory: string,
+  folder: string,
   withUncommitted: boolean,
 ): Promise<Backup> {
   const { BunDisk } = await import("../../env/disk/bun-disk.ts");
@@ -169,11 +169,9 @@ async function saveFolder(
   const { StoppedNode } = await import("../../directory/stopped-node.ts");
   const { saveStopped } = await import("../../backup/save.ts");
   const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
-  const { findDataFolder } = await import("../../directory/layout.ts");
   checkNewFile(path);
   const note = (line: string) => context.stderr.write(`kvraft: ${line}\n`);
   const env = { disk: new BunDisk(), tables: new SqliteTables() };
-  const folder = findDataFolder(env.disk, directory);
   const node = StoppedNode.open({ env, folder, withUncommitted, report: () => {} });
   try {
     for (const doubt of node.doubts) note(`warning: ${doubt}`);

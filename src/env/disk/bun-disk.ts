@@ -34,14 +34,21 @@ export class BunDisk implements Disk {
   }
 
   list(path: string): string[] {
+    return this.#names(path, false);
+  }
+
+  listFolders(path: string): string[] {
+    return this.#names(path, true);
+  }
+
+  #names(path: string, ofFolders: boolean): string[] {
     if (!this.exists(path)) return [];
-    return attempt("list the folder", path, () => {
-      const names: string[] = [];
-      for (const item of fs.readdirSync(path, { withFileTypes: true })) {
-        if (!item.isDirectory()) names.push(item.name);
-      }
-      return names.sort();
-    });
+    return attempt("list the folder", path, () =>
+      fs
+        .readdirSync(path, { withFileTypes: true })
+        .flatMap((item) => (item.isDirectory() === ofFolders ? item.name : []))
+        .sort(),
+    );
   }
 
   exists(path: string): boolean {

@@ -14,6 +14,8 @@ export interface Disk {
   createFolder(path: string, access?: "private"): void;
   /** Returns the sorted names of the files in a folder. Returns no names when the folder does not exist. */
   list(path: string): string[];
+  /** The same for the folders in a folder. */
+  listFolders(path: string): string[];
   exists(path: string): boolean;
   /**
    * Returns a text that identifies the file at this path, or undefined if there is none. No other file gets the same text
@@ -32,7 +34,7 @@ export interface Disk {
    * - "read": opens an existing file for reading only.
    */
   open(path: string, mode: "create" | "write" | "read"): DiskFile;
-  /** Renames a file, or on the real disk also a folder. The new name is durable only after `syncFolder`. */
+  /** Renames a file or a folder. The new name is durable only after `syncFolder`. */
   rename(from: string, to: string): void;
   /**
    * Removes a file. A missing file is not an error. The removal is durable only after `syncFolder`. If `freeing` is "soon",

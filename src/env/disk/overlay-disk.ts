@@ -12,22 +12,19 @@ interface Content {
  * A disk that keeps all changes in memory. It reads the files of another disk (`base`) and never changes them. So code
  * that writes, such as the code that opens a store, can run on a folder that must not change.
  *
- * Opening a file for writing, or renaming it, copies the whole file into memory. `lock` takes a real lock on `base`, unless
- * the file's folder exists only in memory.
+ * Opening a file for writing, or renaming it, copies the whole file into memory. `lock` takes a real lock on `base`, if the
+ * file exists there.
  */
 export class OverlayDisk implements Disk {
   readonly #base: Disk;
   /** The changed files by their path; undefined for a removed file. */
   readonly #contents = new Map<string, Content | undefined>();
-  readonly #folders = new Set<string>();
 
   constructor(base: Disk) {
     this.#base = base;
   }
 
-  createFolder(path: string): void {
-    if (!this.#base.exists(path)) this.#folders.add(path);
-  }
+  createFolder(): void {}
 
   list(path: string): string[] {
     const names = new Set(this.#base.list(path));
@@ -38,6 +35,11 @@ export class OverlayDisk implements Disk {
       else names.add(file.slice(at + 1));
     }
     return [...names].sort();
+  }
+
+  /** Leaves out the folders that exist only in memory. */
+  listFolders(path: string): string[] {
+    return this.#base.listFolders(path);
   }
 
   exists(path: string): boolean {
@@ -70,8 +72,7 @@ export class OverlayDisk implements Disk {
   syncFolder(): void {}
 
   lock(path: string): DiskLock | undefined {
-    const isNew = this.#folders.has(path.slice(0, path.lastIndexOf("/")));
-    return isNew ? { release: () => {} } : this.#base.lock(path);
+    return this.#base.exists(path) ? this.#base.lock(path) : { release: () => {} };
   }
 
   #contentOf(path: string): Content {

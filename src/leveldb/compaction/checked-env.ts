@@ -38,6 +38,7 @@ export function checkedEnv(env: WorkerEnv, check: () => void): WorkerEnv {
       remove: checked(disk.remove.bind(disk)),
       lock: checked(disk.lock.bind(disk)),
       list: disk.list.bind(disk),
+      listFolders: (path) => disk.listFolders(path),
       exists: disk.exists.bind(disk),
       read: disk.read.bind(disk),
       syncFolder: disk.syncFolder.bind(disk),

@@ -11,6 +11,7 @@ import { removeStoreLeftovers } from "../../leveldb/run/run-folder.ts";
 import type { Store } from "../../leveldb/store.ts";
 import { formatAddresses } from "../../lib/address.ts";
 import { advice, joined } from "../../lib/advice.ts";
+import { assert } from "../../lib/assert.ts";
 import { type Bytes, equalBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError, LostFolder, messageOf } from "../../lib/error.ts";
@@ -44,9 +45,7 @@ import { newId } from "./ids.ts";
  * - `condemned`: exists only if this node's replicated state was found to differ from that of a majority
  * - `condemned-boots`: exists only if the folder is a copy, or was rolled back to an earlier state
  *
- * set-aside.ts adds a file and two folders.
- *
- * When one of the last two files exists, no server may use the folder.
+ * When one of the last two files exists, no server may use the folder. `directory/layout.ts` lists all other names.
  *
  * Opening fails, without changing anything, if the folder belongs to another node or its files contradict each other.
  */
@@ -242,22 +241,8 @@ export function openDataFolder(
   level = supportedLevel,
 ): DataFolder {
   const { dataDir } = config;
-  let found = readIdentity(env.disk, dataDir);
+  const found = checkDataFolder(env.disk, config, isJoining, report, level);
   if (found !== undefined) {
-    // etcd's flags give a member no place in a list, so the place counts only while the cluster forms.
-    const hasNoPlace = config.etcd?.nativeClients === true;
-    if (hasNoPlace && found.state === "alone" && found.origin === undefined)
-      found = { ...found, place: config.me };
-    if (!hasNoPlace || found.state !== "formed") checkIdentity(config, found);
-    checkFeatureLevel(`"${dataDir}"`, found.origin?.level ?? 1, level);
-    if (isJoining) checkMayJoin(dataDir, found, report);
-    if (found.state === "formed") checkHasLog(env.disk, dataDir);
-    if (found.origin !== undefined && found.state !== "formed") checkPrepared(env.disk, config, found);
-    const condemned = condemnationOf(env.disk, dataDir);
-    if (condemned !== undefined)
-      throw condemned.what === "state"
-        ? new KvraftError("CORRUPTION", condemned.why)
-        : new LostFolder(condemned.why);
     const identity = isStarted(found) ? found : startPrepared(env, config, found);
     removeLeftovers(env, dataDir, identity, report);
     if (identity.state !== "formed" && identity.state !== "joined") createBoots(env.disk, dataDir);
@@ -266,19 +251,49 @@ export function openDataFolder(
     env.disk.syncFolder(dataDir);
     return new DataFolder(env, config, identity, report);
   }
-  for (const part of [logFolder(dataDir), `${dataDir}/store`])
-    if (env.disk.list(part).length > 0)
-      throw new LostFolder({
-        action: `use "${dataDir}"`,
-        problem:
-          `"${part}" holds data, but the file identity is missing, so this server cannot tell which node the ` +
-          "data belongs to",
-        advice: advice.replaceNode,
-      });
   createBoots(env.disk, dataDir);
   const identity = aloneIdentity(config.me, newId(env) as NodeId);
   writeIdentity(env.disk, dataDir, identity);
   return new DataFolder(env, config, identity, report);
+}
+
+/** The checks of `openDataFolder`, which change nothing. Returns the identity, or undefined for an empty folder. */
+export function checkDataFolder(
+  disk: Disk,
+  config: ServerConfig,
+  isJoining = false,
+  report: (line: string) => void = () => {},
+  level = supportedLevel,
+): FolderIdentity | undefined {
+  const { dataDir } = config;
+  let found = readIdentity(disk, dataDir);
+  if (found === undefined) {
+    for (const part of [logFolder(dataDir), `${dataDir}/store`])
+      if (disk.list(part).length > 0)
+        throw new LostFolder({
+          action: `use "${dataDir}"`,
+          problem:
+            `"${part}" holds data, but the file identity is missing, so this server cannot tell which node the ` +
+            "data belongs to",
+          advice: advice.replaceNode,
+        });
+    return undefined;
+  }
+  assert(found.state !== "restoring", "an interrupted restore is refused before its folder is opened");
+  // etcd's flags give a member no place in a list, so the place counts only while the cluster forms.
+  const hasNoPlace = config.etcd?.nativeClients === true;
+  if (hasNoPlace && found.state === "alone" && found.origin === undefined)
+    found = { ...found, place: config.me };
+  if (!hasNoPlace || found.state !== "formed") checkIdentity(config, found);
+  checkFeatureLevel(`"${dataDir}"`, found.origin?.level ?? 1, level);
+  if (isJoining) checkMayJoin(dataDir, found, report);
+  if (found.state === "formed") checkHasLog(disk, dataDir);
+  if (found.origin !== undefined && found.state !== "formed") checkPrepared(disk, config, found);
+  const condemned = condemnationOf(disk, dataDir);
+  if (condemned === undefined) return found;
+  throw condemned.what === "state"
+    ? new KvraftError("CORRUPTION", condemned.why)
+    : new LostFolder(condemned.why);
 }
 
 /**
@@ -380,19 +395,10 @@ function startPrepared(env: Env, config: ServerConfig, { place, origin }: Folder
 }
 
 /**
- * Checks a data folder that was restored from a backup. Throws if the restore is incomplete, or was made for a different
- * list of servers. Called at each start until the cluster is formed.
+ * Checks a data folder that was restored from a backup. Throws if it was made for a different list of servers.
+ * Called at each start until the cluster is formed.
  */
-function checkPrepared(
-  disk: Disk,
-  { dataDir, servers }: ServerConfig,
-  { state, origin }: FolderIdentity,
-): void {
-  if (state === "restoring")
-    throw new KvraftError(
-      "IDENTITY",
-      `Cannot use "${dataDir}": a restore into it was interrupted; run "kvraft snapshot restore" again, which begins anew`,
-    );
+function checkPrepared(disk: Disk, { dataDir, servers }: ServerConfig, { origin }: FolderIdentity): void {
   const found = formatAddresses(servers);
   if (origin!.founders === undefined && origin!.servers !== found)
     throw new KvraftError(

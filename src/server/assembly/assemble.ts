@@ -10,8 +10,8 @@ import { isDamage } from "../../lib/damage.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
 import { tcpUrlsOf } from "../../lib/listen-url.ts";
 import { KVServer, type KVServerOptions } from "../kv-server.ts";
-import { ServerSecurity } from "../security/server-security.ts";
 import { checkDirectory, prepareDirectory } from "../start/data-directory.ts";
+import { checkSecurity } from "../start/rehearsal.ts";
 import { portHostOf } from "./port-host-of.ts";
 
 /** The errors themselves advise replacing the node, which needs a cluster that works. */
@@ -101,13 +101,10 @@ export async function checkServer(
     await checkDirectory(env.disk, config);
   } catch (error) {
     // Whoever checks a configuration need not have the rights of the server.
-    if (!(error instanceof KvraftError) || error.code === "FORMAT") throw error;
+    if (!(error instanceof KvraftError) || error.code === "FORMAT" || error.code === "IDENTITY") throw error;
   }
   await checkBackups(config);
-  const checked = { ...config };
-  for (const key of ["tls", "peerTls"] as const)
-    if (config[key]?.selfSignedMs !== undefined) delete checked[key];
-  new ServerSecurity(env, checked, log).stop();
+  checkSecurity(env, config, { log });
 }
 
 async function signOwnCertificates(

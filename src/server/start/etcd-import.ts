@@ -1,23 +1,16 @@
-/**
- * Imports what `etcdutl snapshot restore` has left in a directory. An import counts once etcd's file `db` has another name.
- * Until then etcd may run in the directory, so each start checks etcd's files and imports them anew. `member` and `wal`
- * may be mounts, so they keep their names.
- */
+/** Checks and reads what `etcdutl snapshot restore` has left in a directory. */
 
 import { ContentChecksum } from "../../backup/content-checksum.ts";
 import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import { replaceEtcdFiles } from "../../directory/etcd-swap.ts";
 import { restoreAgain } from "../../directory/inspect.ts";
-import { memberLayoutOf, writeWalNote } from "../../directory/layout.ts";
-import { takeFolderLock } from "../../directory/node-files.ts";
+import { memberLayoutOf } from "../../directory/layout.ts";
 import { prepareFolder } from "../../directory/restore.ts";
 import type { Disk } from "../../env/disk/disk.ts";
-import { isEtcdLogFile } from "../../env/disk/etcd-folder.ts";
-import { renameDurably } from "../../env/disk/rename-durably.ts";
 import type { Env } from "../../env/env.ts";
 import { runInTurns } from "../../env/in-turns.ts";
 import { EtcdSnapshot } from "../../etcd/snapshot/etcd-snapshot.ts";
 import { type RestoredWal, readRestoredWal } from "../../etcd/snapshot/restored-wal.ts";
-import { Store } from "../../leveldb/store.ts";
 import { formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -27,11 +20,11 @@ import { isMemberName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Founders } from "../../replica/folder/identity.ts";
 import { whileAnswering } from "./preparing-ports.ts";
+import { rehearseStart } from "./rehearsal.ts";
 import { startProgress } from "./start-progress.ts";
 
 type Log = (level: LogLevel, line: string) => void;
 
-const importedSuffix = ".imported";
 const saveFirst =
   "Start etcd on it, stop the programs that write, and run:\n  etcdctl snapshot save etcd.db\n" +
   "Then stop etcd, move the directory away on each machine, and run there, with the flags of that member:\n" +
@@ -43,59 +36,18 @@ export async function importEtcdData(
   log: Log,
   signal?: AbortSignal,
 ): Promise<void> {
-  const { disk } = env;
-  const { db, newDb, importMark } = memberLayoutOf(config.dataDir);
-  checkImportable(disk, config);
-  disk.createFolder(newDb, "private");
-  using held = new DisposableStack();
-  held.adopt(takeFolderLock(disk, newDb), (lock) => lock.release());
-  let imported: string;
-  try {
-    // Another process may have finished the import before this one got the lock.
-    const wal = checkImportable(disk, config);
-    removeEarlierImport(env, config.dataDir);
-    imported = await whileAnswering({ env, config, log }, () =>
-      importDatabase(env, config, wal, log, signal),
-    );
-    // etcd may have been started meanwhile.
-    checkImportable(disk, config);
-  } catch (error) {
-    Store.destroy(env, `${newDb}/store`);
-    for (const name of disk.list(newDb)) disk.remove(`${newDb}/${name}`);
-    disk.removeFolder?.(newDb);
-    throw error;
-  }
-  disk.rename(db, importMark);
-  finishImport(disk, config);
-  log("info", `imported ${imported} from etcd's files; you may delete "${db}${importedSuffix}"`);
-}
-
-/** Puts a complete import in the place of etcd's files. Each step can be repeated. */
-export function finishImport(disk: Disk, { dataDir, etcd }: ServerConfig): void {
-  const { snap, wal, db, newDb, importMark } = memberLayoutOf(dataDir);
-  disk.syncFolder(snap);
-  if (!disk.exists(db)) renameDurably(disk, newDb, db);
-  writeWalNote(disk, wal);
-  // These files hold only the list of members, and the WAL would add 64 MB of zeros to each copy of `member`.
-  for (const folder of [etcd?.walDir ?? wal, snap].filter((each) => disk.exists(each))) {
-    for (const name of disk.list(folder)) if (isEtcdLogFile(name)) disk.remove(`${folder}/${name}`);
-    disk.syncFolder(folder);
-  }
-  renameDurably(disk, importMark, db + importedSuffix);
-}
-
-/** Removes what an interrupted import has left. That of 0.7.0 lies beside `member`. */
-function removeEarlierImport(env: Env, dataDir: string): void {
-  const { disk } = env;
-  const { db, importMark } = memberLayoutOf(dataDir);
-  if (disk.exists(importMark)) renameDurably(disk, importMark, db + importedSuffix);
-  if (!disk.exists(`${dataDir}/identity`)) return;
-  using held = new DisposableStack();
-  held.adopt(takeFolderLock(disk, dataDir), (lock) => lock.release());
-  Store.destroy(env, `${dataDir}/store`);
-  disk.removeFolder?.(`${dataDir}/store`);
-  for (const name of ["identity", "LOCK"]) disk.remove(`${dataDir}/${name}`);
-  disk.syncFolder(dataDir);
+  const imported = await replaceEtcdFiles(env, config, {
+    check: () => void checkImportable(env.disk, config),
+    fill: () => {
+      rehearseStart(env, config);
+      const wal = checkImportable(env.disk, config);
+      return whileAnswering({ env, config, log }, () => importDatabase(env, config, wal, log, signal));
+    },
+  });
+  log(
+    "info",
+    `imported ${imported} from etcd's files; you may delete "${memberLayoutOf(config.dataDir).imported}"`,
+  );
 }
 
 /** Throws FORMAT for data of etcd that cannot be imported. Changes nothing. */

@@ -2,8 +2,9 @@
 
 import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { isForceSpent, settleSwap, swapNodes } from "../../directory/forced-swap.ts";
-import { deleteNodeFiles, immovablePartOf, lockDataFolder } from "../../directory/node-files.ts";
-import { finishSettingAside } from "../../directory/set-aside.ts";
+import { deleteNodeFiles, immovablePartOf } from "../../directory/node-files.ts";
+import { finishInterrupted, openDirectory } from "../../directory/open.ts";
+import type { RejoinMark } from "../../directory/set-aside.ts";
 import { StoppedNode } from "../../directory/stopped-node.ts";
 import type { Env } from "../../env/env.ts";
 import { type FeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
@@ -46,9 +47,8 @@ export async function forceNewCluster(
   signal?: AbortSignal,
 ): Promise<void> {
   const { env, log = () => {}, level = supportedLevel } = options;
-  using held = new DisposableStack();
-  held.adopt(lockDataFolder(env.disk, config.dataDir), (lock) => lock.release());
-  settleSwap(env.disk, config.dataDir);
+  using _folder = openDirectory(env.disk, config.dataDir, "use");
+  const mark = finishInterrupted(env.disk, config.dataDir);
   if (isForceSpent(env.disk, config.dataDir))
     return log(
       "warn",
@@ -58,7 +58,7 @@ export async function forceNewCluster(
   const progress = startProgress(env.clock, (line) => log("info", `forcing a new cluster: ${line}`), signal);
   const forcing = { ...options, config, level, log, progress };
   try {
-    log("warn", await whileAnswering(forcing, () => force(forcing)));
+    log("warn", await whileAnswering(forcing, () => force(forcing, mark)));
   } catch (error) {
     if (!isDamage(error)) throw error;
     throw refusal(
@@ -71,16 +71,14 @@ export async function forceNewCluster(
 }
 
 /** Returns what was done, in words. */
-async function force(forcing: Forcing): Promise<string> {
+async function force(forcing: Forcing, mark: RejoinMark | undefined): Promise<string> {
   const [{ disk }, { dataDir }] = [forcing.env, forcing.config];
-  const mark = finishSettingAside(disk, dataDir);
   if (mark?.stage === "retired" || mark?.stage === "unusable") throw new KvraftError("CORRUPTION", mark.why);
   if (condemnationOf(disk, dataDir)?.what === "state")
     throw new KvraftError("CORRUPTION", "its state differs from that of the other members");
   const identity = readIdentity(disk, dataDir);
   if (identity?.state === "formed" || identity?.state === "joined") return forceMember(forcing, identity);
-  if (identity?.origin !== undefined && identity.state !== "restoring")
-    return forceRestored(forcing, identity.origin);
+  if (identity?.origin !== undefined) return forceRestored(forcing, identity.origin);
   return unchanged("the data folder has no cluster");
 }
 

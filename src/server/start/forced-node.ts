@@ -6,7 +6,7 @@ import { LastEventRows } from "../../backup/last-events.ts";
 import { restoredRevision } from "../../backup/restored-state.ts";
 import { type SavedRow, savedRowOf } from "../../backup/state-row.ts";
 import type { ServerConfig } from "../../config/config.ts";
-import { newNodeName } from "../../directory/forced-swap.ts";
+import { names } from "../../directory/layout.ts";
 import { prepareFolder } from "../../directory/restore.ts";
 import type { StoppedNode } from "../../directory/stopped-node.ts";
 import type { Env } from "../../env/env.ts";
@@ -54,7 +54,7 @@ export async function buildForcedNode(
   checkSpace(env, given.dataDir, state.bytes);
   const revision = given.etcd?.keepRevision ? state.revision : restoredRevision(state);
   const origin = soleOrigin(env, given, state);
-  const config = { ...given, dataDir: `${given.dataDir}/${newNodeName}` };
+  const config = { ...given, dataDir: `${given.dataDir}/${names.forceNew}` };
   env.disk.createFolder(config.dataDir, "private");
   await prepareFolder(
     state,

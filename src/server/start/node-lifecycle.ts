@@ -1,15 +1,8 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
-import { setForceSpent, settleSwap } from "../../directory/forced-swap.ts";
-import { lockDataFolder } from "../../directory/node-files.ts";
-import {
-  deleteSpareFolders,
-  finishSettingAside,
-  learnerFolder,
-  type RejoinMark,
-  removeMark,
-  voterFolder,
-  writeMark,
-} from "../../directory/set-aside.ts";
+import { setForceSpent } from "../../directory/forced-swap.ts";
+import { names } from "../../directory/layout.ts";
+import { finishInterrupted, openDirectory } from "../../directory/open.ts";
+import { deleteSpareFolders, type RejoinMark, removeMark, writeMark } from "../../directory/set-aside.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
@@ -96,7 +89,7 @@ export class NodeLifecycle {
     const { env, config } = options;
     this.#options = options;
     this.#majority = new Majority(env.clock);
-    this.#lock = lockDataFolder(env.disk, config.dataDir);
+    this.#lock = openDirectory(env.disk, config.dataDir, "use");
     this.#standIn = aloneIdentity(config.me, (config.rejoin === undefined ? noId : newId(env)) as NodeId);
     try {
       this.#withRoom(() => this.#open());
@@ -243,9 +236,8 @@ export class NodeLifecycle {
 
   #open(): void {
     const { env, config, join, level, log } = this.#options;
-    settleSwap(env.disk, config.dataDir);
+    const mark = finishInterrupted(env.disk, config.dataDir);
     setForceSpent(env.disk, config.dataDir, config.forceNewCluster === true);
-    const mark = finishSettingAside(env.disk, config.dataDir);
     try {
       if (config.rejoin !== undefined && mark?.stage === "unusable") throw damageOf(mark);
       const folder = openDataFolder(env, config, join !== undefined, (line) => log("warn", line), level);
@@ -301,7 +293,7 @@ export class NodeLifecycle {
       this.#orFail(() => {
         this.#lock.release();
         this.#lock = { release() {} };
-        this.#lock = lockDataFolder(env.disk, config.dataDir);
+        this.#lock = openDirectory(env.disk, config.dataDir, "use");
         this.#reopen();
       }),
     );
@@ -499,7 +491,7 @@ export class NodeLifecycle {
           // The others may have counted on this node for the next permit, if its log has lost its own by now.
           const own = this.node?.replica.members.inForce.list.find(({ nodeId }) => nodeId === oldId);
           if (own !== undefined && wasVoter === 1 && own.mayLeave === undefined) return ask();
-          const folder = wasVoter === 1 ? voterFolder : learnerFolder;
+          const folder = wasVoter === 1 ? names.setAside : names.setAsideLearner;
           this.#setAside({ stage: "clearing", why, oldId, clusterId, folder, isSpare: allHold === 1 });
         });
       ask();

@@ -1,12 +1,13 @@
 import { expect, test } from "bun:test";
-import { resetMarkName, writeResetMark } from "../../../src/directory/reset-mark.ts";
+import { names } from "../../../src/directory/layout.ts";
+import { writeResetMark } from "../../../src/directory/reset-mark.ts";
 import { replaceFile } from "../../../src/env/disk/replace-file.ts";
 import type { Env } from "../../../src/env/env.ts";
 import { usersCommand } from "../../../src/kv/command.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { UsersStage } from "./users-stage.ts";
 
-const path = `data/${resetMarkName}`;
+const path = `data/${names.authReset}`;
 
 test("a mark on one follower switches users off on all nodes, once, and only while it is fresh", async () => {
   const stage = await new UsersStage().start();
@@ -14,7 +15,7 @@ test("a mark on one follower switches users off on all nodes, once, and only whi
   const token = await stage.tokenOf("root");
   const restart = async (mark: Uint8Array, line: string) => {
     await follower.stop();
-    replaceFile(follower.disk, "data", resetMarkName, mark);
+    replaceFile(follower.disk, "data", names.authReset, mark);
     follower.start();
     await world.until(() => follower.lines.some((each) => each.includes(line)), line);
     expect(follower.disk.exists(path)).toBe(false);
@@ -22,7 +23,7 @@ test("a mark on one follower switches users off on all nodes, once, and only whi
   };
   const env = { disk: follower.disk, clock: world.clock, random32: () => 7 } as unknown as Env;
   await follower.stop();
-  expect(() => writeResetMark(env, "elsewhere")).toThrow("not the data folder of a server");
+  expect(() => writeResetMark(env, "elsewhere")).toThrow("there is no such folder");
   writeResetMark(env, "data");
   const mark = follower.disk.read(path)!;
   expect(await restart(mark, "Users are off after a reset")).toBe("ErrNoKey");

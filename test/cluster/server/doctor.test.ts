@@ -230,6 +230,7 @@ describe("a folder that cannot be examined", () => {
     expect(failureOf(env, "other").message).toStartWith(
       'Cannot check "other": there is no such folder; name ',
     );
+    disk.open(`${folder}/LOCK`, "create").close();
     disk.lock = () => undefined;
     expect(failureOf(env, folder).code).toBe("LOCKED");
     expect(failureOf(env, folder).message).toBe(
@@ -237,8 +238,17 @@ describe("a folder that cannot be examined", () => {
     );
   });
 
+  test("has no file to lock, and gets a server during the check", () => {
+    const disk = stopped.copy();
+    const steps = examineDataFolder({ disk, tables: new MemoryTables(disk) }, folder);
+    steps.next();
+    disk.open(`${folder}/LOCK`, "create").close();
+    expect(() => [...steps]).toThrow("another process uses it");
+  });
+
   test("is locked until the check ends", () => {
     const disk = stopped.copy();
+    disk.open(`${folder}/LOCK`, "create").close();
     let held = 0;
     disk.lock = () => {
       held++;

@@ -260,12 +260,12 @@ test("a server names an interrupted restore, and the restore starts again from t
   expect(await cluster.client().get("old 29")).toBe("29");
 }, 60_000);
 
-test("a restore is refused for a restored folder, for the folder of a running server, and for the folder of a member", async () => {
+test("a restore replaces a restored folder, but not that of a running server, or of a member", async () => {
   await using cluster = await prepared();
   const again = () => kvraft(["snapshot", "restore", backup, cluster.servers[0]!.configPath]);
   expect(await again()).toMatchObject({
-    code: 2,
-    stderr: expect.stringContaining("the folder is not empty"),
+    code: 0,
+    stderr: expect.stringContaining("replaced an earlier restore"),
   });
   cluster.restart(0);
   await until("it waits", () => cluster.logOf(0).includes("waiting for"));

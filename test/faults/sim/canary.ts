@@ -45,6 +45,8 @@ export interface Canary {
   readonly hasEtcdClients?: boolean;
   /** Search only runs with a forced cluster. */
   readonly hasForce?: boolean;
+  /** Search only runs with etcd's layout. */
+  readonly hasLayout?: boolean;
   /** Search only worlds with `rejoin` and these kinds of loss. */
   readonly losses?: readonly LossKind[];
   /**

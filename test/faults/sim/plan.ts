@@ -324,6 +324,8 @@ export interface Plan {
   readonly etcdClients?: number;
   /** A second world follows, in which a survivor forces a new cluster. */
   readonly hasForce?: boolean;
+  /** A second world follows, in which a machine crashes while it changes etcd's layout. */
+  readonly hasLayout?: boolean;
   /** The port for the other servers. Undefined when the servers use the port for clients. */
   readonly peerPort?: number;
   readonly clients: readonly ClientPlan[];

@@ -2,6 +2,7 @@ import { messageOf } from "../../../src/lib/error.ts";
 import type { Coverage } from "./coverage.ts";
 import { ForceWorld } from "./force-world.ts";
 import type { Effect } from "./incident-effects.ts";
+import { LayoutWorld } from "./layout-world.ts";
 import type { LossKind } from "./losses.ts";
 import type { IncidentKind, Plan } from "./plan.ts";
 import type { StoreWork } from "./sim-workers.ts";
@@ -53,11 +54,13 @@ function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Rep
   const simulation = new Simulation(plan);
   simulation.trace.onLine = onLine;
   const forced = plan.hasForce ? new ForceWorld(plan, (line) => simulation.trace.add(line)) : undefined;
+  const layout = plan.hasLayout ? new LayoutWorld(plan, (line) => simulation.trace.add(line)) : undefined;
   let reason: string | undefined;
   let stack = "";
   try {
     simulation.run();
     forced?.run();
+    layout?.run();
   } catch (error) {
     reason = messageOf(error);
     stack = stackOf(error);
@@ -73,7 +76,7 @@ function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Rep
     events,
     virtualMs: timeline.nowMs,
     storeWork: simulation.storeWork,
-    coverage: { ...simulation.coverage, ...forced?.counts },
+    coverage: { ...simulation.coverage, ...forced?.counts, ...layout?.counts },
     effects: simulation.effects,
     lossesDone: simulation.lossesDone,
     fingerprint: Bun.hash(

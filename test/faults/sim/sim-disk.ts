@@ -64,6 +64,8 @@ export class SimDisk {
     flips: 0,
     wipes: 0,
   };
+  /** Whether only the sync of the target folder makes a move durable. Otherwise that of either folder does. */
+  movesNeedTargetSync = false;
   readonly #timeline: Timeline;
   readonly #prng: Prng;
   readonly #fates: Prng;
@@ -164,13 +166,18 @@ export class SimDisk {
     return names.sort();
   }
 
+  listFolders(folder: string): string[] {
+    const inside = [...this.#folders].filter((path) => path.includes("/") && folderOf(path) === folder);
+    return inside.map((path) => path.slice(folder.length + 1)).sort();
+  }
+
   createFolder(path: string): void {
     this.#folders.add(path);
     if (path.includes("/")) this.createFolder(folderOf(path));
   }
 
   exists(path: string): boolean {
-    return this.#names.has(path) || this.#folders.has(path);
+    return this.#names.has(path) || this.#folders.has(path.replace(/\/\.$/, ""));
   }
 
   find(path: string): SimFile | undefined {
@@ -194,8 +201,9 @@ export class SimDisk {
       names.set(to, file);
     };
     this.#change(to, move);
-    // The move is atomic, and the sync of either folder makes it durable.
-    if (folderOf(from) !== folderOf(to)) this.#change(from, move);
+    // The move is atomic: the old name goes only if the new one is there.
+    const leave: NameChange = (names) => names.get(to) === file && names.delete(from);
+    if (folderOf(from) !== folderOf(to)) this.#change(from, this.movesNeedTargetSync ? leave : move);
   }
 
   remove(path: string): void {
@@ -375,6 +383,10 @@ class ProcessDisk implements Disk {
 
   list(path: string): string[] {
     return this.#disk.list(path);
+  }
+
+  listFolders(path: string): string[] {
+    return this.#disk.listFolders(path);
   }
 
   exists(path: string): boolean {

@@ -9,18 +9,6 @@ import type { Canary } from "./canary.ts";
 
 const embeddedOnly = { because: "no server uses the embedded database; test/unit/embedded/crash.test.ts" };
 
-const settingAside = {
-  because: "the other voters hold all that such a folder has; test/unit/replica/set-aside.test.ts",
-};
-
-const importing = { because: "no simulated server has a folder of etcd" };
-const moving = {
-  because: "no simulated server has etcd's layout; test/e2e/recovery/interrupted-move.test.ts",
-};
-const swapping = {
-  because: "it takes a kill and a power cut at two exact steps; test/faults/sim/set-aside.test.ts",
-};
-
 /** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
 const sites: Record<string, { readonly canary: string } | { readonly because: string }> = {
   "src/cli/output/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
@@ -34,14 +22,26 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   },
   "src/backup/spooled-state.ts: this.#file.sync();": { because: "the file is temporary" },
   "src/etcd/snapshot/export.ts: file.sync();": { because: "no simulated server makes backups" },
-  "src/server/start/etcd-import.ts: disk.syncFolder(dataDir);": importing,
-  "src/server/start/etcd-import.ts: disk.syncFolder(folder);": importing,
-  "src/server/start/etcd-import.ts: disk.syncFolder(snap);": importing,
-  "src/directory/flat-move.ts: disk.syncFolder(dataDir);": moving,
+  "src/directory/etcd-swap.ts: disk.syncFolder(snap);": { canary: "sync-import-mark-removed" },
+  "src/directory/etcd-swap.ts: disk.syncFolder(folder);": { canary: "sync-etcd-log-removed" },
   "src/directory/flat-move.ts: for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);":
-    moving,
-  'src/env/disk/rename-durably.ts: disk.syncFolder(to.slice(0, to.lastIndexOf("/")));': swapping,
-  "src/directory/forced-swap.ts: disk.syncFolder(dataDir);": swapping,
+    { canary: "sync-move-resumed-removed" },
+  "src/directory/flat-move.ts: disk.syncFolder(dataDir);": { canary: "sync-move-end-removed" },
+  "src/directory/node-files.ts: disk.syncFolder(folder);": { canary: "sync-removal-removed" },
+  "src/directory/node-files.ts: disk.syncFolder(to + part);": { canary: "sync-moved-to-removed" },
+  "src/directory/node-files.ts: if (disk.exists(from + part)) disk.syncFolder(from + part);": {
+    canary: "sync-moved-from-removed",
+  },
+  "src/directory/node-files.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);": {
+    canary: "sync-deleted-node-removed",
+  },
+  "src/directory/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": {
+    canary: "sync-rejoin-mark-removed",
+  },
+  "src/directory/forced-swap.ts: disk.syncFolder(dataDir);": { canary: "sync-swap-marks-removed" },
+  'src/env/disk/rename-durably.ts: disk.syncFolder(to.slice(0, to.lastIndexOf("/")));': {
+    canary: "sync-rename-removed",
+  },
   "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
   "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
   "src/embedded/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,
@@ -71,11 +71,6 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
       "the process must die between the rename of a file and the sync of its folder, and a power cut must follow soon; " +
       "test/faults/sim/sim.test.ts, seed 133955846442085",
   },
-  "src/directory/set-aside.ts: if (mark !== undefined) disk.syncFolder(dataDir);": settingAside,
-  "src/directory/node-files.ts: disk.syncFolder(to + part);": settingAside,
-  "src/directory/node-files.ts: if (disk.exists(from + part)) disk.syncFolder(from + part);": settingAside,
-  "src/directory/node-files.ts: if (disk.exists(folder + part)) disk.syncFolder(folder + part);":
-    settingAside,
   "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
   "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },
   "src/raftlog/log-writer.ts: this.#disk.syncFolder(this.#folder);": { canary: "sync-log-folder-removed" },
@@ -166,4 +161,9 @@ for (const [place, how] of Object.entries(sites)) {
 test("each safety step has a canary", () => {
   for (const name of Object.values(steps))
     expect(existsSync(`test/faults/sim/canaries/${name}.ts`)).toBe(true);
+});
+
+test("no sync of the data directory is exempt", () => {
+  const exempt = Object.keys(sites).filter((place) => "because" in sites[place]);
+  expect(exempt.filter((place) => /^src\/(directory|server)\//.test(place))).toEqual([]);
 });

@@ -15,7 +15,8 @@ import {
   type ServerConfig,
 } from "../../../src/config/config.ts";
 import { examineDataFolder } from "../../../src/directory/examination.ts";
-import { checkRestorable, restore } from "../../../src/directory/restore.ts";
+import { findFolder } from "../../../src/directory/open.ts";
+import { restore } from "../../../src/directory/restore.ts";
 import { StoppedNode } from "../../../src/directory/stopped-node.ts";
 import { BunDisk } from "../../../src/env/disk/bun-disk.ts";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
@@ -61,7 +62,7 @@ async function restoreFrom(path: string, config: ServerConfig): Promise<number> 
   const reader = new BackupReader(path);
   const env = realEnv();
   try {
-    checkRestorable(env, config.dataDir);
+    findFolder(env.disk, config.dataDir, "restore into");
     return await restore(finish(reader.check()), reader.rows(), { env, config, progress: () => {} });
   } finally {
     reader.close();
@@ -164,13 +165,13 @@ test("a restore does not change a folder that is not empty, and an empty backup 
   expect(readdirSync(config.dataDir)).toEqual(["sub"]);
   const other = { ...config, dataDir: join(folder, "deep", "er") };
   await restoreFrom(path, other);
-  await expect(restoreFrom(path, other)).rejects.toMatchObject({ code: "EXISTS" });
   const server = await start(other);
   await using client = clientOf(other.servers);
   expect(await client.get("a")).toBeUndefined();
   await client.put("a", "1");
   expect(await client.getRecord("a")).toMatchObject({ created: 2 ** 32 + 101 });
   await stop(server);
+  await expect(restoreFrom(path, other)).rejects.toMatchObject({ code: "EXISTS" });
 }, 20_000);
 
 test("a backup of a stopped node contains the writes in its log, and its folder does not change", async () => {
@@ -376,5 +377,5 @@ test("a folder that is missing, is in use, or has no cluster yet is refused with
     StoppedNode.open({ env, folder: path, withUncommitted: false, report: () => {} });
   expect(open(join(folder, "no"))).toThrow(`Cannot back up "${folder}/no": there is no such folder`);
   writeFileSync(join(folder, "file"), "");
-  expect(open(folder)).toThrow("it has no identity file");
+  expect(open(folder)).toThrow("it holds no identity");
 });

@@ -193,9 +193,9 @@ describe("snapshot inspect and restore", () => {
     expect(made.out).toMatch(
       /^prepared ".*data" with 2 keys at revision 4294967396, for place 0 of 1; start the server\n$/,
     );
-    expect(await world.run("snapshot", "restore", path, "n.yml")).toMatchObject({
+    expect(await world.run("snapshot", "restore", path, "n.yml", "--data-dir", folder)).toMatchObject({
       status: 2,
-      err: `kvraft: Cannot restore into "${folder}/data": the folder is not empty; move what is there away, or name another one by --data-dir. One server of a cluster that lives is never restored: empty its folder and start it with --join\n`,
+      err: `kvraft: Cannot restore into "${folder}": the folder is not empty; move what is there away, or name another one by --data-dir. One server of a cluster that lives is never restored: empty its folder and start it with --join\n`,
     });
     const other = [`--data-dir=${folder}/other/`, "-o", "json"];
     const { out } = await world.run("snapshot", "restore", path, "n.yml", ...other);
@@ -216,7 +216,7 @@ describe("snapshot inspect and restore", () => {
       "servers",
     ]);
     expect(await world.run("snapshot", "restore", path, "n.yml", "--token", "drill")).toMatchObject({
-      status: 2,
+      status: 0,
     });
   });
 

@@ -46,12 +46,16 @@ test("files are written, renamed and removed in memory only", async () => {
   ]);
 });
 
-test("a folder that was only made in memory can be locked, and is not made for that", () => {
+test("a lock makes no file, and one whose file exists is real", () => {
   const disk = new OverlayDisk(new BunDisk());
   disk.createFolder(`${folder}/new`);
   disk.lock(`${folder}/new/LOCK`)!.release();
   expect(readdirSync(folder)).not.toContain("new");
-  expect(() => disk.lock(`${folder}/other/LOCK`)).toThrow("Cannot lock");
+  disk.lock(`${folder}/LOCK`)!.release();
+  expect(readdirSync(folder)).not.toContain("LOCK");
+  const held = new BunDisk().lock(`${folder}/LOCK`)!;
+  expect(disk.lock(`${folder}/LOCK`)).toBeUndefined();
+  held.release();
 });
 
 test("a write does not change bytes that were read before", () => {

@@ -223,7 +223,15 @@ export class CrashDisk implements Disk {
     return names.sort();
   }
 
+  listFolders(path: string): string[] {
+    const below = [...this.#names.keys()].filter(
+      (name) => name.startsWith(`${path}/`) && folderOf(name) !== path,
+    );
+    return [...new Set(below.map((name) => name.slice(path.length + 1).split("/")[0]))].sort();
+  }
+
   exists(path: string): boolean {
+    if (path.endsWith("/.")) return !this.#names.has(path.slice(0, -2)) && this.exists(path.slice(0, -2));
     return this.#names.has(path) || this.#unsyncedNames.has(path) || this.list(path).length > 0;
   }
 

@@ -3,7 +3,11 @@ import type { Canary } from "../canary.ts";
 export const canary: Canary = {
   fault: "A start without the flag does not finish the swap that a crash has interrupted.",
   edits: [
-    { file: "src/server/start/node-lifecycle.ts", from: "settleSwap(env.disk, config.dataDir);", to: "" },
+    {
+      file: "src/server/start/node-lifecycle.ts",
+      from: "finishInterrupted(env.disk, config.dataDir);",
+      to: "undefined;",
+    },
   ],
   hasForce: true,
   isStatic: true,

@@ -1,0 +1,222 @@
+/** The one way into a data directory: find the data folder, refuse what the purpose cannot use, and lock. */
+import type { Disk, DiskLock } from "../env/disk/disk.ts";
+import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
+import { isFolder, namesIn } from "../env/disk/path-kind.ts";
+import { advice, joined } from "../lib/advice.ts";
+import { assert, unreachable } from "../lib/assert.ts";
+import { type ErrorCode, type Explanation, KvraftError } from "../lib/error.ts";
+import { isSwapping, settleSwap } from "./forced-swap.ts";
+import { type DirectoryState, type EtcdLayoutSettings, inspectDirectory, inspectMember } from "./inspect.ts";
+import { createDataFolder, layoutBelow, names, roleOf } from "./layout.ts";
+import { finishSettingAside, type RejoinMark, setAsideFolderOf } from "./set-aside.ts";
+
+/** Each is the verb of its errors. */
+export type Purpose = "use" | "check" | "back up" | "restore into" | "mark";
+
+export interface OpenDirectory extends DiskLock, Disposable {
+  readonly state: DirectoryState;
+  /** Throws LOCKED if a reader has found no file to lock, and a server has come since. Call it after the last read. */
+  confirm(): void;
+}
+
+const whenLocked: Record<Purpose, Omit<Explanation, "action">> = {
+  use: {
+    problem: "the folder is locked by another process",
+    advice: joined("stop it, or ", advice.otherFolder),
+  },
+  check: {
+    problem: "another process uses it",
+    advice: "stop the server that has it as its dataDir, and try again",
+  },
+  "back up": {
+    problem: "a server uses it",
+    advice: "stop that server, or back up the running cluster without --data-dir",
+  },
+  "restore into": { problem: "another process uses the folder", advice: "stop the server first" },
+  mark: { problem: "its server is running", advice: "stop that server first" },
+};
+
+/**
+ * Returns the state of a directory, or throws the KvraftError that says why it does not serve the purpose. Changes nothing.
+ * Except for a server, `path` may also be the folder `member`.
+ */
+export function findFolder(
+  disk: Disk,
+  path: string,
+  purpose: Purpose,
+  etcd?: EtcdLayoutSettings,
+): DirectoryState {
+  const isMember =
+    purpose !== "use" && isFolder(disk, layoutBelow(path).db) && !disk.exists(`${path}/${names.identity}`);
+  const state = isMember ? inspectMember(disk, path) : inspectDirectory(disk, path, etcd);
+  const refusal = refusalOf(disk, state, purpose);
+  if (refusal === undefined) return state;
+  if (refusal instanceof KvraftError) throw refusal;
+  throw new KvraftError(refusal.code, { action: `${purpose} "${path}"`, ...refusal });
+}
+
+/** Like `findFolder`, and locks the data folder. A server and a restore create it. A check and a backup write nothing. */
+export function openDirectory(disk: Disk, path: string, purpose: Purpose): OpenDirectory {
+  const { folder } = findFolder(disk, path, purpose);
+  // A server is given its data folder, because only the start before it may import or move.
+  if (purpose === "use" && folder !== path) refuseEtcdFolder(disk, path, purpose);
+  if (purpose === "use" || purpose === "restore into") createDataFolder(disk, folder);
+  // A new LOCK would belong to this user, and could keep the server's user out.
+  const isUnlocked = (): boolean => !namesIn(disk, folder).includes(names.lock);
+  const lock =
+    (purpose === "check" || purpose === "back up") && isUnlocked()
+      ? undefined
+      : lockDataFolder(disk, folder, purpose);
+  const release = (): void => lock?.release();
+  try {
+    // Another process may have changed the folder before this one got the lock.
+    const state = findFolder(disk, path, purpose);
+    if (state.folder !== folder) throw lockedError(folder, purpose);
+    const confirm = (): void => {
+      if (lock === undefined && !isUnlocked()) throw lockedError(folder, purpose);
+    };
+    return { state, confirm, release, [Symbol.dispose]: release };
+  } catch (error) {
+    release();
+    throw error;
+  }
+}
+
+/** For a step that changes the layout, and so has judged the directory itself. */
+export function lockDataFolder(disk: Disk, folder: string, purpose: Purpose = "use"): DiskLock & Disposable {
+  const lock = disk.lock(`${folder}/${names.lock}`);
+  if (lock === undefined) throw lockedError(folder, purpose);
+  return { release: () => lock.release(), [Symbol.dispose]: () => lock.release() };
+}
+
+/** Finishes what a crash has interrupted in a data folder that a server has locked. Returns the mark of a rejoin. */
+export function finishInterrupted(disk: Disk, folder: string): RejoinMark | undefined {
+  settleSwap(disk, folder);
+  const mark = finishSettingAside(disk, folder);
+  assert(!isSwapping(disk, folder) && mark?.stage !== "moving", "a folder has the files of one node");
+  return mark;
+}
+
+function lockedError(folder: string, purpose: Purpose): KvraftError {
+  const action = `${purpose === "use" ? "open" : purpose} "${folder}"`;
+  return new KvraftError("LOCKED", { action, ...whenLocked[purpose] });
+}
+
+type Refusal = KvraftError | (Explanation & { readonly code: ErrorCode }) | undefined;
+
+function refusalOf(disk: Disk, state: DirectoryState, purpose: Purpose): Refusal {
+  const interrupted = (step: string, more = ""): Refusal =>
+    purpose === "use"
+      ? undefined
+      : {
+          code: "FORMAT",
+          problem: `its server was stopped while it ${step}`,
+          advice: `start the server, which finishes that${more}`,
+        };
+  switch (state.kind) {
+    case "refused":
+      return { code: "FORMAT", problem: state.problem, advice: state.advice };
+    case "etcd":
+      assert(purpose === "use", "only a start imports");
+      return undefined;
+    case "moving":
+    case "importing":
+      return interrupted(`moved the data to "${state.folder}"`);
+    case "swapping":
+      return interrupted("forced a new cluster");
+    case "setting aside":
+      return interrupted("set its files aside for a rejoin", `. Its data is then in "${state.target}"`);
+    case "empty":
+    case "restoring":
+    case "prepared":
+    case "waiting":
+    case "member":
+    case "version 0.1":
+    case "unreadable":
+      return refusals[purpose](disk, state);
+    default:
+      return unreachable(state);
+  }
+}
+
+/** For a directory that has one data folder, with no step half done. */
+const refusals: Record<Purpose, (disk: Disk, state: DirectoryState) => Refusal> = {
+  use: (_, state) => {
+    if (state.objection !== undefined) return { code: "FORMAT", ...state.objection };
+    // Damage passes, because a rejoin may mend it.
+    if ("error" in state && state.error?.code === "FORMAT") return state.error;
+    if (state.kind !== "restoring") return undefined;
+    return {
+      code: "IDENTITY",
+      problem: "a restore into it was interrupted",
+      advice: 'run "kvraft snapshot restore" again, which begins anew',
+    };
+  },
+  check: (disk, state) => (state.kind === "empty" ? noNode(disk, state) : undefined),
+  "back up": (disk, state) => {
+    if (state.kind === "member" || (state.kind === "version 0.1" && state.identity.isMember))
+      return undefined;
+    if (state.kind === "empty" || state.kind === "unreadable") return noNode(disk, state);
+    const origin = "identity" in state && "origin" in state.identity ? state.identity.origin : undefined;
+    if (origin !== undefined)
+      return {
+        code: "IDENTITY",
+        problem: "it was prepared from a backup, and its cluster is not formed yet",
+        advice: `use that backup (checksum ${origin.checksum})`,
+      };
+    const problem = "its server is part of no cluster yet, and has no data";
+    return { code: "IDENTITY", problem, advice: setAsideAdvice(disk, state.folder) };
+  },
+  "restore into": (disk, state) => {
+    if (state.kind === "version 0.1") return state.error;
+    if (isReplaceable(disk, state)) return undefined;
+    return {
+      code: "EXISTS",
+      problem: "the folder is not empty",
+      advice:
+        "move what is there away, or name another one by --data-dir. One server of a cluster that lives is never " +
+        "restored: empty its folder and start it with --join",
+    };
+  },
+  mark: (disk, state) => {
+    if (state.kind === "version 0.1" || state.kind === "restoring") return refusals.use(disk, state);
+    return state.kind === "empty" || state.kind === "unreadable" ? noNode(disk, state) : undefined;
+  },
+};
+
+function noNode(disk: Disk, state: DirectoryState): Refusal {
+  if ("error" in state && state.error !== undefined) return state.error;
+  const lacks = state.kind === "empty" ? "no identity, no Raft log and no store" : "no identity";
+  return {
+    code: "NOT_FOUND",
+    problem: disk.exists(state.folder)
+      ? `it is no node's data folder: it holds ${lacks}`
+      : "there is no such folder",
+    advice:
+      setAsideAdvice(disk, state.folder) ??
+      "name the dataDir of a server's configuration, or one of the folders serverN that kvraft dev keeps below its own",
+  };
+}
+
+function setAsideAdvice(disk: Disk, folder: string): string | undefined {
+  const aside = setAsideFolderOf(disk, folder);
+  return aside && `a rejoin has set its earlier data aside, so name "${aside}"`;
+}
+
+/** Whether a restore destroys nothing that a server has stored, and nothing of a person's. */
+function isReplaceable(disk: Disk, state: DirectoryState): boolean {
+  const { folder } = state;
+  if (disk.list(`${folder}/${names.log}`).length > 0) return false;
+  if (state.kind === "restoring") return true;
+  // A folder with founders is the work of a server, which has imported or forced it.
+  if (state.kind === "prepared") return state.identity.origin?.founders === undefined;
+  const found = namesIn(disk, folder);
+  if (state.kind === "empty")
+    return found.every((name) => roleOf(name) === "no data" || name === `${names.identity}.new`);
+  if (state.kind !== "waiting" || state.identity.state !== "alone" || state.identity.origin !== undefined)
+    return false;
+  // Setting aside leaves the parts empty.
+  return found.every((name) =>
+    roleOf(name) === "part" ? disk.list(`${folder}/${name}`).length === 0 : roleOf(name) !== undefined,
+  );
+}

@@ -1,0 +1,52 @@
+import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import { memberLayoutOf } from "../../directory/layout.ts";
+import { appendTo } from "../../env/disk/appended-file.ts";
+import { isWithinFolder } from "../../env/disk/is-within.ts";
+import type { Env } from "../../env/env.ts";
+import { assert } from "../../lib/assert.ts";
+import type { ListenUrl } from "../../lib/listen-url.ts";
+import { isPeerless } from "../../lib/member-url.ts";
+import { checkDescriptors, descriptorsOf } from "../descriptors.ts";
+import type { KVServerOptions } from "../kv-server.ts";
+import { ServerSecurity } from "../security/server-security.ts";
+import { sidePortsOf } from "../side-ports.ts";
+
+/** Throws a KvraftError if a certificate or key cannot be used. Those that the server signs itself may not exist yet. */
+export function checkSecurity(
+  env: Env,
+  config: ServerConfig,
+  { log = () => {}, readFile }: Pick<KVServerOptions, "log" | "readFile">,
+): void {
+  const checked = { ...config };
+  for (const key of ["tls", "peerTls"] as const)
+    if (config[key]?.selfSignedMs !== undefined) delete checked[key];
+  new ServerSecurity(env, checked, log, readFile).stop();
+}
+
+/**
+ * Throws the KvraftError with which a start would fail for a cause outside of the data directory. A move or an import shuts
+ * the earlier program out, so it must not happen in a start that then fails.
+ */
+export function rehearseStart(env: Env, config: ServerConfig): void {
+  checkDescriptors(descriptorsOf(env.descriptorsMax, config));
+  checkSecurity(env, config, {});
+  // The folders in `member` may not exist yet.
+  const comesLater = (path: string): boolean => isWithinFolder(path, memberLayoutOf(config.dataDir).member);
+  if (config.auditLog !== undefined && !comesLater(config.auditLog)) appendTo(config.auditLog, "auditLog");
+  const accept = (): never => assert(false, "a port that closes in the same turn accepts nobody") as never;
+  for (const url of listenUrlsOf(config))
+    if (!("path" in url)) env.net.listen(url.host, url.port, accept).close();
+    else if (!comesLater(url.path)) env.net.listenOnPath!(url.path, accept).close();
+}
+
+function listenUrlsOf(config: ServerConfig): ListenUrl[] {
+  const { listen, peerListen, morePeerListen = [], servers, me, etcd, membership } = config;
+  const own = servers[me]!;
+  const hasPeerPort = (own.peerPort !== undefined || etcd?.nativeClients) && !isPeerless(membership);
+  return [
+    ...(etcd?.nativeClients ? [] : [listen ?? own]),
+    ...(hasPeerPort ? [peerListen ?? peerAddressOf(own), ...morePeerListen] : []),
+    ...sidePortsOf(config).flatMap((port) => port.listen),
+    ...(etcd?.httpListen ?? []),
+  ];
+}

@@ -1,0 +1,15 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "The deleted files of an earlier node may come back after a power cut.",
+  edits: [
+    {
+      file: "src/directory/node-files.ts",
+      from: "if (disk.exists(folder + part)) disk.syncFolder(folder + part);",
+      to: "",
+    },
+  ],
+  hasLayout: true,
+  isStatic: true,
+  runsMax: 100,
+};

@@ -1,0 +1,9 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "An import ends before the removal of etcd's WAL is durable.",
+  edits: [{ file: "src/directory/etcd-swap.ts", from: "disk.syncFolder(folder);", to: "" }],
+  hasLayout: true,
+  isStatic: true,
+  runsMax: 100,
+};

@@ -1,0 +1,15 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A move goes on after a kill without making the last rename durable.",
+  edits: [
+    {
+      file: "src/directory/flat-move.ts",
+      from: "for (const folder of [dataDir, snap]) if (disk.exists(folder)) disk.syncFolder(folder);",
+      to: "",
+    },
+  ],
+  hasLayout: true,
+  isStatic: true,
+  runsMax: 100,
+};
