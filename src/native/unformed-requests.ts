@@ -16,7 +16,10 @@ export function answerUnformed(
   frame: Frame,
   identity: Identity,
   profile: Profile,
-  { problem, stage }: { readonly problem: string | undefined; readonly stage: string | undefined },
+  {
+    statusProblem: problem,
+    stage,
+  }: { readonly statusProblem: string | undefined; readonly stage: string | undefined },
 ): void {
   const body = connection.begin(frameKind.reply, frame.method, frame.requestId);
   if (body === undefined) return;

@@ -10,6 +10,7 @@ import type { EachClient } from "../native/unauthenticated-clients.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Answerer } from "../replica/driver.ts";
 import { ChangeSource } from "../replica/history/change-source.ts";
+import { lateVoterProblemOf } from "../replica/members/late-voters.ts";
 import { ownProfile, ownServer } from "../replica/members/profile.ts";
 import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
@@ -310,6 +311,7 @@ export class Node implements Answerer {
       ...stalls,
       replica.quota.problem,
       replica.boots.problem,
+      lateVoterProblemOf(replica),
       damage === undefined ? "" : inDialect(damage, config.dialect).message,
       this.#options.rejoinProblem() ?? "",
     ].filter((text) => text !== "");

@@ -1,4 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
+import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
 import type { Replica } from "../../replica/replica.ts";
 
 /** Warn if there is no leader, or a member is unreachable, for this many ms. A normal election or restart is shorter. */
@@ -34,7 +35,8 @@ export class OutageDetector {
     }
     if (this.#isWarningDue(this.#replica, raft.leader === undefined))
       this.#warn(
-        `This node has known no leader for ${absentMsMax} ms: check that it reaches a majority of the voters`,
+        lateVoterProblemOf(this.#replica) ||
+          `This node has known no leader for ${absentMsMax} ms: check that it reaches a majority of the voters`,
       );
     for (const peer of peers.all.values())
       if (this.#isWarningDue(peer, !peer.isReachable))

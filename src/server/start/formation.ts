@@ -5,6 +5,7 @@ import type { Net } from "../../env/net/net.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { addAgain, advice, type Dialect, joined, worded } from "../../lib/advice.ts";
+import { assert } from "../../lib/assert.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { shellWord } from "../../lib/text.ts";
@@ -350,7 +351,11 @@ export class Formation {
   }
 
   #letGo(): void {
-    const { place, nodeId, clusterId } = this.#identity;
+    const { place, nodeId, clusterId, origin } = this.#identity;
+    assert(
+      origin === undefined,
+      "a restored folder needs all its founders, so no proposal of it is withdrawn",
+    );
     this.#become(aloneIdentity(place, nodeId));
     this.#options.log(`the proposal of cluster ${clusterId} is withdrawn`);
   }
@@ -479,12 +484,14 @@ export class Formation {
           wantsVote: true,
         }),
       );
+    assert(2 * list.length > servers.length, "any two proposals share a voter");
     const clusterId = this.#identity.origin?.founders?.clusterId ?? newId();
     this.#become({ ...this.#identity, state: "forming", clusterId, members: membersOf(list, [], reserved) });
     if (servers.length === 1) this.#finish();
   }
 
   #finish(): void {
+    assert(this.#identity.state === "forming", "only a stored proposal becomes a cluster");
     this.stop();
     this.#options.bootstrap(this.#identity, (error) => {
       try {
@@ -498,6 +505,7 @@ export class Formation {
   }
 
   #become(identity: Identity): void {
+    checkStep(this.#identity, identity);
     this.#options.store(identity);
     this.#sinceMs = this.#options.env.clock.monotonicMs();
     this.#identity = identity;
@@ -554,6 +562,18 @@ export function foundingServers(
 ): readonly ListedServer[] {
   const founders = origin?.founders?.servers;
   return founders?.length === 1 ? [servers[me]!] : (founders ?? servers);
+}
+
+function checkStep(from: Identity, to: Identity): void {
+  assert(from.nodeId === to.nodeId && from.place === to.place, "formation keeps the node and its place");
+  assert(
+    from.state !== "formed" && from.state !== "joined",
+    "a member never leaves its cluster by formation",
+  );
+  if (to.state === "alone") return;
+  assert(to.members.incoming.includes(to.nodeId), "a server stores only a cluster in which it votes");
+  if (to.state === "forming") assert(from.state === "alone", "a server holds one proposal at a time");
+  else assert(from.clusterId === to.clusterId, "the cluster that is formed is the one that was proposed");
 }
 
 function formedClusters(replies: readonly FormReply[]): string[] {

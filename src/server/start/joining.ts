@@ -76,8 +76,8 @@ export class Joining {
   #at = 0;
   #timer: Timer | undefined;
   #isOver = false;
-  /** Why the last request has not succeeded. */
-  obstacle = "";
+  /** Why the last request to each server has not succeeded, the newest last. */
+  readonly #obstacles = new Map<string, { readonly line: string; readonly isAnswer: boolean }>();
 
   constructor(options: JoiningOptions) {
     this.#options = options;
@@ -89,6 +89,12 @@ export class Joining {
   run(): Promise<Joined> {
     void this.#ask();
     return this.#done.promise;
+  }
+
+  /** Why this server still waits. An answer says more than a server that is out of reach. */
+  get obstacle(): string {
+    const all = [...this.#obstacles.values()];
+    return (all.findLast(({ isAnswer }) => isAnswer) ?? all.at(-1))?.line ?? "";
   }
 
   /** Stops sending requests and closes the connection. Does not settle the promise that `run` returned. */
@@ -152,7 +158,7 @@ export class Joining {
       if (reason === "removed") throw new LostFolder(`${message} (${etcdLines.removed})`);
       throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", message);
     }
-    this.#tell(text);
+    this.#tell(text, true);
     // After ErrWrongLeader, switch to another server. Any other refusal comes from the leader, so the retry goes to the same
     // server.
     if (status === "ErrWrongLeader") this.#follow(parseAddress(leader));
@@ -228,11 +234,14 @@ export class Joining {
     );
   }
 
-  #tell(line: string): void {
-    if (line === this.obstacle) return;
-    this.obstacle = line;
+  #tell(line: string, isAnswer = false): void {
+    const asked = formatAddress(this.#asked);
+    const isKnown = this.#obstacles.get(asked)?.line === line;
+    this.#obstacles.delete(asked);
+    this.#obstacles.set(asked, { line, isAnswer });
+    if (isKnown) return;
     const aim =
       this.#options.asksPermit === true ? "for the permit to set the data folder aside," : "to join";
-    this.#options.log(`waiting ${aim} through ${formatAddress(this.#asked)}: ${line}`);
+    this.#options.log(`waiting ${aim} through ${asked}: ${line}`);
   }
 }

@@ -132,6 +132,12 @@ export class NodeLifecycle {
     return stage !== undefined && obstacle ? `${stage}: ${obstacle}` : stage;
   }
 
+  /** What the status says while no node serves. */
+  get statusProblem(): string | undefined {
+    const obstacle = this.#asking instanceof Joining && this.#asking.obstacle;
+    return this.problem ?? (obstacle ? `This server waits to join its cluster: ${obstacle}` : undefined);
+  }
+
   /** Says how far a rejoin has got; undefined if none is under way. The text names no file, because anybody may read it. */
   get stage(): string | undefined {
     if (this.#options.config.rejoin === undefined) return undefined;

@@ -1,5 +1,6 @@
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { NodeId } from "../../raft/types.ts";
+import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
 import type { ChangeMembers, Join, Rejoin } from "../../rpc/member-messages.ts";
 import { ownSource } from "../caller.ts";
 import { memberWaitersMax } from "../service-limits.ts";
@@ -88,6 +89,8 @@ export class MemberService {
   join(caller: MemberCaller<JoinAnswer>, request: Join): void {
     const { raft, members, addresses } = this.#context.replica;
     const leader = members.inForce.list.find(({ nodeId }) => nodeId === raft.leader);
+    const problem = lateVoterProblemOf(this.#context.replica);
+    if (problem !== "") return caller.refused("ErrWrongLeader", problem, { leader: "" });
     // A server with peer URLs dials no client address.
     if (request.peerUrls !== undefined && !raft.isLeader)
       return caller.refused("ErrWrongLeader", "This node does not lead", {

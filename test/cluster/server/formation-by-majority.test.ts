@@ -1,5 +1,6 @@
 /** Goal: a majority of empty servers forms one cluster, never beside data that it has heard of, and the rest joins. */
 import { expect, test } from "bun:test";
+import { formatAddress } from "../../../src/lib/address.ts";
 import { readIdentity, writeIdentity } from "../../../src/replica/folder/identity.ts";
 import { whileAnswering } from "../../../src/server/start/preparing-ports.ts";
 import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
@@ -202,4 +203,32 @@ test("a founder's folder from before the formation does not get its vote", async
   start(c);
   await world.until(() => c.failure !== undefined, "it stops");
   expect([c.failure.code, stateOf(c)]).toEqual(["IDENTITY", "alone"]);
+});
+
+test("when one of two founders dies before the third comes, status and log of the others say why, and the way out", async () => {
+  const [world, a, b, c] = started([0, 1]);
+  await voters(world, 2);
+  await world.wait(world.client().put("a", "1"));
+  b.crash();
+  start(c);
+  await world.run(10_000);
+  const [first, second, third] = world.machines.map(({ config }) => formatAddress(config.servers[config.me]));
+  const why = new RegExp(
+    `voters ${first} and ${second}.* ${second} is out of reach.* ${third} has no vote.*Start ${second} .*--force-new-cluster`,
+  );
+  const statuses = await world.wait(world.client().status());
+  for (const [machine, address] of [
+    [a, first],
+    [c, third],
+  ]) {
+    expect(statuses.find((status) => status.address === address).problems).toEqual([
+      expect.stringMatching(why),
+    ]);
+    expect(machine.lines.filter((line) => why.test(line))).toHaveLength(1);
+  }
+  start(b);
+  await voters(world, 3);
+  await world.run(1000);
+  expect((await world.wait(world.client().status())).flatMap(({ problems = [] }) => problems)).toEqual([]);
+  expect(await world.wait(world.client().get("a"))).toBe("1");
 });

@@ -1,0 +1,28 @@
+import { isQuorum, isVoter } from "../../raft/quorum.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { Replica } from "../replica.ts";
+import { type Member, recordsOf } from "./members.ts";
+import { titleOf } from "./profile.ts";
+
+/**
+ * Explains a missing leader where a person would count a majority: some servers are meant to vote, and do not yet. Returns
+ * an empty text in any other case. A server that waits to join shows the text too, so it says "this server" of nobody.
+ */
+export function lateVoterProblemOf({ raft, members, peers, identity }: Replica): string {
+  const { inForce } = members;
+  const late = recordsOf(inForce).filter(({ wantsVote }) => wantsVote);
+  const isThere = (id: NodeId): boolean => id === identity.nodeId || peers.all.get(id)?.isReachable === true;
+  if (late.length === 0 || raft.leader !== undefined || isQuorum(inForce, isThere)) return "";
+  const voters = inForce.list.filter(({ nodeId }) => isVoter(inForce, nodeId));
+  const absent = voters.filter(({ nodeId }) => !isThere(nodeId));
+  return (
+    `The cluster has no leader: that needs a majority of the voters ${listed(voters)}, and ${listed(absent)} ` +
+    `${absent.length === 1 ? "is" : "are"} out of reach. ${listed(late)} ${late.length === 1 ? "has" : "have"} no vote ` +
+    `until a leader has sent the data there. Start ${listed(absent)} with the same data. If that is lost for good, ` +
+    "start a remaining voter once with --force-new-cluster, and add the others as new members"
+  );
+}
+
+function listed(members: readonly Member[]): string {
+  return members.map(titleOf).join(" and ");
+}
