@@ -16,9 +16,9 @@ export function lateVoterProblemOf({ raft, members, peers, identity }: Replica):
   const voters = inForce.list.filter(({ nodeId }) => isVoter(inForce, nodeId));
   const absent = voters.filter(({ nodeId }) => !isThere(nodeId));
   return (
-    `The cluster has no leader: that needs a majority of the voters ${listed(voters)}, and ${listed(absent)} ` +
-    `${absent.length === 1 ? "is" : "are"} out of reach. ${listed(late)} ${late.length === 1 ? "has" : "have"} no vote ` +
-    `until a leader has sent the data there. Start ${listed(absent)} with the same data. If that is lost for good, ` +
+    `The cluster has no leader: only ${voters.length - absent.length} of its ${voters.length} voters can be reached, and ` +
+    `${listed(late)} ${late.length === 1 ? "has" : "have"} no vote until a leader has sent the data there. ` +
+    `Start ${listed(absent)} with the same data. If that is lost for good, ` +
     "start a remaining voter once with --force-new-cluster, and add the others as new members"
   );
 }

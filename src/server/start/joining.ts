@@ -15,6 +15,7 @@ import { encodeJoin, type Rejoin, reasonOfOlderLeader } from "../../rpc/member-m
 import { method } from "../../rpc/method.ts";
 import { decodeAnswerHead, decodeRefusal } from "../../rpc/reply.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
+import { Obstacles } from "./obstacles.ts";
 
 export interface JoiningOptions {
   readonly env: { readonly clock: Clock; readonly net: SecuredDialer };
@@ -37,6 +38,8 @@ export interface JoiningOptions {
   readonly asksPermit?: boolean;
   /** If true, the server joins only if a member is reserved for it. */
   readonly needsReservation?: boolean;
+  /** What an earlier attempt has met, and logged. */
+  readonly obstacles?: Obstacles;
 }
 
 export interface Joined {
@@ -76,11 +79,11 @@ export class Joining {
   #at = 0;
   #timer: Timer | undefined;
   #isOver = false;
-  /** Why the last request to each server has not succeeded, the newest last. */
-  readonly #obstacles = new Map<string, { readonly line: string; readonly isAnswer: boolean }>();
+  readonly obstacles: Obstacles;
 
   constructor(options: JoiningOptions) {
     this.#options = options;
+    this.obstacles = options.obstacles ?? new Obstacles();
     this.#asked = options.via()[0]!;
     this.#end = this.#endAt(this.#asked);
   }
@@ -89,12 +92,6 @@ export class Joining {
   run(): Promise<Joined> {
     void this.#ask();
     return this.#done.promise;
-  }
-
-  /** Why this server still waits. An answer says more than a server that is out of reach. */
-  get obstacle(): string {
-    const all = [...this.#obstacles.values()];
-    return (all.findLast(({ isAnswer }) => isAnswer) ?? all.at(-1))?.line ?? "";
   }
 
   /** Stops sending requests and closes the connection. Does not settle the promise that `run` returned. */
@@ -236,10 +233,7 @@ export class Joining {
 
   #tell(line: string, isAnswer = false): void {
     const asked = formatAddress(this.#asked);
-    const isKnown = this.#obstacles.get(asked)?.line === line;
-    this.#obstacles.delete(asked);
-    this.#obstacles.set(asked, { line, isAnswer });
-    if (isKnown) return;
+    if (!this.obstacles.note(asked, line, isAnswer)) return;
     const aim =
       this.#options.asksPermit === true ? "for the permit to set the data folder aside," : "to join";
     this.#options.log(`waiting ${aim} through ${asked}: ${line}`);

@@ -31,6 +31,7 @@ import { answerFormed, formatServer, reservedFor } from "./formation-answers.ts"
 import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { type Joined, Joining, type JoiningOptions } from "./joining.ts";
+import { Obstacles } from "./obstacles.ts";
 
 export interface NodeLifecycleOptions {
   readonly env: Env;
@@ -81,6 +82,8 @@ export class NodeLifecycle {
   readonly #standIn: Identity;
   /** Outlives each `Formation`, because it remembers who has data. */
   readonly #majority: Majority;
+  /** Outlives each `Joining`, because a server that cannot join searches for its cluster again and again. */
+  #joinObstacles = new Obstacles();
   #timer: Timer | undefined;
   #isStopped = false;
 
@@ -128,13 +131,13 @@ export class NodeLifecycle {
   /** `stage`, with the last refusal of another server. */
   get problem(): string | undefined {
     const { stage } = this;
-    const obstacle = this.#asking instanceof Joining && this.#asking.obstacle;
+    const obstacle = this.#asking instanceof Joining && this.#asking.obstacles.main;
     return stage !== undefined && obstacle ? `${stage}: ${obstacle}` : stage;
   }
 
   /** What the status says while no node serves. */
   get statusProblem(): string | undefined {
-    const obstacle = this.#asking instanceof Joining && this.#asking.obstacle;
+    const obstacle = !this.#formation?.obstacle && this.#joinObstacles.main;
     return this.problem ?? (obstacle ? `This server waits to join its cluster: ${obstacle}` : undefined);
   }
 
@@ -353,6 +356,7 @@ export class NodeLifecycle {
       return this.#askPermit(loss);
     }
     this.#state = { kind: "running", folder, node };
+    this.#joinObstacles = new Obstacles();
     if (mark?.stage === "retired" && mark.oldId === identity.nodeId) node.replica.metDamage(damageOf(mark));
     else if (mark !== undefined) removeMark(env.disk, config.dataDir);
     // When clients connect again, the handshake gives them the cluster id and the members.
@@ -424,6 +428,7 @@ export class NodeLifecycle {
         via: () => via,
         nodeId: this.identity.nodeId,
         needsReservation,
+        obstacles: this.#joinObstacles,
         rejoin,
         ...(clusterId && { clusterId }),
       },

@@ -214,18 +214,18 @@ test("when one of two founders dies before the third comes, status and log of th
   await world.run(10_000);
   const [first, second, third] = world.machines.map(({ config }) => formatAddress(config.servers[config.me]));
   const why = new RegExp(
-    `voters ${first} and ${second}.* ${second} is out of reach.* ${third} has no vote.*Start ${second} .*--force-new-cluster`,
+    `only 1 of its 2 voters .* ${third} has no vote.*Start ${second} .*--force-new-cluster`,
   );
-  const statuses = await world.wait(world.client().status());
-  for (const [machine, address] of [
-    [a, first],
-    [c, third],
-  ]) {
-    expect(statuses.find((status) => status.address === address).problems).toEqual([
-      expect.stringMatching(why),
-    ]);
-    expect(machine.lines.filter((line) => why.test(line))).toHaveLength(1);
+  // The third server searches for its cluster anew every 10 s.
+  for (let looks = 0; looks < 60; looks++) {
+    const statuses = await world.wait(world.client().status());
+    for (const address of [first, third])
+      expect(statuses.find((status) => status.address === address).problems).toEqual([
+        expect.stringMatching(why),
+      ]);
+    await world.run(200);
   }
+  for (const { lines } of [a, c]) expect(lines.filter((line) => why.test(line))).toHaveLength(1);
   start(b);
   await voters(world, 3);
   await world.run(1000);
