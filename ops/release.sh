@@ -54,7 +54,7 @@ ask_new_server() {
 pack() {
   local name=kvraft-$version-$1
   mkdir "$work/$name"
-  git ls-files -z LICENSE '*README*.md' CHANGELOG.md CONTRIBUTING.md ORIGINAL-DESIGN.md config docs ops ':!src' ':!test' | xargs -0 cp --parents -t "$work/$name"
+  git ls-files -z LICENSE '*README*.md' CHANGELOG.md CONTRIBUTING.md SECURITY.md ORIGINAL-DESIGN.md config docs ops ':!src' ':!test' | xargs -0 cp --parents -t "$work/$name"
   cp "dist/targets/$1/kvraft" THIRD-PARTY-NOTICES "$work/$name"
   ln -s kvraft "$work/$name/etcd"
   tar -C "$work" --format=ustar --sort=name --mtime="@$seconds" --owner=0 --group=0 --numeric-owner \
