@@ -18,16 +18,17 @@ export const hasOwnNetwork =
   Bun.which("unshare") !== null && Bun.spawnSync([...inOwnNetwork, "true"]).success;
 
 /** A shell that runs one command after the other. At its end, all processes that it started end, too. */
-class Shell {
+export class Shell {
   readonly #folder: string;
   readonly #child;
   readonly #output: AsyncIterator<Uint8Array>;
   #count = 0;
 
-  constructor(folder: string, path: string) {
+  /** `launcher` are the words before `bash`. */
+  constructor(folder: string, path: string, launcher: readonly string[] = hasOwnNetwork ? inOwnNetwork : []) {
     this.#folder = folder;
     this.#child = track(
-      Bun.spawn([...(hasOwnNetwork ? inOwnNetwork : []), "bash", "--norc"], {
+      Bun.spawn([...launcher, "bash", "--norc"], {
         cwd: folder,
         stdin: "pipe",
         stdout: "pipe",

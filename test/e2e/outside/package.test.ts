@@ -158,9 +158,9 @@ test("npm refuses to install from git with -g, and names the way", async () => {
   await expect(machine.run("npm", "install", "-g", sources.git)).rejects.toThrow("run npm pack in a clone");
 });
 
-test("the README's line installs from a new clone", async () => {
+test("the manual's line installs from a new clone", async () => {
   const machine = machineWith("npm");
-  const [line] = /^npm install -g .*/m.exec(await Bun.file(join(root, "README.md")).text())!;
+  const [line] = /^npm install -g .*/m.exec(await Bun.file(join(root, "docs/deployment.md")).text())!;
   await machine.run("sh", "-c", `git clone -q "$0" kvraft && cd kvraft && ${line}`, sources.git.slice(4));
   await useCommand(machine, "kvraft");
 });
