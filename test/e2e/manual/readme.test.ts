@@ -62,6 +62,24 @@ test("every link between the pages leads to a file", () => {
   expect(broken).toEqual([]);
 });
 
+test("every link to a section of a page leads to a heading", () => {
+  const anchorsOf = (page: string) =>
+    Array.from(textOf(page).matchAll(/^#+ (.*)/gm), ([, title]) =>
+      title!
+        .toLowerCase()
+        .replace(/[^\p{L}\d -]/gu, "")
+        .replaceAll(" ", "-"),
+    );
+  const broken = [...pages, "CONTRIBUTING.md", "SECURITY.md"].flatMap((page) =>
+    [...textOf(page).matchAll(/\]\(([\w./-]+\.md)?#([^)]*)\)/g)]
+      .filter(
+        ([, target, anchor]) => !anchorsOf(target ? join(dirname(page), target) : page).includes(anchor!),
+      )
+      .map(([link]) => `${page}: ${link}`),
+  );
+  expect(broken).toEqual([]);
+});
+
 test("every source file that a page for contributors names exists", () => {
   const files = ["src", "test", "web", "ops"].flatMap((folder) => [
     ...new Glob(`${folder}/**/*.{ts,tsx}`).scanSync(root),

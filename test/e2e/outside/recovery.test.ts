@@ -13,10 +13,24 @@ import { etcdTool, goProgram } from "./programs.ts";
 
 afterAll(cleanUp);
 
+/** What happens before the page's last example: a continuous backup begins, a key is deleted, and all machines are lost. */
+const mistakeAndLoss = [
+  "backups=backups; export KVRAFT_BACKUP_TO=backups KVRAFT_BACKUP_CONTINUOUS=1s",
+  "kill $(jobs -p); wait; for n in 1 2 3; do member $n; done",
+  "until grep -qs 'made the backup' m?.txt; do sleep 1; done",
+  "etcdctl put a 2 > put.txt; sleep 1; moment=$(date -u +%FT%T.%NZ); sleep 1",
+  `bad=$(etcdctl del a -w fields | awk '/"Revision"/ {print $3}')`,
+  'until kvraft snapshot list backups | grep -q " to $bad "; do sleep 1; done',
+  "kill $(jobs -p); wait; rm -r m[123]/member",
+].map((command) => ({ command, expected: [], line: 0 }));
+
 test("the commands of the page Recovery for etcd's tools print what it shows", async () => {
   const blocks = consoleBlocks(await Bun.file(`${root}/docs/recovery.md`).text(), "shell-session");
   expect(blocks.length).toBeGreaterThan(4);
-  await runBlocks(blocks, [await goProgram("etcdctl"), await etcdTool("etcdutl")]);
+  await runBlocks(blocks.toSpliced(-1, 0, mistakeAndLoss), [
+    await goProgram("etcdctl"),
+    await etcdTool("etcdutl"),
+  ]);
 }, 900_000);
 
 test("Kubernetes has the same objects after archives of member are unpacked, and after a survivor is forced", async () => {
