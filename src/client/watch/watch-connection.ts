@@ -148,7 +148,7 @@ export class WatchConnection {
     });
     if (reply.kind === "failure") {
       if (isDenial(reply)) return this.#owner.denied(reply);
-      const tooOld = `${this.#name} is older than version 0.4.0; upgrade the servers`;
+      const tooOld = `${this.#name} is older than version 0.4.0, or than 0.9.0 for authors; upgrade the servers`;
       return this.#owner.failed(reply.code === "NoKeyValue" ? tooOld : reply.text, false);
     }
     if (reply.status !== "OK" || number !== ++this.#answerCount) return this.#missed();
