@@ -233,8 +233,8 @@ test("a second restore replaces the first, with its marks, and leaves a person's
 test.each([
   ["its port is busy", { busy: port }, "the port is in use"],
   ["its etcd port is busy", { busy: etcdPort }, "the port is in use"],
-  ["a key is missing", { clusterKey: "/nonexistent/cluster.key" }, "cluster.key"],
-  ["the audit log cannot be written", { auditLog: "/nonexistent/audit.log" }, "auditLog"],
+  ["a key is missing", { clusterKey: `${temporaryFolder()}/cluster.key` }, "cluster.key"],
+  ["the audit log cannot be written", { auditLog: `${temporaryFolder()}/missing/audit.log` }, "auditLog"],
   [
     "it has another place",
     { me: 1, servers: [1, port].map((port) => ({ ip: "127.0.0.1", port })) },
