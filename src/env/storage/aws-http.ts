@@ -41,8 +41,46 @@ const passingCodes = [
     "OperationAborted",
     "IncompleteBody",
   ],
-  ...["BadDigest", "XAmzContentSHA256Mismatch", "Throttling", "IDPCommunicationError"],
+  ...[
+    "BadDigest",
+    "XAmzContentSHA256Mismatch",
+    "Throttling",
+    "IDPCommunicationError",
+    "ConditionalRequestConflict",
+  ],
 ];
+
+/** The slowest line that is expected. */
+const bytesPerMsMin = 100;
+/** What an answer without a length is taken to have: a full page of a list. */
+const unknownBytes = 512 * 1024;
+
+/** Aborts a request after a time that grows with its bytes. */
+class TimeLimit implements Disposable {
+  ms: number;
+  readonly #aborts = new AbortController();
+  readonly #beganMs = performance.now();
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(ms: number) {
+    this.ms = ms;
+    this.allowFor(0);
+  }
+
+  get signal(): AbortSignal {
+    return this.#aborts.signal;
+  }
+
+  allowFor(bytes: number): void {
+    this.ms += Math.min(bytes || 0, 2 ** 32) / bytesPerMsMin;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#aborts.abort(), this.#beganMs + this.ms - performance.now());
+  }
+
+  [Symbol.dispose](): void {
+    clearTimeout(this.#timer);
+  }
+}
 
 export class AwsHttp {
   readonly #privateCas: readonly string[];
@@ -53,21 +91,27 @@ export class AwsHttp {
     this.#privateCas = ca === undefined ? [] : readCas(ca);
   }
 
-  /** Rejects with an AwsFailure, unless the status is 2xx. A redirect is one, because it would carry tokens elsewhere. */
-  async send(url: string, request: BunFetchRequestInit, timeoutMs: number): Promise<AwsResponse> {
+  /**
+   * Rejects with an AwsFailure, unless the status is 2xx. A redirect is one, because it would carry tokens elsewhere. The
+   * time limit is `answerMs`, and the time that the bytes of both directions take on a slow line.
+   */
+  async send(url: string, request: BunFetchRequestInit, answerMs: number): Promise<AwsResponse> {
     if (new URL(url).protocol === "https:")
       this.#cas ??= [
         ...new Set([...this.#privateCas, ...getCACertificates("system"), ...getCACertificates()]),
       ];
-    const signal = AbortSignal.timeout(timeoutMs);
+    using limit = new TimeLimit(answerMs);
+    const { signal } = limit;
+    if (request.body instanceof Uint8Array) limit.allowFor(request.body.length);
     let answer: AwsResponse;
     try {
       const tls = this.#cas && { tls: { ca: this.#cas } };
-      const response = await fetch(url, { ...request, ...tls, signal, redirect: "manual" });
+      const response = await fetch(url, { ...request, ...tls, signal, redirect: "manual", timeout: false });
+      limit.allowFor(Number(response.headers.get("content-length") ?? unknownBytes));
       answer = { status: response.status, headers: response.headers, body: await response.bytes() };
     } catch (error) {
       throw signal.aborted
-        ? new AwsFailure("", `no answer in ${timeoutMs / 1000} s`, true)
+        ? new AwsFailure("", `no answer in ${Math.round(limit.ms / 1000)} s`, true)
         : connectionFailure(error);
     }
     if (answer.status >= 300) throw failureIn(answer);

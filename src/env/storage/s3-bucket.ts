@@ -13,9 +13,13 @@ export interface S3Request {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Bytes;
+  /** How much longer than usual the server may work on it. */
+  readonly workMs?: number;
 }
 
-const requestMsMax = 90_000;
+/** The time for an answer, beside that of the bytes. It triples with each attempt, so that a slow store gets enough. */
+const [answerMsMin, answerMsMax] = [5_000, 90_000];
+const signOfLifeMs = 10_000;
 /** No attempt begins later than this after the first one. */
 const retryMsMax = 120_000;
 const [pauseMsMin, pauseMsMax] = [200, 10_000];
@@ -27,6 +31,7 @@ const advice: ReadonlyMap<string, string> = new Map([
   ["SignatureDoesNotMatch", credentialsAdvice],
   ["ExpiredToken", credentialsAdvice],
   ["InvalidToken", credentialsAdvice],
+  ["InvalidObjectState", "it lies in cold storage: bring it back with the tools of the store"],
   ["NoSuchBucket", "make the bucket first"],
   ["RequestTimeTooSkewed", "check the clock of this machine"],
 ]);
@@ -39,7 +44,7 @@ export class S3Bucket {
   readonly #attempting: () => void;
   #access: S3Access;
 
-  /** `attempting` is called before each attempt, as a sign of life. */
+  /** `attempting` is called before and during each attempt, as a sign of life. */
   constructor(name: string, access: S3Access, attempting: () => void) {
     this.name = name;
     this.#access = access;
@@ -53,8 +58,10 @@ export class S3Bucket {
     const deadlineMs = performance.now() + retryMsMax;
     for (let attempt = 1; ; attempt++) {
       this.#attempting();
+      const answerMs = Math.min(answerMsMax, answerMsMin * 3 ** (attempt - 1)) + (request.workMs ?? 0);
       try {
-        return read(await this.#send(request));
+        using _ = setInterval(this.#attempting, signOfLifeMs);
+        return read(await this.#send(request, answerMs));
       } catch (error) {
         const isLast = attempt >= this.#access.attemptsMax || performance.now() > deadlineMs;
         if (isLast || !(error instanceof AwsFailure) || !(this.#learnFrom(error) || error.isPassing))
@@ -87,7 +94,7 @@ export class S3Bucket {
     return true;
   }
 
-  async #send({ method, key, query = {}, headers, body }: S3Request): Promise<AwsResponse> {
+  async #send({ method, key, query = {}, headers, body }: S3Request, answerMs: number): Promise<AwsResponse> {
     const search = Object.entries(query)
       .map((pair) => pair.map(encoded).join("="))
       .join("&");
@@ -108,7 +115,7 @@ export class S3Bucket {
     }).sign();
     // Ranges count the stored bytes. Proxies change this header, so it is not signed.
     signed.headers.set("accept-encoding", "identity");
-    return this.#http.send(url, { method, headers: signed.headers, ...(body && { body }) }, requestMsMax);
+    return this.#http.send(url, { method, headers: signed.headers, ...(body && { body }) }, answerMs);
   }
 }
 

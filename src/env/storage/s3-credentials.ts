@@ -7,6 +7,8 @@ import type { AwsCredentialSource, ContainerEndpoint, S3Keys, WebIdentity } from
 const requestMsMax = 15_000;
 /** Temporary keys are renewed this long before they end, which covers a request and a clock that is a little behind. */
 const renewalMs = 300_000;
+/** After a failed renewal, keys that are still valid are used this long, so that not every request waits for another. */
+const renewalPauseMs = 30_000;
 
 const advice = {
   "web identity": "check AWS_ROLE_ARN, AWS_WEB_IDENTITY_TOKEN_FILE and the trust policy of the role",
@@ -18,7 +20,7 @@ export class S3Credentials {
   readonly #source: AwsCredentialSource;
   readonly #http: AwsHttp;
   readonly #secrets = new Set<string | undefined>();
-  #fetched: { keys: S3Keys; endsMs: number } | undefined;
+  #fetched: { keys: S3Keys; endsMs: number; renewsMs: number } | undefined;
 
   constructor(source: AwsCredentialSource, http: AwsHttp) {
     this.#source = source;
@@ -46,8 +48,8 @@ export class S3Credentials {
   }
 
   async #temporaryKeys(source: WebIdentity | ContainerEndpoint): Promise<S3Keys> {
-    if (this.#fetched !== undefined && Date.now() < this.#fetched.endsMs - renewalMs)
-      return this.#fetched.keys;
+    const old = this.#fetched;
+    if (old !== undefined && Date.now() < old.renewsMs) return old.keys;
     try {
       const given = await (source.kind === "container" ? this.#askAgent(source) : this.#assumeRole(source));
       const [accessKeyId, secretAccessKey] = [
@@ -57,9 +59,14 @@ export class S3Credentials {
       if (!accessKeyId || !secretAccessKey) throw new Error("the answer has no keys");
       const sessionToken = elementText(given, "SessionToken") ?? elementText(given, "Token");
       const keys = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
-      this.#fetched = { keys, endsMs: Date.parse(elementText(given, "Expiration") ?? "") || Infinity };
+      const endsMs = Date.parse(elementText(given, "Expiration") ?? "") || Infinity;
+      this.#fetched = { keys, endsMs, renewsMs: endsMs - renewalMs };
       return keys;
     } catch (error) {
+      if (old !== undefined && Date.now() < old.endsMs) {
+        old.renewsMs = Date.now() + Math.min(renewalPauseMs, (old.endsMs - Date.now()) / 2);
+        return old.keys;
+      }
       const { code, message, isPassing, wayOut } =
         error instanceof AwsFailure ? error : new AwsFailure("", messageOf(error));
       const parts = [`got no ${source.kind} credentials from ${new URL(source.url).origin}`, code, message];
