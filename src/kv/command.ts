@@ -21,6 +21,7 @@ import {
   nobody,
   typeOffset,
 } from "./command-head.ts";
+import { BackupsCommand, checkBackupsCommand, encodeBackups } from "./commands/backups.ts";
 import { BootsCommand, checkBoots, encodeBootsCommand } from "./commands/boots.ts";
 import { ClockCommand, checkClock, encodeClock } from "./commands/clock.ts";
 import { CompactCommand, checkCompact, encodeCompact } from "./commands/compact.ts";
@@ -66,6 +67,7 @@ export type LogCommand =
   | ExpireCommand
   | UsersCommand
   | SweepCommand
+  | BackupsCommand
   | TestCommand;
 
 /**
@@ -96,6 +98,7 @@ const typeNumbers: Record<EncodedType, number> = {
   sweep: 13,
   "wide-users": 14,
   "root-role": 15,
+  backups: 16,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -120,6 +123,7 @@ const typeLevels: Record<EncodedType, number> = {
   sweep: 5,
   "wide-users": 5,
   "root-role": 6,
+  backups: 8,
 };
 
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
@@ -166,6 +170,8 @@ export function encodeCommand(writer: ByteWriter, command: LogCommand): void {
       return encodeUserChange(writer, command.change);
     case "sweep":
       return encodeSweep(writer, command);
+    case "backups":
+      return encodeBackups(writer, command);
     case "test":
       return;
     default:
@@ -223,6 +229,18 @@ export function expireCommand(timeMs: number, upToMs: number, count: number): By
 
 export function sweepCommand(timeMs: number, rows: readonly Bytes[]): Bytes {
   return bytesOfCommand({ type: "sweep", timeMs, session: undefined, ...nobody, rows });
+}
+
+export function backupsCommand(version: number, record: Bytes, incarnation: string | undefined): Bytes {
+  return bytesOfCommand({
+    type: "backups",
+    timeMs: 0,
+    session: undefined,
+    ...nobody,
+    version,
+    record,
+    incarnation,
+  });
 }
 
 /** Returns a put that belongs to no session. */
@@ -315,6 +333,8 @@ function decodeBody(type: EncodedType, reader: ByteReader): LogCommand {
     }
     case "sweep":
       return new SweepCommand(reader);
+    case "backups":
+      return new BackupsCommand(reader);
     case "test":
       return new TestCommand(reader);
     default:
@@ -352,6 +372,8 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
     case "sweep":
       decodeSweptRows(reader);
       return;
+    case "backups":
+      return checkBackupsCommand(reader);
     case "test":
       return;
     default:

@@ -63,6 +63,9 @@ const splitLevel = 7;
 /** From this feature level on, the history keeps the user who has made each revision. */
 export const authorsLevel = 8;
 
+/** From this feature level on, the state has a record of the automatic backups, and their files name their writer. */
+export const backupRecordLevel = 8;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

@@ -1,8 +1,9 @@
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import {
+  backupRecordLevel,
   checkFeatureLevel,
   historyLevel,
   incarnationLevel,
@@ -11,6 +12,7 @@ import {
 } from "./feature-level.ts";
 import { metaKey } from "./keys.ts";
 import type { StateStore } from "./state-store.ts";
+import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
 
 const emptyMeta: Meta = {
   level: 1,
@@ -22,6 +24,7 @@ const emptyMeta: Meta = {
   compactRevision: 1,
   historyBytes: 0,
   walkFrom: emptyBytes,
+  backups: noBackupRecord,
 };
 
 /** The version of the format in which the state machine stores its state. A build reads only its own version. */
@@ -43,19 +46,21 @@ interface Meta {
   readonly walkFrom: Bytes;
   /** See `State.incarnation`. */
   readonly incarnation?: string | undefined;
+  readonly backups?: StoredBackupRecord;
 }
 
 /**
  * Encodes `Meta`, the record in which the store keeps the state machine's feature level, revision, clocks and hash:
  *
  *     meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
- *                hash u32, [history], [expiry], [incarnation id]
+ *                hash u32, [history], [expiry], [backups], [incarnation id]
  *     history := compactRevision varint, historyBytes varint            from level 2 on
  *     expiry  := walkFrom bytes                                         from level 3 on
+ *     backups := version varint, record bytes                           from level 8 on
  *     incarnation                                                       from level 7 on, if the cluster has one
  *
- * `history` and `expiry` are written only after the cluster has reached their feature level. Until then, older builds that
- * do not know these fields can still read the record.
+ * `history`, `expiry` and `backups` are written only after the cluster has reached their feature level. Until then, older
+ * builds that do not know these fields can still read the record.
  */
 export function encodeMeta(meta: Meta): Bytes {
   const writer = new ByteWriter(32);
@@ -71,6 +76,11 @@ export function encodeMeta(meta: Meta): Bytes {
     writer.varint(meta.historyBytes);
   }
   if (meta.level >= leaseLevel) writer.bytes(meta.walkFrom);
+  if (meta.level >= backupRecordLevel) {
+    const { version, record } = meta.backups ?? noBackupRecord;
+    writer.varint(version);
+    writer.bytes(record);
+  }
   if (meta.level >= incarnationLevel && meta.incarnation !== undefined) writer.id(meta.incarnation);
   return writer.take();
 }
@@ -102,6 +112,10 @@ export function readMeta(store: Pick<StateStore, "get">, supported = supportedLe
     compactRevision: level < historyLevel ? revision : reader.varint(),
     historyBytes: level < historyLevel ? 0 : reader.varint(),
     walkFrom: level < leaseLevel ? emptyBytes : reader.bytes(),
+    backups:
+      level < backupRecordLevel
+        ? noBackupRecord
+        : { version: reader.varint(), record: copyBytes(reader.bytes()) },
     incarnation: level < incarnationLevel || reader.remaining === 0 ? undefined : reader.id(),
   };
   reader.end();

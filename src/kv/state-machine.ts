@@ -10,6 +10,7 @@ import { branchesOf } from "./branches.ts";
 import { decodeCommand, type LogCommand } from "./command.ts";
 import type { SessionStamp } from "./command-head.ts";
 import { AfterOverdue } from "./commands/after-overdue.ts";
+import { executeBackups } from "./commands/backups.ts";
 import { executeBoots } from "./commands/boots.ts";
 import { executeClock } from "./commands/clock.ts";
 import { executeCompact } from "./commands/compact.ts";
@@ -58,6 +59,7 @@ import type { SliceLimits } from "./scan.ts";
 import { SessionTable, type SessionVerdict } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { AtSequence, StateStore } from "./state-store.ts";
+import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
 import { isStillPermitted, principalsLosingRights, resultForRetry } from "./users/apply-check.ts";
 import { clusterLogin } from "./users/login.ts";
 import type { ReadonlyUserTable } from "./users/user-table.ts";
@@ -156,6 +158,7 @@ export class StateMachine {
       state.wallOffsetMs = meta.wallMs - meta.clockMs;
       state.compactRevision = meta.compactRevision;
       state.incarnation = meta.incarnation;
+      state.backups = meta.backups ?? noBackupRecord;
       state.events.load(meta.historyBytes);
       state.expiries.walkFrom = meta.walkFrom;
       this.#loading = meta.level >= leaseLevel ? state.leases.load() : undefined;
@@ -307,6 +310,10 @@ export class StateMachine {
   /** See `State.incarnation`. It is settled as soon as there are `boots`. */
   get incarnation(): string | undefined {
     return this.#state.incarnation;
+  }
+
+  get backups(): StoredBackupRecord {
+    return this.#state.backups;
   }
 
   get leases(): Pick<LeaseTable, "size" | "first" | "get" | "keysOf" | "counts" | "attachedBytes"> {
@@ -597,6 +604,7 @@ export class StateMachine {
       historyBytes: events.bytes,
       walkFrom: this.#state.expiries.walkFrom,
       incarnation: this.incarnation,
+      backups: this.backups,
     };
     store.put(metaKey, encodeMeta(meta), revision);
     return true;
@@ -765,6 +773,8 @@ function execute(state: State, command: Exclude<LogCommand, LongCommand>, sessio
       return executeUsers(state, command);
     case "sweep":
       return executeSweep(state, command);
+    case "backups":
+      return executeBackups(state, command);
     case "test":
       return executeTest(state);
     default:

@@ -6,6 +6,7 @@ import type { FeatureLevel } from "./feature-level.ts";
 import { EventLog } from "./history/event-log.ts";
 import { LeaseTable } from "./lease/lease-table.ts";
 import type { ReadStore, StateStore } from "./state-store.ts";
+import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
 import type { UserChange } from "./users/user-change.ts";
 import { UserTable } from "./users/user-table.ts";
 
@@ -55,10 +56,11 @@ export interface State {
   /** Grows by 1 at each update of `boots`. A caller can remember the number to notice later updates. */
   bootsChanges: number;
   /**
-   * A random id that a restored cluster gets with its first boots, and that no backup has. Each restore by etcdutl repeats
-   * the cluster id and the revisions, so only this tells such clusters apart. One that began empty has a random cluster id.
+   * A random id that tells apart clusters with the same cluster id and revisions, and that no backup has. A restored cluster
+   * gets one with its first boots, because etcdutl repeats the id. A copy of the disks gets one by a `backups` command.
    */
   incarnation: string | undefined;
+  backups: StoredBackupRecord;
   /** Each is called just before the history older than `revision` is discarded. Not replicated. */
   readonly compactionListeners: Set<(revision: number) => void>;
 }
@@ -84,6 +86,7 @@ export function emptyState(store: StateStore, supportedLevel: FeatureLevel): Sta
     boots: new Map(),
     bootsChanges: 0,
     incarnation: undefined,
+    backups: noBackupRecord,
     compactionListeners: new Set<(revision: number) => void>(),
     events: new EventLog(store, clocks),
     leases,

@@ -11,10 +11,10 @@ export interface Problem {
   readonly text: string;
 }
 
-/** The commands that clients may propose. */
+/** The commands that come as requests: from clients, or `backups` from a member. */
 export type KeyCommand = Extract<
   LogCommand,
-  { readonly type: "put" | "delete" | "transaction" | "compact" | "renew" | "users" | "test" }
+  { readonly type: "put" | "delete" | "transaction" | "compact" | "renew" | "users" | "backups" | "test" }
 >;
 
 type KeyLimits = Pick<Limits, "keyBytes" | "valueBytes">;
@@ -43,6 +43,7 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
     case "compact":
     case "renew":
     case "users":
+    case "backups":
       return undefined;
     case "transaction":
       return problemOfTransaction(command.transaction, limits);

@@ -1,5 +1,6 @@
 import type { Clock } from "../env/clock.ts";
 import {
+  backupsCommand,
   bytesOfCommand,
   checkCommand,
   compactCommand,
@@ -222,6 +223,18 @@ export class KeyValues {
     const { status, revision, payload } = await this.#write(caller, renewCommand([lease], mayBeUndecided));
     if (status !== "OK") throw new ServiceError(status, status);
     return { revision, ttlMs: new ByteReader(payload).varint() };
+  }
+
+  /** Only a server may call it. Resolves with false if the record no longer has `version`. See `BackupsCommand`. */
+  async replaceBackupRecord(
+    caller: AsyncCaller,
+    version: number,
+    record: Bytes,
+    incarnation?: string,
+  ): Promise<boolean> {
+    const { status, payload } = await this.#write(caller, backupsCommand(version, record, incarnation));
+    if (status !== "OK") throw new ServiceError(status, status);
+    return payload.length > 0;
   }
 
   /** Discards the history before `upTo`. `isRepeated` says that exactly this was done before. */

@@ -644,7 +644,7 @@ const behindMsMax = 200;
 const askedMsMax = 10;
 
 const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type"]>([
-  ...(["put", "delete", "transaction", "compact", "renew", "users", "test"] as const),
+  ...(["put", "delete", "transaction", "compact", "renew", "users", "backups", "test"] as const),
 ]);
 
 function isForClients(command: LogCommand): command is KeyCommand {

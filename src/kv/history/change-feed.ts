@@ -1,4 +1,5 @@
 import { KvraftError } from "../../lib/error.ts";
+import type { Steps } from "../execution.ts";
 import type { State } from "../state.ts";
 import { type ChangeSteps, HistoryView } from "./history-view.ts";
 
@@ -54,6 +55,18 @@ export class ChangeFeed {
     const present = new HistoryView(this.#state);
     this.#views.push(present);
     return this.#changesUpTo(present, leases, withUsers);
+  }
+
+  /** Returns `FeedPosition.stamp` of a revision, or undefined if the history lacks it. No large command may be writing. */
+  *stampOf(revision: number): Steps<number | undefined> {
+    const view = new HistoryView(this.#state);
+    try {
+      return revision < view.compactRevision || revision > view.revision
+        ? undefined
+        : yield* view.stampOf(revision);
+    } finally {
+      view.release();
+    }
   }
 
   close(): void {

@@ -15,8 +15,15 @@ export function isStillPermitted(users: ReadonlyUserTable, command: LogCommand):
   const { type } = command;
   const dependsOnLeases = type === "transaction" && levelOfTransaction(command.transaction) >= leaseLevel;
   if (command.permissionRevision === users.meta.revision && !dependsOnLeases) return true;
-  // Only the leader itself creates these commands, so there is no user to check.
-  if (type === "clock" || type === "boots" || type === "level" || type === "expire" || type === "sweep")
+  // Only the servers themselves create these commands, so there is no user to check.
+  if (
+    type === "clock" ||
+    type === "boots" ||
+    type === "level" ||
+    type === "expire" ||
+    type === "sweep" ||
+    type === "backups"
+  )
     return true;
   return isPermitted(command, users.rightsOf(command));
 }

@@ -28,7 +28,18 @@ export type PlainRequestType =
 
 /** A decoded request, as input to `isPermitted`. Every `Command` and every `Read` is assignable to this type. */
 export type Request =
-  | { readonly type: "renew" | "compact" | "test" | "clock" | "boots" | "level" | "expire" | "sweep" }
+  | {
+      readonly type:
+        | "renew"
+        | "compact"
+        | "test"
+        | "clock"
+        | "boots"
+        | "level"
+        | "expire"
+        | "sweep"
+        | "backups";
+    }
   | { readonly type: "transaction"; readonly transaction: Transaction }
   | { readonly type: "users"; readonly change: UserChange }
   | { readonly type: "put" | "delete" | "key"; readonly key: Bytes }
@@ -105,6 +116,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "level":
     case "expire":
     case "sweep":
+    case "backups":
       return rights.is("server");
     default:
       return unreachable(request);

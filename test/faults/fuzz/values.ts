@@ -90,6 +90,7 @@ export function randomCommand(prng: Prng): LogCommand {
     "delete",
     "clock",
     "boots",
+    "backups",
     "transaction",
     "level",
     "renew",
@@ -105,6 +106,14 @@ export function randomCommand(prng: Prng): LogCommand {
       return { type, ...head, wallMs: Math.min(randomNumber(prng), commandTimeMsMax) };
     case "boots":
       return { type, ...head, boots: value() };
+    case "backups":
+      return {
+        type,
+        ...head,
+        version: randomNumber(prng),
+        record: value(),
+        incarnation: prng.pick([undefined, "00000000000000e1"]),
+      };
     case "transaction": {
       const timed = { lease: () => "00000000000000a1", ttlMs: () => 10 + prng.u32(), atMs: () => prng.u32() };
       const drawn = { key, value, number: () => randomNumber(prng), ...(prng.chance(1, 2) ? { timed } : {}) };
