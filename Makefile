@@ -13,7 +13,7 @@ SOURCES := $(CODE) dist/console dist/notices
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 # These tests only compute, and no real clock limits them. So they can use the CPU time that other tests leave over.
 SEARCHES := test/faults/sim/ \
-	$(patsubst %,test/%.test.ts,cluster/backup/continuous.model faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
+	$(patsubst %,test/%.test.ts,cluster/backup/continuous.model cluster/backup/invariants.model faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
 # Only the searches run beside these: they take much memory or CPU time, or use the default ports.
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory ops/dev cli/large-inputs manual/readme)
 # These install and run programs of others and of earlier releases, so `make test` leaves them out.
@@ -196,7 +196,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 #bench state: A large state is loaded, sent to a new node, opened again and deleted: GB=12 (needs four times as much disk), BYTES=4096, ROUNDS=5
 #bench activity: What counting for top costs, and du: KEYS=1000000
 #bench cold: Keys in memory, while other clients read tables with 5 ms added to each read: KEYS=500000, ROUNDS=5, SECONDS=2
-#bench backup: What a continuous backup costs, and how fast it is restored: ROUNDS=3, SECONDS=15
+#bench backup: What an encrypted continuous backup costs, and how fast it is restored: ROUNDS=3, SECONDS=15
 #bench idle: Idle servers and whole short commands beside etcd and etcdctl (needs Go): ROUNDS=5, SECONDS=5, TICK=10
 #bench profile: The top functions and the counters of leader and follower (needs perf): ONLY=put,get,scan, SECONDS=5, TOP=20
 #bench store: The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1

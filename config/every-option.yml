@@ -132,8 +132,11 @@ servers:
 # Backups that the cluster makes by itself (docs/backup.md). Give all servers the same. By default there are none. Its keys:
 # - to: s3://bucket/prefix   or a folder. Credentials come from AWS_ACCESS_KEY_ID and so on, or from ~/.aws/credentials
 # - every: 1h
-# - keep: 48                 older ones are removed after a new one was verified
+# - keep: 48                 older ones are removed once newer ones cover (keep - 1) times every
 # - continuous: 5s           also save the changes, after at most this long. By default there are only full backups
+# - testEvery: 24h           how often the cluster tests its own restore; 0 turns that off
+# - keyFile: FILE            secret keys from kvraft snapshot keygen: the first encrypts the backups, and all decrypt
+# - kmsKey: alias/backups    asks S3 to encrypt with this key (SSE-KMS)
 # - endpoint: URL            the S3 server, if it is not AWS
 # - region: NAME
 # - ca: FILE                 a private CA of the S3 server

@@ -223,6 +223,51 @@ groups:
           description: "kvraft status says why the attempts fail."
           runbook: "docs/backup.md#continuous-backups"
 
+      - alert: KvraftBackupGap
+        expr: min by (job) (kvraft_backup_gap_age_seconds) < 86400
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backups of {{ $labels.job }} got a gap {{ $value | humanizeDuration }} ago."
+          description: "kvraft status names the cause. Find out who has removed or changed the files."
+          runbook: "docs/backup.md#what-the-status-promises"
+
+      - alert: KvraftBackupForked
+        expr: min by (job) (kvraft_backup_fork_age_seconds) < 86400
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A copy of {{ $labels.job }} saves to the same place, or it is such a copy."
+          description: "kvraft snapshot list shows the host of each side. Stop the copy, or give it another backup.to."
+          runbook: "docs/backup.md#copies-of-a-cluster"
+
+      - alert: KvraftRestoreTestFailed
+        expr: max by (job) (kvraft_backup_test_failed) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A backup of {{ $labels.job }} cannot be restored."
+          description: "kvraft status names the file. A new chain has begun; check the store."
+          runbook: "docs/backup.md#the-restore-test"
+
+      - alert: KvraftRestoreTestSkipped
+        expr: max by (job) (kvraft_backup_test_skipped) == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot test its restore."
+          description: "kvraft status says why, such as a lack of room."
+          runbook: "docs/backup.md#the-restore-test"
+
+      - alert: KvraftBackupRotationFails
+        expr: max by (job) (kvraft_backup_rotation_failed) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot remove old backups, so the store fills."
+          description: "kvraft status says why the store refuses."
+          runbook: "docs/backup.md#rotation"
+
       - alert: KvraftRevocationListExpires
         expr: kvraft_crl_expiry_timestamp_seconds - time() < 2 * 86400
         for: 10m

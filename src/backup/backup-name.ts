@@ -49,6 +49,11 @@ export function clusterKeyOf({ clusterId, incarnation }: ClusterName): string {
   return incarnation === undefined ? clusterId : `${clusterId}/${incarnation}`;
 }
 
+/** Returns how the names of all files with this cluster id begin. */
+export function clusterPrefix({ clusterId }: ClusterName): string {
+  return `kvraft-${clusterId}-`;
+}
+
 /** Orders the states of one cluster, the oldest first. The revision comes before the time, because clocks can be wrong. */
 export function compareMoments(a: Moment, b: Moment): number {
   return a.revision - b.revision || a.timeMs - b.timeMs;
@@ -69,7 +74,7 @@ export function lastBackupOf(
 }
 
 /** Returns the automatic backups of one cluster, the oldest first. */
-export function backupsOf(
+function backupsOf(
   names: readonly (string | undefined)[],
   cluster: ClusterName,
 ): (BackupName & { readonly name: string })[] {

@@ -9,6 +9,7 @@ import { type Backup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
 import { LastEventRows } from "./last-events.ts";
 import { kindOfRow, type StateRow } from "./state-row.ts";
+import { encodeWriter, type Writer } from "./writer.ts";
 
 /** The metadata of a backup that the caller supplies. `BackupWriter` derives the other fields of `Backup` from the rows. */
 export interface BackupOrigin {
@@ -51,7 +52,7 @@ export class BackupWriter {
    * state machine's metadata row, which was one of the rows passed to `add`. Throws CORRUPTION if that row is damaged, or if
    * the backup has clients' keys but no such row.
    */
-  finish(origin: BackupOrigin): Backup {
+  finish(origin: BackupOrigin, writer?: Writer): Backup {
     const { level, revision, clockMs } = metaOfState(this.#meta, this.#keys);
     const backup: Backup = {
       ...origin,
@@ -63,7 +64,8 @@ export class BackupWriter {
       ...(this.#hasOtherRows && this.#counts),
     };
     const fields = fieldsOf(backup);
-    this.#file.finish(new Map([...fields, ["checksum", this.#checksum.finish(fields)]]));
+    const all = new Map(fields).set("checksum", this.#checksum.finish(fields));
+    this.#file.finish(writer === undefined ? all : all.set("writer", encodeWriter(writer)));
     const events = this.#events.eventsOf(revision);
     return events.length === 0 ? backup : { ...backup, lastEvents: () => events };
   }

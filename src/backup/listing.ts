@@ -1,6 +1,6 @@
 import { BunDisk } from "../env/disk/bun-disk.ts";
 import { refuseEtcdFolder } from "../env/disk/etcd-folder.ts";
-import type { BackupStorage, StoredFile } from "../env/storage/storage.ts";
+import { ArchivedFile, type BackupStorage, KeyMissing, type StoredFile } from "../env/storage/storage.ts";
 import { KvraftError } from "../lib/error.ts";
 import {
   type BackupName,
@@ -11,13 +11,19 @@ import {
 } from "./backup-name.ts";
 import { BackupReader } from "./backup-reader.ts";
 import { type Chain, chainsOf } from "./chain/chains.ts";
+import { type ChainChoice, causeOf } from "./chain/choice.ts";
 import { parseIncrementName } from "./chain/increment-name.ts";
+import type { Rival } from "./chain/lineage.ts";
+import { FileHeads } from "./file-heads.ts";
 
 export interface ListedBackup {
   readonly name: string;
   readonly bytes: number;
   /** Undefined if the file was not read, or is no backup. */
   readonly origin: BackupName | undefined;
+  /** Why the file was not read. */
+  readonly isArchived?: true;
+  readonly keyMissing?: KeyMissing;
 }
 
 export interface BackupListing {
@@ -36,8 +42,14 @@ export async function listBackups(storage: BackupStorage, downloads: boolean): P
   const mayRead = downloads || storage.folder !== undefined;
   for (const { name, bytes } of files) {
     if (!name.endsWith(".kvraft")) continue;
-    const origin = parseBackupName(name) ?? (mayRead ? await readOrigin(storage, name, files) : undefined);
-    found.push({ name, bytes, origin });
+    try {
+      const origin = parseBackupName(name) ?? (mayRead ? await readOrigin(storage, name, files) : undefined);
+      found.push({ name, bytes, origin });
+    } catch (error) {
+      if (error instanceof ArchivedFile) found.push({ name, bytes, origin: undefined, isArchived: true });
+      else if (error instanceof KeyMissing) found.push({ name, bytes, origin: undefined, keyMissing: error });
+      else throw error;
+    }
   }
   if (found.length === 0 && storage.folder !== undefined)
     refuseEtcdFolder(new BunDisk(), storage.folder, "find backups in");
@@ -55,49 +67,72 @@ export async function listBackups(storage: BackupStorage, downloads: boolean): P
   return { backups: found, chains: chainsOf([...files, ...found]) };
 }
 
-/** Returns the name of the newest backup. Throws a KvraftError unless all backups are known to be of one cluster. */
-export function newestBackup(storage: BackupStorage, all: readonly ListedBackup[]): string {
-  const cannot = `Cannot choose a backup in "${storage.addressOf("")}"`;
-  if (all.length === 0) throw new KvraftError("NOT_FOUND", `${cannot}: there is no file *.kvraft`);
+/** Returns the name of the newest backup. Rejects with a KvraftError unless all are known to be of one history. */
+export async function newestBackup(
+  storage: BackupStorage,
+  { backups, chains }: BackupListing,
+  choice: ChainChoice,
+): Promise<string> {
+  const action = `choose a backup in "${storage.addressOf("")}"`;
+  const all = backups.filter(({ isArchived }) => !isArchived);
+  if (all.length === 0) throw new KvraftError("NOT_FOUND", `Cannot ${action}: there is no file *.kvraft`);
   const unknown = all.find(({ origin }) => origin === undefined);
+  if (unknown?.keyMissing !== undefined) throw unknown.keyMissing;
   if (unknown !== undefined)
     throw new KvraftError(
       "INVALID_ARGUMENT",
-      `${cannot}: ${JSON.stringify(unknown.name)} cannot be read, and may be the newest; move it away, or name a file`,
+      `Cannot ${action}: ${JSON.stringify(unknown.name)} cannot be read, and may be the newest; ` +
+        "move it away, or name a file",
     );
-  const newest = [...new Map(all.map(({ name, origin }) => [clusterKeyOf(origin!), name])).values()];
-  if (newest.length > 1)
-    throw new KvraftError(
-      "INVALID_ARGUMENT",
-      `${cannot}: they are of ${newest.length} clusters; name a file. The newest of each cluster:` +
-        newest.map((name) => `\n  ${storage.addressOf(name)}`).join(""),
-    );
-  // A clock was wrong, or all servers went back to copies of their folders. Only a person knows which.
-  const last = all.at(-1)!;
-  const later = all.findLast(({ origin }) => origin!.timeMs > last.origin!.timeMs + 1_000);
-  if (later === undefined) return last.name;
-  throw new KvraftError(
-    "INVALID_ARGUMENT",
-    `${cannot}: ${last.name} has the highest revision, but ${later.name} has a later time; name a file`,
+  const alone = ({ name, origin }: ListedBackup) => chainsOf([{ name, bytes: 0, origin }]);
+  const clusters = [...Map.groupBy(all, ({ origin }) => clusterKeyOf(origin!)).values()].map((each) =>
+    each.flatMap(alone),
+  );
+  // The increments can show that two full backups are of different histories.
+  const withIncrements = (chain: Chain) => chains.find(({ name }) => name === chain.name) ?? chain;
+  const [meant, rivals]: [Chain[], Rival[]] = [[], []];
+  for (const own of clusters) {
+    const newest = await choice.lineage.newestOf(own);
+    const found = await choice.lineage.rivalsOf(withIncrements(newest), own.map(withIncrements));
+    rivals.push(...found.filter(({ chain }) => chain.name !== newest.name));
+    meant.push(newest, ...own.filter(({ name }) => rivals.some(({ chain }) => chain.name === name)));
+  }
+  if (meant.length === 1) return meant[0]!.name!;
+  const cause = clusters.length > 1 ? `they are of ${clusters.length} clusters` : causeOf(rivals);
+  throw await choice.question(
+    action,
+    cause,
+    meant.map((chain) => ({ chain, name: chain.name! })),
   );
 }
 
 /** Returns the chains of the automatic backups and of the file `name`, if that is a backup. No other file is read. */
-export async function chainsBeside(storage: BackupStorage, name: string): Promise<Chain[]> {
+export async function chainsBeside(storage: BackupStorage, name: string): Promise<readonly Chain[]> {
   const files = await storage.list();
+  if (parseIncrementName(name) !== undefined) return (await listBackups(storage, true)).chains;
   const origin = parseBackupName(name) ?? (await readOrigin(storage, name, files));
   // A copy takes the place of its original.
   const others = files.filter((file) => file.name !== (origin && formatBackupName(origin)));
   return chainsOf([...others, { name, bytes: 0, origin }]);
 }
 
-/** Only automatic names tell an incarnation. A file gets that of its cluster's last automatic backup before it. */
+/** Only automatic backups tell an incarnation. Another file gets that of its cluster's last automatic one before it. */
 async function readOrigin(
   storage: BackupStorage,
   name: string,
   files: readonly StoredFile[],
 ): Promise<BackupName | undefined> {
-  const origin = await storage.withFile(name, originOf);
+  const head = await new FileHeads(async () => storage).find(name);
+  if (head?.writer !== undefined) {
+    const { clusterId, revision, timeMs, writer } = head;
+    return { clusterId: clusterId!, incarnation: writer.incarnation, revision, timeMs };
+  }
+  // A backup that was dumped and loaded again may have its metadata anywhere.
+  const origin = head
+    ? { clusterId: head.clusterId!, revision: head.revision, timeMs: head.timeMs }
+    : await storage.withFile(name, originOf).catch((error: unknown) => {
+        if (!(error instanceof KvraftError) || error.code !== "CORRUPTION") throw error;
+      });
   if (origin === undefined) return undefined;
   const automatic = files
     .flatMap((file) => parseBackupName(file.name) ?? parseIncrementName(file.name)?.full ?? [])

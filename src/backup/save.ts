@@ -6,6 +6,7 @@ import type { ExaminationProgress } from "../lib/examination.ts";
 import type { Backup } from "./backup.ts";
 import { BackupWriter } from "./backup-writer.ts";
 import { type StateRow, stateRowOf } from "./state-row.ts";
+import type { Writer } from "./writer.ts";
 
 /** A node's state, streamed from a server as chunks of rows. The client library's `SnapshotStream` implements it. */
 export interface SnapshotSource extends AsyncIterable<Bytes> {
@@ -28,6 +29,8 @@ export interface SaveOptions {
   readonly createdAt: string;
   /** The version of this program. */
   readonly version: string;
+  /** Only an automatic backup has one. */
+  readonly writer?: Writer | undefined;
   readonly progress: (progress: ExaminationProgress) => void;
 }
 
@@ -56,7 +59,7 @@ export async function saveSnapshot(
     if (rowCount !== source.rowCount)
       throw damaged(`${rowCount} rows have come, and it has ${source.rowCount ?? "an unknown number"}`);
     const { clusterId, index, term } = source;
-    return writer.finish({ clusterId, index, term, createdAt, version });
+    return writer.finish({ clusterId, index, term, createdAt, version }, options.writer);
   } catch (error) {
     throw error instanceof DecodeError ? damaged(error.message) : error;
   } finally {

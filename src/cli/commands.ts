@@ -27,6 +27,7 @@ import { runCall } from "./run-call.ts";
 import { serverCommand } from "./server/server.ts";
 import { snapshotConvertCommand } from "./snapshot/convert.ts";
 import { snapshotInspectCommand } from "./snapshot/inspect.ts";
+import { snapshotKeygenCommand } from "./snapshot/keygen.ts";
 import { snapshotListCommand } from "./snapshot/list.ts";
 import { snapshotRestoreCommand } from "./snapshot/restore.ts";
 import { snapshotSaveCommand } from "./snapshot/save.ts";
@@ -58,6 +59,7 @@ export const groups: readonly CommandGroup[] = [
       snapshotInspectCommand,
       snapshotRestoreCommand,
       snapshotConvertCommand,
+      snapshotKeygenCommand,
       doctorCommand,
       authResetCommand,
     ],

@@ -9,12 +9,17 @@ import { lowerPriority } from "./priority.ts";
 
 /** A helper that is told to end has this long to remove its temporary files. */
 const endMsMax = 1_000;
+/** A helper that serves calls says this often that it is not frozen. */
+const signOfLifeMs = 10_000;
 
 type FromHelper =
   | { readonly question: unknown }
   | { readonly result: unknown }
   | { readonly problem: string }
+  | CallAnswer
   | "moved";
+type ToHelper = { readonly reply: unknown } | { readonly call: number; readonly request: unknown };
+type CallAnswer = { readonly call: number; readonly value?: unknown; readonly failure?: string };
 
 export interface HelperOptions {
   /** The argument by which `main.ts` knows the helper. */
@@ -32,11 +37,14 @@ export interface Helper {
   readonly result: Promise<unknown>;
   /** Whether the process is gone. A killed one stays while the kernel waits for a disk. */
   readonly hasExited: boolean;
+  /** Sends a request to the handler of `HelperParent.serve`. Any number may be under way. */
+  call(request: unknown): Promise<unknown>;
   stop(): void;
 }
 
 export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOptions): Helper {
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+  const calls = new Calls();
   // After an upgrade, the path of the program names another version than the one that runs.
   const program = existsSync("/proc/self/exe") ? "/proc/self/exe" : process.execPath;
   const args = isBuilt
@@ -48,7 +56,8 @@ export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOpt
     ipc(message: FromHelper) {
       silence.refresh();
       if (message === "moved") return;
-      if ("result" in message) resolve(message.result);
+      if ("call" in message) calls.answered(message);
+      else if ("result" in message) resolve(message.result);
       else if ("problem" in message) reject(new Error(message.problem));
       else reply(message.question).catch(reject);
     },
@@ -69,6 +78,7 @@ export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOpt
     hasExited = true;
     reject(new Error(`its process ended with ${child.signalCode ?? `status ${status}`}`));
   });
+  promise.then(() => calls.end(new Error("its work is done")), calls.end);
   const result = promise.finally(async () => {
     clearTimeout(silence);
     child.disconnect();
@@ -84,7 +94,41 @@ export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOpt
     get hasExited() {
       return hasExited;
     },
+    call: (request) => calls.begin((call) => child.send({ call, request } satisfies ToHelper)),
     stop: () => reject(new Error("it was stopped")),
+  };
+}
+
+/** The requests that a helper has not answered yet. */
+class Calls {
+  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
+  /** A message that comes before the helper listens would be lost. */
+  readonly #served = Promise.withResolvers<void>();
+  #count = 0;
+  #failure: unknown;
+
+  async begin(send: (call: number) => void): Promise<unknown> {
+    await this.#served.promise;
+    if (this.#failure !== undefined) throw this.#failure;
+    const answer = Promise.withResolvers<unknown>();
+    this.#waiting.set(++this.#count, answer);
+    send(this.#count);
+    return answer.promise;
+  }
+
+  /** The number 0 says that the helper listens. */
+  answered({ call, value, failure }: CallAnswer): void {
+    this.#served.resolve();
+    const answer = this.#waiting.get(call);
+    this.#waiting.delete(call);
+    if (failure === undefined) answer?.resolve(value);
+    else answer?.reject(new Error(failure));
+  }
+
+  readonly end = (failure: unknown): void => {
+    this.#failure = failure;
+    this.#served.resolve();
+    for (const { reject } of this.#waiting.values()) reject(failure);
   };
 }
 
@@ -92,13 +136,23 @@ export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOpt
 export interface HelperParent {
   ask(question: unknown): Promise<unknown>;
   moved(): void;
+  /** Answers `Helper.call` from now on. */
+  serve(handle: (request: unknown) => Promise<unknown>): Promise<never>;
 }
 
 /** Runs in the helper. The process stays until the server ends it, or is gone itself. */
 export async function serveHelper(work: (parent: HelperParent) => Promise<unknown>): Promise<void> {
   const send = (message: FromHelper) => void process.send?.(message);
   let answered: (reply: unknown) => void = () => {};
-  process.on("message", ({ reply }: { readonly reply: unknown }) => answered(reply));
+  let handle: Parameters<HelperParent["serve"]>[0];
+  process.on("message", (message: ToHelper) => {
+    if ("reply" in message) return answered(message.reply);
+    const { call, request } = message;
+    handle(request).then(
+      (value) => send({ call, value }),
+      (error: unknown) => send({ call, failure: messageOf(error) }),
+    );
+  });
   process.on("disconnect", () => process.exit(1));
   // systemd and terminals signal all processes, but a server that stops still needs its helper.
   for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.on(signal, () => {});
@@ -108,8 +162,15 @@ export async function serveHelper(work: (parent: HelperParent) => Promise<unknow
       answered = resolve;
       send({ question });
     });
+  const moved = () => send("moved");
+  const serve: HelperParent["serve"] = (given) => {
+    handle = given;
+    send({ call: 0 });
+    setInterval(moved, signOfLifeMs);
+    return new Promise(() => {});
+  };
   try {
-    send({ result: await work({ ask, moved: () => send("moved") }) });
+    send({ result: await work({ ask, moved, serve }) });
   } catch (error) {
     send({ problem: messageOf(error) });
   }

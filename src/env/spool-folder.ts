@@ -19,7 +19,7 @@ interface SpoolPlace {
   readonly prefix: string;
 }
 
-type SpoolUse = "download" | "upload";
+type SpoolUse = "download" | "upload" | "changes" | "test";
 
 /** A snapshot for etcd takes two files with half-empty pages at worst, and only half of the free space may be used. */
 const roomFactor = 8;

@@ -19,11 +19,44 @@ export interface BackupStatus {
   readonly lagMs?: number;
   /** The last revision that is known to be saved, by whichever member. */
   readonly savedRevision?: number;
+  /**
+   * Present while this server is the member that saves. It is `starting` until it has saved something, `failing` while the
+   * store does not work for it, and `relieved` while it only keeps what a successor may still lack.
+   */
+  readonly saver?: string;
+  /** The public key of the first key in this server's `backup.keyFile`. */
+  readonly publicKey?: string;
+  /** The public key with which the cluster encrypts new files. Absent if they are plain. */
+  readonly encryptedWith?: string;
+  /** Why this server cannot remove old backups. */
+  readonly rotationProblem?: string;
+  /** How often a chain has ended before the next one began, or has lost a file. Servers before 0.9.0 do not tell it. */
+  readonly gaps?: number;
+  /** The cause of the last gap, and its age. */
+  readonly gap?: string;
+  readonly gapAgeMs?: number;
+  /** How a copy of the cluster has shown in the store, and how long ago. Absent once only our own files are there. */
+  readonly fork?: string;
+  readonly forkAgeMs?: number;
+  /** The setting `backup.testEvery`. Absent if there is no restore test. */
+  readonly testEveryMs?: number;
+  /** How long ago the restore test last passed, and how long it took. */
+  readonly testAgeMs?: number;
+  readonly testDurationMs?: number;
+  /** What the last restore test has found, if it failed. */
+  readonly testFailure?: string;
+  /** Why the last restore test was skipped, if it was. */
+  readonly testSkipped?: string;
 }
 
 /** Whether more than one backup is missing, which is also the rule of the alert. */
 export function isOverdue({ ageMs, everyMs }: Pick<BackupStatus, "ageMs" | "everyMs">): boolean {
   return ageMs > 2 * everyMs;
+}
+
+/** Whether there was a gap within the last day, which is also the rule of the alert. */
+export function hasRecentGap({ gapAgeMs = Infinity }: Pick<BackupStatus, "gapAgeMs">): boolean {
+  return gapAgeMs < 24 * 3_600_000;
 }
 
 /** Whether changes wait much longer than they should, which is also the rule of the alert. */

@@ -16,6 +16,7 @@ export const wantedS3Address =
   "s3://BUCKET/PATH, without credentials, and without empty parts, . or .. in the path";
 export const wantedEndpoint = "a URL without credentials, such as https://s3.example.com";
 export const wantedRegion = "the name of a region, such as eu-west-1";
+export const wantedKmsKey = "the id, the ARN or the alias of a key, such as alias/backups";
 
 /** Whether `text` begins like a URL, so that it must not be taken for the path of a file. */
 export function hasScheme(text: string): boolean {
@@ -34,6 +35,10 @@ export function isEndpoint(text: string): boolean {
 
 export function isRegion(text: string): boolean {
   return /^[a-z0-9][\w-]{0,62}$/i.test(text);
+}
+
+export function isKmsKey(text: string): boolean {
+  return /^[\x21-\x7e]{1,2048}$/.test(text);
 }
 
 /** Returns an address for a message. One that may hold a secret is left out. */

@@ -1,4 +1,4 @@
-/** `make bench NAME=backup` measures what a continuous backup costs, and how fast it is restored. See docs/benchmarks.md. */
+/** `make bench NAME=backup` measures what an encrypted continuous backup costs, and how fast it is restored. See docs/benchmarks.md. */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { awaitSaved } from "../e2e/backups/saved.ts";
@@ -17,9 +17,10 @@ const [writesPerSecond, keys] = [500, 5_000];
 const values = Array.from({ length: 1_000 }, () => randomBytes(1024).toString("hex"));
 
 await runBenchmark(async () => {
-  const to = temporaryFolder();
+  const [to, keyFile] = [temporaryFolder(), `${temporaryFolder()}/key`];
+  Bun.spawnSync([binary, "snapshot", "keygen", keyFile]);
   await using plain = await Cluster.start({ backup: { to: temporaryFolder() } });
-  await using continuous = await Cluster.start({ backup: { to, continuous: "5s" } });
+  await using continuous = await Cluster.start({ backup: { to, continuous: "5s", keyFile } });
   await awaitSaved(continuous.client(), 1);
   const pairs = [];
   while (pairs.length <= rounds) pairs.push([await load(plain), await load(continuous)]);
@@ -39,7 +40,17 @@ await runBenchmark(async () => {
   const changes = await client.put("last", "");
   await awaitSaved(client, changes);
   const beganMs = performance.now();
-  const run = Bun.spawnSync([binary, "snapshot", "convert", to, `${temporaryFolder()}/b`, "--to", "latest"]);
+  const run = Bun.spawnSync([
+    binary,
+    "snapshot",
+    "convert",
+    to,
+    `${temporaryFolder()}/b`,
+    "--to",
+    "latest",
+    "--backup-key",
+    keyFile,
+  ]);
   if (!run.success) throw new Error(`${run.stderr}`);
   const rates = [performance.now() - beganMs, Number(run.resourceUsage.cpuTime.total) / 1000].map(
     (ms) => (1000 * changes) / ms,

@@ -6,11 +6,13 @@ import { count, size } from "../quantities.ts";
 import { Chart } from "./chart.tsx";
 import {
   backupHealthOf,
+  backupIncidentsOf,
   backupLagOf,
   leaderOf,
   type Node,
   nodeHealthOf,
   progressOf,
+  restoreTestOf,
   type Status,
 } from "./health.ts";
 import type { Cluster, Size } from "./use-cluster.ts";
@@ -74,6 +76,7 @@ function Summary({ status, held }: { status: Status; held: Size }) {
   const { revision, term, level, clusterId } = leader;
   const backup = backupHealthOf(status);
   const lag = backupLagOf(status);
+  const test = restoreTestOf(status);
   return (
     <div class="card summary">
       <Facts
@@ -83,12 +86,18 @@ function Summary({ status, held }: { status: Status; held: Size }) {
           "Size on disk": size(held.dataBytes),
           "Last backup": backup && <Badge tone={backup.tone}>{backup.text}</Badge>,
           "Backup lag": lag && <Badge tone={lag.tone}>{lag.text}</Badge>,
+          "Restore test": test && <Badge tone={test.tone}>{test.text}</Badge>,
           Revision: count(revision),
           Term: count(term),
           "Feature level": level,
           "Cluster id": clusterId,
         }}
       />
+      {backupIncidentsOf(status).map((text) => (
+        <p class="note bad" key={text}>
+          {text}
+        </p>
+      ))}
     </div>
   );
 }
@@ -111,6 +120,7 @@ function Members({ status }: { status: Status }) {
         ))}
         <small>{node.error ?? node.problems?.join("; ")}</small>
         {node.backup?.problem && <small>The backup failed: {node.backup.problem}</small>}
+        {node.backup?.rotationProblem && <small>Old backups stay: {node.backup.rotationProblem}</small>}
       </>
     );
   };

@@ -37,6 +37,17 @@ export interface Node {
     continuousMs?: number;
     lagMs?: number;
     savedRevision?: number;
+    saver?: string;
+    rotationProblem?: string;
+    gap?: string;
+    gapAgeMs?: number;
+    fork?: string;
+    forkAgeMs?: number;
+    testEveryMs?: number;
+    testAgeMs?: number;
+    testDurationMs?: number;
+    testFailure?: string;
+    testSkipped?: string;
   };
   readonly reserved?: readonly { nodeId: string; address: string; role: string }[];
   readonly followers?: readonly { address?: string; role?: string; state?: string; lag?: number }[];
@@ -92,6 +103,50 @@ export function backupLagOf({ nodes }: Status): Health | undefined {
   return known.lagMs! > 3 * known.continuousMs!
     ? { tone: "warn", text: `${text}, overdue` }
     : { tone: "good", text };
+}
+
+/** Returns what all members know of the backups. The saver's copy is the most recent. */
+function sharedBackupOf({ nodes }: Status): Node["backup"] {
+  const all = nodes.flatMap(({ backup }) => backup ?? []);
+  return all.find(({ saver }) => saver !== undefined) ?? all[0];
+}
+
+/** Undefined if there is no restore test. */
+export function restoreTestOf(status: Status): Health | undefined {
+  const {
+    testEveryMs,
+    testAgeMs,
+    testDurationMs = 0,
+    testFailure,
+    testSkipped,
+  } = sharedBackupOf(status) ?? {};
+  if (testEveryMs === undefined) return undefined;
+  const passed =
+    testAgeMs === undefined
+      ? ""
+      : `${duration(testAgeMs)} ago in ${duration(Math.max(1000, testDurationMs))}`;
+  const earlier = passed && `, last passed ${passed}`;
+  if (testFailure !== undefined) return { tone: "bad", text: `Failed${earlier}` };
+  if (testSkipped !== undefined) return { tone: "warn", text: `Skipped${earlier}` };
+  return passed === "" ? { tone: "plain", text: "None yet" } : { tone: "good", text: `Passed ${passed}` };
+}
+
+/** Returns a sentence for each thing that has gone wrong with the stored backups. */
+export function backupIncidentsOf(status: Status): string[] {
+  const {
+    gap,
+    gapAgeMs = Infinity,
+    fork,
+    forkAgeMs = 0,
+    testFailure,
+    testSkipped,
+  } = sharedBackupOf(status) ?? {};
+  return [
+    fork && `The backups forked ${duration(forkAgeMs)} ago: ${fork}. A restore will ask which side is meant.`,
+    gapAgeMs < 24 * 3_600_000 && `The backups got a gap ${duration(gapAgeMs)} ago: ${gap}.`,
+    testFailure && `The restore test failed: ${testFailure}.`,
+    testSkipped && `The restore test was skipped: ${testSkipped}.`,
+  ].filter((text) => typeof text === "string");
 }
 
 export function healthOf(status: Status | undefined, error: Error | undefined): Health {

@@ -22,6 +22,8 @@ export interface Chain {
   readonly reach: Moment;
   /** An increment that lies beyond `reach`, behind a missing file: the furthest one. */
   readonly stranded: ListedIncrement | undefined;
+  /** All its increments, of every branch, by revision. */
+  readonly increments: readonly ListedIncrement[];
 }
 
 /** Returns the chains by cluster, and the oldest first. `origin` describes a full backup that a person has named. */
@@ -44,9 +46,9 @@ export function chainsOf(
       increments.sort(
         (a, b) => a.revision - b.revision || a.number - b.number || a.name.localeCompare(b.name),
       );
-      const path = name === undefined ? [] : furthestPath(increments);
+      const path = name === undefined ? [] : (pathsOf(increments).next().value ?? []);
       const stranded = increments.at(-1) === path.at(-1) ? undefined : increments.at(-1);
-      return { full, name, path, reach: path.at(-1) ?? full, stranded };
+      return { full, name, path, reach: path.at(-1) ?? full, stranded, increments };
     })
     .sort(
       (a, b) => clusterKeyOf(a.full).localeCompare(clusterKeyOf(b.full)) || compareMoments(a.full, b.full),
@@ -66,13 +68,35 @@ export function describeMoment({ revision, timeMs }: Moment): string {
   return `revision ${revision} of ${new Date(timeMs).toISOString()}`;
 }
 
-/** In `sorted`, each increment comes after the one that it follows. */
-function furthestPath(sorted: readonly ListedIncrement[]): ListedIncrement[] {
+/** Returns each branch of a chain as a chain of its own, the furthest first. */
+export function splitBranches(chain: Chain): Chain[] {
+  if (chain.path.length === 0 || chain.path.length === chain.increments.length) return [chain];
+  return Array.from(pathsOf(chain.increments), (path, at) =>
+    at === 0 ? chain : { ...chain, path, reach: path.at(-1)!, stranded: undefined },
+  );
+}
+
+/** Returns those of the increments that none of the others follows. */
+export function lastOfBranches<One extends IncrementName>(increments: readonly One[]): One[] {
+  const followed = new Set(increments.map(({ number, previous }) => `${number - 1} ${previous}`));
+  return increments.filter(({ number, checksum }) => !followed.has(`${number} ${checksum}`));
+}
+
+/** Returns the name of the last file that a chain reaches. */
+export function lastNameOf({ path, name, stranded }: Chain): string {
+  return path.at(-1)?.name ?? name ?? stranded!.name;
+}
+
+/** Yields the paths from the full backup to each end. In `sorted`, each increment comes after the one that it follows. */
+function* pathsOf(sorted: readonly ListedIncrement[]): Generator<ListedIncrement[], undefined> {
   const reached = new Map<string, ListedIncrement>();
   const before = ({ number, previous }: ListedIncrement) => reached.get(`${number - 1} ${previous}`);
   for (const each of sorted)
     if (each.number === 1 || before(each) !== undefined) reached.set(`${each.number} ${each.checksum}`, each);
-  const path: ListedIncrement[] = [];
-  for (let each = [...reached.values()].at(-1); each !== undefined; each = before(each)) path.push(each);
-  return path.reverse();
+  for (const last of lastOfBranches([...reached.values()]).reverse()) {
+    const path: ListedIncrement[] = [];
+    for (let each: ListedIncrement | undefined = last; each !== undefined; each = before(each))
+      path.push(each);
+    yield path.reverse();
+  }
 }

@@ -1,122 +1,166 @@
-/** Chooses the chain from which a point is restored. */
+/** Chooses the chain from which a state is restored, or asks. */
+import type { BackupStorage } from "../../env/storage/storage.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { clusterKeyOf, compareMoments, type Moment } from "../backup-name.ts";
-import { type Chain, describeMoment, endOfChain, furthestOf } from "./chains.ts";
+import { withoutControls } from "../../lib/text.ts";
+import { clusterKeyOf, compareMoments } from "../backup-name.ts";
+import { type Chain, describeMoment, endOfChain, furthestOf, lastNameOf, splitBranches } from "./chains.ts";
+import { Lineage, type Rival } from "./lineage.ts";
+import { actionOf, hasReached, isBeyond, outOfReach, type RestorePoint } from "./point.ts";
+import { despiteClock } from "./wrong-clock.ts";
 
-/** A restore takes the changes up to this revision and up to this time. At least one of the two is Infinity. */
-export type RestorePoint = Moment;
-
-export const latestPoint: RestorePoint = { revision: Infinity, timeMs: Infinity };
-
-export function isBeyond({ revision, timeMs }: Moment, point: RestorePoint): boolean {
-  return revision > point.revision || timeMs > point.timeMs;
+export interface Chosen {
+  readonly chain: Chain & { readonly name: string };
+  /** Where the fold ends. */
+  readonly point: RestorePoint;
 }
 
-export function hasReached({ revision, timeMs }: Moment, point: RestorePoint): boolean {
-  return revision >= point.revision || timeMs >= point.timeMs;
+/** One of several histories, and the file by which a user chooses it. */
+export interface Side {
+  readonly chain: Chain;
+  readonly name: string;
 }
 
-/** Returns the error for a point that lies behind a gap or damage. `last` is the last moment before that. */
-export function outOfReach(point: RestorePoint, problem: string, last: Moment | undefined): KvraftError {
-  const advice =
-    last === undefined
-      ? "kvraft snapshot list shows what can be restored"
-      : `the last moment that can be reached is ${describeMoment(last)}: use --to ${last.revision}`;
-  return new KvraftError("CORRUPTION", { action: actionOf(point), problem, advice });
-}
+export class ChainChoice {
+  readonly lineage: Lineage;
+  readonly #storage: BackupStorage;
+  readonly #commandFor: ((address: string) => string) | undefined;
 
-/**
- * Returns the chain that has the point, as far as the names tell. Throws CORRUPTION if the point lies in a gap, NOT_FOUND if
- * it lies outside of all chains, and INVALID_ARGUMENT if it could mean two states.
- */
-export function chooseChain(
-  chains: readonly Chain[],
-  point: RestorePoint,
-  addressOf: (name: string) => string,
-): Chain & { readonly name: string } {
-  const begun = chains.filter(({ full }) => !isBeyond(full, point));
-  if (begun.length === 0) throw tooEarly(chains, point);
-  const having = begun.filter((chain) => endOfChain(chain).revision >= point.revision);
-  const candidates = having.length > 0 ? having : begun;
-  const best = [...Map.groupBy(candidates, ({ full }) => clusterKeyOf(full)).values()].map((each) =>
-    bestOf(each, point),
-  );
-  const chosen = best[0]!;
-  const rivals = best.length > 1 ? best.slice(1) : candidates.filter((each) => contradict(each, chosen));
-  if (rivals.length > 0) {
-    const why =
-      best.length > 1 ? `the backups are of ${best.length} clusters` : "the cluster was set back to a copy";
-    const lines = [chosen, ...rivals].map(
-      (chain) =>
-        `\n  ${addressOf(chain.name ?? chain.stranded!.name)}, up to ${describeMoment(endOfChain(chain))}`,
+  /** `commandFor` returns the user's whole command with another file in it. */
+  constructor(storage: BackupStorage, commandFor?: (address: string) => string) {
+    this.lineage = new Lineage(storage);
+    this.#storage = storage;
+    this.#commandFor = commandFor;
+  }
+
+  /**
+   * Returns the chain that has the point. Rejects with CORRUPTION if the point lies in a gap, with NOT_FOUND if it lies
+   * outside of all chains, and with INVALID_ARGUMENT if it could mean two states.
+   */
+  async choose(chains: readonly Chain[], point: RestorePoint): Promise<Chosen> {
+    const begun = chains.filter(({ full }) => !isBeyond(full, point));
+    if (begun.length === 0) throw tooEarly(chains, point);
+    const best = await this.#onlyCluster(begun, point);
+    const own = chains.filter((chain) => isSameCluster(chain, best));
+    // A name has whole seconds, so the backup may have writes from just after the point.
+    const head =
+      point.timeMs - best.full.timeMs < 1_000 ? await this.lineage.heads.find(best.name) : undefined;
+    if (head !== undefined && head.timeMs > point.timeMs) {
+      const dated = { ...best, full: { ...best.full, timeMs: head.timeMs } };
+      return this.choose(chains.with(chains.indexOf(best), dated), point);
+    }
+    const found = await despiteClock(best, own, point, this.lineage.heads).catch(async (error: unknown) => {
+      // Times are also out of order between two histories, and then the question is which one is meant.
+      if ((await this.#rivalsOf(best, own, point)).length === 0) throw error;
+      return { chain: best, point };
+    });
+    const rivals = await this.#rivalsOf(found.chain, own, point);
+    for (const chain of await this.lineage.disowning(found.chain, chains, found.point))
+      rivals.push({ chain, isProven: true });
+    if (rivals.length > 0)
+      throw await this.question(actionOf(point), causeOf(rivals), sidesOf(found.chain, rivals));
+    return { chain: checkReach(found.chain, own, found.point), point: found.point };
+  }
+
+  /**
+   * Returns the chains that a named file stands for. An increment stands for the branches that have it. A full backup
+   * stands for its own chain if that has the point, and otherwise also for the later ones of the same history.
+   */
+  async chainsFrom(name: string, chains: readonly Chain[], point: RestorePoint): Promise<Chain[]> {
+    const isNamed = (file: { readonly name: string | undefined }) => file.name === name;
+    const named = chains.find((chain) => isNamed(chain) || chain.increments.some(isNamed));
+    if (named === undefined) return [];
+    if (!isNamed(named)) {
+      const branches = splitBranches(named).filter(({ path }) => path.some(isNamed));
+      const kept = new Set(branches.flatMap(({ path }) => path));
+      const increments = named.increments.filter((each) => kept.has(each));
+      return [branches.length === 0 ? named : { ...branches[0]!, stranded: undefined, increments }];
+    }
+    const found = [named];
+    if (hasReached(named.reach, point)) return found;
+    const later = chains.filter(
+      (each) => each !== named && isSameCluster(each, named) && each.full.revision >= named.full.revision,
     );
-    throw new KvraftError(
-      "INVALID_ARGUMENT",
-      `Cannot ${actionOf(point)}: ${why}; name a file:${lines.join("")}`,
+    for (const chain of later) {
+      const rivals = chain.name === undefined ? [] : await this.lineage.rivalsOf(chain, [...found, chain]);
+      if (rivals.every((rival) => rival.chain.name === chain.name)) found.push(chain);
+    }
+    return found.sort((a, b) => compareMoments(a.full, b.full));
+  }
+
+  /** Returns the error that asks which of several histories is meant. */
+  async question(action: string, cause: string, sides: readonly Side[]): Promise<KvraftError> {
+    const lines = await Promise.all(
+      sides.map(async ({ chain, name }) => {
+        const address = this.#storage.addressOf(name);
+        const host = (await this.lineage.heads.find(lastNameOf(chain)))?.writer?.host;
+        const saved = `, up to ${describeMoment(endOfChain(chain))}${host ? `, saved by ${withoutControls(host)}` : ""}`;
+        const command = this.#commandFor?.(address);
+        return `\n  ${address}${saved}${command === undefined ? "" : `\n    ${command}`}`;
+      }),
+    );
+    return new KvraftError("INVALID_ARGUMENT", `Cannot ${action}: ${cause}; name a file:${lines.join("")}`);
+  }
+
+  /** Returns the best chain for the point, if only one cluster can be meant. */
+  async #onlyCluster(begun: readonly Chain[], point: RestorePoint): Promise<Chain> {
+    const clusters = [...Map.groupBy(begun, ({ full }) => clusterKeyOf(full)).values()];
+    const best = await Promise.all(clusters.map((chains) => this.#bestOf(chains, point)));
+    const having = best.filter((chain) => endOfChain(chain).revision >= point.revision);
+    // After a fork, the meant side may have had the revision without saving it.
+    const meant =
+      having.length === 1 ? await this.#familyOf(having[0]!, best) : having.length > 0 ? having : best;
+    if (meant.length === 1) return meant[0]!;
+    const sides: Side[] = [];
+    for (const chain of meant) {
+      const rivals = await this.#rivalsOf(chain, clusters[best.indexOf(chain)]!, point);
+      sides.push(
+        ...(rivals.length > 0 ? sidesOf(chain, rivals) : [{ chain, name: chain.name ?? lastNameOf(chain) }]),
+      );
+    }
+    throw await this.question(actionOf(point), `the backups are of ${meant.length} clusters`, sides);
+  }
+
+  async #rivalsOf(chosen: Chain, own: readonly Chain[], point: RestorePoint): Promise<Rival[]> {
+    return (await this.lineage.rivalsOf(chosen, own, point)).filter(
+      ({ chain, isProven }) => isProven || point.revision === Infinity || hasReached(chain.reach, point),
     );
   }
-  const own = chains.filter(({ full }) => clusterKeyOf(full) === clusterKeyOf(chosen.full));
-  checkClock(chosen, own, point);
-  return checkReach(chosen, own, point);
-}
 
-/**
- * Returns the chains that a named full backup stands for: its own if that has the point, and otherwise also the later ones
- * of its cluster, until that was set back.
- */
-export function chainsFrom(name: string, chains: readonly Chain[], point: RestorePoint): Chain[] {
-  const named = chains.find((chain) => chain.name === name);
-  if (named === undefined) return [];
-  const found = [named];
-  if (hasReached(named.reach, point)) return found;
-  const later = chains
-    .filter(
-      (each) =>
-        each !== named &&
-        each.full.timeMs >= named.full.timeMs &&
-        clusterKeyOf(each.full) === clusterKeyOf(named.full),
-    )
-    .sort((a, b) => a.full.timeMs - b.full.timeMs);
-  for (const chain of later) {
-    if (contradict(found.at(-1)!, chain)) break;
-    found.push(chain);
+  /** Returns those of the chains whose incarnations have a common past with that of `chain`. */
+  async #familyOf(chain: Chain, chains: readonly Chain[]): Promise<Chain[]> {
+    const alike = chains.filter(({ full }) => full.clusterId === chain.full.clusterId);
+    if (alike.length === 1) return alike;
+    const pasts = await Promise.all(
+      alike.map(async ({ full, name }) => {
+        const parents = (await this.lineage.heads.find(name))?.writer?.parents ?? [];
+        return new Set([clusterKeyOf(full), ...parents]);
+      }),
+    );
+    return alike.filter((_, at) => !pasts[at]!.isDisjointFrom(pasts[alike.indexOf(chain)]!));
   }
-  return found;
+
+  async #bestOf(chains: readonly Chain[], point: RestorePoint): Promise<Chain> {
+    const reaching = chains.filter(({ name, reach }) => name !== undefined && hasReached(reach, point));
+    // Of two chains that have a time, the earlier one knows the time of every change before it.
+    return reaching.at(point.timeMs === Infinity ? -1 : 0) ?? this.lineage.newestOf(chains);
+  }
 }
 
-function bestOf(chains: readonly Chain[], point: RestorePoint): Chain {
-  const reaching = chains.filter(({ name, reach }) => name !== undefined && hasReached(reach, point));
-  // A full backup may have writes from just after the time in its name. The chain before it knows their times.
-  const exact = reaching.at(point.timeMs === Infinity ? -1 : 0);
-  return exact ?? chains.reduce((a, b) => (compareMoments(endOfChain(b), endOfChain(a)) >= 0 ? b : a));
+export function causeOf(rivals: readonly Rival[]): string {
+  return rivals.some(({ isProven }) => isProven)
+    ? "the backups have two histories, because a copy of the cluster has saved here too, or it was set back to a copy"
+    : "a lower revision has a later time, because a clock was wrong, or the cluster was set back to a copy";
 }
 
-/** Whether one chain had passed a revision before the other one began below it. */
-function contradict(a: Chain, b: Chain): boolean {
-  const [earlier, { full }] = a.full.timeMs < b.full.timeMs ? [a, b] : [b, a];
-  // The time in a name may be a second too early.
-  const passed = [earlier.full, ...earlier.path];
-  return passed.some(({ revision, timeMs }) => revision > full.revision && timeMs + 1_000 < full.timeMs);
+function sidesOf(chosen: Chain, rivals: readonly Rival[]): Side[] {
+  return [chosen, ...rivals.map(({ chain }) => chain)].map((chain) => ({ chain, name: lastNameOf(chain) }));
 }
 
-/** A fold ends at the first change after its time. That is too early if later revisions have earlier times. */
-function checkClock({ path }: Chain, own: readonly Chain[], point: RestorePoint): void {
-  const end = path.find(({ timeMs }) => timeMs > point.timeMs);
-  if (end === undefined) return;
-  const last = furthestOf(own.flatMap((chain) => chain.path).filter((each) => !isBeyond(each, point)));
-  if (last === undefined || last.revision <= end.revision) return;
-  throw new KvraftError("INVALID_ARGUMENT", {
-    action: actionOf(point),
-    problem: `a clock was wrong, for ${describeMoment(end)} comes before ${describeMoment(last)}`,
-    advice: `name a revision, such as --to ${last.revision}`,
-  });
+function isSameCluster(a: Chain, b: Chain): boolean {
+  return clusterKeyOf(a.full) === clusterKeyOf(b.full);
 }
 
-function checkReach(
-  chain: Chain,
-  own: readonly Chain[],
-  point: RestorePoint,
-): Chain & { readonly name: string } {
+function checkReach(chain: Chain, own: readonly Chain[], point: RestorePoint): Chosen["chain"] {
   const { name, reach, stranded, path } = chain;
   const before = own.filter((each) => each.name !== undefined && !isBeyond(each.full, point));
   const last = furthestOf(before.map((each) => each.reach));
@@ -124,7 +168,7 @@ function checkReach(
   if (hasReached(reach, point)) return { ...chain, name };
   if (stranded !== undefined)
     throw outOfReach(point, `increment ${path.length + 1} of "${name}" is missing`, last);
-  const next = own.find(({ full }) => isBeyond(full, point))?.full;
+  const next = own.find(({ full }) => isBeyond(full, point) && full.revision >= reach.revision)?.full;
   if (next !== undefined && next.revision > reach.revision)
     throw outOfReach(point, `it lies in a gap, which ends with ${describeMoment(next)}`, last);
   // An idle cluster saves nothing, so its last state also stands for later times. Without increments, only the next
@@ -143,9 +187,4 @@ function tooEarly(chains: readonly Chain[], point: RestorePoint): KvraftError {
     advice:
       first === undefined ? "check the folder or the prefix" : "choose a later moment, or an older backup",
   });
-}
-
-function actionOf({ revision, timeMs }: RestorePoint): string {
-  if (revision !== Infinity) return `reach revision ${revision}`;
-  return `reach ${timeMs === Infinity ? "the latest state" : new Date(timeMs).toISOString()}`;
 }

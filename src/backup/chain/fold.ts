@@ -1,4 +1,5 @@
 import type { BackupStorage } from "../../env/storage/storage.ts";
+import type { KeyPut } from "../../kv/history/state-change.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
 import type { StateMark } from "../../replica/history/change-source.ts";
@@ -6,10 +7,11 @@ import type { Backup } from "../backup.ts";
 import type { Moment } from "../backup-name.ts";
 import type { BackupReader, CheckedBackup } from "../backup-reader.ts";
 import { BackupWriter } from "../backup-writer.ts";
+import { flawOf } from "../file-heads.ts";
 import type { ListedIncrement } from "./chains.ts";
-import { hasReached, isBeyond, outOfReach, type RestorePoint } from "./choice.ts";
 import { FoldedState } from "./folded-state.ts";
 import { changesOfIncrement, type Increment } from "./increment.ts";
+import { hasReached, isBeyond, outOfReach, type RestorePoint } from "./point.ts";
 import { decodeListed, fetchAhead } from "./read-chain.ts";
 
 /** The last file of a chain that was applied whole. */
@@ -23,6 +25,8 @@ export class Fold implements Disposable {
   /** The last revision that was applied, and when it was made. */
   moment: Moment;
   incrementCount = 0;
+  /** `Writer.host` of the last increment from which anything was applied. */
+  host: string | undefined;
   /** Whether a fold to the revision of `moment` may have later users than this fold to a time. */
   hasSkippedUsers = false;
   readonly #full: CheckedBackup;
@@ -53,10 +57,11 @@ export class Fold implements Disposable {
       try {
         if (!this.#apply(decodeListed(file, await content))) return;
       } catch (error) {
-        if (!(error instanceof DecodeError)) throw error;
+        const { flaw, problem: why } = flawOf(error);
+        if (flaw !== "damaged") throw error;
         // The way out that the error below names must not fail at the same file.
         if (this.#mark === before && hasReached(this.#link, this.#point)) return;
-        const problem = `the increment "${storage.addressOf(file.name)}" cannot be used (${error.message})`;
+        const problem = `the increment "${storage.addressOf(file.name)}" cannot be used (${why})`;
         throw outOfReach(this.#point, problem, this.#link);
       }
       yield { done: Math.min(this.incrementCount, total), total };
@@ -93,6 +98,11 @@ export class Fold implements Disposable {
     }
   }
 
+  /** Yields the keys of the state in their order. */
+  keys(): Generator<KeyPut> {
+    return this.#state.keys();
+  }
+
   [Symbol.dispose](): void {
     this.#state[Symbol.dispose]();
   }
@@ -110,6 +120,7 @@ export class Fold implements Disposable {
       }
       if (this.#mark !== increment) this.incrementCount++;
       this.#mark = increment;
+      this.host = increment.writer?.host;
       // A change of users makes no revision. Only a time can lie before it.
       if (change.kind === "users" && isBeyond(increment, this.#point)) this.hasSkippedUsers = true;
       else this.#state.apply(change);

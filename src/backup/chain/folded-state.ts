@@ -69,7 +69,7 @@ export class FoldedState implements Disposable {
    * rows of leased and expiring keys need a pass of their own. Every lease has its full time to live.
    */
   *rows(meta: Pick<Backup, "level" | "revision" | "clockMs">): Generator<StateRow | undefined> {
-    for (const put of this.#keys()) {
+    for (const put of this.keys()) {
       this.#indexLifetime(put);
       yield;
     }
@@ -79,11 +79,24 @@ export class FoldedState implements Disposable {
     for (const { key, value } of this.#users) others.set(key, value);
     others.set(metaKey, encodeMeta({ ...readMeta({ get: () => undefined }), ...meta }));
     // The keys go before the first row that sorts after them, at the latest the meta row. That exhausts the generator.
-    const keys = this.#keys();
+    const keys = this.keys();
     for (const [key, value] of others) {
       if (key[0]! > userByte) for (const put of keys) yield { ...put.record, key: userKey(put.key) };
       yield { key, value, created: meta.revision, modified: meta.revision, count: 1 };
     }
+  }
+
+  /** Merges the keys of the full backup with the changed ones. */
+  *keys(): Generator<KeyPut> {
+    using saved = this.#savedKeys();
+    let next = saved.next();
+    for (const [key, encoded] of this.#changed) {
+      for (; !next.done && compareBytes(next.value.key, key) <= 0; next = saved.next())
+        if (compareBytes(next.value.key, key) < 0) yield next.value;
+      const change = decodeStateChange(new ByteReader(encoded));
+      if (change.kind === "put") yield change;
+    }
+    for (; !next.done; next = saved.next()) yield next.value;
   }
 
   [Symbol.dispose](): void {
@@ -104,19 +117,6 @@ export class FoldedState implements Disposable {
     if (lease === undefined) return;
     this.#others.set(attachedRowKey(lease, key), isPinned ? pinnedMark : emptyBytes);
     if (!this.#leases.has(lease)) this.#leases.set(lease, ttlMs || unknownTtlMs);
-  }
-
-  /** Merges the keys of the full backup with the changed ones. */
-  *#keys(): Generator<KeyPut> {
-    using saved = this.#savedKeys();
-    let next = saved.next();
-    for (const [key, encoded] of this.#changed) {
-      for (; !next.done && compareBytes(next.value.key, key) <= 0; next = saved.next())
-        if (compareBytes(next.value.key, key) < 0) yield next.value;
-      const change = decodeStateChange(new ByteReader(encoded));
-      if (change.kind === "put") yield change;
-    }
-    for (; !next.done; next = saved.next()) yield next.value;
   }
 
   *#savedKeys(): Generator<KeyPut> {

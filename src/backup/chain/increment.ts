@@ -8,6 +8,7 @@ import { type Bytes, equalBytes, fromHex, toHex, toUtf8 } from "../../lib/bytes.
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { StateMark } from "../../replica/history/change-source.ts";
+import { decodeWriter, encodeWriter, type Writer } from "../writer.ts";
 import { decodeStateChange } from "./change-codec.ts";
 
 export interface IncrementHead extends StateMark {
@@ -22,6 +23,10 @@ export interface IncrementHead extends StateMark {
   readonly stamp: number;
   /** The wall time at which the state had that revision, and these leases and users. */
   readonly timeMs: number;
+  /** It and `bytesBefore` are absent below feature level 8. */
+  readonly writer?: Writer | undefined;
+  /** The stored size of all earlier files of the chain, by which a listing shows that one was cut. */
+  readonly bytesBefore?: number;
 }
 
 export interface Increment extends IncrementHead {
@@ -31,7 +36,8 @@ export interface Increment extends IncrementHead {
 }
 
 const magic = toUtf8("KVLG");
-const format = 1;
+const [plainFormat, writerFormat] = [1, 2];
+const writerBytesMax = 4096;
 const checksumBytes = 32;
 const numberNames = [
   "number",
@@ -58,9 +64,13 @@ export function encodeIncrement(
 ): { bytes: Bytes; checksum: string } {
   const writer = new ByteWriter(blocks.reduce((sum, { length }) => sum + length + 8, 256));
   writer.raw(magic);
-  writer.u8(format);
+  writer.u8(head.writer === undefined ? plainFormat : writerFormat);
   for (const checksum of [head.chain, head.previous]) writer.raw(fromHex(checksum)!);
   for (const name of numberNames) writer.varint(head[name]);
+  if (head.writer !== undefined) {
+    writer.varint(head.bytesBefore ?? 0);
+    writer.text(encodeWriter(head.writer));
+  }
   for (const block of blocks) writer.bytes(block);
   const checksum = checksumOf(writer.view());
   writer.raw(fromHex(checksum)!);
@@ -75,19 +85,24 @@ export function decodeIncrement(bytes: Bytes): Increment {
   const reader = new ByteReader(content);
   if (!equalBytes(reader.raw(magic.length), magic)) throw new DecodeError("it is no increment");
   const found = reader.u8();
-  if (found !== format)
+  if (found !== plainFormat && found !== writerFormat)
     throw new KvraftError(
       "FORMAT",
-      `Cannot read an increment: it has format ${found}, ${format} is known; use the build that wrote it`,
+      `Cannot read an increment: it has format ${found}, ${plainFormat} and ${writerFormat} are known; ` +
+        "use the build that wrote it",
     );
   const [chain, previous] = [toHex(reader.raw(checksumBytes)), toHex(reader.raw(checksumBytes))];
   const numbers = Object.fromEntries(numberNames.map((name) => [name, reader.varint()]));
   const head = { chain, previous, ...(numbers as Record<(typeof numberNames)[number], number>) };
   checkFeatureLevel("an increment", head.level, supportedLevel);
   for (const ms of [head.timeMs, head.clockMs]) checkTime(ms);
+  const origin = found === writerFormat && {
+    bytesBefore: reader.varint(),
+    writer: decodeWriter(reader.text(writerBytesMax)),
+  };
   const blocks: Bytes[] = [];
   while (reader.remaining > 0) blocks.push(reader.bytes());
-  return { ...head, checksum, blocks };
+  return { ...head, ...origin, checksum, blocks };
 }
 
 /** Yields the changes. Throws DecodeError unless they are exactly the revisions that the head names. */

@@ -3,7 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import type { ListedIncrement } from "./chains.ts";
 import { decodeIncrement, type Increment } from "./increment.ts";
-import { shortChecksum } from "./increment-name.ts";
+import { type IncrementName, shortChecksum } from "./increment-name.ts";
 
 /** So many files, or bytes, are fetched at once. */
 const aheadFilesMax = 32;
@@ -30,7 +30,7 @@ export function* fetchAhead(
 }
 
 /** Like `decodeIncrement`, but also throws DecodeError if the content is gone, or is not what the name says. */
-export function decodeListed(listed: ListedIncrement, bytes: Bytes | undefined): Increment {
+export function decodeListed(listed: IncrementName, bytes: Bytes | undefined): Increment {
   if (bytes === undefined) throw new DecodeError("it was removed meanwhile, perhaps by rotation");
   const increment = decodeIncrement(bytes);
   const isNamed = (["number", "revision", "timeMs"] as const).every(

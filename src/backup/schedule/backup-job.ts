@@ -1,139 +1,97 @@
-import type { BackupSettings } from "../../config/backup-settings.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import { roomCheckOf } from "../../env/spool.ts";
-import { chooseSpool, clearSpool, type SpoolNeed } from "../../env/spool-folder.ts";
-import { openStorage } from "../../env/storage/open-storage.ts";
-import type { BackupStorage } from "../../env/storage/storage.ts";
+import { chooseSpool, clearSpool } from "../../env/spool-folder.ts";
+import { type BackupStorage, unverifiedEnding } from "../../env/storage/storage.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { messageOf } from "../../lib/error.ts";
 import {
-  type BackupName,
-  backupsOf,
   type ClusterName,
-  compareMoments,
+  clusterKeyOf,
+  clusterPrefix,
   formatBackupName,
-  lastBackupOf,
+  parseBackupName,
 } from "../backup-name.ts";
 import { BackupReader } from "../backup-reader.ts";
-import { chainPrefix, parseIncrementName } from "../chain/increment-name.ts";
 import { type SnapshotSource, saveSnapshot } from "../save.ts";
-import type { JobResult } from "./backup-schedule.ts";
-import type { ChainTip } from "./chain-writer.ts";
+import type { ChainTip, Seal } from "./chain-writer.ts";
+import type { JobSetup, OpenJobStorage } from "./job-storage.ts";
 
-export interface Job extends ClusterName {
-  readonly settings: BackupSettings;
-  readonly spool: SpoolNeed;
-  /** The version of the program. */
-  readonly version: string;
-  /** The time of the backup, in ms since 1970. */
-  readonly nowMs: number;
+export interface BackupOrder extends Seal {
+  readonly cluster: ClusterName;
 }
 
-/** What a job needs from its server. */
+export type BackupResult = ChainTip;
+
+export interface DatedSnapshot extends SnapshotSource {
+  readonly revision: number;
+  /** A wall time just after the snapshot was taken, so that it has no later write. */
+  readonly timeMs: number;
+}
+
+/** What a job needs from its process. */
 export interface JobHost {
-  /** Opens a snapshot. `check` sees each chunk first, and may throw. */
-  open(check: (chunk: Bytes) => void): Promise<SnapshotSource & { readonly revision: number }>;
+  readonly openStorage: OpenJobStorage;
   /** Says that the job is not stuck. */
   moved(): void;
-  /**
-   * If present, the backup is made although there is a recent one. It writes the first increment before old backups are
-   * removed, and resolves with the problem if it cannot.
-   */
-  readonly beginChain?: ((tip: ChainTip) => Promise<string | undefined>) | undefined;
 }
 
-/** A file has this after its name until it is verified, and `.part` after that while it is written. */
-const unverified = ".unverified";
+export interface BackupHost extends JobHost {
+  /** Opens a snapshot. `check` sees each chunk first, and may throw. */
+  openSnapshot(check: (chunk: Bytes) => void): Promise<DatedSnapshot>;
+}
 
-/** Makes one backup, unless the storage has a recent one, and then removes old ones. It blocks: see `job-process.ts`. */
-export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
-  const { settings, spool, nowMs } = job;
-  const storage = await openJobStorage(settings, host.moved);
-  const names = (await storage.list()).map(({ name }) => name);
-  const last = lastBackupOf(names, job, nowMs);
-  const hasRecent = last !== undefined && nowMs - last.timeMs < settings.everyMs;
-  if (hasRecent && host.beginChain === undefined) return { name: last.name };
+/** Makes one full backup. It blocks: see `job-process.ts`. */
+export async function runBackup(
+  setup: JobSetup,
+  order: BackupOrder,
+  host: BackupHost,
+): Promise<BackupResult> {
   // What killed jobs have left goes first, because it may be the reason why the disk is full.
-  clearSpool(spool.dataDir, "upload");
-  for (const name of names) if (isLeftOver(name, job)) await storage.remove(name);
-  const write = (folder: string) => writeBackup(job, host, storage, folder);
-  const { made, bytes, checksum } = await (storage.folder === undefined
-    ? chooseSpool(spool, "upload").then(({ parent, prefix }) => inTemporaryFolder(write, prefix, parent))
-    : write(storage.folder));
-  const result = { name: formatBackupName(made), bytes };
-  const older = backupsOf(names, job).filter((each) => compareMoments(each, made) < 0);
-  const rotate = async (keep: number): Promise<void> => {
-    for (const full of older.slice(0, Math.max(0, older.length + 1 - keep)))
-      await removeChain(storage, full, host);
-  };
-  const problem = await host.beginChain?.({
-    full: made,
-    chain: checksum,
-    checksum,
-    number: 0,
-    revision: made.revision,
-  });
-  if (problem !== undefined) {
-    // Repeated attempts must neither fill the storage nor push out old backups. The chain before may still be in use.
-    await (hasRecent ? removeChain(storage, made, host) : rotate(Math.max(2, settings.keep))).catch(() => {});
-    throw new Error(problem);
-  }
-  try {
-    await rotate(settings.keep);
-    return result;
-  } catch (error) {
-    return { ...result, warning: messageOf(error) };
-  }
+  clearSpool(setup.spool.dataDir, "upload");
+  const { parent, prefix } = await chooseSpool(setup.spool, "upload");
+  const storage = await host.openStorage({ publicKey: order.publicKey });
+  if (storage.folder !== undefined)
+    for (const { name } of await storage.list(clusterPrefix(order.cluster)))
+      if (isLeftOver(name, order.cluster)) await storage.remove(name);
+  const write = (folder: string) => writeBackup(setup, order, host, storage, folder);
+  if (storage.folder !== undefined && order.publicKey === undefined) return write(storage.folder);
+  return inTemporaryFolder(write, prefix, parent);
 }
 
-/** Opens the storage of the automatic backups. A folder is made if it is missing. */
-export async function openJobStorage(settings: BackupSettings, moved: () => void): Promise<BackupStorage> {
-  const storage = await openStorage(settings.to, settings, moved);
-  if (storage.folder !== undefined) new BunDisk().createFolder(storage.folder, "private");
-  return storage;
-}
-
-/** Removes a chain from its end, so that an interrupted removal leaves a shorter chain, which the next job finds. */
-async function removeChain(storage: BackupStorage, full: BackupName, host: JobHost): Promise<void> {
-  const increments = (await storage.list(chainPrefix(full)))
-    .map(({ name }) => name)
-    .filter((name) => parseIncrementName(name.replace(/\.part$/, "")) !== undefined);
-  for (const name of [...increments.sort().reverse(), formatBackupName(full)]) {
-    await storage.remove(name);
-    host.moved();
-  }
-}
-
+/** While such a file is written, it has `.part` after its ending. */
 function isLeftOver(name: string, cluster: ClusterName): boolean {
-  const ending = [unverified, `${unverified}.part`].find((each) => name.endsWith(each));
-  return ending !== undefined && backupsOf([name.slice(0, -ending.length)], cluster).length > 0;
+  const [, full = ""] = /^(.*\.kvraft)(?:\.[0-9a-f]{8})?\.unverified(?:\.part)?$/.exec(name) ?? [];
+  const origin = parseBackupName(full);
+  return origin !== undefined && clusterKeyOf(origin) === clusterKeyOf(cluster);
 }
 
 async function writeBackup(
-  { clusterId, incarnation, version, nowMs }: Job,
-  host: JobHost,
+  { version }: JobSetup,
+  { cluster, writer, publicKey }: BackupOrder,
+  host: BackupHost,
   storage: BackupStorage,
   folder: string,
-): Promise<{ made: BackupName; bytes: number; checksum: string }> {
+): Promise<BackupResult> {
   const disk = new BunDisk();
   const checkRoom = roomCheckOf(folder);
-  const source = await host.open((chunk) => checkRoom(chunk.length));
-  const made = { clusterId, incarnation, timeMs: nowMs, revision: source.revision };
-  const name = formatBackupName(made);
-  const path = `${folder}/${name}${unverified}`;
-  await saveSnapshot(path, async () => source, {
-    createdAt: new Date(nowMs).toISOString(),
-    version,
-    progress: () => {},
+  // The encrypted file needs as much room as the plain one: beside it, or in the storage.
+  const isBeside = publicKey !== undefined && storage.folder === undefined;
+  const checkStorage =
+    publicKey !== undefined && storage.folder !== undefined ? roomCheckOf(storage.folder) : undefined;
+  const source = await host.openSnapshot(({ length }) => {
+    checkRoom(isBeside ? 2 * length : length);
+    checkStorage?.(length);
   });
+  const { revision, timeMs } = source;
+  const name = formatBackupName({ ...cluster, timeMs, revision });
+  const path = `${folder}/${name}${unverifiedEnding}`;
+  const createdAt = new Date(timeMs).toISOString();
+  await saveSnapshot(path, async () => source, { createdAt, version, writer, progress: () => {} });
   try {
     const checksum = verify(path, host);
-    const file = disk.open(path, "read");
-    const bytes = file.size();
-    file.close();
-    await storage.put(path, name);
-    return { made, bytes, checksum };
+    const bytes = await storage.put(path, name);
+    const full = parseBackupName(name)!;
+    return { full, chain: checksum, checksum, number: 0, revision, bytes, writerNumber: writer?.number ?? 0 };
   } finally {
     disk.remove(path);
   }
@@ -143,11 +101,16 @@ async function writeBackup(
 function verify(path: string, host: JobHost): string {
   const reader = new BackupReader(path);
   try {
-    for (const steps = reader.check(); ; host.moved()) {
-      const step = steps.next();
-      if (step.done) return step.value.checksum;
-    }
+    return toEnd(reader.check(), host.moved).checksum;
   } finally {
     reader.close();
+  }
+}
+
+/** Runs the steps without a pause. */
+export function toEnd<Result>(steps: Iterator<unknown, Result>, stepped: () => void): Result {
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return step.value;
+    stepped();
   }
 }

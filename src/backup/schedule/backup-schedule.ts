@@ -1,31 +1,28 @@
-import type { BackupSettings } from "../../config/backup-settings.ts";
+import { type BackupSettings, defaultTestEveryMs } from "../../config/backup-settings.ts";
 import type { LogLevel } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
+import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { type FeatureLevel, incarnationLevel } from "../../kv/feature-level.ts";
 import type { BackupStatus } from "../../lib/backup-status.ts";
 import { messageOf } from "../../lib/error.ts";
 import { type ClusterName, lastBackupOf } from "../backup-name.ts";
+import { begunAnew, isBroken, type SharedRecord } from "./backup-record.ts";
+import { agreeOnKey, keyObstacleOf } from "./key-agreement.ts";
+import { NoChain, retryMsMax, type Saver, type SaverRole, type Shift } from "./saver.ts";
 
-/** What one attempt has found or made. */
-export interface JobResult {
-  /** The name of the newest backup in the storage. */
-  readonly name: string;
-  /** The size of the file. Absent if the storage had a backup that is recent enough, so that none was made. */
-  readonly bytes?: number;
-  /** Why old backups could not be removed. */
-  readonly warning?: string;
+/** What another member has answered. `status` is undefined if it has no setting `backup`. */
+export interface PeerBackups {
+  readonly isVoter: boolean;
+  readonly status: BackupStatus | "silent" | undefined;
 }
 
-/** What the member that saves continuously tells its schedule. Times are on the monotonic clock. */
-export interface Shift {
-  backedUp(result: JobResult): void;
-  /** Reports a failed full backup, and returns when to try again. */
-  failed(error: unknown): number;
-  /** The storage has every write that was acknowledged before `atMs`. */
-  saved(revision: number, atMs: number): void;
-  /** Resolves with false if another member is known to be at work, too. */
-  isAlone(): Promise<boolean>;
+type ShownSaver = Pick<Saver, "role" | "problem" | "rotationProblem" | "isBackingUp" | "finish">;
+
+/** From a member's claim until the end of its shift. */
+interface Claim {
+  saver?: ShownSaver;
+  readonly continuousMs: number | undefined;
 }
 
 export interface ScheduleOptions {
@@ -33,72 +30,97 @@ export interface ScheduleOptions {
   /** Returns a number from 0 to below 1. */
   readonly random: () => number;
   readonly settings: BackupSettings;
+  readonly keys: KeyFile;
+  readonly record: SharedRecord;
   readonly log: (level: LogLevel, line: string) => void;
   /** Returns the present member of this server, or undefined while there is none. */
   readonly member: () =>
-    | (ClusterName & { readonly isLeader: boolean; readonly level: FeatureLevel })
+    | (ClusterName & { readonly isLeader: boolean; readonly level: FeatureLevel; readonly revision: number })
     | undefined;
-  /** Returns the status of each other member that answers and has the setting. No answer is older than the call. */
-  readonly askPeers: () => Promise<BackupStatus[]>;
+  /** No answer is older than the call. */
+  readonly askPeers: () => Promise<PeerBackups[]>;
   /** Resolves with true when this member has every write that was acknowledged before the call. */
   readonly catchUp: () => Promise<boolean>;
-  readonly runJob: () => Promise<JobResult>;
-  /** Saves changes and makes the full backups, for as long as this member can. It takes the place of `runJob`. */
-  readonly runShift: (shift: Shift, continuousMs: number) => Promise<void>;
+  /** Rejects if this member cannot list the storage. */
+  readonly tryStorage: () => Promise<void>;
+  /** Saves for as long as this member can. `begun` gets the saver at once. */
+  readonly runShift: (shift: Shift, begun: (saver: ShownSaver) => void) => Promise<void>;
+  /** The incarnation that the cluster must get before this member saves, after `--force-new-cluster`. */
+  readonly newIncarnation?: string | undefined;
+  /** The longest time between two checks of the storage. Only tests set it. */
+  readonly checkMsMax?: number | undefined;
 }
 
-/** A member looks about this often whether a backup is due. */
-const checkMs = 500;
-/** While another member saves continuously, it looks only this often in each round of that member. */
+/** A member looks about this often whether there is a saver. */
+const lookMs = 500;
+/** While there is one, it looks only this often in each round of that member. */
 const looksPerRound = 3;
-/** A leader makes a due backup itself when it has looked this often in a row, and no follower was at work. */
+/** A leader becomes the saver when it has looked this often in a row, and no follower was at work. */
 const leaderPatience = 6;
+const defaultCheckMsMax = 20_000;
 const retryMsMin = 2_000;
-const retryMsMax = 300_000;
 const levelProblem = `backup.continuous needs level ${incarnationLevel}; upgrade all members, and check levelMax`;
 
-/** Decides when this member makes a backup of the cluster. DESIGN.md has the rules. */
+/** Decides when this member is the saver, and reports on the backups. DESIGN.md has the rules. */
 export class BackupSchedule {
   readonly #options: ScheduleOptions;
   readonly #startedAtMs: number;
+  readonly #checkMs: number;
   #last: ReturnType<typeof lastBackupOf>;
   /** The last `Shift.saved` of any member. */
   #saved: { readonly revision: number; readonly atMs: number } | undefined;
-  /** Whether another member was at work at the last look. */
-  #isTaken = false;
-  #isRunning = false;
-  #jobEndedAtMs: number;
-  #idleChecks = 0;
+  /** The roles of the other savers at the last look. */
+  #others: readonly SaverRole[] = [];
+  #shift: Claim | undefined;
+  #newIncarnation: string | undefined;
+  #idleLooks = 0;
   #failures = 0;
-  /** Set from a failed attempt until the next good backup. Its times are on the monotonic clock. */
+  /** Set from a failed shift until some member saves. Its times are on the monotonic clock. */
   #trouble: { readonly problem: string; readonly pauseMs: number; readonly atMs: number } | undefined;
   /** Undefined after `stop`. */
   #timer: Timer | undefined;
 
   constructor(options: ScheduleOptions) {
     this.#options = options;
-    this.#startedAtMs = this.#jobEndedAtMs = options.clock.monotonicMs();
-    this.#checkLater();
+    this.#startedAtMs = options.clock.monotonicMs();
+    this.#checkMs = Math.min(
+      options.checkMsMax ?? defaultCheckMsMax,
+      Math.ceil(options.settings.everyMs / 4),
+    );
+    this.#newIncarnation = options.newIncarnation;
+    this.#lookLater();
   }
 
   get status(): BackupStatus {
-    const { clock, settings } = this.#options;
-    const last = this.#last;
+    const { clock, settings, keys, record, member } = this.#options;
+    const [{ continuousMs }, saver] = [settings, this.#shift?.saver];
+    this.#learn([]);
+    const [last, saved] = [this.#last, isBroken(record.value) ? undefined : this.#saved];
     const ageMs = last === undefined ? clock.monotonicMs() - this.#startedAtMs : clock.wallMs() - last.timeMs;
-    const { continuousMs } = settings;
-    const lagMs = Math.ceil(clock.monotonicMs() - (this.#saved?.atMs ?? this.#startedAtMs));
+    const lagMs = Math.ceil(clock.monotonicMs() - (saved?.atMs ?? this.#startedAtMs));
     const problem =
-      this.#trouble?.problem ?? (continuousMs === this.#continuousMs ? undefined : levelProblem);
+      saver?.problem ??
+      (saver?.role === "saving" ? undefined : this.#trouble?.problem) ??
+      (member() && keyObstacleOf(keys, record)) ??
+      (continuousMs === this.#continuousMs ? undefined : levelProblem);
+    const role = this.#shift && (saver?.role ?? "starting");
     return {
       to: settings.to,
       everyMs: settings.everyMs,
       ...(last && { last: last.name }),
       ageMs: Math.max(0, Math.round(ageMs)),
-      isRunning: this.#isRunning,
+      isRunning:
+        role !== undefined &&
+        role !== "relieved" &&
+        (this.#shift?.continuousMs !== undefined || saver?.isBackingUp !== false),
       failures: this.#failures,
       ...(problem !== undefined && { problem }),
       ...(continuousMs !== undefined && { continuousMs, lagMs }),
-      ...(this.#saved && { savedRevision: this.#saved.revision }),
+      ...(saved && { savedRevision: saved.revision }),
+      ...(role && { saver: role }),
+      ...(keys.publicKey !== undefined && { publicKey: keys.publicKey }),
+      ...(saver?.rotationProblem !== undefined && { rotationProblem: saver.rotationProblem }),
+      ...this.#recordStatus,
     };
   }
 
@@ -107,59 +129,99 @@ export class BackupSchedule {
     this.#timer = undefined;
   }
 
-  #checkLater(): void {
+  get #recordStatus(): Partial<BackupStatus> {
+    const { clock, settings, record } = this.#options;
+    const [{ publicKey, gaps, gap, fork, test, passed }, { testEveryMs = defaultTestEveryMs }] = [
+      record.value,
+      settings,
+    ];
+    const ageOf = ({ timeMs }: { readonly timeMs: number }) =>
+      Math.max(0, Math.round(clock.wallMs() - timeMs));
+    return {
+      ...(publicKey !== undefined && { encryptedWith: publicKey }),
+      gaps,
+      ...(gap && { gap: gap.problem, gapAgeMs: ageOf(gap) }),
+      ...(fork && { fork: fork.problem, forkAgeMs: ageOf(fork) }),
+      ...(testEveryMs > 0 && {
+        testEveryMs,
+        ...(passed && { testAgeMs: ageOf(passed), testDurationMs: passed.durationMs }),
+        ...(test?.outcome === "failed" && { testFailure: test.problem }),
+        ...(test?.outcome === "skipped" && { testSkipped: test.problem }),
+      }),
+    };
+  }
+
+  #lookLater(): void {
     const { clock, random } = this.#options;
-    const ms = Math.max(checkMs, this.#isTaken ? (this.#continuousMs ?? 0) / looksPerRound : 0);
-    this.#timer = clock.after(Math.round(ms * (0.5 + random())), () => void this.#checkNow());
+    const ms = Math.max(lookMs, this.#others.length > 0 ? this.#roundMs / looksPerRound : 0);
+    this.#timer = clock.after(Math.round(ms * (0.5 + random())), () => void this.#lookNow());
   }
 
-  async #checkNow(): Promise<void> {
-    // A shift is cheap to try, and changes wait for it. So its pauses do not grow beyond one round.
-    await this.#check().catch((error: unknown) => this.#failed(error, this.#continuousMs));
-    this.#isRunning = false;
-    if (this.#timer !== undefined) this.#checkLater();
+  async #lookNow(): Promise<void> {
+    await this.#look().catch((error: unknown) => this.#giveWay(error));
+    this.#shift = undefined;
+    if (this.#timer !== undefined) this.#lookLater();
   }
 
-  async #check(): Promise<void> {
-    const { clock, member, catchUp, runJob, runShift } = this.#options;
-    // Drops a backup that lies in the future since the clock was set back.
-    this.#learn([]);
-    if (member() === undefined || !this.#hasWork) return;
+  async #look(): Promise<void> {
+    const { clock, member, catchUp, runShift, tryStorage, record } = this.#options;
+    if (member() === undefined || !(await this.#hasItsIncarnation())) return;
     const peers = await this.#askPeers();
     if (!this.#isLeftToMe()) return;
     const hasHelp = peers.some(({ problem }) => problem === undefined);
-    if (member()?.isLeader && hasHelp && ++this.#idleChecks < leaderPatience) return;
-    if (clock.monotonicMs() < this.#retryAtMs || !(await catchUp())) return;
+    if (member()?.isLeader && hasHelp && ++this.#idleLooks < leaderPatience) return;
+    const retryAtMs = this.#trouble === undefined ? 0 : this.#trouble.atMs + this.#trouble.pauseMs;
+    if (clock.monotonicMs() < retryAtMs || !(await catchUp())) return;
+    if (this.#others.length > 0) {
+      // A saver that fails has changes in its spool. It is relieved only if the storage works, but not for it.
+      await tryStorage();
+      await new Promise<void>((resume) => clock.after(2 * this.#roundMs + lookMs, resume));
+    }
     // Claim first, then look. Of two members that do so at the same time, at least one sees the other's claim.
-    this.#isRunning = true;
+    const hadFailing = this.#others.includes("failing");
+    const claim: Claim = { continuousMs: this.#continuousMs };
+    this.#shift = claim;
     await this.#askPeers();
-    if (!this.#isLeftToMe() || this.#timer === undefined) return;
-    this.#idleChecks = 0;
-    if (this.#continuousMs !== undefined && !this.#areShiftsStuck)
-      return runShift(this.#shift, this.#continuousMs);
-    this.#succeeded(
-      await runJob().finally(() => {
-        this.#jobEndedAtMs = clock.monotonicMs();
-      }),
-    );
+    if (!this.#isLeftToMe() || this.#timer === undefined || (!hadFailing && this.#others.includes("failing")))
+      return;
+    this.#idleLooks = 0;
+    await record.catchUp();
+    await runShift(this.#shiftOf(claim), (saver) => {
+      claim.saver = saver;
+    });
   }
 
-  readonly #shift: Shift = {
-    backedUp: (result) => this.#succeeded(result),
-    failed: (error) => {
-      this.#failed(error);
-      return this.#retryAtMs;
-    },
-    saved: (revision, atMs) => {
-      this.#noteSaved(revision, atMs);
-      this.#learn([]);
-    },
-    isAlone: () =>
-      this.#askPeers().then(
-        () => !this.#isTaken,
-        () => true,
-      ),
-  };
+  async #hasItsIncarnation(): Promise<boolean> {
+    const { record, log } = this.#options;
+    const incarnation = this.#newIncarnation;
+    if (incarnation === undefined) return true;
+    if (!record.isReplicated) return false;
+    await record.update(begunAnew, incarnation);
+    this.#newIncarnation = undefined;
+    log(
+      "info",
+      `after --force-new-cluster, the backups go on as incarnation ${incarnation}; no earlier one is removed`,
+    );
+    return true;
+  }
+
+  #shiftOf(claim: Claim): Shift {
+    const { keys, record } = this.#options;
+    return {
+      continuousMs: claim.continuousMs,
+      checkMs: this.#checkMs,
+      found: (name) => this.#learn([name]),
+      saved: (revision, atMs) => this.#noteSaved(revision, atMs),
+      failed: (problem, pauseMs) => this.#failed(problem, pauseMs),
+      otherSavers: async () => {
+        await this.#askPeers();
+        if (claim.saver?.role === "saving") this.#trouble = undefined;
+        if (claim.continuousMs !== this.#continuousMs || keyObstacleOf(keys, record) !== undefined)
+          claim.saver?.finish();
+        return this.#others;
+      },
+    };
+  }
 
   /** Undefined while only full backups are made. Older members would remove these without their increments. */
   get #continuousMs(): number | undefined {
@@ -167,76 +229,73 @@ export class BackupSchedule {
     return (member()?.level ?? incarnationLevel) < incarnationLevel ? undefined : settings.continuousMs;
   }
 
-  get #isDue(): boolean {
-    const { clock, settings } = this.#options;
-    return this.#last === undefined || clock.wallMs() - this.#last.timeMs >= settings.everyMs;
-  }
-
-  /** Shifts that keep failing never come to their full backup, whose rotation may be what gives them room. */
-  get #areShiftsStuck(): boolean {
-    const { clock, settings } = this.#options;
-    const failingMs = clock.monotonicMs() - Math.max(this.#saved?.atMs ?? 0, this.#jobEndedAtMs);
-    return this.#trouble !== undefined && this.#isDue && failingMs >= Math.min(retryMsMax, settings.everyMs);
-  }
-
-  get #hasWork(): boolean {
-    return this.#isDue || this.#continuousMs !== undefined;
-  }
-
-  get #retryAtMs(): number {
-    return this.#trouble === undefined ? 0 : this.#trouble.atMs + this.#trouble.pauseMs;
+  get #roundMs(): number {
+    return Math.min(this.#checkMs, this.#continuousMs ?? Infinity);
   }
 
   async #askPeers(): Promise<BackupStatus[]> {
     const { clock, askPeers } = this.#options;
     // Counting from before the question keeps a lag from shrinking as members pass it around.
     const askedAtMs = clock.monotonicMs();
-    const peers = await askPeers();
+    const answers = await askPeers();
+    const peers = answers.flatMap(({ status }) => (typeof status === "object" ? status : []));
     for (const { savedRevision, lagMs } of peers)
       if (savedRevision !== undefined && lagMs !== undefined)
         this.#noteSaved(savedRevision, askedAtMs - lagMs);
     this.#learn(peers.map(({ last }) => last));
-    this.#isTaken = peers.some(({ isRunning }) => isRunning);
+    // A server before 0.9.0 tells only whether it is at work.
+    this.#others = peers.flatMap(
+      ({ saver, isRunning }) => (saver as SaverRole | undefined) ?? (isRunning ? "saving" : []),
+    );
+    if (this.#others.includes("saving")) this.#trouble = undefined;
+    await this.#agreeOnKey(answers).catch(() => {});
     return peers;
   }
 
+  async #agreeOnKey(answers: readonly PeerBackups[]): Promise<void> {
+    const { keys, record, member, log } = this.#options;
+    const voters = answers.filter(({ isVoter }) => isVoter).map(({ status }) => status);
+    if (!(await agreeOnKey(keys, voters, record, () => member()?.revision ?? 0))) return;
+    if (keys.publicKey !== undefined) log("info", `new backups are encrypted with ${keys.publicKey}`);
+    else log("warn", "new backups are not encrypted, because no voter has backup.keyFile any more");
+  }
+
   #isLeftToMe(): boolean {
-    const isLeft = this.#hasWork && !this.#isTaken;
-    if (!isLeft) this.#idleChecks = 0;
-    return isLeft;
+    const { keys, record } = this.#options;
+    const isFree = this.#others.every((role) => role === "failing" || role === "relieved");
+    if (!isFree) this.#idleLooks = 0;
+    return isFree && keyObstacleOf(keys, record) === undefined;
   }
 
   #noteSaved(revision: number, atMs: number): void {
     if (atMs >= (this.#saved?.atMs ?? -Infinity)) this.#saved = { revision, atMs };
   }
 
+  /** Also drops a backup that is damaged, or lies in the future since the clock was set back. */
   #learn(names: readonly (string | undefined)[]): void {
-    const { clock, member } = this.#options;
+    const { clock, member, record } = this.#options;
     const cluster = member();
     if (cluster === undefined) return;
-    this.#last = lastBackupOf([this.#last?.name, ...names], cluster, clock.wallMs());
-    const isSaved = this.#continuousMs === undefined || (this.#saved?.atMs ?? 0) > (this.#trouble?.atMs ?? 0);
-    if (!this.#isDue && isSaved) this.#trouble = undefined;
+    const sound = [this.#last?.name, ...names].filter((name = "") => !record.value.damaged.includes(name));
+    this.#last = lastBackupOf(sound, cluster, clock.wallMs());
   }
 
-  #succeeded({ name, bytes, warning }: JobResult): void {
-    const { log, settings } = this.#options;
-    if (bytes !== undefined) {
-      this.#trouble = undefined;
-      log("info", `made the backup ${name} (${bytes} bytes) in ${settings.to}`);
-    }
-    this.#learn([name]);
-    if (warning !== undefined) log("warn", `old backups stay: ${warning}`);
+  #giveWay(error: unknown): void {
+    const { clock, settings } = this.#options;
+    // A takeover is cheap to try, and a full backup is not.
+    const pauseMsMax =
+      error instanceof NoChain ? Math.min(retryMsMax, settings.everyMs) : Math.max(retryMsMin, this.#roundMs);
+    const pauseMs = Math.min(2 * (this.#trouble?.pauseMs ?? retryMsMin / 2), pauseMsMax, settings.everyMs);
+    this.#trouble = { problem: messageOf(error), pauseMs, atMs: clock.monotonicMs() };
+    this.#failed(this.#trouble.problem, pauseMs);
   }
 
-  #failed(error: unknown, pauseMsMax = retryMsMax): void {
+  #failed(problem: string, pauseMs: number): void {
     if (this.#timer === undefined) return;
-    const { clock, log, settings } = this.#options;
-    const doubledMs = 2 * (this.#trouble?.pauseMs ?? retryMsMin / 2);
-    const pauseMs = Math.min(doubledMs, pauseMsMax, settings.everyMs);
-    const problem = messageOf(error);
     this.#failures++;
-    this.#trouble = { problem, pauseMs, atMs: clock.monotonicMs() };
-    log("warn", `the backup failed, and is tried again in ${formatDuration(pauseMs)}: ${problem}`);
+    this.#options.log(
+      "warn",
+      `the backup failed, and is tried again in ${formatDuration(pauseMs)}: ${problem}`,
+    );
   }
 }

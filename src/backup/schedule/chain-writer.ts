@@ -1,12 +1,11 @@
-import type { BackupStorage } from "../../env/storage/storage.ts";
+import type { BlockSpool } from "../../env/storage/block-spool.ts";
+import type { BackupStorage, StoredFile } from "../../env/storage/storage.ts";
 import type { FeedPosition } from "../../kv/history/change-feed.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { DecodeError } from "../../lib/codec.ts";
-import { type BackupName, type ClusterName, lastBackupOf } from "../backup-name.ts";
-import { chainsOf } from "../chain/chains.ts";
+import type { BackupName } from "../backup-name.ts";
 import { encodeIncrement, type IncrementHead, packBlock } from "../chain/increment.ts";
-import { chainPrefix, formatIncrementName, shortChecksum } from "../chain/increment-name.ts";
-import { decodeListed } from "../chain/read-chain.ts";
+import { formatIncrementName, shortChecksum } from "../chain/increment-name.ts";
+import type { Writer } from "../writer.ts";
 
 /** The last file of a chain. Its `number` is 0 if that is the full backup. */
 export interface ChainTip extends FeedPosition {
@@ -15,68 +14,87 @@ export interface ChainTip extends FeedPosition {
   readonly chain: string;
   readonly checksum: string;
   readonly number: number;
+  /** The stored size of the chain up to here. */
+  readonly bytes: number;
+  /** `Writer.number` of the full backup, or 0. */
+  readonly writerNumber: number;
 }
 
-/** The calls of a ChainWriter, which also cross from the server to its helper process. One runs at a time. */
-export type ChainCalls = Pick<ChainWriter, keyof ChainWriter>;
+/** What an increment says of its last change. The rest of its head follows from its place in a chain. */
+export type IncrementEnd = Omit<
+  IncrementHead,
+  "chain" | "previous" | "number" | "after" | "writer" | "bytesBefore"
+>;
 
-/** The part of the continuous backup that compresses, and touches the storage. It blocks: see `job-process.ts`. */
+/** What a new file is marked and encrypted with. */
+export interface Seal {
+  readonly writer: Writer | undefined;
+  readonly publicKey: string | undefined;
+}
+
+export interface WriterParts {
+  readonly storage: (publicKey?: string) => Promise<BackupStorage>;
+  readonly spool: BlockSpool;
+  readonly wrote: (full: BackupName, file: StoredFile) => Promise<void>;
+  /** Rejects if a file of that size must not be written. */
+  readonly checkRoom: (bytes: number) => Promise<void>;
+}
+
+/**
+ * Compresses changes, keeps them in the spool, and stores them as increments. It runs in the saver's helper process. An
+ * increment has a number of the server's choice, `id`, until it gets its place in a chain.
+ */
 export class ChainWriter {
-  readonly #storage: BackupStorage;
-  readonly #checkRoom: (bytes: number) => void;
-  readonly #blocks: Bytes[] = [];
+  readonly #parts: WriterParts;
 
-  /** `checkRoom` throws if a file of that size must not be written. */
-  constructor(storage: BackupStorage, checkRoom: (bytes: number) => void) {
-    this.#storage = storage;
-    this.#checkRoom = checkRoom;
+  constructor(parts: WriterParts) {
+    this.#parts = parts;
   }
 
-  /** Returns the last increment of the cluster's newest chain, unless it is damaged or lies behind a gap. */
-  async findTip(cluster: ClusterName, nowMs: number): Promise<ChainTip | undefined> {
-    const chains = chainsOf(await this.#storage.list()).filter(({ path }) => path.length > 0);
-    const newest = lastBackupOf(
-      chains.map(({ name }) => name),
-      cluster,
-      nowMs,
-    );
-    const found = chains.find(({ name }) => name === newest?.name);
-    if (found === undefined || found.stranded !== undefined) return undefined;
-    const last = found.path.at(-1)!;
-    try {
-      const { chain, checksum, number, revision, stamp } = decodeListed(
-        last,
-        await this.#storage.read(last.name),
-      );
-      return { full: found.full, chain, checksum, number, revision, stamp };
-    } catch (error) {
-      if (error instanceof DecodeError) return undefined;
-      throw error;
-    }
+  async hasRoom(): Promise<boolean> {
+    return this.#parts.spool.hasRoom;
   }
 
-  /** Whether the storage still has a chain up to this increment, or further. */
-  async isWhole({ full, revision }: ChainTip): Promise<boolean> {
-    const [chain] = chainsOf(await this.#storage.list(chainPrefix(full)));
-    return chain !== undefined && chain.stranded === undefined && chain.reach.revision >= revision;
+  /** Takes encoded changes as the next block of an increment. */
+  addBlock(id: number, changes: Bytes): Promise<void> {
+    return this.#parts.spool.add(id, packBlock(changes));
   }
 
-  /** Takes encoded changes as the block with this place in the next increment, and forgets later blocks. */
-  async addBlock(place: number, changes: Bytes): Promise<void> {
-    this.#blocks.splice(place, Infinity, packBlock(changes));
+  async discard(ids: readonly number[]): Promise<void> {
+    for (const id of ids) this.#parts.spool.remove(id);
   }
 
-  /** Stores the blocks as the increment after `tip`, and returns the new tip. */
-  async append(
-    tip: ChainTip,
-    end: Omit<IncrementHead, "chain" | "previous" | "number" | "after">,
-  ): Promise<ChainTip> {
+  /** Stores an increment after `tip`, and returns the new tip. After a failure, it stays in the spool. */
+  async append(id: number, tip: ChainTip, end: IncrementEnd, { writer, publicKey }: Seal): Promise<ChainTip> {
+    const { storage, spool, wrote, checkRoom } = this.#parts;
     const { full, chain, checksum: previous } = tip;
-    const head = { ...end, chain, previous, number: tip.number + 1, after: tip.revision };
-    const { bytes, checksum } = encodeIncrement(head, this.#blocks.splice(0));
-    const links = { previous: shortChecksum(previous), checksum: shortChecksum(checksum) };
-    this.#checkRoom(bytes.length);
-    await this.#storage.write(formatIncrementName({ ...head, full, ...links }), bytes);
-    return { full, chain, checksum, number: head.number, revision: end.revision, stamp: end.stamp };
+    const head = {
+      ...end,
+      chain,
+      previous,
+      number: tip.number + 1,
+      after: tip.revision,
+      writer,
+      bytesBefore: tip.bytes,
+    };
+    const { bytes: content, checksum } = encodeIncrement(head, spool.read(id));
+    const name = formatIncrementName({
+      ...head,
+      full,
+      previous: shortChecksum(previous),
+      checksum: shortChecksum(checksum),
+    });
+    await checkRoom(content.length);
+    const bytes = await (await storage(publicKey)).write(name, content);
+    spool.remove(id);
+    await wrote(full, { name, bytes });
+    return {
+      ...tip,
+      checksum,
+      number: head.number,
+      revision: end.revision,
+      stamp: end.stamp,
+      bytes: tip.bytes + bytes,
+    };
   }
 }

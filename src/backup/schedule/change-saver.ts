@@ -1,161 +1,165 @@
-import type { LogLevel } from "../../config/config.ts";
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
-import { KvraftError, messageOf } from "../../lib/error.ts";
-import { type ClusterName, formatBackupName, lastBackupOf } from "../backup-name.ts";
-import type { JobHost } from "./backup-job.ts";
-import type { JobResult, Shift } from "./backup-schedule.ts";
-import type { ChainTip } from "./chain-writer.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { type BackupName, formatBackupName } from "../backup-name.ts";
+import type { ChainTip, Seal } from "./chain-writer.ts";
 import { type ChainParts, OpenChain } from "./open-chain.ts";
 
-export interface SaverOptions extends ChainParts {
-  readonly cluster: ClusterName;
-  readonly everyMs: number;
-  readonly continuousMs: number;
-  readonly shift: Shift;
-  readonly log: (level: LogLevel, line: string) => void;
-  /** Resolves with true when this member has every write that was acknowledged before the call. */
-  readonly catchUp: () => Promise<boolean>;
-  /** Makes a full backup. It removes old ones only after `beginChain` has resolved. */
-  readonly runJob: (beginChain: JobHost["beginChain"]) => Promise<JobResult>;
+export interface ChangeSaverParts extends ChainParts {
+  /** False if only full backups are made. A chain then has no feed. */
+  readonly isContinuous: boolean;
+  readonly seal: () => Seal;
+  /** Asks for a read soon, to free what a feed holds. */
+  readonly wake: () => void;
+  /** The storage has every write that was acknowledged before the monotonic time `atMs`. */
+  readonly saved: (revision: number, atMs: number) => void;
+  /** The chain of this full backup cannot go on. */
+  readonly ended: (chain: BackupName, problem: string) => void;
+}
+
+/** The chain whose full backup is on its way. */
+export interface NextChain {
+  /** The backup has this revision. The changes after it wait in the spool. */
+  begin(revision: number): void;
+  /** The backup is in the storage, and its chain takes over. */
+  stored(tip: ChainTip): Promise<void>;
+  /** Does nothing after `stored`. */
+  abandon(): void;
 }
 
 /**
- * One member's shift of the continuous backup. It saves the changes in rounds, and makes the full backups beside them. The
- * old chain goes on until the new one has its first increment, so the two overlap.
+ * The chains of one saver. The old chain goes on until the new one has its full backup in the storage, so the two overlap.
+ * Reading does not wait for storing: the spool lies between them.
  */
 export class ChangeSaver {
-  readonly #options: SaverOptions;
-  #chain: OpenChain | undefined;
-  /** While a full backup is made: the feed for its chain, which holds what compactions discard meanwhile. */
-  #nextFeed: ChangeFeed | undefined;
-  /** A full backup that waits for its first increment. */
-  #next: ({ readonly tip: ChainTip } & PromiseWithResolvers<string | undefined>) | undefined;
-  #isJobRunning = false;
-  /** On the monotonic clock. */
-  #retryAtMs = 0;
-  #isEnding = false;
-  /** Ends the pause after the present round. */
-  #woken = Promise.withResolvers<void>();
+  readonly #parts: ChangeSaverParts;
+  /** Those whose full backup is stored, the oldest first. All but the present one only have increments left to store. */
+  #chains: OpenChain[] = [];
+  #present: OpenChain | undefined;
+  #next: { readonly chain: OpenChain; hasBegun: boolean } | undefined;
+  #idCount = 0;
+  /** Whether the last read has stopped for lack of room. */
+  #isBehind = false;
 
-  constructor(options: SaverOptions) {
-    this.#options = options;
+  constructor(parts: ChangeSaverParts) {
+    this.#parts = parts;
   }
 
-  /** Resolves when another member should go on, or after `finish`. Rejects if changes cannot be saved. */
-  async run(): Promise<void> {
-    try {
-      await this.#takeOver();
-      while (await this.#round());
-    } finally {
-      this.#isEnding = true;
-      this.#chain?.close();
-      this.#nextFeed?.close();
+  /** The end of the present chain. Undefined if there is none. */
+  get tip(): ChainTip | undefined {
+    return this.#present?.tip;
+  }
+
+  /** Whether there is a chain, and it takes the changes that are to be saved. */
+  get hasChain(): boolean {
+    return this.#present !== undefined && (this.#present.isOpen || !this.#parts.isContinuous);
+  }
+
+  get hasWaiting(): boolean {
+    return this.#isBehind || this.#chains.some(({ waiting }) => waiting.length > 0);
+  }
+
+  /** From this call on, the feed holds what compactions discard. */
+  openFeed(): ChangeFeed | undefined {
+    const { isContinuous, source, wake } = this.#parts;
+    return isContinuous ? source.openFeed(wake) : undefined;
+  }
+
+  continueAfter(tip: ChainTip, feed: ChangeFeed | undefined): void {
+    if (feed !== undefined) feed.position = tip;
+    this.#makePresent(this.#newChain(feed), tip);
+  }
+
+  /** Call it before the snapshot is taken. */
+  prepareNext(): NextChain {
+    const feed = this.openFeed();
+    const next = { chain: this.#newChain(feed), hasBegun: false };
+    this.#next = next;
+    return {
+      begin(revision) {
+        if (feed !== undefined) feed.position = { revision };
+        next.hasBegun = true;
+      },
+      stored: async (tip) => {
+        await this.read(undefined);
+        if (this.#next !== next) return;
+        this.#next = undefined;
+        this.#makePresent(next.chain, tip);
+        if (feed !== undefined && !next.chain.isOpen)
+          this.#parts.ended(tip.full, "the history was compacted while the spool was full");
+      },
+      abandon: () => {
+        if (this.#next !== next) return;
+        this.#next = undefined;
+        next.chain.abandon();
+      },
+    };
+  }
+
+  /** Spools what the member has applied. See `OpenChain.read`. */
+  async read(hasAllBeforeMs: number | undefined): Promise<void> {
+    const open = [this.#present, this.#next?.hasBegun ? this.#next.chain : undefined];
+    this.#isBehind = false;
+    for (const chain of open) {
+      if (!chain?.isOpen) continue;
+      try {
+        if (!(await chain.read(hasAllBeforeMs)) && chain === this.#present) this.#isBehind = true;
+        this.#report(chain, undefined);
+      } catch (error) {
+        if (!(error instanceof KvraftError) || error.code !== "COMPACTED") throw error;
+        chain.close();
+        if (chain.tip !== undefined) this.#parts.ended(chain.tip.full, error.message);
+      }
     }
   }
 
-  /** Ends the shift after one more round. */
-  finish(): void {
-    this.#isEnding = true;
-    this.#wake();
-  }
-
-  async #takeOver(): Promise<void> {
-    const { clock, cluster, source, writer, shift, log } = this.#options;
-    const tip = await writer.findTip(cluster, clock.wallMs());
-    if (tip === undefined) return;
-    this.#chain = new OpenChain(tip, source.openFeed(this.#wake), this.#options);
-    const name = formatBackupName(tip.full);
-    shift.backedUp({ name });
-    log("info", `continues the chain of ${name} after revision ${tip.revision}`);
-  }
-
-  /** Returns whether another round follows. */
-  async #round(): Promise<boolean> {
-    const { clock, catchUp, shift, continuousMs } = this.#options;
-    const [beganMs, isLast] = [clock.monotonicMs(), this.#isEnding];
-    this.#woken = Promise.withResolvers();
-    // Also a member without a quorum saves what it has, which may be the last writes of a lost cluster.
-    const isCurrent = await catchUp();
-    // A full backup that ends during this round waits for the next one, in which the old chain catches up with it.
-    const hasNext = this.#next !== undefined;
-    await this.#continueChain();
-    if (hasNext) await this.#beginChain();
-    if (!isCurrent || isLast) return false;
-    if (this.#chain !== undefined) shift.saved(this.#chain.tip.revision, beganMs);
-    if (this.#isJobDue) void this.#backUp();
-    void shift.isAlone().then((isAlone) => isAlone || this.finish());
-    const timer = clock.after(
-      Math.max(0, Math.ceil(beganMs + continuousMs - clock.monotonicMs())),
-      this.#wake,
-    );
-    await this.#woken.promise;
-    timer.cancel();
-    return true;
-  }
-
-  async #continueChain(): Promise<void> {
-    const chain = this.#chain;
-    if (chain === undefined) return;
-    try {
-      await chain.save();
-    } catch (error) {
-      if (!(error instanceof KvraftError) || error.code !== "COMPACTED") throw error;
-      const name = formatBackupName(chain.tip.full);
-      this.#options.log(
-        "warn",
-        `the chain of ${name} ends, and a full backup begins a new one: ${error.message}`,
-      );
-      chain.close();
-      this.#chain = undefined;
+  /** Stores the increments that wait, the oldest first. One call runs at a time. */
+  async store(): Promise<void> {
+    const { writer, seal, wake } = this.#parts;
+    for (let chain = this.#firstWaiting(); chain !== undefined; chain = this.#firstWaiting()) {
+      const first = chain.waiting[0]!;
+      chain.tip = await writer.append(first.id, chain.tip!, first.end, seal());
+      chain.waiting.shift();
+      this.#report(chain, first);
     }
+    if (this.#isBehind) wake();
   }
 
-  async #beginChain(): Promise<void> {
-    const [next, feed] = [this.#next, this.#nextFeed];
-    if (next === undefined || feed === undefined) return;
-    this.#next = this.#nextFeed = undefined;
-    const chain = new OpenChain(next.tip, feed, this.#options);
-    try {
-      await chain.save();
-    } catch (error) {
-      chain.close();
-      return next.resolve(messageOf(error));
-    }
-    this.#chain?.close();
-    this.#chain = chain;
-    next.resolve(undefined);
+  /** Gives up a chain that is damaged, or is removed. */
+  drop(name: string): void {
+    const chain = this.#chains.find(({ tip }) => formatBackupName(tip!.full) === name);
+    chain?.abandon();
+    this.#chains = this.#chains.filter((each) => each !== chain);
+    if (chain === this.#present) this.#present = undefined;
   }
 
-  get #isJobDue(): boolean {
-    const { clock, cluster, everyMs } = this.#options;
-    if (this.#isJobRunning || this.#isEnding || clock.monotonicMs() < this.#retryAtMs) return false;
-    const last =
-      this.#chain && lastBackupOf([formatBackupName(this.#chain.tip.full)], cluster, clock.wallMs());
-    return last === undefined || clock.wallMs() - last.timeMs >= everyMs;
+  /** Ends all reading. What waits can still be stored. */
+  close(): void {
+    this.#present?.close();
+    this.#next?.chain.abandon();
+    this.#next = undefined;
+    this.#isBehind = false;
   }
 
-  async #backUp(): Promise<void> {
-    const { source, runJob, shift } = this.#options;
-    this.#isJobRunning = true;
-    this.#nextFeed = source.openFeed(() => {});
-    try {
-      shift.backedUp(await runJob(this.#offer));
-    } catch (error) {
-      if (!this.#isEnding) this.#retryAtMs = shift.failed(error);
-      // Without a chain this member saves nothing, so it makes way for another one.
-      if (this.#chain === undefined) this.finish();
-    } finally {
-      this.#nextFeed?.close();
-      this.#next = this.#nextFeed = undefined;
-      this.#isJobRunning = false;
-    }
+  #firstWaiting(): OpenChain | undefined {
+    this.#chains = this.#chains.filter((chain) => chain === this.#present || chain.waiting.length > 0);
+    return this.#chains.find(({ waiting }) => waiting.length > 0);
   }
 
-  readonly #offer = (tip: ChainTip): Promise<string | undefined> => {
-    this.#next = { tip, ...Promise.withResolvers<string | undefined>() };
-    this.#wake();
-    return this.#next.promise;
-  };
+  #newChain(feed: ChangeFeed | undefined): OpenChain {
+    return new OpenChain(feed, this.#parts, () => ++this.#idCount);
+  }
 
-  readonly #wake = (): void => this.#woken.resolve();
+  #makePresent(chain: OpenChain, tip: ChainTip): void {
+    this.#present?.close();
+    chain.tip = tip;
+    this.#present = chain;
+    this.#chains.push(chain);
+    this.#firstWaiting();
+  }
+
+  #report({ tip, hasAllBeforeMs }: OpenChain, stored: OpenChain["waiting"][number] | undefined): void {
+    const atMs = hasAllBeforeMs.get(stored);
+    hasAllBeforeMs.delete(stored);
+    if (atMs !== undefined && tip !== undefined) this.#parts.saved(tip.revision, atMs);
+  }
 }

@@ -1,38 +1,44 @@
 /** The helper process of `job-process.ts`. */
 import { type HelperParent, serveHelper } from "../../env/helper.ts";
-import { checkRoomBeside } from "../../env/storage/shared-disk.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { type Job, type JobHost, openJobStorage, runJob } from "./backup-job.ts";
-import { ChainWriter } from "./chain-writer.ts";
-import type { HelperTask, JobPiece, JobSnapshot, WriterCall } from "./job-process.ts";
+import { type DatedSnapshot, runBackup } from "./backup-job.ts";
+import type { HelperTask, JobPiece, JobSnapshot, SaverCall } from "./job-process.ts";
+import { type JobSetup, jobStorageOf } from "./job-storage.ts";
+import { runRestoreTest } from "./restore-test.ts";
+import { saverSideOf } from "./saver-calls.ts";
 
 export function serveBackupJob(): Promise<void> {
   return serveHelper(async (parent) => {
-    const { kind, job } = (await parent.ask("task")) as HelperTask;
-    if (kind === "increments") return serveWriter(job, parent);
-    return runJob(job, {
-      open: (check) => openSnapshot(parent, check),
-      moved: parent.moved,
-      beginChain: kind === "backup for a chain" ? (parent.ask as JobHost["beginChain"]) : undefined,
+    const task = (await parent.ask("task")) as HelperTask;
+    if (task.kind === "saver") return serveSaver(task.setup, parent);
+    const host = { openStorage: jobStorageOf(task.setup, parent.moved), moved: parent.moved };
+    if (task.kind === "test") return runRestoreTest(task.setup, task.order, host);
+    return runBackup(task.setup, task.order, {
+      ...host,
+      openSnapshot: (check) => openSnapshot(parent, check),
     });
   });
 }
 
-async function serveWriter({ settings, spool }: Job, { ask, moved }: HelperParent): Promise<never> {
-  const storage = await openJobStorage(settings, moved);
-  const writer = new ChainWriter(storage, (bytes) => {
-    if (storage.folder !== undefined) checkRoomBeside(spool.dataDir, storage.folder, bytes);
+function serveSaver(setup: JobSetup, { serve }: HelperParent): Promise<never> {
+  const open = jobStorageOf(setup, () => {});
+  const side = saverSideOf(
+    setup.spool.dataDir,
+    (publicKey) => open({ publicKey }),
+    () => performance.now(),
+  );
+  return serve(async (request) => {
+    const { part, method, args } = request as SaverCall;
+    try {
+      return await Reflect.apply(Reflect.get(side[part], method), side[part], args);
+    } catch (error) {
+      side.failed();
+      throw error;
+    }
   });
-  for (let question: unknown = "ready"; ; ) {
-    const { method, args } = (await ask(question)) as WriterCall;
-    question = { value: await Reflect.apply(writer[method], writer, args) };
-  }
 }
 
-async function openSnapshot(
-  { ask }: HelperParent,
-  check: (chunk: Bytes) => void,
-): ReturnType<JobHost["open"]> {
+async function openSnapshot({ ask }: HelperParent, check: (chunk: Bytes) => void): Promise<DatedSnapshot> {
   const snapshot = {
     ...((await ask("open")) as JobSnapshot),
     rowCount: undefined as number | undefined,

@@ -1,102 +1,96 @@
 /** Runs all that touches the storage in helper processes. `job-helper.ts` is their side. */
 import { type Helper, startHelper } from "../../env/helper.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import type { Job, JobHost } from "./backup-job.ts";
-import type { JobResult } from "./backup-schedule.ts";
-import type { ChainCalls, ChainTip } from "./chain-writer.ts";
+import type { BackupOrder, BackupResult, DatedSnapshot } from "./backup-job.ts";
+import type { JobSetup } from "./job-storage.ts";
+import type { TestOrder, TestResult } from "./restore-test.ts";
+import type { SaverCalls } from "./saver-calls.ts";
 
-type Snapshot = Awaited<ReturnType<JobHost["open"]>>;
-export type JobSnapshot = Pick<Snapshot, "clusterId" | "index" | "term" | "bytes" | "revision">;
+export type JobSnapshot = Pick<
+  DatedSnapshot,
+  "clusterId" | "index" | "term" | "bytes" | "revision" | "timeMs"
+>;
 /** The next chunk, or the number of rows after the last one. */
 export type JobPiece = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
 
 /** The answer to a helper's first question. */
-export interface HelperTask {
-  readonly kind: "backup" | "backup for a chain" | "increments";
-  readonly job: Job;
-}
+export type HelperTask = { readonly setup: JobSetup } & (
+  | { readonly kind: "backup"; readonly order: BackupOrder }
+  | { readonly kind: "test"; readonly order: TestOrder }
+  | { readonly kind: "saver" }
+);
 
-export interface WriterCall {
-  readonly method: keyof ChainCalls;
+export interface SaverCall {
+  readonly part: keyof SaverCalls;
+  readonly method: string;
   readonly args: unknown[];
 }
 
-/** It is longer than the time limit of a request to S3, whose message says more. */
+/** A request to S3 gives signs of life until its own time limit, whose message says more. */
 const silenceMsMax = 120_000;
 
-/** Runs one helper at a time. */
-export class JobProcess {
-  #helper: Helper | undefined;
+/** Runs one helper of each kind at a time. */
+export class JobProcesses {
+  readonly #helpers = new Map<HelperTask["kind"], Helper>();
 
   /** Makes a full backup from the rows of a snapshot. */
-  async run(job: Job, open: () => Promise<Snapshot>, beginChain?: JobHost["beginChain"]): Promise<JobResult> {
-    let snapshot: Snapshot;
+  async backUp(
+    setup: JobSetup,
+    order: BackupOrder,
+    open: () => Promise<DatedSnapshot>,
+  ): Promise<BackupResult> {
+    let snapshot: DatedSnapshot;
     let chunks: AsyncIterator<Bytes>;
     const answer = async (question: unknown): Promise<unknown> => {
       if (question === "open") {
         snapshot = await open();
         chunks = snapshot[Symbol.asyncIterator]();
-        const { clusterId, index, term, bytes, revision } = snapshot;
-        return { clusterId, index, term, bytes, revision } satisfies JobSnapshot;
+        const { clusterId, index, term, bytes, revision, timeMs } = snapshot;
+        return { clusterId, index, term, bytes, revision, timeMs } satisfies JobSnapshot;
       }
-      if (question !== "next") return beginChain?.(question as ChainTip);
       const { done, value } = await chunks.next();
       // A view would be sent with its whole buffer.
       return (done ? { rowCount: snapshot.rowCount } : { chunk: new Uint8Array(value) }) satisfies JobPiece;
     };
-    return (await this.#start(
-      { kind: beginChain ? "backup for a chain" : "backup", job },
-      answer,
-    )) as JobResult;
+    return (await this.#start({ kind: "backup", setup, order }, answer).result) as BackupResult;
   }
 
-  /** Starts a ChainWriter, which stays until `stop` or until a call fails. It asks for each call with the last result. */
-  openWriter(job: Job): ChainCalls {
-    let nextCall = Promise.withResolvers<WriterCall>();
-    let result: PromiseWithResolvers<unknown> | undefined;
-    let failure: unknown;
-    const answer = async (question: unknown): Promise<WriterCall> => {
-      if (question !== "ready") result!.resolve((question as { value: unknown }).value);
-      const call = await nextCall.promise;
-      nextCall = Promise.withResolvers();
-      return call;
-    };
-    this.#start({ kind: "increments", job }, answer).catch((error: unknown) => {
-      failure = error;
-      result?.reject(error);
-    });
-    const remote = <Method extends keyof ChainCalls>(method: Method) =>
-      (async (...args: unknown[]) => {
-        if (failure !== undefined) throw failure;
-        result = Promise.withResolvers();
-        nextCall.resolve({ method, args });
-        return result.promise;
-      }) as ChainCalls[Method];
-    return {
-      findTip: remote("findTip"),
-      isWhole: remote("isWhole"),
-      addBlock: remote("addBlock"),
-      append: remote("append"),
-    };
+  async testRestore(setup: JobSetup, order: TestOrder): Promise<TestResult> {
+    return (await this.#start({ kind: "test", setup, order }).result) as TestResult;
   }
 
-  /** Resolves when the helper has ended, or was given up. */
+  /** Starts the saver's helper, which stays until `stop`. `ended` rejects when it is gone. */
+  openSaver(setup: JobSetup): SaverCalls & { readonly ended: Promise<unknown> } {
+    const helper = this.#start({ kind: "saver", setup });
+    const remote = <Part extends keyof SaverCalls>(part: Part) =>
+      new Proxy({} as SaverCalls[Part], {
+        get:
+          (_, method: string) =>
+          (...args: unknown[]) =>
+            helper.call({ part, method, args } satisfies SaverCall),
+      });
+    return { writer: remote("writer"), watch: remote("watch"), ended: helper.result };
+  }
+
+  /** Resolves when the helpers have ended, or were given up. */
   async stop(): Promise<void> {
-    this.#helper?.stop();
-    await this.#helper?.result.catch(() => {});
+    const helpers = [...this.#helpers.values()];
+    for (const helper of helpers) helper.stop();
+    await Promise.allSettled(helpers.map(({ result }) => result));
   }
 
-  async #start(task: HelperTask, answer: (question: unknown) => Promise<unknown>): Promise<unknown> {
-    if (this.#helper?.hasExited === false)
+  #start(task: HelperTask, answer?: (question: unknown) => Promise<unknown>): Helper {
+    if (this.#helpers.get(task.kind)?.hasExited === false)
       throw new Error(
-        `the process of the last attempt cannot be ended; check whether ${task.job.settings.to} hangs`,
+        `the process of the last attempt cannot be ended; check whether ${task.setup.settings.to} hangs`,
       );
-    this.#helper = startHelper({
+    const helper = startHelper({
       argument: "--backup-job",
       entry: new URL("job-main.ts", import.meta.url),
-      answer: async (question) => (question === "task" ? task : answer(question)),
+      answer: async (question) => (question === "task" ? task : answer?.(question)),
       silenceMsMax,
     });
-    return this.#helper.result;
+    this.#helpers.set(task.kind, helper);
+    return helper;
   }
 }

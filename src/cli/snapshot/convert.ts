@@ -5,7 +5,7 @@ import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
-import { s3Flags, serviceOf } from "./places.ts";
+import { accessOf, storageFlags } from "./places.ts";
 import { pointFlag, pointOf } from "./point-flag.ts";
 import { tellSaved } from "./save.ts";
 import { withBackup } from "./with-backup.ts";
@@ -13,7 +13,7 @@ import { withBackup } from "./with-backup.ts";
 export const snapshotConvertCommand: Command = {
   name: "snapshot convert",
   summary: "Turn a backup into a snapshot of etcd, or a moment into a backup",
-  usage: "(<file> | <folder> | s3://...) <new-file>",
+  usage: "(<file> | <folder> | s3://... | -) <new-file>",
   argumentsMin: 2,
   argumentsMax: 2,
   flags: [
@@ -24,10 +24,11 @@ export const snapshotConvertCommand: Command = {
     },
     pointFlag,
     forceExportFlag,
-    ...s3Flags,
+    ...storageFlags,
   ],
   details: [
     "With --to, the new file has that moment of a continuous backup. See kvraft snapshot restore --help.",
+    "The new file is never encrypted: --backup-key only opens the old ones.",
     "",
     "etcdutl snapshot restore takes etcd's format, for etcd 3.5 or later. It has the keys with their revisions, versions",
     "and leases, and the users and roles. A key's time to live becomes a lease. Only passwords hashed by bcrypt survive.",
@@ -54,10 +55,10 @@ export const snapshotConvertCommand: Command = {
       );
     const { checkNewFile, publishBackup } = await import("../../env/tables/sqlite-backup.ts");
     checkNewFile(path);
-    const service = serviceOf(call, place, snapshotConvertCommand);
+    const access = accessOf(context, call, place, snapshotConvertCommand);
     return withBackup(
       context,
-      { place, service, point, room: dirname(path) },
+      { place, access, point, room: dirname(path) },
       async ({ checked, path: from }) => {
         const { checksum: _checksum, ...backup } = checked;
         if (backup.version === "etcd")

@@ -1,29 +1,29 @@
 /** What `--to` does: it makes an ordinary backup of one moment of a continuous backup. */
 import type { Backup } from "../../backup/backup.ts";
 import { BackupReader } from "../../backup/backup-reader.ts";
-import { type Chain, describeMoment } from "../../backup/chain/chains.ts";
-import { chainsFrom, chooseChain, latestPoint, type RestorePoint } from "../../backup/chain/choice.ts";
+import { describeMoment } from "../../backup/chain/chains.ts";
+import { ChainChoice, type Chosen } from "../../backup/chain/choice.ts";
 import { Fold } from "../../backup/chain/fold.ts";
+import { latestPoint, type RestorePoint } from "../../backup/chain/point.ts";
 import { chainsBeside, listBackups } from "../../backup/listing.ts";
 import { KvraftError } from "../../lib/error.ts";
-import type { S3Service } from "../../lib/s3-address.ts";
-import { roundedAge } from "../../lib/text.ts";
+import { roundedAge, withoutControls } from "../../lib/text.ts";
 import type { Context } from "../context.ts";
 import { keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
-import { locate, withStorage } from "./places.ts";
+import { locate, type StorageAccess, tellUnread, withStorage } from "./places.ts";
 import { showSteps } from "./show-steps.ts";
 
 interface FoldRequest {
   readonly place: string;
-  readonly service: S3Service;
+  readonly access: StorageAccess;
   readonly point: RestorePoint;
   /** It takes the new backup, and temporary files. */
   readonly folder: string;
   readonly signal: AbortSignal;
 }
 
-type Choose = (point: RestorePoint) => Chain & { readonly name: string };
+type Choose = (point: RestorePoint) => Promise<Chosen>;
 
 /** The field `point` in JSON. */
 export interface FoldReport {
@@ -40,16 +40,16 @@ export async function foldToPoint(
   context: Context,
   request: FoldRequest,
 ): Promise<{ path: string; backup: Backup; report: FoldReport }> {
-  const { service, point, folder, signal } = request;
-  const { place, name } = await locate(context, request.place, service);
-  return withStorage(context, place, service, async (storage) => {
-    const chains =
-      name === undefined ? (await listBackups(storage, true)).chains : await chainsBeside(storage, name);
-    const choose: Choose = (at) =>
-      chooseChain(name === undefined ? chains : chainsFrom(name, chains, at), at, (each) =>
-        storage.addressOf(each),
-      );
-    const chain = choose(point);
+  const { access, point, folder, signal } = request;
+  const { place, name } = await locate(context, request.place, access);
+  return withStorage(context, place, access, async (storage) => {
+    const listing = name === undefined ? await listBackups(storage, true) : undefined;
+    tellUnread(context, storage, listing?.backups ?? []);
+    const chains = listing?.chains ?? (await chainsBeside(storage, name!));
+    const choice = new ChainChoice(storage, access.commandFor);
+    const choose: Choose = async (at) =>
+      choice.choose(name === undefined ? chains : await choice.chainsFrom(name, chains, at), at);
+    const { chain, point: end } = await choose(point);
     context.stderr.write(`the chain begins with ${JSON.stringify(storage.addressOf(chain.name))}\n`);
     return storage.withFile(chain.name, async (fullPath) => {
       using opened = new DisposableStack();
@@ -57,18 +57,20 @@ export async function foldToPoint(
       using fold = new Fold(
         reader,
         await showSteps(context, "checking", reader.check(), signal),
-        point,
+        end,
         folder,
       );
       await readIncrements(context, fold.read(storage, chain.path), signal);
       const [path, nowMs] = [`${folder}/backup`, Date.now()];
       const { backup, expiredKeys } = await showSteps(context, "writing", fold.write(path, nowMs), signal);
       const { moment, incrementCount: increments } = fold;
+      if (fold.host !== undefined)
+        context.stderr.write(`its last file was saved by ${withoutControls(fold.host)}\n`);
       context.stderr.write(
         `chose ${describeMoment(moment)}, ${roundedAge(Math.max(0, nowMs - moment.timeMs))} ago, from ${increments} of ` +
           `${chain.path.length} increments; ${keysText(expiredKeys)} expired since\n`,
       );
-      const to = repeatablePoint(fold, point, choose, chain.name);
+      const to = await repeatablePoint(fold, point, choose, chain.name);
       return {
         path,
         backup,
@@ -95,15 +97,20 @@ async function readIncrements(
 }
 
 /** Returns the revision of a fold, or its point where the revision would mean other users or another chain. */
-function repeatablePoint(fold: Fold, { timeMs }: RestorePoint, choose: Choose, name: string): string {
+async function repeatablePoint(
+  fold: Fold,
+  { timeMs }: RestorePoint,
+  choose: Choose,
+  name: string,
+): Promise<string> {
   const { revision } = fold.moment;
-  if (!fold.hasSkippedUsers && chainFor(revision, choose) === name) return `${revision}`;
+  if (!fold.hasSkippedUsers && (await chainFor(revision, choose)) === name) return `${revision}`;
   return timeMs === Infinity ? "latest" : new Date(timeMs).toISOString();
 }
 
-function chainFor(revision: number, choose: Choose): string | undefined {
+async function chainFor(revision: number, choose: Choose): Promise<string | undefined> {
   try {
-    return choose({ ...latestPoint, revision }).name;
+    return (await choose({ ...latestPoint, revision })).chain.name;
   } catch (error) {
     if (error instanceof KvraftError) return undefined;
     throw error;

@@ -3,26 +3,27 @@ import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine, keysText } from "../output/output.ts";
-import { s3Flags, serviceOf } from "./places.ts";
+import { accessOf, storageFlags } from "./places.ts";
 import { pointFlag, pointOf } from "./point-flag.ts";
 import { withBackup } from "./with-backup.ts";
 
 export const snapshotInspectCommand: Command = {
   name: "snapshot inspect",
   summary: "Check a backup, and show what it contains",
-  usage: "<file> | <folder> | s3://...",
+  usage: "<file> | <folder> | s3://... | -",
   argumentsMin: 1,
   argumentsMax: 1,
-  flags: [pointFlag, ...s3Flags],
+  flags: [pointFlag, ...storageFlags],
   details: [
     "Reads the whole file, and compares the checksum of all keys and values. Changes nothing.",
     "Of a folder or a prefix in S3 it takes the newest backup, as kvraft snapshot restore does.",
+    "With -, it reads a backup from stdin. An encrypted one needs --backup-key.",
     "With --to it also checks the increments of a continuous backup up to that moment, and shows the state then.",
     "",
     "Exit status:",
     "  0  the backup is whole",
     "  1  the file is damaged, or is not a backup; or the moment lies behind a gap or a damaged increment",
-    "  2  the file does not exist, or has the format of another version",
+    "  2  the file does not exist, has the format of another version, or its key is missing",
   ].join("\n"),
   examples: [
     "kvraft snapshot inspect monday.kvraft",
@@ -33,9 +34,9 @@ export const snapshotInspectCommand: Command = {
     const [path] = call.positionals as [string];
     if (path === "")
       throw usageError('snapshot inspect found "", wanted the name of a file', snapshotInspectCommand);
-    const service = serviceOf(call, path, snapshotInspectCommand);
+    const access = accessOf(context, call, path, snapshotInspectCommand);
     const point = pointOf(call, snapshotInspectCommand);
-    return withBackup(context, { place: path, service, point }, async ({ checked, folded }) => {
+    return withBackup(context, { place: path, access, point }, async ({ checked, folded }) => {
       context.stdout.write(
         call.settings.format === "json" ? jsonLine({ ...checked, point: folded }) : describe(checked),
       );

@@ -1,14 +1,16 @@
 import { clusterKeyOf } from "../../backup/backup-name.ts";
+import { type ForkSide, forkSidesOf } from "../../backup/chain/forks.ts";
 import { type Stretch, stretchesOf } from "../../backup/chain/spans.ts";
 import type { ListedBackup } from "../../backup/listing.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
+import { withoutControls } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { alignColumns, cellOf } from "../output/columns.ts";
 import { jsonLine, roundedSize } from "../output/output.ts";
 import { showBytes } from "../prompt/quoting.ts";
-import { s3Flags, serviceOf, withStorage } from "./places.ts";
+import { accessOf, storageFlags, withStorage } from "./places.ts";
 
 export const snapshotListCommand: Command = {
   name: "snapshot list",
@@ -16,13 +18,16 @@ export const snapshotListCommand: Command = {
   usage: "<folder> | s3://BUCKET/PREFIX",
   argumentsMin: 1,
   argumentsMax: 1,
-  flags: s3Flags,
+  flags: storageFlags,
   details: [
     "Lists the files *.kvraft by cluster, the oldest first. It checks no content: kvraft snapshot inspect does that.",
     "A - stands for what is unknown: the file is no backup, or it is in S3 under a name that a person gave it.",
     "",
     "With backup.continuous, a second table has the spans in which --to reaches every moment, and the gaps between them.",
     'In JSON, each line is a backup, and the last one of a cluster has them as "changes".',
+    "",
+    "If a copy of a cluster has saved to the same place, a third table has the last file of each side of that fork. In",
+    'JSON, the last backup of each side\'s cluster has them as "forks". Encrypted files show this only with --backup-key.',
     "",
     "Exit status:",
     "  0  there are backups",
@@ -34,18 +39,27 @@ export const snapshotListCommand: Command = {
     const [place] = call.positionals as [string];
     if (place === "") throw usageError('snapshot list found "", wanted a folder', snapshotListCommand);
     const { listBackups } = await import("../../backup/listing.ts");
-    return withStorage(context, place, serviceOf(call, place, snapshotListCommand), async (storage) => {
-      const { backups, chains } = await listBackups(storage, false);
-      const files = backups.map((backup) => fileOf(backup, storage.addressOf(backup.name)));
-      const spans = stretchesOf(chains).map(spanOf);
-      if (call.settings.format === "json")
-        context.stdout.write(withChanges(files, spans).map(jsonLine).join(""));
-      else {
-        context.stdout.write([fileTable(files), spanTable(spans)].filter(Boolean).join("\n"));
-        if (files.length === 0) context.stderr.write("no backups\n");
-      }
-      return files.length === 0 ? exitStatus.negative : exitStatus.done;
-    });
+    const { Lineage } = await import("../../backup/chain/lineage.ts");
+    return withStorage(
+      context,
+      place,
+      accessOf(context, call, place, snapshotListCommand),
+      async (storage) => {
+        const { backups, chains } = await listBackups(storage, false);
+        const files = backups.map((backup) => fileOf(backup, storage.addressOf(backup.name)));
+        const spans = stretchesOf(chains).map(spanOf);
+        const forks = (await forkSidesOf(chains, new Lineage(storage))).map(forkOf);
+        if (call.settings.format === "json")
+          context.stdout.write(withChanges(files, spans, forks).map(jsonLine).join(""));
+        else {
+          context.stdout.write(
+            [fileTable(files), spanTable(spans), forkTable(forks)].filter(Boolean).join("\n"),
+          );
+          if (files.length === 0) context.stderr.write("no backups\n");
+        }
+        return files.length === 0 ? exitStatus.negative : exitStatus.done;
+      },
+    );
   },
 };
 
@@ -60,16 +74,23 @@ function spanOf({ from, to, ...rest }: Stretch) {
   return { ...rest, fromTime, toTime, fromRevision: from.revision, toRevision: to.revision };
 }
 
+function forkOf({ timeMs, ...rest }: ForkSide) {
+  return { ...rest, time: new Date(timeMs).toISOString() };
+}
+
 /** Spans get no lines of their own, because scripts take each line for a backup. */
 function withChanges(
   files: readonly ReturnType<typeof fileOf>[],
   spans: readonly ReturnType<typeof spanOf>[],
+  forks: readonly ReturnType<typeof forkOf>[],
 ) {
+  const forksByCluster = Map.groupBy(forks, ({ cluster }) => cluster);
   const byCluster = Map.groupBy(spans, clusterKeyOf);
   const keys = files.map(({ clusterId = "", incarnation }) => clusterKeyOf({ clusterId, incarnation }));
   return files.map((file, at) => ({
     ...file,
     changes: keys[at] === keys[at + 1] ? undefined : byCluster.get(keys[at]!),
+    forks: keys[at] === keys[at + 1] ? undefined : forksByCluster.get(keys[at]!),
   }));
 }
 
@@ -91,4 +112,19 @@ function spanTable(spans: readonly ReturnType<typeof spanOf>[]): string {
     ].map(cellOf),
   );
   return rows.length === 0 ? "" : alignColumns([["CHANGES", "FROM", "TO", "REVISIONS", "CLUSTER"], ...rows]);
+}
+
+function forkTable(forks: readonly ReturnType<typeof forkOf>[]): string {
+  const rows = forks.map(({ cluster, parent, host, time, revision, name }) =>
+    [
+      cluster,
+      parent && withoutControls(parent),
+      host && withoutControls(host),
+      time,
+      revision,
+      showBytes(toUtf8(name)),
+    ].map(cellOf),
+  );
+  const head = ["FORK", "FORKED FROM", "SAVED BY", "UNTIL", "REVISION", "LAST FILE"];
+  return rows.length === 0 ? "" : alignColumns([head, ...rows]);
 }

@@ -4,54 +4,100 @@ import { basename, dirname } from "node:path";
 import { parseBackupName } from "../../backup/backup-name.ts";
 import { type Chain, chainsOf, describeMoment, endOfChain, furthestOf } from "../../backup/chain/chains.ts";
 import { chainPrefix, incrementEnding } from "../../backup/chain/increment-name.ts";
+import type { ListedBackup } from "../../backup/listing.ts";
 import type { BackupStorage } from "../../env/storage/storage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { hasScheme, parseS3Address, type S3Service } from "../../lib/s3-address.ts";
+import { shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Context, Flag, Syntax } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 
-export const s3Flags: readonly Flag[] = [
+export const backupKeyFlag: Flag = {
+  name: "backup-key",
+  value: "FILE",
+  summary: "the key file of encrypted backups (default: $KVRAFT_BACKUP_KEYFILE)",
+};
+
+const s3Flags: readonly Flag[] = [
   { name: "s3-endpoint", value: "URL", summary: "the S3 server (default: $AWS_ENDPOINT_URL, or AWS)" },
   { name: "s3-region", value: "NAME", summary: "the region of the bucket (default: $AWS_REGION)" },
   { name: "s3-ca", value: "FILE", summary: "a private CA of the S3 server (default: $AWS_CA_BUNDLE)" },
 ];
 
-/** Returns the S3 server that the flags name. Throws a UsageError if `place` has no use for one. */
-export function serviceOf(
-  { flags }: Call,
+/** The flags of every command that reads or writes backups. */
+export const storageFlags: readonly Flag[] = [backupKeyFlag, ...s3Flags];
+
+/** How a command gets at the backups of a place. */
+export interface StorageAccess extends S3Service {
+  readonly keyFile?: string | undefined;
+  readonly kmsKey?: string | undefined;
+  /** Returns the user's whole command with another file in the place's stead. */
+  readonly commandFor?: (address: string) => string;
+}
+
+/** Reads `storageFlags`. `otherwise` has the settings of a server. Throws a UsageError if `place` has no use for a flag. */
+export function accessOf(
+  { environment, prompt }: Context,
+  call: Call,
   place: string,
   command: Syntax,
-  otherwise: S3Service = {},
-): S3Service {
+  otherwise: StorageAccess = {},
+): StorageAccess {
+  const { flags } = call;
   const [endpoint, region, ca] = s3Flags.map(({ name }) => {
     if (flags.has(name) && !hasScheme(place)) throw usageError(`--${name} needs an s3:// address`, command);
     return flags.get(name) as string | undefined;
   });
+  const keyFile =
+    (flags.get(backupKeyFlag.name) as string | undefined) ??
+    (environment["KVRAFT_BACKUP_KEYFILE"] || otherwise.keyFile);
+  if (keyFile === "" || /AGE-SECRET-KEY-/i.test(keyFile ?? ""))
+    throw usageError(
+      `--backup-key is ${keyFile ? "a secret key" : "empty"}, must be the path of a key file`,
+      command,
+    );
   return {
     endpoint: endpoint ?? otherwise.endpoint,
     region: region ?? otherwise.region,
     ca: ca ?? otherwise.ca,
+    keyFile,
+    commandFor: (address) =>
+      `${prompt === undefined ? "kvraft " : ""}${command.name} ${wordsOf(call, place, address)}`,
   };
+}
+
+function wordsOf({ positionals, flags, settings }: Call, place: string, address: string): string {
+  const [at, { configPath, endpoints, user, format, tls }] = [positionals.indexOf(place), settings];
+  const shared = { config: configPath, endpoints, user, cacert: tls?.ca, cert: tls?.cert, key: tls?.key };
+  const all = new Map<string, string | true | undefined>([...Object.entries(shared), ...flags]);
+  if (format === "json") all.set("output", format);
+  const given = [...all].flatMap(([name, value]) => {
+    if (value === undefined) return [];
+    return value === true ? [`--${name}`] : [`--${name}`, at === -1 && value === place ? address : value];
+  });
+  return [...(at === -1 ? positionals : positionals.with(at, address)), ...given].map(shellWord).join(" ");
 }
 
 /** Calls `use` with the storage at `place`, and shows the progress of its transfers. */
 export async function withStorage<T>(
   context: Context,
   place: string,
-  service: S3Service,
+  access: StorageAccess,
   use: (storage: BackupStorage) => Promise<T>,
 ): Promise<T> {
   const { openStorage } = await import("../../env/storage/open-storage.ts");
   const line = new ProgressLine(context.stderr);
-  const storage = await openStorage(place, service, (progress) => {
+  const { readKeyFile } = await import("../../env/storage/backup-keys.ts");
+  const keys = access.keyFile === undefined ? undefined : await readKeyFile(access.keyFile);
+  const storage = await openStorage(place, { ...access, keys }, (progress) => {
     if (progress.done === progress.total) line.clear();
     else line.show(() => `copying: ${percentOf(progress)}`);
   });
   try {
     // Only an orderly exit removes the temporary copies.
-    return await (storage.folder === undefined
+    return await (storage.folder === undefined || keys !== undefined
       ? untilInterrupted(context, () => use(storage))
       : use(storage));
   } finally {
@@ -71,20 +117,15 @@ export function splitAddress(address: string): { place: string; name: string } {
 export async function locate(
   context: Context,
   given: string,
-  service: S3Service,
+  access: StorageAccess,
 ): Promise<{ place: string; name?: string }> {
-  if (given.endsWith(incrementEnding))
-    throw new KvraftError("INVALID_ARGUMENT", {
-      action: `use "${given}"`,
-      problem: "it is an increment, which has only changes",
-      advice: "name its folder or its full backup, and add --to",
-    });
   if (!hasScheme(given))
     return isFolder(given) ? { place: given } : { place: dirname(given), name: basename(given) };
   const { place, name } = splitAddress(given);
-  const isObject =
-    name !== "" && (await withStorage(context, place, service, (storage) => storage.has(name)));
-  return isObject || name.endsWith(".kvraft") ? { place, name } : { place: given };
+  const isObject = name !== "" && (await withStorage(context, place, access, (storage) => storage.has(name)));
+  return isObject || name.endsWith(".kvraft") || name.endsWith(incrementEnding)
+    ? { place, name }
+    : { place: given };
 }
 
 /**
@@ -94,25 +135,46 @@ export async function locate(
 export async function withBackupFile<T>(
   context: Context,
   given: string,
-  service: S3Service,
+  access: StorageAccess,
   use: (path: string, shown: string) => Promise<T>,
 ): Promise<T> {
-  const { place, name } = await locate(context, given, service);
+  if (given.endsWith(incrementEnding))
+    throw new KvraftError("INVALID_ARGUMENT", {
+      action: `use "${given}"`,
+      problem: "it is an increment, which has only changes",
+      advice: "add --to, to restore its chain",
+    });
+  const { place, name } = await locate(context, given, access);
+  const { ChainChoice } = await import("../../backup/chain/choice.ts");
   const { listBackups, newestBackup } = await import("../../backup/listing.ts");
-  return withStorage(context, place, service, async (storage) => {
+  return withStorage(context, place, access, async (storage) => {
     if (name !== undefined) {
       const full = parseBackupName(name);
       // A file can be used where its folder cannot be listed.
       if (full)
         tellLaterChanges(context, chainsOf(await storage.list(chainPrefix(full)).catch(() => [])), name);
-      return hasScheme(given) ? storage.withFile(name, (path) => use(path, given)) : use(given, given);
+      return storage.withFile(name, (path) => use(path === storage.addressOf(name) ? given : path, given));
     }
-    const { backups, chains } = await listBackups(storage, true);
-    const newest = newestBackup(storage, backups);
+    const listing = await listBackups(storage, true);
+    tellUnread(
+      context,
+      storage,
+      listing.backups.filter(({ isArchived }) => isArchived),
+    );
+    const newest = await newestBackup(storage, listing, new ChainChoice(storage, access.commandFor));
     context.stderr.write(`the newest backup is ${JSON.stringify(storage.addressOf(newest))}\n`);
-    tellLaterChanges(context, chains, newest);
+    tellLaterChanges(context, listing.chains, newest);
     return storage.withFile(newest, (path) => use(path, storage.addressOf(newest)));
   });
+}
+
+/** Names the backups that take no part in a choice. */
+export function tellUnread(context: Context, storage: BackupStorage, backups: readonly ListedBackup[]): void {
+  for (const { name, isArchived } of backups.filter((each) => each.isArchived || each.keyMissing))
+    context.stderr.write(
+      `${JSON.stringify(storage.addressOf(name))} is left out: ` +
+        `${isArchived ? "it lies in cold storage" : "no key opens it"}\n`,
+    );
 }
 
 function tellLaterChanges(context: Context, chains: readonly Chain[], name: string): void {

@@ -1,4 +1,4 @@
-import { latestPoint, type RestorePoint } from "../../backup/chain/choice.ts";
+import { latestPoint, type RestorePoint } from "../../backup/chain/point.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 import { momentFlag } from "../history/moment.ts";
 

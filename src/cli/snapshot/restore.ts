@@ -6,14 +6,14 @@ import { folderFlag } from "../folder-flag.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
-import { s3Flags, serviceOf } from "./places.ts";
+import { accessOf, storageFlags } from "./places.ts";
 import { pointFlag, pointOf } from "./point-flag.ts";
 import { withBackup } from "./with-backup.ts";
 
 export const snapshotRestoreCommand: Command = {
   name: "snapshot restore",
   summary: "Make a data folder for a server of a new cluster from a backup",
-  usage: "(<file> | <folder> | s3://...) [config.yml]",
+  usage: "(<file> | <folder> | s3://... | -) [config.yml]",
   argumentsMin: 1,
   argumentsMax: 2,
   flags: [
@@ -24,7 +24,7 @@ export const snapshotRestoreCommand: Command = {
     },
     { name: "token", value: "TEXT", summary: "not needed: each restore makes a cluster with a new id" },
     pointFlag,
-    ...s3Flags,
+    ...storageFlags,
   ],
   details: [
     "1. Run this command once for each server of the new cluster, with the same backup and the server's configuration.",
@@ -32,8 +32,9 @@ export const snapshotRestoreCommand: Command = {
     "",
     "All servers must have the same backup and the same list of servers. Otherwise they do not form a cluster.",
     "",
-    "Of a folder or a prefix in S3 it takes the newest file *.kvraft, if all are of one cluster. backup.endpoint and",
-    "backup.region of the configuration apply. A backup from S3 needs room in $TMPDIR or /tmp.",
+    "Of a folder or a prefix in S3 it takes the newest file *.kvraft, if all are of one cluster. backup.keyFile,",
+    "backup.endpoint and backup.region of the configuration apply. With -, it reads a backup from stdin. That one, one from",
+    "S3 and an encrypted one need room in $TMPDIR or /tmp.",
     "",
     "With --to it adds the changes that backup.continuous has saved, up to that moment. A time needs its zone. A duration",
     "is another moment on each machine, so the command prints the --to for the other servers. Every lease gets its full",
@@ -56,6 +57,7 @@ export const snapshotRestoreCommand: Command = {
     "kvraft snapshot restore monday.kvraft config/server1.yml",
     "kvraft snapshot restore monday.kvraft config/server1.yml --data-dir data/new1",
     "kvraft snapshot restore s3://bucket/kvraft config/server1.yml",
+    "gunzip < monday.kvraft.gz | kvraft snapshot restore - config/server1.yml",
     "kvraft snapshot restore backups config/server1.yml --to latest",
     "kvraft snapshot restore backups config/server1.yml --to 2026-11-25T08:00:00Z",
   ],
@@ -71,8 +73,8 @@ export const snapshotRestoreCommand: Command = {
     // Check the target folder first, to fail early: verifying the backup may take minutes.
     const target = findFolder(env.disk, given.dataDir, "restore into");
     const config = { ...given, dataDir: target.folder };
-    const service = serviceOf(call, path, snapshotRestoreCommand, config.backup);
-    return withBackup(context, { place: path, service, point }, async ({ reader, checked, folded }) => {
+    const access = accessOf(context, call, path, snapshotRestoreCommand, config.backup);
+    return withBackup(context, { place: path, access, point }, async ({ reader, checked, folded }) => {
       reader.checkSizes?.(config.limits.keyBytes);
       const line = new ProgressLine(context.stderr);
       try {
@@ -116,6 +118,12 @@ async function readConfig(
   path: string | undefined,
   dataDir: string | undefined,
 ): Promise<ServerConfig> {
-  const config = await readServerConfig(context, { path });
+  // These variables also serve the commands themselves, and then the server need not have the setting `backup`.
+  const {
+    KVRAFT_BACKUP_KEYFILE: _keyFile,
+    KVRAFT_BACKUP_KMSKEY: _kmsKey,
+    ...environment
+  } = context.environment;
+  const config = await readServerConfig({ ...context, environment }, { path });
   return dataDir === undefined ? config : { ...config, dataDir };
 }

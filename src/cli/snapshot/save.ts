@@ -1,3 +1,4 @@
+import { basename, dirname } from "node:path";
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
 import type { EntryRange, StoppedNode } from "../../directory/stopped-node.ts";
@@ -6,7 +7,7 @@ import { programVersion } from "../../env/program-version.ts";
 import { checkFree } from "../../env/storage/storage.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import { type Address, parseAddress } from "../../lib/address.ts";
-import { hasScheme, parseS3Address, type S3Service } from "../../lib/s3-address.ts";
+import { hasScheme, isKmsKey, parseS3Address, wantedKmsKey } from "../../lib/s3-address.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -15,7 +16,7 @@ import { jsonLine, keysText, roundedSize } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
-import { s3Flags, serviceOf, splitAddress, withStorage } from "./places.ts";
+import { accessOf, type StorageAccess, splitAddress, storageFlags, withStorage } from "./places.ts";
 import { sendThroughFile } from "./through-file.ts";
 
 export const snapshotSaveCommand: Command = {
@@ -37,7 +38,8 @@ export const snapshotSaveCommand: Command = {
     },
     { name: "format", value: "NAME", summary: "kvraft (default), or etcd for etcdutl snapshot restore" },
     forceExportFlag,
-    ...s3Flags,
+    ...storageFlags,
+    { name: "s3-kms-key", value: "KEY", summary: "ask S3 for SSE-KMS (default: $KVRAFT_BACKUP_KMSKEY)" },
   ],
   details: [
     "The backup holds the state of the database at one moment, with every write that was acknowledged before the command",
@@ -47,6 +49,8 @@ export const snapshotSaveCommand: Command = {
     "With -, the backup goes to stdout when it is complete. Until then it needs room in $TMPDIR or /tmp.",
     "So does a backup for S3. It is read back after the upload. The credentials come from AWS_ACCESS_KEY_ID and",
     "AWS_SECRET_ACCESS_KEY, or from ~/.aws/credentials.",
+    "",
+    "With --backup-key, the file is encrypted with the first key of that file. The plain one needs room in $TMPDIR or /tmp.",
     "",
     "With --format etcd, it is converted as by kvraft snapshot convert, which needs twice its room for a while.",
     "",
@@ -88,10 +92,17 @@ export const snapshotSaveCommand: Command = {
     const save = wantsEtcdFormat(call, snapshotSaveCommand)
       ? (file: string) => writeEtcdFormat(context, call, file, saveIn)
       : saveOwn;
-    const service = serviceOf(call, path, snapshotSaveCommand);
+    const access = {
+      ...accessOf(context, call, path, snapshotSaveCommand),
+      kmsKey: kmsKeyOf(context, call, path),
+    };
+    const saveLocal =
+      access.keyFile === undefined
+        ? save
+        : (file: string) => saveInto(context, dirname(file), basename(file), access, save);
     let backup: Backup | undefined;
-    if (hasScheme(path)) backup = await upload(context, path, service, save);
-    else backup = await (path === "-" ? sendThroughFile(context, save) : save(path));
+    if (hasScheme(path)) backup = await upload(context, path, access, save);
+    else backup = await (path === "-" ? sendThroughFile(context, saveLocal) : saveLocal(path));
     if (backup === undefined) {
       tellProblem(context, "IO_ERROR", "kvraft: The backup is incomplete: stdout took only a part of it");
       return exitStatus.unknown;
@@ -104,7 +115,7 @@ export const snapshotSaveCommand: Command = {
 async function upload(
   context: Context,
   address: string,
-  service: S3Service,
+  access: StorageAccess,
   save: (path: string) => Promise<Backup>,
 ): Promise<Backup> {
   const { place, name } = splitAddress(address);
@@ -113,7 +124,27 @@ async function upload(
       `${JSON.stringify(address)} names no file; add one, such as monday.kvraft`,
       snapshotSaveCommand,
     );
-  return withStorage(context, place, service, async (storage) => {
+  return saveInto(context, place, name, access, save);
+}
+
+function kmsKeyOf({ environment }: Context, { flags }: Call, path: string): string | undefined {
+  const given = flags.get("s3-kms-key") as string | undefined;
+  if (given !== undefined && !hasScheme(path))
+    throw usageError("--s3-kms-key needs an s3:// address", snapshotSaveCommand);
+  const key = given ?? (environment["KVRAFT_BACKUP_KMSKEY"] || undefined);
+  if (key === undefined || isKmsKey(key)) return key;
+  throw usageError(`--s3-kms-key is ${JSON.stringify(key)}, must be ${wantedKmsKey}`, snapshotSaveCommand);
+}
+
+/** Saves into a temporary file, which the storage then takes, and encrypts if there is a key. */
+function saveInto(
+  context: Context,
+  place: string,
+  name: string,
+  access: StorageAccess,
+  save: (path: string) => Promise<Backup>,
+): Promise<Backup> {
+  return withStorage(context, place, access, async (storage) => {
     await checkFree(storage, name);
     return inTemporaryFolder(async (folder) => {
       const backup = await save(`${folder}/backup`);

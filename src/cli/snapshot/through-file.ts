@@ -1,7 +1,12 @@
+import { appendFile } from "node:fs/promises";
 import { givenFileChunks, openGivenFile } from "../../env/disk/read-given-file.ts";
+import { withCopy } from "../../env/storage/storage.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
+import { roundedSize } from "../output/output.ts";
+import { ProgressLine } from "../output/progress-line.ts";
 
 /**
  * Calls `write` to create a backup in a private temporary file, and then sends that file to stdout. The file is needed
@@ -19,4 +24,30 @@ export async function sendThroughFile<T>(
   });
   for (const chunk of chunks) if (!(await context.stdout.send(chunk))) return undefined;
   return result;
+}
+
+/** Calls `use` with a private temporary file that has all of stdin, because SQLite cannot read from a pipe. */
+export function receiveThroughFile<T>(context: Context, use: (path: string) => Promise<T>): Promise<T> {
+  const refusal = (problem: string, advice: string, code: ErrorCode = "USAGE") =>
+    new KvraftError(code, { action: "read a backup from stdin", problem, advice });
+  if (context.stdin.isTerminal || context.prompt !== undefined)
+    throw refusal("it is a terminal or a prompt", "name a file, or use a pipe");
+  const receive = async (folder: string): Promise<T> => {
+    const [path, line] = [`${folder}/stdin`, new ProgressLine(context.stderr)];
+    let bytes = 0;
+    try {
+      for await (const chunk of context.stdin.chunks()) {
+        await appendFile(path, chunk, { mode: 0o600 }).catch((error: unknown) => {
+          throw refusal(messageOf(error), "set TMPDIR to a folder with room for it", "IO_ERROR");
+        });
+        bytes += chunk.length;
+        line.show(() => `receiving: ${roundedSize(bytes)}`);
+      }
+    } finally {
+      line.clear();
+    }
+    if (bytes === 0) throw refusal("it is empty", "check the command before the pipe", "NOT_FOUND");
+    return withCopy(path, "-", use);
+  };
+  return inTemporaryFolder((folder) => untilInterrupted(context, () => receive(folder)));
 }

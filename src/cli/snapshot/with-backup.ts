@@ -1,21 +1,21 @@
 import type { CheckedBackup } from "../../backup/backup-reader.ts";
-import type { RestorePoint } from "../../backup/chain/choice.ts";
+import type { RestorePoint } from "../../backup/chain/point.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import { KvraftError } from "../../lib/error.ts";
-import type { S3Service } from "../../lib/s3-address.ts";
 import type { Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { tellError } from "../output/messages.ts";
 import type { FoldReport } from "./fold-to-point.ts";
 import type { OpenBackup } from "./open-backup.ts";
-import { withBackupFile } from "./places.ts";
+import { type StorageAccess, withBackupFile } from "./places.ts";
 import { showSteps } from "./show-steps.ts";
+import { receiveThroughFile } from "./through-file.ts";
 
 export interface WantedBackup {
-  /** A file, a folder or an `s3://` address. */
+  /** A file, a folder, an `s3://` address, or `-` for stdin. */
   readonly place: string;
-  readonly service: S3Service;
+  readonly access: StorageAccess;
   readonly point: RestorePoint | undefined;
   /** Where the backup of `point` is made. The default is the temporary folder of the system. */
   readonly room?: string;
@@ -34,16 +34,21 @@ type Use = (found: FoundBackup) => Promise<number>;
 /** Verifies the whole backup, and calls `use`. If it is damaged, prints the problem and returns exit status 1. */
 export function withBackup(
   context: Context,
-  { place, service, point, room }: WantedBackup,
+  { place, access, point, room }: WantedBackup,
   use: Use,
 ): Promise<number> {
-  if (point === undefined)
-    return withBackupFile(context, place, service, (path, shown) =>
-      withCheckedFile(context, path, shown, use),
-    );
+  if (place === "-") {
+    if (point !== undefined)
+      throw new KvraftError(
+        "USAGE",
+        "--to needs the increments beside the backup; name a folder or a prefix, and not -",
+      );
+    return receiveThroughFile(context, (path) => withFullBackup(context, path, access, use, place));
+  }
+  if (point === undefined) return withFullBackup(context, place, access, use);
   const useFolded = async (folder: string, signal: AbortSignal): Promise<number> => {
     const { foldToPoint } = await import("./fold-to-point.ts");
-    return foldToPoint(context, { place, service, point, folder, signal }).then(
+    return foldToPoint(context, { place, access, point, folder, signal }).then(
       ({ path, backup, report }) =>
         withCheckedFile(context, path, path, (found) => {
           signal.throwIfAborted();
@@ -57,6 +62,26 @@ export function withBackup(
     "kvraft-fold-",
     room,
   );
+}
+
+async function withFullBackup(
+  context: Context,
+  place: string,
+  access: StorageAccess,
+  use: Use,
+  shownAs?: string,
+): Promise<number> {
+  let isOpen = false;
+  try {
+    return await withBackupFile(context, place, access, (path, shown) => {
+      isOpen = true;
+      return withCheckedFile(context, path, shownAs ?? shown, use);
+    });
+  } catch (error) {
+    // A changed byte of an encrypted file shows before there is a file to check.
+    if (isOpen) throw error;
+    return tellDamage(context, error, (message) => message.replaceAll(place, () => shownAs ?? place));
+  }
 }
 
 async function withCheckedFile(context: Context, path: string, shown: string, use: Use): Promise<number> {

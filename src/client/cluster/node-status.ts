@@ -233,8 +233,10 @@ function backupOf(fields: Fields): BackupStatus {
     everyMs: 0,
     ageMs: 0,
     failures: 0,
-    ...textsOf(fields, ["to", "last", "problem"]),
+    ...textsOf(fields, ["to", "last", "problem", "saver", "publicKey", "encryptedWith", "rotationProblem"]),
+    ...textsOf(fields, ["gap", "fork", "testFailure", "testSkipped"]),
     ...numbersOf(fields, ["everyMs", "ageMs", "failures", "continuousMs", "lagMs", "savedRevision"]),
+    ...numbersOf(fields, ["gaps", "gapAgeMs", "forkAgeMs", "testEveryMs", "testAgeMs", "testDurationMs"]),
     isRunning: fields.get("isRunning") === true,
   };
 }

@@ -1,12 +1,17 @@
-import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { statSync } from "node:fs";
+import { open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { BunDisk } from "../disk/bun-disk.ts";
 import { codeOf } from "../error-code.ts";
-import { type BackupStorage, checkFree, type StoredFile } from "./storage.ts";
+import { publishBackup } from "../tables/sqlite-backup.ts";
+import { type BackupStorage, checkFree, type FilePage, type FileStart, type StoredFile } from "./storage.ts";
 
-/** Its calls block, so a server must not make them in its own process. */
+const pageFiles = 1000;
+/** A call that takes longer is taken to hang, as on a mount whose server is gone. */
+const callMsMax = 120_000;
+
+/** A folder that hangs holds up threads of the runtime, so a server must not use it in its own process. */
 export class FolderStorage implements BackupStorage {
   readonly folder: string;
 
@@ -19,67 +24,112 @@ export class FolderStorage implements BackupStorage {
   }
 
   async list(prefix = ""): Promise<StoredFile[]> {
-    try {
-      return readdirSync(this.folder).flatMap((name) => {
-        if (!name.startsWith(prefix)) return [];
-        const status = statSync(this.addressOf(name), { throwIfNoEntry: false });
-        return status?.isFile() ? [{ name, bytes: status.size }] : [];
-      });
-    } catch (cause) {
-      const code = codeOf(cause) === "ENOENT" ? "NOT_FOUND" : "IO_ERROR";
-      throw new KvraftError(code, `Cannot list the folder "${this.folder}": ${messageOf(cause)}`, { cause });
-    }
+    const names = await this.#names(prefix);
+    const files: StoredFile[] = [];
+    for (let at = 0; at < names.length; at += pageFiles)
+      files.push(...(await this.#filesOf(names.slice(at, at + pageFiles))));
+    return files;
+  }
+
+  async listPage(prefix: string, after: string): Promise<FilePage> {
+    const names = (await this.#names(prefix)).filter((name) => name > after).sort();
+    const next = names.length > pageFiles ? names[pageFiles - 1] : undefined;
+    return { files: await this.#filesOf(names.slice(0, pageFiles)), next };
   }
 
   async has(name: string): Promise<boolean> {
-    return existsSync(this.addressOf(name));
+    const path = this.addressOf(name);
+    return (await attempt(`look for "${path}"`, stat(path).catch(ifMissing))) !== undefined;
   }
 
-  async put(path: string, name: string): Promise<void> {
+  async put(path: string, name: string): Promise<number> {
     await checkFree(this, name);
-    this.#publish(path, name);
+    const { size } = statSync(path);
+    publishBackup(path, this.addressOf(name));
+    return size;
   }
 
-  async write(name: string, content: Bytes): Promise<void> {
+  async write(name: string, content: Bytes): Promise<number> {
     const part = this.addressOf(`${name}.part`);
-    try {
-      writeFileSync(part, content, { mode: 0o600, flush: true });
-    } catch (cause) {
-      await this.remove(`${name}.part`).catch(() => {});
-      throw failure(`write into "${this.folder}"`, cause);
-    }
-    this.#publish(part, name);
+    const steps = async (): Promise<void> => {
+      await writeFile(part, content, { mode: 0o600, flush: true });
+      await rename(part, this.addressOf(name));
+      await using folder = await open(this.folder);
+      await folder.sync();
+    };
+    await attempt(`write into "${this.folder}"`, steps()).catch((error: unknown) => {
+      rm(part, { force: true }).catch(() => {});
+      throw error;
+    });
+    return content.length;
   }
 
   read(name: string): Promise<Bytes | undefined> {
     const path = this.addressOf(name);
-    return readFile(path).catch((cause: unknown) => {
-      if (codeOf(cause) === "ENOENT") return undefined;
-      throw failure(`read "${path}"`, cause);
-    });
+    return attempt(`read "${path}"`, readFile(path).catch(ifMissing));
   }
 
-  #publish(path: string, name: string): void {
-    const disk = new BunDisk();
-    disk.rename(path, this.addressOf(name));
-    disk.syncFolder(this.folder);
+  readStart(name: string, bytes: number): Promise<FileStart | undefined> {
+    const path = this.addressOf(name);
+    const steps = async (): Promise<FileStart | undefined> => {
+      const status = await stat(path);
+      // Opening a named pipe could wait for ever.
+      if (!status.isFile()) return undefined;
+      await using file = await open(path);
+      const { buffer, bytesRead } = await file.read(new Uint8Array(bytes), 0, bytes, 0);
+      return { bytes: buffer.subarray(0, bytesRead), total: status.size };
+    };
+    return attempt(`read "${path}"`, steps().catch(ifMissing));
   }
 
   withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T> {
     return use(this.addressOf(name));
   }
 
-  async remove(name: string): Promise<void> {
+  remove(name: string): Promise<void> {
     const path = this.addressOf(name);
-    try {
-      rmSync(path, { force: true });
-    } catch (cause) {
-      throw new KvraftError("IO_ERROR", `Cannot remove "${path}": ${messageOf(cause)}`, { cause });
-    }
+    return attempt(`remove "${path}"`, rm(path, { force: true }));
+  }
+
+  async #names(prefix: string): Promise<string[]> {
+    const names = await inTime(readdir(this.folder)).catch((cause: unknown) => {
+      const code = codeOf(cause) === "ENOENT" ? "NOT_FOUND" : "IO_ERROR";
+      throw new KvraftError(code, `Cannot list the folder "${this.folder}": ${messageOf(cause)}`, { cause });
+    });
+    return names.filter((name) => name.startsWith(prefix));
+  }
+
+  async #filesOf(names: readonly string[]): Promise<StoredFile[]> {
+    const statuses = Promise.all(names.map((name) => stat(this.addressOf(name)).catch(ifMissing)));
+    return (await attempt(`list the folder "${this.folder}"`, statuses)).flatMap((status, at) =>
+      status?.isFile() ? [{ name: names[at]!, bytes: status.size }] : [],
+    );
   }
 }
 
-function failure(action: string, cause: unknown): KvraftError {
-  const advice = "check the disk, its free space and the rights";
-  return new KvraftError("IO_ERROR", { action, problem: messageOf(cause), advice }, { cause });
+/** Makes a private folder, unless there is one. */
+export async function createStorageFolder(folder: string): Promise<void> {
+  const found = await attempt(
+    `look for "${folder}"`,
+    stat(folder).catch(() => undefined),
+  );
+  if (!found?.isDirectory()) new BunDisk().createFolder(folder, "private");
+}
+
+function ifMissing(error: unknown): undefined {
+  if (codeOf(error) !== "ENOENT") throw error;
+}
+
+function attempt<T>(action: string, call: Promise<T>): Promise<T> {
+  return inTime(call).catch((cause: unknown) => {
+    const advice = "check the disk, its free space and the rights";
+    throw new KvraftError("IO_ERROR", { action, problem: messageOf(cause), advice }, { cause });
+  });
+}
+
+/** Rejects if a call of the file system does not end. */
+export async function inTime<T>(call: Promise<T>): Promise<T> {
+  const late = Promise.withResolvers<never>();
+  using _ = setTimeout(() => late.reject(new Error(`no answer in ${callMsMax / 1000} s`)), callMsMax);
+  return await Promise.race([call, late.promise]);
 }

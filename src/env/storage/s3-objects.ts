@@ -11,17 +11,35 @@ const partsMax = 9_000;
 
 const ignore = (): void => {};
 
-/** Returns the sizes of the objects by their keys, without those that have a slash after the prefix. */
-export async function listObjects(bucket: S3Bucket, prefix: string): Promise<Map<string, number>> {
+/** S3 may take minutes to join the parts of an object. */
+const completionMsMax = 15 * 60_000;
+/** What stores answer that do not know conditional writes. */
+const unknownHeaderCodes = ["NotImplemented", "HTTP 501", "InvalidArgument", "InvalidRequest"];
+
+/**
+ * Returns the sizes of the objects behind the key `after` by their keys, without those that have a slash after the prefix.
+ * It ends with the page that brings `enough` of them.
+ */
+export async function listObjects(
+  bucket: S3Bucket,
+  prefix: string,
+  after = "",
+  enough = Infinity,
+): Promise<{ sizes: Map<string, number>; isWhole: boolean }> {
   const sizes = new Map<string, number>();
   for (let token: string | undefined; ; ) {
-    const query = { "list-type": "2", prefix, delimiter: "/", ...(token && { "continuation-token": token }) };
+    const from = token ? { "continuation-token": token } : after ? { "start-after": after } : {};
+    const query = { "list-type": "2", prefix, delimiter: "/", ...from };
     const page = await bucket.ask({ method: "GET", key: "", query }, (answer) =>
       rootOf(answer, "ListBucketResult"),
     );
-    for (const item of [childOf(page, "Contents") ?? []].flat())
-      sizes.set(elementText(item, "Key") ?? "", Number(elementText(item, "Size") ?? 0));
-    if (elementText(page, "IsTruncated") !== "true") return sizes;
+    for (const item of [childOf(page, "Contents") ?? []].flat()) {
+      const key = elementText(item, "Key") ?? "";
+      // Some stores ignore `start-after`.
+      if (key > after) sizes.set(key, Number(elementText(item, "Size") ?? 0));
+    }
+    const isWhole = elementText(page, "IsTruncated") !== "true";
+    if (isWhole || sizes.size >= enough) return { sizes, isWhole };
     const next = elementText(page, "NextContinuationToken");
     if (!next || next === token) throw new AwsFailure("", "the list does not go on");
     token = next;
@@ -30,19 +48,47 @@ export async function listObjects(bucket: S3Bucket, prefix: string): Promise<Map
 
 /** Asks by a list, because the answer to a HEAD request has no body that could say why it failed. */
 export async function hasObject(bucket: S3Bucket, key: string): Promise<boolean> {
-  return (await listObjects(bucket, key)).has(key);
+  return (await listObjects(bucket, key, "", 1)).sizes.has(key);
 }
 
+export interface Upload {
+  readonly key: string;
+  readonly file: Blob;
+  /** Those that describe the object. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly sent: (bytes: number) => void;
+}
+
+/**
+ * Writes an object unless it exists, where the store can tell. Returns false if it exists, which it also does after an
+ * attempt whose answer was lost.
+ */
+export async function putNewObject(bucket: S3Bucket, upload: Upload): Promise<boolean> {
+  try {
+    await putObject(bucket, upload, (request, read) =>
+      bucket
+        .ask({ ...request, headers: { ...request.headers, "if-none-match": "*" } }, read)
+        .catch((error: unknown) => {
+          if (!unknownHeaderCodes.includes(codeOf(error) ?? "")) throw error;
+          return bucket.ask(request, read);
+        }),
+    );
+    return true;
+  } catch (error) {
+    if (["PreconditionFailed", "HTTP 412"].includes(codeOf(error) ?? "")) return false;
+    throw error;
+  }
+}
+
+/** `publish` sends the request with which the object appears. */
 export async function putObject(
   bucket: S3Bucket,
-  key: string,
-  file: Blob,
-  sent: (bytes: number) => void,
+  { key, file, headers, sent }: Upload,
+  publish: S3Bucket["ask"] = (request, read) => bucket.ask(request, read),
 ): Promise<void> {
   const partBytes = Math.max(partBytesMin, Math.ceil(file.size / partsMax));
-  const headers = { "content-type": "application/octet-stream" };
   if (file.size <= partBytes)
-    return bucket.ask({ method: "PUT", key, headers, body: await file.bytes() }, ignore);
+    return publish({ method: "PUT", key, headers, body: await file.bytes() }, ignore);
   const uploadId = await bucket.ask({ method: "POST", key, headers, query: { uploads: "" } }, (answer) =>
     elementText(rootOf(answer, "InitiateMultipartUploadResult"), "UploadId"),
   );
@@ -60,8 +106,9 @@ export async function putObject(
     }
     const list = { "@xmlns": "http://s3.amazonaws.com/doc/2006-03-01/", Part: parts };
     const body = toUtf8(Bun.XML.stringify({ CompleteMultipartUpload: list })!);
-    await bucket.ask(
-      { method: "POST", key, query: { uploadId }, headers: { "content-type": "application/xml" }, body },
+    const xml = { "content-type": "application/xml" };
+    await publish(
+      { method: "POST", key, query: { uploadId }, headers: xml, body, workMs: completionMsMax },
       (answer) => rootOf(answer, "CompleteMultipartUploadResult"),
     );
   } catch (error) {
@@ -89,7 +136,7 @@ export async function* objectParts(bucket: S3Bucket, key: string): AsyncGenerato
   }
 }
 
-async function readPart(bucket: S3Bucket, key: string, at: number, end: number): Promise<ObjectPart> {
+export async function readPart(bucket: S3Bucket, key: string, at: number, end: number): Promise<ObjectPart> {
   const request = { method: "GET", key, headers: { range: `bytes=${at}-${end - 1}` } } as const;
   try {
     return await bucket.ask(request, ({ status, headers, body }) => {

@@ -4,11 +4,32 @@ import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { S3Address } from "../../lib/s3-address.ts";
 import { codeOf } from "../error-code.ts";
 import { AwsFailure } from "./aws-http.ts";
+import type { StorageOptions } from "./open-storage.ts";
 import type { S3Access } from "./s3-access.ts";
 import { S3Bucket } from "./s3-bucket.ts";
-import { hasObject, listObjects, objectParts, putObject, removeObject } from "./s3-objects.ts";
-import { type BackupStorage, checkFree, type Moved, type StoredFile } from "./storage.ts";
+import {
+  hasObject,
+  listObjects,
+  objectParts,
+  putNewObject,
+  putObject,
+  readPart,
+  removeObject,
+} from "./s3-objects.ts";
+import {
+  ArchivedFile,
+  type BackupStorage,
+  checkFree,
+  type FilePage,
+  type FileStart,
+  type Moved,
+  nameTaken,
+  type StoredFile,
+  withCopy,
+} from "./storage.ts";
 import { inTemporaryFolder } from "./temporary-folder.ts";
+
+const pageFiles = 1000;
 
 export class S3Storage implements BackupStorage {
   readonly folder = undefined;
@@ -16,9 +37,20 @@ export class S3Storage implements BackupStorage {
   /** Empty, or it ends with a slash. */
   readonly #prefix: string;
   readonly #moved: Moved;
+  readonly #room: string | undefined;
+  /** What each new object is sent with. */
+  readonly #headers: Readonly<Record<string, string>>;
   #progress = { done: 0, total: 0 };
 
-  constructor({ bucket, key }: S3Address, access: S3Access, moved: Moved) {
+  constructor({ bucket, key }: S3Address, access: S3Access, moved: Moved, { kmsKey, room }: StorageOptions) {
+    this.#room = room;
+    this.#headers = {
+      "content-type": "application/octet-stream",
+      ...(kmsKey !== undefined && {
+        "x-amz-server-side-encryption": "aws:kms",
+        "x-amz-server-side-encryption-aws-kms-key-id": kmsKey,
+      }),
+    };
     this.#bucket = new S3Bucket(bucket, access, () => moved(this.#progress));
     this.#prefix = key === "" || key.endsWith("/") ? key : `${key}/`;
     this.#moved = moved;
@@ -28,10 +60,12 @@ export class S3Storage implements BackupStorage {
     return `s3://${this.#bucket.name}/${this.#prefix}${name}`;
   }
 
-  async list(prefix = ""): Promise<StoredFile[]> {
-    const sizes = await listObjects(this.#bucket, this.#prefix + prefix).catch(this.#fail("list", ""));
-    sizes.delete(this.#prefix);
-    return [...sizes].map(([key, bytes]) => ({ name: key.slice(this.#prefix.length), bytes }));
+  list(prefix = ""): Promise<StoredFile[]> {
+    return this.#list(prefix, "", Infinity).then(({ files }) => files);
+  }
+
+  listPage(prefix: string, after: string): Promise<FilePage> {
+    return this.#list(prefix, after && this.#prefix + after, pageFiles);
   }
 
   has(name: string): Promise<boolean> {
@@ -39,60 +73,77 @@ export class S3Storage implements BackupStorage {
   }
 
   /** Uploads the file, and reads it back. Only an object that is known to differ is removed. */
-  async put(path: string, name: string): Promise<void> {
+  async put(path: string, name: string): Promise<number> {
     await checkFree(this, name);
     const file = Bun.file(path);
     const sent = (bytes: number) => this.#advance(bytes, 2 * file.size);
-    await putObject(this.#bucket, this.#prefix + name, file, sent).catch(this.#fail("write", name));
+    const upload = { key: this.#prefix + name, file, headers: this.#headers, sent };
+    const wasFree = await putNewObject(this.#bucket, upload).catch(this.#fail("write", name));
     const stays = ". The upload is complete and stays; check it with kvraft snapshot inspect";
-    if (await this.#isEqual(name, file).catch(this.#fail("read back", name, stays))) return;
+    if (await this.#isEqual(name, file).catch(this.#fail("read back", name, stays))) return file.size;
+    if (!wasFree) throw nameTaken(this.addressOf(name));
     const left = await this.remove(name).then(
       () => "",
       () => ". Remove the object, which kvraft could not do: it would count as a good backup",
     );
-    this.#fail("write", name, left)(new Error("what was read back differs from what was sent"));
+    return this.#fail("write", name, left)(new Error("what was read back differs from what was sent"));
   }
 
   async withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T> {
     const address = this.addressOf(name);
     if (!(await this.has(name)))
       throw new KvraftError("NOT_FOUND", `Cannot read the backup "${address}": there is no such object`);
-    return inTemporaryFolder(async (folder) => {
-      const path = `${folder}/backup`;
-      try {
-        for await (const { at, bytes, total } of objectParts(this.#bucket, this.#prefix + name)) {
-          appendFileSync(path, bytes, { mode: 0o600 });
-          this.#advance(at + bytes.length, total);
+    return inTemporaryFolder(
+      async (folder) => {
+        const path = `${folder}/backup`;
+        try {
+          for await (const { at, bytes, total } of objectParts(this.#bucket, this.#prefix + name)) {
+            appendFileSync(path, bytes, { mode: 0o600 });
+            this.#advance(at + bytes.length, total);
+          }
+        } catch (error) {
+          if (error instanceof AwsFailure) this.#fail("read", name)(error);
+          const text = `Cannot download "${address}": ${messageOf(error)}`;
+          throw new KvraftError("IO_ERROR", `${text}; set TMPDIR to a folder with room for it`);
         }
-      } catch (error) {
-        if (error instanceof AwsFailure) this.#fail("read", name)(error);
-        const text = `Cannot download "${address}": ${messageOf(error)}`;
-        throw new KvraftError("IO_ERROR", `${text}; set TMPDIR to a folder with room for it`);
-      }
-      return use(path).catch((error: unknown) => {
-        if (!(error instanceof KvraftError)) throw error;
-        throw new KvraftError(
-          error.code,
-          error.message.replaceAll(path, () => address),
-        );
-      });
-    });
+        return withCopy(path, address, use);
+      },
+      undefined,
+      this.#room,
+    );
   }
 
-  write(name: string, content: Bytes): Promise<void> {
+  async write(name: string, content: Bytes): Promise<number> {
     const file = new Blob([content as Uint8Array<ArrayBuffer>]);
-    return putObject(this.#bucket, this.#prefix + name, file, () => {}).catch(this.#fail("write", name));
+    const upload = { key: this.#prefix + name, file, headers: this.#headers, sent: () => {} };
+    await putObject(this.#bucket, upload).catch(this.#fail("write", name));
+    return file.size;
   }
 
   read(name: string): Promise<Bytes | undefined> {
     const parts = Array.fromAsync(objectParts(this.#bucket, this.#prefix + name), ({ bytes }) => bytes);
-    return parts.then(concatBytes, (error: unknown) =>
-      codeOf(error) === "NoSuchKey" ? undefined : this.#fail("read", name)(error),
-    );
+    return parts.then(concatBytes, this.#unlessMissing(name));
+  }
+
+  readStart(name: string, bytes: number): Promise<FileStart | undefined> {
+    return readPart(this.#bucket, this.#prefix + name, 0, bytes).catch(this.#unlessMissing(name));
   }
 
   remove(name: string): Promise<void> {
     return removeObject(this.#bucket, this.#prefix + name).catch(this.#fail("remove", name));
+  }
+
+  async #list(prefix: string, after: string, enough: number): Promise<FilePage> {
+    const { sizes, isWhole } = await listObjects(this.#bucket, this.#prefix + prefix, after, enough).catch(
+      this.#fail("list", ""),
+    );
+    sizes.delete(this.#prefix);
+    const files = [...sizes].map(([key, bytes]) => ({ name: key.slice(this.#prefix.length), bytes }));
+    return { files, next: isWhole ? undefined : files.at(-1)?.name };
+  }
+
+  #unlessMissing(name: string): (error: unknown) => undefined {
+    return (error) => (codeOf(error) === "NoSuchKey" ? undefined : this.#fail("read", name)(error));
   }
 
   async #isEqual(name: string, file: Blob): Promise<boolean> {
@@ -111,7 +162,7 @@ export class S3Storage implements BackupStorage {
 
   #fail(verb: string, name: string, more = ""): (error: unknown) => never {
     return (error) => {
-      throw new KvraftError(
+      throw new (codeOf(error) === "InvalidObjectState" ? ArchivedFile : KvraftError)(
         "IO_ERROR",
         `Cannot ${verb} "${this.addressOf(name)}" ${this.#bucket.explain(error)}${more}`,
       );

@@ -1,15 +1,16 @@
-import { statfsSync, statSync } from "node:fs";
+import { stat, statfs } from "node:fs/promises";
 import { KvraftError } from "../../lib/error.ts";
+import { inTime } from "./folder-storage.ts";
 
 const reservedBytesMax = 1024 * 1024 * 1024;
 
 /**
- * Throws NO_SPACE if `bytes` more in `folder` would take room that the server needs: the last tenth, at most 1 GiB, of a
- * disk that also has the data folder.
+ * Rejects with NO_SPACE if `bytes` more in `folder` would take room that the server needs: the last tenth, at most 1 GiB,
+ * of a disk that also has the data folder.
  */
-export function checkRoomBeside(dataDir: string, folder: string, bytes: number): void {
-  if (statSync(dataDir).dev !== statSync(folder, { throwIfNoEntry: false })?.dev) return;
-  const { bavail, blocks, bsize } = statfsSync(folder);
+export async function checkRoomBeside(dataDir: string, folder: string, bytes: number): Promise<void> {
+  if ((await stat(dataDir)).dev !== (await inTime(stat(folder).catch(() => undefined)))?.dev) return;
+  const { bavail, blocks, bsize } = await statfs(folder);
   // Some file systems tell no size.
   if (blocks === 0 || bavail * bsize - bytes >= Math.min(reservedBytesMax, (blocks * bsize) / 10)) return;
   throw new KvraftError("NO_SPACE", {

@@ -9,18 +9,22 @@ export interface BackupStorage {
   addressOf(name: string): string;
   /** Lists the files whose names begin with `prefix`. Those of subfolders are left out. */
   list(prefix?: string): Promise<StoredFile[]>;
+  /** Lists about a thousand of those files, in the order of their names, from the first one behind the name `after`. */
+  listPage(prefix: string, after: string): Promise<FilePage>;
   has(name: string): Promise<boolean>;
   /**
-   * Stores the local file `path` durably. The name appears only when the file is whole. If the storage is a folder, `path`
-   * must be in it.
+   * Stores the local file `path` durably, and returns its size in the storage. The name appears only when the file is
+   * whole, and never replaces another file. If plain files go into a folder, `path` must be in it.
    */
-  put(path: string, name: string): Promise<void>;
+  put(path: string, name: string): Promise<number>;
   /** Calls `use` with the path of the file, or of a temporary copy. */
   withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T>;
   /** Like `put`, for a small file whose name follows from its content. So it may replace a file, and reads nothing back. */
-  write(name: string, content: Bytes): Promise<void>;
+  write(name: string, content: Bytes): Promise<number>;
   /** Returns the content of a small file, or undefined if there is none. */
   read(name: string): Promise<Bytes | undefined>;
+  /** Returns at least the first `bytes` of a file that has so many, or undefined if there is no file. */
+  readStart(name: string, bytes: number): Promise<FileStart | undefined>;
   remove(name: string): Promise<void>;
 }
 
@@ -29,15 +33,49 @@ export interface StoredFile {
   readonly bytes: number;
 }
 
+export interface FilePage {
+  readonly files: StoredFile[];
+  /** The `after` of the next page. Undefined on the last one. */
+  readonly next: string | undefined;
+}
+
+export interface FileStart {
+  readonly bytes: Bytes;
+  /** The size of the whole content. */
+  readonly total: number;
+}
+
+/** The file lies in cold storage, from which only its owner can bring it back. */
+export class ArchivedFile extends KvraftError {}
+
+/** The file is encrypted, and none of the keys at hand opens it. */
+export class KeyMissing extends KvraftError {}
+
+/** The name of a file ends with this until it is verified. */
+export const unverifiedEnding = ".unverified";
+
 /** Hears that a transfer has moved on. */
 export type Moved = (progress: { readonly done: number; readonly total: number }) => void;
 
 /** Rejects with EXISTS if the name is taken. */
 export async function checkFree(storage: BackupStorage, name: string): Promise<void> {
-  if (!(await storage.has(name))) return;
-  throw new KvraftError(
+  if (await storage.has(name)) throw nameTaken(storage.addressOf(name));
+}
+
+export function nameTaken(address: string): KvraftError {
+  return new KvraftError(
     "EXISTS",
-    `Cannot write the backup "${storage.addressOf(name)}": it exists, and no backup is ever overwritten; ` +
-      "choose another name",
+    `Cannot write the backup "${address}": it exists, and no backup is ever overwritten; choose another name`,
   );
+}
+
+/** Calls `use` with a temporary copy of a file, and lets its errors name the file itself. */
+export function withCopy<T>(path: string, address: string, use: (path: string) => Promise<T>): Promise<T> {
+  return use(path).catch((error: unknown) => {
+    if (!(error instanceof KvraftError) || !error.message.includes(path)) throw error;
+    throw new KvraftError(
+      error.code,
+      error.message.replaceAll(path, () => address),
+    );
+  });
 }

@@ -1,6 +1,8 @@
 import type { ServerConfig } from "../../config/config.ts";
+import type { Clock } from "../../env/clock.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
+import type { StoredBackupRecord } from "../../kv/stored-backup-record.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Replica } from "../replica.ts";
 
@@ -37,10 +39,43 @@ export class ChangeSource {
     return { ...driver.applied, level: machine.featureLevel, clockMs: machine.clockMs };
   }
 
+  /** Returns the term of an applied entry, or undefined if the log no longer has it. */
+  termAt(index: number): number | undefined {
+    return this.#replica.log.term(index);
+  }
+
+  get revision(): number {
+    return this.#replica.machine.revision;
+  }
+
+  get backups(): StoredBackupRecord {
+    return this.#replica.machine.backups;
+  }
+
   /** Whether a feed may be read now. Throws CLOSED if that will never be so again. */
   get isReadable(): boolean {
-    if (this.#isStopped) throw new KvraftError("CLOSED", "Cannot read the changes: this member has stopped");
+    this.checkRunning();
     return !this.#replica.machine.isWriting;
+  }
+
+  checkRunning(): void {
+    if (this.#isStopped) throw new KvraftError("CLOSED", "Cannot read the changes: this member has stopped");
+  }
+
+  /** See `ChangeFeed.stampOf`. */
+  async stampOf(revision: number, clock: Clock): Promise<number | undefined> {
+    const pause = () => new Promise<void>((resume) => clock.after(1, resume));
+    while (!this.isReadable) await pause();
+    using held = new DisposableStack();
+    const feed = held.adopt(
+      this.openFeed(() => {}),
+      (each) => each.close(),
+    );
+    for (const steps = held.use(feed.stampOf(revision)); ; this.checkRunning()) {
+      const step = steps.next();
+      if (step.done) return step.value;
+      await pause();
+    }
   }
 
   openFeed(holding: () => void): ChangeFeed {

@@ -5,6 +5,7 @@ import { isFlat } from "../../directory/layout.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
+import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { inDialect, KvraftError } from "../../lib/error.ts";
@@ -29,9 +30,9 @@ export async function assembleServer(
   const { env = realEnv(), log = () => {} } = options;
   let config = withFolder(given, given.dataDir);
   try {
-    await checkBackups(config);
+    const keys = await checkBackups(config);
     config = withFolder(given, await prepareDirectory(env, config, log, stopsPreparing));
-    return await startParts(config, { ...options, env, log }, stopsPreparing);
+    return await startParts(config, { ...options, env, log }, keys, stopsPreparing);
   } catch (error) {
     throw error instanceof KvraftError ? inDialect(error, config.dialect) : error;
   }
@@ -48,6 +49,7 @@ function withFolder(config: ServerConfig, dataDir: string): ServerConfig {
 async function startParts(
   config: ServerConfig,
   options: KVServerOptions & Required<Pick<KVServerOptions, "env" | "log">>,
+  keys: KeyFile | undefined,
   stopsPreparing: AbortSignal | undefined,
 ): Promise<KVServer> {
   const { env, log } = options;
@@ -60,9 +62,10 @@ async function startParts(
   const backups = backup && (await import("./backups.ts"));
   const own = { ...options, env: bcryptCost ? { ...env, passwords: bcrypt(bcryptCost) } : env };
   let server: KVServer;
+  let isForced = false;
   try {
     if (config.forceNewCluster)
-      await (await import("../start/force.ts")).forceNewCluster(config, own, stopsPreparing);
+      isForced = await (await import("../start/force.ts")).forceNewCluster(config, own, stopsPreparing);
     server = KVServer.start(config, own);
   } catch (error) {
     if (isDamage(error)) log("warn", lastCopyAdvice);
@@ -83,7 +86,7 @@ async function startParts(
       );
       server.closeAtStop(() => listener.close());
     }
-    if (backup) backups!.startBackups(server, backup, log, env);
+    if (backup) backups!.startBackups(server, { config, settings: backup, keys: keys!, isForced, log, env });
   } catch (error) {
     await server.stop();
     throw error;
@@ -123,10 +126,9 @@ async function signOwnCertificates(
   }
 }
 
-async function checkBackups({ backup, dataDir }: ServerConfig): Promise<void> {
-  if (backup === undefined) return;
-  (await import("./backups.ts")).checkBackupFolder(backup, dataDir);
-  if (backup.ca !== undefined) (await import("../../env/storage/aws-http.ts")).readCas(backup.ca);
+/** Returns the keys of the backups, if the server makes any. */
+async function checkBackups({ backup, dataDir }: ServerConfig): Promise<KeyFile | undefined> {
+  return backup && (await import("./backups.ts")).checkBackupSettings(backup, dataDir);
 }
 
 function opening<Port>(setting: string, open: () => Port): Port {

@@ -1,29 +1,46 @@
-import type { Job, JobHost } from "../../backup/schedule/backup-job.ts";
-import { BackupSchedule, type JobResult, type Shift } from "../../backup/schedule/backup-schedule.ts";
-import { ChangeSaver, type SaverOptions } from "../../backup/schedule/change-saver.ts";
-import { JobProcess } from "../../backup/schedule/job-process.ts";
+import type { DatedSnapshot } from "../../backup/schedule/backup-job.ts";
+import { SharedRecord } from "../../backup/schedule/backup-record.ts";
+import {
+  BackupSchedule,
+  type PeerBackups,
+  type ScheduleOptions,
+} from "../../backup/schedule/backup-schedule.ts";
+import { JobProcesses } from "../../backup/schedule/job-process.ts";
+import type { JobSetup } from "../../backup/schedule/job-storage.ts";
+import { Saver, type SaverParts } from "../../backup/schedule/saver.ts";
 import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import type { BackupSettings } from "../../config/backup-settings.ts";
-import type { LogLevel } from "../../config/config.ts";
+import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
-import type { Clock } from "../../env/clock.ts";
 import { isWithinFolder } from "../../env/disk/is-within.ts";
 import type { Env } from "../../env/env.ts";
+import { nodeOs } from "../../env/node-modules.ts";
 import { programVersion } from "../../env/program-version.ts";
+import { type KeyFile, noKeys, readKeyFile } from "../../env/storage/backup-keys.ts";
+import { backupRecordLevel } from "../../kv/feature-level.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
+import { formatAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { hasScheme } from "../../lib/s3-address.ts";
+import { abridged } from "../../lib/text.ts";
+import { newId } from "../../replica/folder/ids.ts";
 import { ownSource } from "../../service/caller.ts";
 import { openLocalSnapshot } from "../../service/local-snapshot.ts";
 import type { MemberServices } from "../../service/services.ts";
 import type { KVServer } from "../kv-server.ts";
 
-type Log = (level: LogLevel, line: string) => void;
-
-/** Where the work on the storage is done. Only tests give other ones than processes. */
-export interface BackupHelpers extends Pick<SaverOptions, "incrementBytes"> {
-  readonly full: Pick<JobProcess, "run" | "stop">;
-  readonly increments: Pick<JobProcess, "openWriter" | "stop">;
+export interface BackupOptions {
+  readonly config: Pick<ServerConfig, "servers" | "me" | "levelMax">;
+  readonly settings: BackupSettings;
+  readonly keys: KeyFile;
+  /** Whether `--force-new-cluster` has found this server to be the only member, so that the cluster has kept its id. */
+  readonly isForced?: boolean;
+  readonly log: (level: LogLevel, line: string) => void;
+  readonly env: Pick<Env, "clock" | "random32">;
+  /** Where the work on the storage is done. Only tests give other ones than processes. */
+  readonly helpers?: Pick<JobProcesses, keyof JobProcesses> &
+    Pick<SaverParts, "incrementBytes"> &
+    Pick<ScheduleOptions, "checkMsMax">;
 }
 
 /** The time limit for a flush of the store. */
@@ -39,41 +56,54 @@ const caller = {
   isGone: false,
 };
 
-/** Throws a KvraftError (CONFIG) if the backups would be lost together with the data. */
-export function checkBackupFolder({ to }: BackupSettings, dataDir: string): void {
-  if (hasScheme(to) || !isWithinFolder(to, dataDir)) return;
-  throw new KvraftError(
-    "CONFIG",
-    `backup.to: found ${JSON.stringify(to)}; wanted a folder outside of the data folder`,
-  );
+/** Returns the keys of the setting `backup`. Rejects with CONFIG if that would lose the backups, or give them away. */
+export async function checkBackupSettings(
+  { to, keyFile, ca }: BackupSettings,
+  dataDir: string,
+): Promise<KeyFile> {
+  const refusal = (key: string, found: string, wanted: string) =>
+    new KvraftError("CONFIG", `backup.${key}: found ${JSON.stringify(found)}; wanted ${wanted}`);
+  if (!hasScheme(to) && isWithinFolder(to, dataDir))
+    throw refusal("to", to, "a folder outside of the data folder");
+  if (ca !== undefined) (await import("../../env/storage/aws-http.ts")).readCas(ca);
+  if (keyFile === undefined) return noKeys;
+  if (!hasScheme(to) && isWithinFolder(keyFile, to))
+    throw refusal("keyFile", keyFile, "a file outside of the folder of the backups");
+  return readKeyFile(keyFile);
 }
 
 /** Lets a running server take part in the automatic backups, until it stops. */
-export function startBackups(
-  server: KVServer,
-  settings: BackupSettings,
-  log: Log,
-  { clock, random32 }: Env,
-  helpers: BackupHelpers = { full: new JobProcess(), increments: new JobProcess() },
-): void {
-  const { gateway } = server;
-  const work = new BackupWork({ server, settings, log, clock, helpers });
+export function startBackups(server: KVServer, options: BackupOptions): void {
+  const [{ gateway }, { config, settings, keys, log, env }] = [server, options];
+  const work = new BackupWork(server, options);
+  const isForced = options.isForced === true && (config.levelMax ?? Infinity) >= backupRecordLevel;
   const schedule = new BackupSchedule({
-    clock,
-    random: () => random32() / 2 ** 32,
-    settings,
-    log,
+    ...{ settings, keys, log, record: work.record, clock: env.clock },
+    random: () => env.random32() / 2 ** 32,
     member() {
       const changes = gateway.member?.changes;
-      return changes?.cluster && { ...changes.cluster, level: changes.mark.level, isLeader: server.isLeader };
+      if (changes?.cluster === undefined) return undefined;
+      return {
+        ...changes.cluster,
+        level: changes.mark.level,
+        revision: changes.revision,
+        isLeader: server.isLeader,
+      };
     },
     async askPeers() {
-      const answers = await gateway.askPeersForStatus(true);
-      return answers.flatMap(({ member, result }) => statusOfReply(member.address, result).backup ?? []);
+      return (await gateway.askPeersForStatus(true)).map(({ member, result }): PeerBackups => {
+        const { reachable, nodeId, backup } = statusOfReply(member.address, result);
+        return {
+          isVoter: member.role !== "learner",
+          status: reachable && nodeId !== undefined ? backup : "silent",
+        };
+      });
     },
-    catchUp: () => gateway.catchUp(catchUpMsMax),
-    runJob: () => work.runJob(),
-    runShift: (shift, continuousMs) => work.runShift(shift, continuousMs),
+    catchUp: work.catchUp,
+    tryStorage: () => work.tryStorage(),
+    runShift: (shift, begun) => work.runShift(shift, begun),
+    newIncarnation: isForced ? newId(env) : undefined,
+    checkMsMax: options.helpers?.checkMsMax,
   });
   server.monitor.backups = schedule;
   server.closeAtStop(
@@ -92,69 +122,86 @@ export function startBackups(
   log("info", `backs up to ${to} every ${formatDuration(everyMs)}, and keeps ${keep}${changes}`);
 }
 
-interface WorkParts {
-  readonly server: KVServer;
-  readonly settings: BackupSettings;
-  readonly log: Log;
-  readonly clock: Clock;
-  readonly helpers: BackupHelpers;
-}
-
 /** Does what the schedule leaves to this server, with the member that the server has at that time. */
 class BackupWork {
-  readonly #parts: WorkParts;
-  #shift: { readonly saver: ChangeSaver; readonly ended: Promise<void> } | undefined;
+  readonly record: SharedRecord;
+  readonly #server: KVServer;
+  readonly #options: BackupOptions;
+  readonly #helpers: NonNullable<BackupOptions["helpers"]>;
+  #shift: { readonly saver: Saver; readonly ended: Promise<unknown> } | undefined;
   #catchUpMsMax = catchUpMsMax;
+  #isStopped = false;
 
-  constructor(parts: WorkParts) {
-    this.#parts = parts;
+  constructor(server: KVServer, options: BackupOptions) {
+    this.#server = server;
+    this.#options = options;
+    this.#helpers = options.helpers ?? new JobProcesses();
+    this.record = new SharedRecord({
+      source: () => server.gateway.member?.changes,
+      catchUp: this.catchUp,
+      commit: (...change) =>
+        this.#member.db.replaceBackupRecord({ ...caller, timeoutMs: catchUpMsMax }, ...change),
+    });
   }
 
-  async runJob(beginChain?: JobHost["beginChain"]): Promise<JobResult> {
-    const { member, job } = this.#prepare();
-    const ended = new AbortController();
+  readonly catchUp = (): Promise<boolean> => this.#server.gateway.catchUp(this.#catchUpMsMax);
+
+  async tryStorage(): Promise<void> {
+    const { cluster } = this.#member.changes;
     try {
-      return await this.#parts.helpers.full.run(
-        job,
-        () => openLocalSnapshot(member, caller, ended.signal),
-        beginChain,
-      );
+      await this.#helpers.openSaver(this.#setup).watch.tryListing(cluster!);
     } finally {
-      ended.abort();
+      await this.#helpers.stop();
     }
   }
 
-  async runShift(shift: Shift, continuousMs: number): Promise<void> {
-    const { server, settings, log, clock, helpers } = this.#parts;
-    const { member, job } = this.#prepare();
-    const saver = new ChangeSaver({
-      clock,
-      log,
-      shift,
-      continuousMs,
-      everyMs: settings.everyMs,
-      cluster: job,
+  readonly runShift: ScheduleOptions["runShift"] = async (shift, begun) => {
+    const [{ config, settings, log, env }, helpers, member] = [this.#options, this.#helpers, this.#member];
+    const { writer, watch, ended } = helpers.openSaver(this.#setup);
+    const saver = new Saver({
+      ...{
+        shift,
+        settings,
+        log,
+        writer,
+        watch,
+        clock: env.clock,
+        record: this.record,
+        catchUp: this.catchUp,
+      },
       source: member.changes,
-      writer: helpers.increments.openWriter(job),
       incrementBytes: helpers.incrementBytes,
-      catchUp: () => server.gateway.catchUp(this.#catchUpMsMax),
-      runJob: (beginChain) => this.runJob(beginChain),
+      host: `${abridged(nodeOs().hostname(), 64)} (${abridged(formatAddress(config.servers[config.me]!), 128)})`,
+      newId: () => newId(env),
+      backUp: async (order, opened) => {
+        using held = new DisposableStack();
+        const { signal } = held.adopt(new AbortController(), (each) => each.abort());
+        const open = async (): Promise<DatedSnapshot> => {
+          const snapshot = await openLocalSnapshot(member, caller, signal);
+          opened(snapshot.revision);
+          return Object.assign(snapshot, { timeMs: Math.floor(env.clock.wallMs()) });
+        };
+        return await helpers.backUp(this.#setup, order, open);
+      },
+      testRestore: (order) => helpers.testRestore(this.#setup, order),
     });
-    this.#shift = { saver, ended: saver.run() };
+    begun(saver);
+    this.#shift = { saver, ended: Promise.race([saver.run(), ended]) };
     try {
       await this.#shift.ended;
     } finally {
       this.#shift = undefined;
-      await this.#stopHelpers();
+      saver.finish();
+      await helpers.stop();
     }
-  }
+  };
 
   /** Saves the last changes, because the other members may stop, too. */
   async finishShift(): Promise<void> {
     if (this.#shift === undefined) return;
     const { saver, ended } = this.#shift;
     const late = Promise.withResolvers<void>();
-    const timer = this.#parts.clock.after(lastRoundMsMax, late.resolve);
+    const timer = this.#options.env.clock.after(lastRoundMsMax, late.resolve);
     this.#catchUpMsMax = lastCatchUpMsMax;
     saver.finish();
     await Promise.race([ended.catch(() => {}), late.promise]);
@@ -162,24 +209,21 @@ class BackupWork {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#shift?.saver.finish();
-    void this.#stopHelpers();
+    void this.#helpers.stop();
   }
 
-  async #stopHelpers(): Promise<void> {
-    const { full, increments } = this.#parts.helpers;
-    await Promise.all([full.stop(), increments.stop()]);
+  get #member(): MemberServices {
+    const { member } = this.#server.gateway;
+    if (this.#isStopped || member?.changes.cluster === undefined)
+      throw new Error("this server is no member now");
+    return member;
   }
 
-  #prepare(): { readonly member: MemberServices; readonly job: Job } {
-    const { server, settings, clock } = this.#parts;
-    const { member } = server.gateway;
-    const cluster = member?.changes.cluster;
-    if (member === undefined || cluster === undefined) throw new Error("this server is no member now");
-    const spool = { dataDir: server.dataDir, bytes: member.status.size.dataBytes };
-    return {
-      member,
-      job: { ...cluster, settings, spool, version: programVersion(), nowMs: Math.floor(clock.wallMs()) },
-    };
+  get #setup(): JobSetup {
+    const { settings, keys } = this.#options;
+    const spool = { dataDir: this.#server.dataDir, bytes: this.#member.status.size.dataBytes };
+    return { settings, secretKeys: keys.secretKeys, spool, version: programVersion() };
   }
 }

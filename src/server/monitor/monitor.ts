@@ -7,6 +7,7 @@ import { type RequestSummary, summaryOf } from "../../service/request-summary.ts
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { type SidePortName, sidePortTitles } from "../side-ports.ts";
+import { writeBackupMetrics } from "./backup-metrics.ts";
 import { writeEtcdMetrics } from "./etcd-metrics.ts";
 import { by, Exposition } from "./exposition.ts";
 import { type HealthCheck, liveChecks, readyChecks } from "./health-checks.ts";
@@ -68,7 +69,7 @@ export class Monitor {
     this.#writeServer(out, node);
     const serving = node?.replica.driver.isRetired === true ? undefined : node;
     if (serving !== undefined) writeNodeMetrics(out, serving);
-    this.#writeBackups(out);
+    writeBackupMetrics(out, this.backups?.status);
     this.#writeMemory(out, serving, usage);
     this.#writeProcess(out, usage);
     if (withEtcdNames)
@@ -178,28 +179,6 @@ export class Monitor {
       "crl_expiry_timestamp_seconds",
       "The date of the next update of the revocation list.",
       listEnds,
-    );
-  }
-
-  #writeBackups(out: Exposition): void {
-    const status = this.backups?.status;
-    out.gauge(
-      "backup_age_seconds",
-      "The age of the cluster's last good backup. While this server knows none, the time since its start.",
-      status && status.ageMs / 1000,
-    );
-    out.gauge("backup_interval_seconds", "The setting backup.every.", status && status.everyMs / 1000);
-    const seconds = (ms: number | undefined) => ms && ms / 1000;
-    out.gauge(
-      "backup_lag_seconds",
-      "Every write that is older than this is in the continuous backup.",
-      seconds(status?.lagMs),
-    );
-    out.gauge("backup_continuous_seconds", "The setting backup.continuous.", seconds(status?.continuousMs));
-    out.counter(
-      "backup_failures_total",
-      "Backups that this server began and could not finish.",
-      status?.failures,
     );
   }
 

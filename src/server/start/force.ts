@@ -40,25 +40,32 @@ const afterwards =
   "Remove --force-new-cluster now. Wipe the data of each old member before it starts again: a majority of them would " +
   "go on serving the old cluster";
 
-/** Call it before `KVServer.start`, which spends the setting. After a KvraftError, the old node is as it was. */
+/**
+ * Call it before `KVServer.start`, which spends the setting. After a KvraftError, the old node is as it was.
+ * Resolves with whether the node was the only member already, so that its cluster has kept its id.
+ */
 export async function forceNewCluster(
   config: ServerConfig,
   options: KVServerOptions & { readonly env: Env },
   signal?: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const { env, log = () => {}, level = supportedLevel } = options;
   using _folder = openDirectory(env.disk, config.dataDir, "use");
   const mark = finishInterrupted(env.disk, config.dataDir);
-  if (isForceSpent(env.disk, config.dataDir))
-    return log(
+  if (isForceSpent(env.disk, config.dataDir)) {
+    log(
       "warn",
       "--force-new-cluster is ignored, because the last start had it too; remove it. To force a new cluster again, " +
         "start once without it, and then with it",
     );
+    return false;
+  }
   const progress = startProgress(env.clock, (line) => log("info", `forcing a new cluster: ${line}`), signal);
   const forcing = { ...options, config, level, log, progress };
   try {
-    log("warn", await whileAnswering(forcing, () => force(forcing, mark)));
+    const done = await whileAnswering(forcing, () => force(forcing, mark));
+    log("warn", done ?? keptId(config));
+    return done === undefined;
   } catch (error) {
     if (!isDamage(error)) throw error;
     throw refusal(
@@ -70,8 +77,8 @@ export async function forceNewCluster(
   }
 }
 
-/** Returns what was done, in words. */
-async function force(forcing: Forcing, mark: RejoinMark | undefined): Promise<string> {
+/** Returns what was done, in words, or undefined if the node is the only member of its cluster. */
+async function force(forcing: Forcing, mark: RejoinMark | undefined): Promise<string | undefined> {
   const [{ disk }, { dataDir }] = [forcing.env, forcing.config];
   if (mark?.stage === "retired" || mark?.stage === "unusable") throw new KvraftError("CORRUPTION", mark.why);
   if (condemnationOf(disk, dataDir)?.what === "state")
@@ -82,13 +89,13 @@ async function force(forcing: Forcing, mark: RejoinMark | undefined): Promise<st
   return unchanged("the data folder has no cluster");
 }
 
-async function forceMember(forcing: Forcing, identity: FolderIdentity): Promise<string> {
+async function forceMember(forcing: Forcing, identity: FolderIdentity): Promise<string | undefined> {
   const [{ disk }, { dataDir }] = [forcing.env, forcing.config];
   const built = await buildSuccessor(forcing, identity).catch((error: unknown) => {
     settleSwap(disk, dataDir);
     throw error;
   });
-  if (built === undefined) return unchanged("this is the only member of its cluster");
+  if (built === undefined) return undefined;
   const oldFolder = swapNodes(disk, dataDir, built.clusterId);
   return (
     `Forced the new cluster ${built.clusterId}, with this server as its only member and ${built.keys} keys at revision ` +
@@ -173,6 +180,13 @@ async function checkNoLeader(forcing: Forcing, clusterId: string, others: readon
       "warn",
       `Old members still run, without a leader, at ${formatAddresses(running.map(({ address }) => address))}; stop them`,
     );
+}
+
+function keptId({ backup }: ServerConfig): string {
+  const why = "this is the only member of its cluster";
+  return backup === undefined
+    ? unchanged(why)
+    : `--force-new-cluster changes only the incarnation of the backups, because ${why}; remove it`;
 }
 
 function unchanged(why: string): string {

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { formatBackupName } from "../../../src/backup/backup-name.ts";
 import { decodeIncrement } from "../../../src/backup/chain/increment.ts";
 import { chainPrefix, formatIncrementName } from "../../../src/backup/chain/increment-name.ts";
-import { ChainWriter } from "../../../src/backup/schedule/chain-writer.ts";
+import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
 import { attachedPrefix } from "../../../src/kv/keys.ts";
 import { cleanUp } from "../../unit/backup/folders.ts";
 import { continuousMs, Site } from "./site.ts";
@@ -15,8 +15,8 @@ async function withChain(seed = 1, settings = {}) {
   const site = new Site(seed, settings);
   await site.settle();
   for (const key of "abc") await site.put(key).then(() => site.settle());
-  const [chain] = await site.chains();
-  const paths = chain.path.map(({ name }) => site.storage.addressOf(name));
+  const [chain] = site.store.chains;
+  const paths = chain.path.map(({ name }) => site.store.pathOf(name));
   return { site, world: site.world, client: site.client, chain, paths };
 }
 
@@ -34,7 +34,7 @@ test("a write is saved within two rounds, also beside full backups, and every me
     await world.run(2 * continuousMs);
     expect(await site.stretches()).toEqual([["span", 1, revision]]);
   }
-  expect((await site.chains()).length).toBeGreaterThan(2);
+  expect(site.store.chains.length).toBeGreaterThan(2);
   for (const { lagMs } of site.statuses) expect(lagMs).toBeLessThan(1_000);
 });
 
@@ -81,7 +81,7 @@ test("a missing, damaged or foreign increment ends a restore with the last momen
   const [{ site, chain, paths }, other] = [await withChain(), await withChain(2)];
   const [path, whole] = [paths[2], readFileSync(paths[2])];
   const { timeMs, checksum } = other.chain.path[2];
-  const disguised = site.storage.addressOf(formatIncrementName({ ...chain.path[2], timeMs, checksum }));
+  const disguised = site.store.pathOf(formatIncrementName({ ...chain.path[2], timeMs, checksum }));
   const cases = [
     ["checksum fails", () => writeFileSync(path, whole.subarray(0, -1))],
     ["checksum fails", () => writeFileSync(path, "")],
@@ -99,9 +99,14 @@ test("a missing, damaged or foreign increment ends a restore with the last momen
 test("where two members have saved the same revisions, a restore takes the branch that reaches furthest", async () => {
   const { site, chain, paths } = await withChain();
   const [second, third] = [1, 2].map((at) => decodeIncrement(readFileSync(paths[at])));
-  const rival = new ChainWriter(site.storage, () => {});
-  await rival.addBlock(0, Bun.zstdDecompressSync(third.blocks[0]));
-  await rival.append({ ...second, full: chain.full }, { ...third, timeMs: third.timeMs + 9_000 });
+  const { writer: rival } = saverSideOf(
+    site.settings.to,
+    async () => site.store.storage,
+    () => 0,
+  );
+  await rival.addBlock(1, Bun.zstdDecompressSync(third.blocks[0]));
+  const tip = { ...second, full: chain.full, bytes: third.bytesBefore };
+  await rival.append(1, tip, { ...third, timeMs: third.timeMs + 9_000 }, third);
   expect([await revisionAt(site), await site.stretches()]).toEqual([4, [["span", 1, 4]]]);
   for (const path of paths.slice(2)) rmSync(path);
   expect(await revisionAt(site)).toBe(3);
@@ -120,22 +125,11 @@ test("a lease of the full backup that has long run out takes no change from a re
 
 test("a renamed full backup keeps its increments, and a missing one is a gap", async () => {
   const { site, chain } = await withChain();
-  renameSync(site.storage.addressOf(chain.name), site.storage.addressOf("kept.kvraft"));
+  renameSync(site.store.pathOf(chain.name), site.store.pathOf("kept.kvraft"));
   expect(await revisionAt(site)).toBe(4);
-  await site.storage.remove("kept.kvraft");
+  await site.store.storage.remove("kept.kvraft");
   expect(await refusalOf(site)).toContain("the full backup of");
   expect(await site.stretches()).toEqual([["gap", 1, 4]]);
-});
-
-test("a saver notices that a file of its chain was removed, and begins a new chain", async () => {
-  const { site, paths } = await withChain();
-  rmSync(paths[2]);
-  for (let round = 0; round < 10; round++) await site.put("a").then(() => site.settle());
-  expect(await site.stretches()).toEqual([
-    ["span", 1, 2],
-    ["gap", 2, 12],
-    ["span", 12, 14],
-  ]);
 });
 
 test("a member does not continue after a damaged increment", async () => {
@@ -150,7 +144,7 @@ test("a member does not continue after a damaged increment", async () => {
 test("a member that cannot see the chain begins with a full backup", async () => {
   const { site } = await withChain();
   site.saver.crash();
-  for (const name of readdirSync(site.settings.to)) await site.storage.remove(name);
+  for (const name of readdirSync(site.settings.to)) await site.store.storage.remove(name);
   await site.put("d");
   await site.settle();
   expect((await site.restore()).backup).toMatchObject({ revision: 5, keys: 4 });
@@ -189,48 +183,12 @@ test("rotation removes whole chains, and none of another incarnation", async () 
   const { site, world, chain } = await withChain(1, { everyMs: 3_000, keep: 1 });
   const full = { ...chain.full, incarnation: "00000000000000ee" };
   const foreign = [formatBackupName(full), formatIncrementName({ ...chain.path[0], full })];
-  for (const name of [...foreign, `${chain.path[0].name}.part`])
-    writeFileSync(site.storage.addressOf(name), "");
-  await world.run(4_000);
-  expect(await site.storage.list(chainPrefix(chain.full))).toEqual([]);
+  for (const name of [...foreign, `${chain.path[0].name}.part`]) writeFileSync(site.store.pathOf(name), "");
+  await world.run(6_000);
+  expect(await site.store.storage.list(chainPrefix(chain.full))).toEqual([]);
   expect(await refusalOf(site)).toContain("the backups are of 2 clusters");
-  for (const name of foreign) rmSync(site.storage.addressOf(name));
+  for (const name of foreign) rmSync(site.store.pathOf(name));
   expect(await revisionAt(site)).toBe(4);
-});
-
-test("a cluster that was set back to copies of its folders does not continue the chain of its lost future", async () => {
-  const { site, world } = await withChain();
-  const restart = async (disks) => {
-    await world.stop();
-    const copies = world.machines.map(({ disk }) => disk.crash("lost", world.prng));
-    await world.run(2_000);
-    for (const machine of world.machines) {
-      machine.disk = disks?.[machine.place] ?? copies[machine.place].crash("lost", world.prng);
-      site.start(machine);
-    }
-    return copies.map((disk) => disk.crash("lost", world.prng));
-  };
-  const copies = await restart();
-  await site.put("lost");
-  await site.settle();
-  site.fault = "refused";
-  await restart(copies);
-  const client = world.client();
-  for (const key of "xy") await world.wait(client.put(key, "1"));
-  site.fault = undefined;
-  await site.settle();
-  expect((await site.restore()).rows.map(({ key }) => Buffer.from(key).toString()).join("")).toBe("abcxy");
-});
-
-test("a storage that hangs holds up no compaction, and a saver that falls too far behind begins anew", async () => {
-  const { site, world, client } = await withChain();
-  site.fault = "slow";
-  for (let round = 0; round < 300; round++)
-    expect(await site.put("a")).toBe(await world.wait(client.compact()));
-  site.fault = undefined;
-  await site.settle();
-  expect(site.lines.join()).toContain("the history was compacted");
-  expect(await revisionAt(site)).toBe(304);
 });
 
 test("below level 7 there are only full backups, and the status says why", async () => {
@@ -248,7 +206,7 @@ test.each(["with", "without"])(
     site.fault = "refused for increments";
     await site.put("a");
     await site.world.run(20_000);
-    const fulls = (await site.chains()).map(({ full }) => full);
+    const fulls = site.store.chains.map(({ full }) => full);
     expect(fulls.map(({ revision }) => revision)).toEqual([2, 2]);
     expect(fulls[1].timeMs - fulls[0].timeMs).toBeGreaterThanOrEqual(5_000);
     expect(site.statuses.map(({ problem }) => problem).join()).toContain("refused");

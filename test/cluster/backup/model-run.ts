@@ -123,7 +123,7 @@ function faultsOf(site) {
   };
   return [
     ...[kill, cutOff].flatMap((begin) => [() => begin(site.saver), () => begin(world.leader)]),
-    ...["refused", "unconfirmed", "slow"].map(ofStorage),
+    ...["away", "refused", "unconfirmed", "slow"].map(ofStorage),
   ];
 }
 
@@ -197,11 +197,14 @@ export async function runModel(seed) {
   const lastWhole = model.revision;
   deepStrictEqual(await site.stretches(), [["span", 1, lastWhole]], "the backup has a gap");
 
+  // Only the saver's spool has these changes, and it is lost with its process.
   site.fault = "refused";
   await write(20);
   await world.wait(client.compact());
   await world.run(1_000);
+  for (const machine of world.machines) machine.crash();
   site.fault = undefined;
+  for (const machine of world.machines) site.start(machine);
   await site.settle();
   await rejects(site.restore({ revision: lastWhole + 1 }), new RegExp(`gap.*--to ${lastWhole}$`));
   await write(8);

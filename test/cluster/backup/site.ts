@@ -1,64 +1,117 @@
-/** Three servers in virtual time that back up continuously into one real folder. Their helpers run in this process. */
-import { readFileSync } from "node:fs";
-import { BackupReader } from "../../../src/backup/backup-reader.ts";
-import { chooseChain, latestPoint } from "../../../src/backup/chain/choice.ts";
-import { Fold } from "../../../src/backup/chain/fold.ts";
-import { stretchesOf } from "../../../src/backup/chain/spans.ts";
-import { listBackups } from "../../../src/backup/listing.ts";
-import { restoredState } from "../../../src/backup/restored-state.ts";
-import { runJob } from "../../../src/backup/schedule/backup-job.ts";
-import { ChainWriter } from "../../../src/backup/schedule/chain-writer.ts";
-import { stateRowOf } from "../../../src/backup/state-row.ts";
+/** Servers in virtual time that back up continuously into a SharedStore. Their helpers run in this process. */
+import { runBackup } from "../../../src/backup/schedule/backup-job.ts";
+import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
+import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
+import { noKeys } from "../../../src/env/storage/backup-keys.ts";
+import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts";
 import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
-import { StateMachine } from "../../../src/kv/state-machine.ts";
-import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
-import { concatBytes, toHex } from "../../../src/lib/bytes.ts";
+import { KvraftError } from "../../../src/lib/error.ts";
 import { startBackups } from "../../../src/server/assembly/backups.ts";
 import { temporaryFolder } from "../../unit/backup/folders.ts";
-import { MapStore } from "../../unit/kv/map-store.ts";
+import { prepare } from "../../unit/backup/prepared.ts";
+import { CrashDisk } from "../../unit/raftlog/crash-disk.ts";
 import { World } from "../server/world.ts";
+import { SharedStore } from "./shared-store.ts";
 
 export const continuousMs = 200;
+/** The 20 s of a real server. The manual's minute is three of these. */
+export const checkMs = 600;
+
+/** With "unconfirmed" the storage takes a file, and reports a failure. "slow" holds all writes, "slow for backups" some. */
+type Fault =
+  | "away"
+  | "refused"
+  | "refused for increments"
+  | "refused for removals"
+  | "unconfirmed"
+  | "slow"
+  | "slow for backups";
 
 export class Site {
   readonly world;
+  readonly store;
   readonly settings;
-  readonly storage = new FolderStorage(temporaryFolder());
   readonly client;
   readonly lines = [];
-  /** What the storage does with a write. With "unconfirmed" it stores the file, and reports a failure. */
-  fault: "refused" | "refused for increments" | "unconfirmed" | "slow" | undefined;
+  readonly #dataDir = temporaryFolder();
+  fault: Fault | undefined;
+  /** If set, only this machine has the fault. */
+  faultyMachine;
+  /** Of the next start. */
+  keys = noKeys;
+  spoolBounds;
+  /** The number of pages and whole lists that were asked for. */
+  listCount = 0;
 
-  constructor(seed = 1, settings = {}, config = {}) {
-    this.world = new World(3, seed);
-    this.settings = { to: this.storage.folder, everyMs: 3_600_000, keep: 1000, continuousMs, ...settings };
-    for (const machine of this.world.machines) this.start(machine, config);
+  /** `disks` are those of the machines. Without `isStopped`, the servers start at once. */
+  constructor(seed = 1, settings = {}, config = {}, more = {}) {
+    const {
+      store = new SharedStore(),
+      disks = [],
+      count = disks.length || 3,
+      isStopped = false,
+      ...fields
+    } = more;
+    Object.assign(this, fields);
+    this.store = store;
+    this.world = new World(count, seed);
+    this.world.clock.standStill(store.nowMs);
+    this.world.run = (ms) => store.run(ms);
+    store.worlds.push(this.world);
+    const usual = { to: store.folder, everyMs: 3_600_000, keep: 1000, continuousMs, testEveryMs: 0 };
+    this.settings = { ...usual, ...settings };
+    for (const machine of this.world.machines) {
+      machine.disk = disks[machine.place] ?? machine.disk;
+      if (!isStopped) this.start(machine, config);
+    }
     this.client = this.world.client(15_000);
   }
 
-  start(machine, config = {}) {
+  /** Returns a cluster on snapshots of the disks, in a network of its own. */
+  copy(seed, more = {}) {
+    const disks = this.world.machines.map(({ disk }) => {
+      const copy = new CrashDisk();
+      for (const path of disk.snapshot().keys()) copy.replace(path, disk.raw(path).slice());
+      return copy;
+    });
+    return new Site(seed, this.settings, {}, { store: this.store, disks, keys: this.keys, ...more });
+  }
+
+  /** Returns a new cluster of one from a result of `SharedStore.restore`, which saves to the same place. */
+  async restoredFrom(seed, { backup, rows }) {
+    const site = new Site(
+      seed,
+      this.settings,
+      {},
+      { store: this.store, count: 1, keys: this.keys, isStopped: true },
+    );
+    const [machine] = site.world.machines;
+    await prepare(machine.disk, machine.config, { checked: backup, rows });
+    site.start(machine);
+    return site;
+  }
+
+  start(machine, config = {}, options = {}) {
     const server = machine.start({ backup: this.settings, ...config });
-    const { clock } = machine;
-    const storage = new FolderStorage(this.settings.to);
-    storage.read = async (name) => readFileSync(storage.addressOf(name));
-    storage.write = async (name, content) => {
-      do await new Promise((resume) => clock.after(5, resume));
-      while (this.fault === "slow");
-      if (!this.fault?.startsWith("refused")) await this.storage.write(name, content);
-      if (this.fault !== undefined) throw new Error(`the write is ${this.fault}`);
-    };
-    const stop = async () => {};
-    const run = async (job, open, beginChain) => {
-      if (this.fault === "refused") throw new Error("the backup is refused");
-      return runJob(job, { open, beginChain, moved() {} });
-    };
-    const helpers = {
-      full: { run, stop },
-      increments: { openWriter: () => new ChainWriter(storage, () => {}), stop },
-      incrementBytes: 600,
-    };
-    const env = { clock, random32: () => this.world.prng.u32() };
-    startBackups(server, this.settings, (_, line) => this.lines.push(line), env, helpers);
+    startBackups(server, {
+      config: { ...machine.config, ...config },
+      settings: this.settings,
+      keys: this.keys,
+      log: (_, line) => this.lines.push(line),
+      env: { clock: machine.clock, random32: () => this.world.prng.u32() },
+      helpers: this.#helpersOf(machine),
+      ...options,
+    });
+  }
+
+  async restart(machines = this.world.machines) {
+    for (const machine of machines) await machine.stop().then(() => this.start(machine));
+  }
+
+  /** Ends all servers like a power cut, and takes their world out of time. */
+  destroy() {
+    for (const machine of this.world.machines) machine.crash();
+    this.store.worlds.splice(this.store.worlds.indexOf(this.world), 1);
   }
 
   get statuses() {
@@ -66,7 +119,14 @@ export class Site {
   }
 
   get saver() {
-    return this.world.machines[this.statuses.findIndex((status) => status?.isRunning)];
+    return this.world.machines[
+      this.statuses.findIndex((status) => status?.saver && status.saver !== "relieved")
+    ];
+  }
+
+  /** That of the saver, or of any server. */
+  get status() {
+    return this.statuses[this.saver?.place] ?? this.statuses.find(Boolean);
   }
 
   /** Waits until the cluster says that it has saved all earlier writes. */
@@ -74,39 +134,136 @@ export class Site {
     const { clock } = this.world;
     const sinceMs = clock.monotonicMs();
     const isSaved = (status) => status?.savedRevision && clock.monotonicMs() - status.lagMs > sinceMs;
-    await this.world.until(() => this.statuses.some(isSaved), "all is saved", 60_000);
+    await this.until(() => this.statuses.some(isSaved), "all is saved");
+  }
+
+  async until(condition, what, msMax = 60_000) {
+    for (const endMs = this.store.nowMs + msMax; !condition(); await this.store.run(1))
+      if (this.store.nowMs > endMs)
+        throw new Error(
+          `still not so: ${what}\n${JSON.stringify(this.statuses)}\n${this.lines.slice(-8).join("\n")}`,
+        );
   }
 
   put(key, value = "1") {
     return this.world.wait(this.client.put(key, value));
   }
 
-  async chains() {
-    return (await listBackups(this.storage, true)).chains;
+  count(text) {
+    return this.lines.filter((line) => line.includes(text)).length;
   }
 
-  async stretches() {
-    return stretchesOf(await this.chains()).map(({ kind, from, to }) => [kind, from.revision, to.revision]);
+  restore(point = {}, name = undefined) {
+    return this.store.restore(point, name);
   }
 
-  /** Returns the backup of a point, its rows, and the state machine of a server that is restored from it. */
-  async restore(given = {}) {
-    const [point, folder] = [{ ...latestPoint, ...given }, temporaryFolder()];
-    const chain = chooseChain(await this.chains(), point, String);
-    using opened = new DisposableStack();
-    const open = (path) => opened.adopt(new BackupReader(path), (reader) => reader.close());
-    const full = open(this.storage.addressOf(chain.name));
-    using fold = new Fold(full, toEnd(full.check()), point, folder);
-    await Array.fromAsync(fold.read(this.storage, chain.path));
-    toEnd(fold.write(`${folder}/backup`, 0));
-    const reader = open(`${folder}/backup`);
-    const [backup, rows] = [toEnd(reader.check()), [...reader.rows()]];
-    const stored = [...decodeRows(concatBytes([...restoredState(backup, rows)]))].map(stateRowOf);
-    const store = new MapStore(new Map(stored.map(({ key, ...record }) => [toHex(key), record])));
-    return { backup, rows, machine: new StateMachine(store, 1) };
+  stretches() {
+    return this.store.stretches();
   }
-}
 
-function toEnd(steps) {
-  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
+  #helpersOf(machine) {
+    const [{ store }, { clock }, dataDir] = [this, machine, this.#dataDir];
+    let running = { sides: [] };
+    const own = (setup) => ({ ...setup, spool: { ...setup.spool, dataDir } });
+    /** A job begins with real I/O, until it opens the storage. */
+    const job = (setup, run) => {
+      const [opened, helper] = [Promise.withResolvers(), running];
+      void store.inNoTime(() => opened.promise);
+      const openStorage = async (use) => {
+        opened.resolve();
+        return this.#storageOf(machine, clock, setup, use, () => helper !== running);
+      };
+      return run({ openStorage, moved() {} }).finally(opened.resolve);
+    };
+    return {
+      incrementBytes: 600,
+      checkMsMax: checkMs,
+      backUp: (setup, order, open) =>
+        job(setup, (host) => runBackup(own(setup), order, { ...host, openSnapshot: open })),
+      testRestore: (setup, order) => job(setup, (host) => runRestoreTest(own(setup), order, host)),
+      openSaver: (setup) => {
+        const helper = running;
+        const open = async (publicKey) => ({
+          ...this.#storageOf(machine, clock, setup, { publicKey }, () => helper !== running),
+          folder: undefined,
+        });
+        const side = saverSideOf(temporaryFolder(), open, () => 0, this.spoolBounds);
+        const addBlock = side.writer.addBlock.bind(side.writer);
+        side.writer.addBlock = (...block) => store.inNoTime(() => addBlock(...block));
+        helper.sides.push(side);
+        return { ...side, ended: new Promise(() => {}) };
+      },
+      async stop() {
+        for (const side of running.sides) side[Symbol.dispose]();
+        running = { sides: [] };
+      },
+    };
+  }
+
+  /** The real storage behind this site's faults. */
+  #storageOf(machine, clock, { secretKeys }, { publicKey, room }, isStopped) {
+    const { store } = this;
+    const real = new EncryptedStorage(
+      new FolderStorage(store.folder),
+      { secretKeys, publicKey },
+      room,
+      () => {},
+    );
+    const has = (...faults) => faults.includes(this.fault) && (this.faultyMachine ?? machine) === machine;
+    const refuse = (...faults) => {
+      if (isStopped()) throw new Error("it was stopped");
+      if (has("away", ...faults)) throw new KvraftError("IO_ERROR", `the storage is ${this.fault}`);
+    };
+    const pause = async (...slow) => {
+      do await new Promise((resume) => clock.after(5, resume));
+      while (has(...slow));
+    };
+    const plain =
+      (method, isList) =>
+      async (...given) => {
+        refuse();
+        if (isList) this.listCount++;
+        return store.inNoTime(() => real[method](...given));
+      };
+    const stored = async (name, write) => {
+      const bytes = await store.inNoTime(write);
+      store.onWrite(this, name);
+      return bytes;
+    };
+    return {
+      folder: real.folder,
+      addressOf: (name) => real.addressOf(name),
+      ...Object.fromEntries(["list", "listPage"].map((method) => [method, plain(method, true)])),
+      ...Object.fromEntries(["has", "read", "readStart"].map((method) => [method, plain(method)])),
+      async withFile(name, use) {
+        refuse();
+        const copied = Promise.withResolvers();
+        await store.inNoTime(() => {});
+        void store.inNoTime(() => copied.promise);
+        const withCopy = (path) => {
+          copied.resolve();
+          return use(path);
+        };
+        return real.withFile(name, withCopy).finally(copied.resolve);
+      },
+      async put(path, name) {
+        store.readyAtMs.set(name, store.nowMs);
+        await pause("slow", "slow for backups");
+        refuse("refused");
+        return stored(name, () => real.put(path, name));
+      },
+      async write(name, content) {
+        await pause("slow");
+        refuse("refused", "refused for increments");
+        const bytes = await stored(name, () => real.write(name, content));
+        refuse("unconfirmed");
+        return bytes;
+      },
+      remove: async (name) => {
+        refuse("refused", "refused for removals");
+        store.onRemove(this, name);
+        return store.inNoTime(() => real.remove(name));
+      },
+    };
+  }
 }

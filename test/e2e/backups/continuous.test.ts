@@ -188,9 +188,14 @@ test("the backups of one cluster id are listed oldest first, whatever their inca
   expect((await snapshot("list", to)).stdout.match(/kvraft-.*/g)).toEqual(names);
 });
 
-test.skipIf(!canMount)("increments leave room on the disk of the data, but may fill another one", () => {
-  const disk = mountTmpfs("10m");
-  checkRoomBeside(disk, disk, 8_000_000);
-  checkRoomBeside(temporaryFolder(), disk, 10_000_000);
-  expect(() => checkRoomBeside(disk, disk, 10_000_000)).toThrow("which the data folder needs");
-});
+test.skipIf(!canMount)(
+  "increments leave room on the disk of the data, but may fill another one",
+  async () => {
+    const disk = mountTmpfs("10m");
+    await checkRoomBeside(disk, disk, 8_000_000);
+    await checkRoomBeside(temporaryFolder(), disk, 10_000_000);
+    expect(await checkRoomBeside(disk, disk, 10_000_000).catch(String)).toContain(
+      "which the data folder needs",
+    );
+  },
+);

@@ -187,12 +187,12 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(await client.count({ prefix: "many" })).toBe(1);
   });
 
-  test("the cluster page tells the age of the last automatic backup, and the lag", async () => {
+  test("the cluster page tells the age of the last automatic backup, the lag, and the restore test", async () => {
     await using tab = await browser.newPage();
     await tab.goto(url);
     await tab
       .locator(".summary")
-      .filter({ hasText: /Last backup\d+ (s|min) agoBackup lag[\d.]+ m?s/ })
+      .filter({ hasText: /Last backup\d+ (s|min) agoBackup lag[\d.]+ m?sRestore testPassed .* ago in / })
       .waitFor();
   });
 

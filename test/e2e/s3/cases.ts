@@ -5,6 +5,7 @@ import { writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { days, TestCa } from "../../cluster/tls/certificates.ts";
+import { awaitSaved } from "../backups/saved.ts";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
@@ -114,6 +115,73 @@ test.each<[string, (headers: Headers) => boolean]>([
     store.objects.clear();
     expect(await save(cluster)).toMatchObject(done);
   }
+});
+
+test("a small request without an answer is given up soon, and the end of an upload gets its time", async () => {
+  const never = new Promise<Response>(() => {});
+  store.fault = ({ method }) => method === "PUT" && never;
+  expect(await save(small, { ...keys, AWS_MAX_ATTEMPTS: "1" })).toMatchObject(failure("no answer in 5 s"));
+  store.fault = ({ method, url }, pass) =>
+    method === "POST" && url.includes("uploadId") && Bun.sleep(12_000).then(pass);
+  expect(await save(large, { ...keys, AWS_MAX_ATTEMPTS: "1" })).toMatchObject(done);
+});
+
+test("an object that another writer has put there meanwhile is neither replaced nor removed", async () => {
+  const theirs = new Uint8Array(9);
+  for (const cluster of [small, large]) {
+    store.objects.clear();
+    store.fault = ({ method }) => method === "PUT" && store.objects.set("a.kvraft", theirs) && false;
+    expect(await save(cluster)).toMatchObject(failure("it exists, and no backup is ever overwritten"));
+    expect(store.objects.get("a.kvraft")).toBe(theirs);
+  }
+});
+
+test("an upload whose answer was lost is not taken for another writer's", async () => {
+  const faults = [(pass) => pass() && new Response("late", { status: 504 })];
+  store.fault = ({ method }, pass) => method === "PUT" && faults.shift()?.(pass);
+  expect(await save()).toMatchObject(done);
+});
+
+test("a store that knows no conditional writes takes uploads", async () => {
+  store.fault = ({ headers }) => headers.has("if-none-match") && s3Error(501, "NotImplemented");
+  for (const cluster of [small, large]) {
+    store.objects.clear();
+    expect(await save(cluster)).toMatchObject(done);
+  }
+});
+
+/** Like a policy that denies s3:PutObject without the key. S3 itself refuses the headers on parts and on reads. */
+function demandKms({ method, url, headers }: Request) {
+  const wanted =
+    method !== "GET" && method !== "DELETE" && !url.includes("uploadId")
+      ? ["aws:kms", "alias/b"]
+      : [null, null];
+  const given = ["", "-aws-kms-key-id"].map((end) => headers.get(`x-amz-server-side-encryption${end}`));
+  return !Bun.deepEquals(given, wanted) && s3Error(403, "AccessDenied");
+}
+
+test("a bucket that demands SSE-KMS takes backups and increments with the key", async () => {
+  store.fault = demandKms;
+  expect(await save()).toMatchObject(failure("AccessDenied"));
+  expect(await save(large, { ...keys, KVRAFT_BACKUP_KMSKEY: "alias/b" })).toMatchObject(done);
+  const backup = { to: "s3://bucket/auto", continuous: "100ms", kmsKey: "alias/b", endpoint: store.url };
+  await using cluster = new Cluster({ nodes: 1, backup });
+  cluster.servers[0]!.environment = keys;
+  cluster.servers[0]!.start();
+  const client = cluster.client({ timeoutMs: 60_000 });
+  await awaitSaved(client, await client.put("a", "1"));
+
+  // A backup in cold storage is left out, with a note.
+  store.objects.set("auto/archive-2025.kvraft", new Uint8Array(9));
+  store.fault = ({ url }) => url.endsWith("archive-2025.kvraft") && s3Error(403, "InvalidObjectState");
+  for (const flags of [[], ["--to", "latest"]])
+    expect(await snapshot(["inspect", backup.to, ...flags])).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('archive-2025.kvraft" is left out: it lies in cold storage'),
+    });
+  expect(await snapshot(["inspect", `${backup.to}/archive-2025.kvraft`])).toMatchObject(
+    failure("bring it back"),
+  );
 });
 
 test("a download outlasts a broken connection in each of its parts", async () => {
@@ -235,8 +303,16 @@ for (const source of [webIdentity, container]) {
     expect(store.logins).toEqual(["key1 first", "key1 first", "key2 second", "key2 second", "key2 second"]);
   });
 
-  test(`${source.name}: keys are renewed before they end, also by a busy service`, async () => {
-    using mock = issuer(10_000);
+  test(`${source.name}: keys are renewed before they end, and stay in use while that fails`, async () => {
+    using mock = issuer(240_000);
+    const issue = mock.fault!;
+    mock.fault = (...given) => (mock.requests.length > 2 ? s3Error(403, "AccessDenied") : issue(...given));
+    expect(await save(small, source(mock, file("t")))).toMatchObject(done);
+    expect([new Set(store.logins), mock.requests.length]).toEqual([new Set(["key1 t", "key2 t"]), 3]);
+  });
+
+  test(`${source.name}: keys that have ended are renewed, also by a busy service`, async () => {
+    using mock = issuer(0);
     const issue = mock.fault!;
     mock.fault = (...given) => (mock.requests.length === 2 ? s3Error(503, "Busy") : issue(...given));
     expect(await save(small, source(mock, file("t")))).toMatchObject(done);
@@ -287,7 +363,7 @@ test("a pod backs up with backup.ca, and rotates below its prefix", async () => 
   let left: string[] | undefined;
   secure.fault = ({ method }, pass) => {
     const answer = pass();
-    if (method === "DELETE") left ??= [...secure.objects.keys()];
+    if (method === "DELETE" && secure.objects.size <= foreign.length + 1) left ??= [...secure.objects.keys()];
     return answer;
   };
   const check = (env = {}) => kvraft(["server", "--check-config", server.configPath], { env });

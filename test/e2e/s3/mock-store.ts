@@ -56,6 +56,8 @@ export class MockStore {
       this.uploads.set(UploadId, []);
       return xml({ InitiateMultipartUploadResult: { UploadId } });
     }
+    if (headers.get("if-none-match") === "*" && this.objects.has(key))
+      return s3Error(412, "PreconditionFailed");
     if ("uploadId" in query) return this.#upload(method, key, query, body);
     if (method === "PUT") this.objects.set(key, body);
     const object = this.objects.get(key);
@@ -89,7 +91,8 @@ export class MockStore {
   }
 
   /** A page has two keys. */
-  #list({ prefix = "", "continuation-token": after = "" }: Record<string, string>): Response {
+  #list(query: Record<string, string>): Response {
+    const { prefix = "", "continuation-token": after = query["start-after"] ?? "" } = query;
     const keys = [...this.objects.keys()]
       .filter((key) => key > after && key.startsWith(prefix) && !key.includes("/", prefix.length))
       .sort();

@@ -66,7 +66,21 @@ export const incrementTarget: FuzzTarget = {
       after,
       revision: after + prng.int(0, 4),
     };
-    const head = { ...links, stamp: 1, timeMs: prng.u32(), index: 9, term: 1, level: 7, clockMs: prng.u32() };
+    const writer = prng.pick([
+      undefined,
+      { id: "00000000000000a1", number: prng.u32(), host: "db1 (db1:5001)" },
+    ]);
+    const head = {
+      ...links,
+      writer,
+      bytesBefore: prng.u32(),
+      stamp: 1,
+      timeMs: prng.u32(),
+      index: 9,
+      term: 1,
+      level: 7,
+      clockMs: prng.u32(),
+    };
     const changes = bytesOf(randomChanges(prng, after, head.revision));
     const whole = encodeIncrement(head, [packBlock(changes)]).bytes;
     ensure(equalBytes(read(whole)!, changes), "an increment is read as it was written");

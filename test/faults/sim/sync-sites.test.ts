@@ -14,7 +14,10 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/cli/output/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
     because: "no server writes an export",
   },
-  "src/env/storage/folder-storage.ts: disk.syncFolder(this.folder);": {
+  "src/cli/snapshot/keygen.ts: new BunDisk().syncFolder(dirname(file));": {
+    because: "no server makes a key",
+  },
+  "src/env/storage/folder-storage.ts: await folder.sync();": {
     because: "no simulated server makes backups",
   },
   "src/etcd/snapshot/bolt-writer.ts: this.#file.sync();": {

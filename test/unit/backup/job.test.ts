@@ -1,8 +1,11 @@
-/** What an automatic backup makes and removes in a real folder. */
+/** What an automatic backup makes in a real folder. */
 import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { formatBackupName } from "../../../src/backup/backup-name.ts";
-import { runJob } from "../../../src/backup/schedule/backup-job.ts";
+import { FileHeads } from "../../../src/backup/file-heads.ts";
+import { runBackup } from "../../../src/backup/schedule/backup-job.ts";
+import { jobStorageOf } from "../../../src/backup/schedule/job-storage.ts";
+import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
 import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
 import { cleanUp, origin, stateOf, temporaryFolder, userRow } from "./folders.ts";
@@ -15,12 +18,12 @@ const nameOf = (revision: number, hoursAgo: number, clusterId = origin.clusterId
 const made = nameOf(100, 0);
 
 /** Backs up revision 100 into a folder with these files. `meanwhile` runs after the job has listed them. */
-async function backUp(names: string[], keep: number, meanwhile = (_folder: string) => {}) {
+async function backUp(names: string[], meanwhile = (_folder: string) => {}, writer = undefined) {
   const to = temporaryFolder();
   for (const name of names) writeFileSync(`${to}/${name}`, "");
   const rows = stateOf([userRow("a", "1", 100)]);
   const source = {
-    ...{ ...origin, revision: 100, bytes: 100, rowCount: rows.length },
+    ...{ ...origin, revision: 100, timeMs: nowMs, bytes: 100, rowCount: rows.length },
     async *[Symbol.asyncIterator]() {
       meanwhile(to);
       for (const row of rows) {
@@ -35,53 +38,44 @@ async function backUp(names: string[], keep: number, meanwhile = (_folder: strin
       }
     },
   };
-  const job = {
-    ...origin,
-    settings: { to, keep, everyMs: hourMs },
+  const setup = {
+    settings: { to },
+    secretKeys: [],
     spool: { dataDir: temporaryFolder(), bytes: 100 },
-    nowMs,
+    version: "1",
   };
-  const result = await runJob(job, { open: async () => source, moved() {} }).catch((error) => error);
-  return { result, left: new Set(readdirSync(to)) };
+  const host = { openStorage: jobStorageOf(setup, () => {}), openSnapshot: async () => source, moved() {} };
+  const order = { cluster: { clusterId: origin.clusterId }, writer };
+  const result = await runBackup(setup, order, host).catch((error) => error);
+  return { result, to, left: new Set(readdirSync(to)) };
 }
 
-test("rotation removes no backup of a higher revision, however old it is", async () => {
-  const higher = [nameOf(101, 9), nameOf(500, 8)];
-  expect((await backUp([nameOf(99, 2), ...higher], 1)).left).toEqual(new Set([made, ...higher]));
+test("only the leftovers of this cluster are removed", async () => {
+  const leftovers = (name: string) =>
+    [".unverified", ".unverified.part", ".0a1b2c3d.unverified"].map((end) => name + end);
+  const kept = [nameOf(1, 2), ...leftovers(nameOf(1, 0, "00000000000000c2")), ...leftovers("friday.kvraft")];
+  expect((await backUp([...kept, ...leftovers(nameOf(1, 2))])).left).toEqual(new Set([made, ...kept]));
 });
 
-test("rotation goes by revision, and among equal ones by time", async () => {
-  const kept = [nameOf(60, 9), nameOf(50, 3)];
-  expect((await backUp([...kept, nameOf(50, 4), nameOf(40, 2)], 3)).left).toEqual(new Set([made, ...kept]));
+test("a job whose name is taken meanwhile overwrites nothing", async () => {
+  const { result, left } = await backUp([], (folder) => writeFileSync(`${folder}/${made}`, ""));
+  expect([result.code, left]).toEqual(["EXISTS", new Set([made])]);
 });
 
-test("nothing is removed while there are fewer backups than are kept", async () => {
-  expect((await backUp([nameOf(1, 4), nameOf(2, 3), nameOf(3, 2)], 5)).left.size).toBe(4);
-});
-
-test("only the backups and the leftovers of this cluster are removed", async () => {
-  const forms = (name: string) => [name, `${name}.unverified`, `${name}.unverified.part`];
-  const foreign = [...forms(nameOf(1, 0, "00000000000000c2")), ...forms("friday.kvraft")];
-  expect((await backUp([...foreign, ...forms(nameOf(1, 2))], 1)).left).toEqual(new Set([made, ...foreign]));
-});
-
-test("a recent backup makes a new one needless, but one from the future does not", async () => {
-  expect((await backUp([nameOf(1, 0.5)], 1)).result).toEqual({ name: nameOf(1, 0.5) });
-  expect((await backUp([nameOf(1, -5)], 1)).result).toMatchObject({ name: made });
-});
-
-test("a job whose name is taken meanwhile overwrites and removes nothing", async () => {
-  const { result, left } = await backUp([nameOf(1, 2)], 1, (folder) =>
-    writeFileSync(`${folder}/${made}`, ""),
-  );
-  expect([result.code, left]).toEqual(["EXISTS", new Set([made, nameOf(1, 2)])]);
-});
-
-test("an old backup that cannot be removed gives a warning, and the new one counts", async () => {
-  const old = nameOf(1, 2);
-  const { result } = await backUp([old], 1, (folder) => {
-    rmSync(`${folder}/${old}`);
-    mkdirSync(`${folder}/${old}`);
-  });
-  expect(result).toMatchObject({ name: made, warning: expect.stringContaining("Cannot remove") });
+test("the first pages of a backup tell its writer, also the largest one, unless a byte of that has changed", async () => {
+  const ids = (count) => Array(count).fill("f".repeat(16));
+  const number = Number.MAX_SAFE_INTEGER;
+  const writer = {
+    ...{ id: "a".repeat(16), number, host: "h".repeat(205), earlier: ids(96), incarnation: "b".repeat(16) },
+    ...{
+      parents: ids(16).map((id) => `${id}/${id}`),
+      atFork: { id: "c".repeat(16), number, earlier: ids(15) },
+    },
+  };
+  const { result, to } = await backUp([], undefined, writer);
+  const head = () => new FileHeads(async () => new FolderStorage(to)).read(made);
+  expect(await head()).toMatchObject({ writer, revision: 100, timeMs: nowMs, checksum: result.checksum });
+  const bytes = readFileSync(`${to}/${made}`);
+  writeFileSync(`${to}/${made}`, bytes.with(bytes.indexOf(writer.id), 0x62));
+  expect(await head()).toEqual({ flaw: "damaged", problem: "the note of its writer is damaged" });
 });

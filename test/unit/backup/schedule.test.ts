@@ -1,13 +1,16 @@
 import { expect, test } from "bun:test";
 import { formatBackupName } from "../../../src/backup/backup-name.ts";
+import { SharedRecord } from "../../../src/backup/schedule/backup-record.ts";
 import { BackupSchedule } from "../../../src/backup/schedule/backup-schedule.ts";
+import { NoChain } from "../../../src/backup/schedule/saver.ts";
 import { Prng } from "../../../src/env/prng.ts";
+import { noKeys } from "../../../src/env/storage/backup-keys.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
 const clusterId = "00000000000000aa";
 const everyMs = 20_000;
 
-/** Three members in virtual time. Their messages take up to 300 ms each way, and a job takes 6 s. */
+/** Three members in virtual time. Their messages take up to 300 ms each way, and a shift makes one backup in 6 s, and lasts until the next is due. */
 function world(seed = 1) {
   const [clock, prng] = [new ManualClock(), new Prng(seed)];
   const sleep = (ms) => new Promise((resolve) => clock.after(ms, () => resolve(undefined)));
@@ -21,26 +24,33 @@ function world(seed = 1) {
         random,
         settings: { to: "backups", everyMs, keep: 3 },
         log: () => {},
+        keys: noKeys,
+        record: new SharedRecord({ source: () => undefined, catchUp: async () => true }),
         member: () => ({ clusterId, isLeader: state.leader === me }),
         async askPeers() {
           await sleep(300 * random());
           const reached = members.filter(
             (_, at) => at !== me && !state.cutOff.has(at) && !state.cutOff.has(me),
           );
-          const answers = reached.map(({ status }) => status);
+          const answers = reached.map(({ status }) => ({ status, isVoter: true }));
           await sleep(300 * random());
           return answers;
         },
         catchUp: async () => !state.cutOff.has(me),
-        async runJob() {
+        async runShift(shift, begun) {
+          const saver = { role: "starting" };
+          begun(saver);
           attempts[me]!++;
-          if (state.failing.has(me)) throw new Error("the disk is full");
+          if (state.failing.has(me)) throw new NoChain("the disk is full");
           const timeMs = clock.wallMs();
           made.push({ by: me, atMs: timeMs });
           state.runningMax = Math.max(state.runningMax, ++state.running);
           await sleep(6_000);
+          shift.found(formatBackupName({ clusterId, timeMs, revision: 1 }));
+          saver.role = "saving";
+          await shift.otherSavers();
+          await sleep(everyMs - 6_000);
           state.running--;
-          return { name: formatBackupName({ clusterId, timeMs, revision: 1 }), bytes: 1 };
         },
       }),
   );
@@ -54,7 +64,7 @@ function world(seed = 1) {
 }
 
 test.each(process.env["SEED"] ? [Number(process.env["SEED"])] : [1, 2, 3, 4, 5])(
-  "one member makes each backup, while the leader changes all the time (seed %d)",
+  "one member at a time is the saver, while the leader changes all the time (seed %d)",
   async (seed) => {
     const { state, made, run, prng } = world(seed);
     for (let second = 0; second < 600; second++) {
@@ -63,8 +73,6 @@ test.each(process.env["SEED"] ? [Number(process.env["SEED"])] : [1, 2, 3, 4, 5])
     }
     expect(state.runningMax).toBe(1);
     expect(made.length).toBeGreaterThan(22);
-    for (const [at, { atMs }] of made.slice(1).entries())
-      expect(atMs - made[at]!.atMs).toBeGreaterThan(everyMs - 1_000);
   },
 );
 
@@ -97,6 +105,6 @@ test("failed attempts pause, and are reported until a backup is good", async () 
   await run(30_000);
   expect(members.map(({ status }) => status.problem)).toEqual([undefined, undefined, undefined]);
   for (const member of members) member.stop();
-  await run(10_000);
+  await run(everyMs);
   expect(clock.pendingCount).toBe(0);
 });

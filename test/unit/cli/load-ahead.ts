@@ -8,8 +8,8 @@ const cli = join(import.meta.dir, "../../../src/cli");
 const transpiler = new Bun.Transpiler({ loader: "ts" });
 
 // One at a time and in the order of the source, because some files need the effects of those before them.
+// The notices exist only after a build.
 for (const file of [...new Bun.Glob("**/*.ts").scanSync({ cwd: cli, absolute: true })].sort())
-  // The notices exist only after a build.
   for (const { kind, path } of transpiler.scanImports(await Bun.file(file).text()))
     if (kind === "dynamic-import" && !path.endsWith(".txt"))
       await import(Bun.resolveSync(path, dirname(file)));

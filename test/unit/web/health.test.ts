@@ -1,5 +1,11 @@
 import { expect, test } from "bun:test";
-import { backupHealthOf, backupLagOf, nodeHealthOf } from "../../../web/cluster/health.ts";
+import {
+  backupHealthOf,
+  backupIncidentsOf,
+  backupLagOf,
+  nodeHealthOf,
+  restoreTestOf,
+} from "../../../web/cluster/health.ts";
 
 test("a member that is behind is not healthy, also while the leader does not know its lag", () => {
   const node = { address: "b:1", reachable: true, leader: "a:1" };
@@ -27,4 +33,34 @@ test("the lag of the backup is the lowest among the members that know of saved c
   expect(lagOf(started)).toEqual({ tone: "warn", text: "Nothing saved yet" });
   expect(lagOf(started, late)).toEqual({ tone: "warn", text: "3 min, overdue" });
   expect(lagOf(late, { ...late, lagMs: 5_000 })).toEqual({ tone: "good", text: "5 s" });
+});
+
+test("the restore test and the incidents of the backups are told as the saver knows them", () => {
+  const statusOf = (backup) => ({
+    nodes: [{ backup: { testEveryMs: 1 } }, { backup: { saver: "saving", ...backup } }],
+  });
+  const passed = { testEveryMs: 1, testAgeMs: 5_000, testDurationMs: 2_000 };
+  expect([{}, { testEveryMs: 1 }].map((backup) => restoreTestOf(statusOf(backup))?.text)).toEqual([
+    undefined,
+    "None yet",
+  ]);
+  expect(restoreTestOf(statusOf(passed))).toEqual({
+    tone: "good",
+    text: expect.stringMatching(/^Passed 5.* ago in 2/),
+  });
+  const failed = statusOf({
+    ...passed,
+    testFailure: "f is gone",
+    gap: "old",
+    gapAgeMs: 90_000_000,
+    fork: "g is foreign",
+  });
+  expect(restoreTestOf(failed)).toEqual({
+    tone: "bad",
+    text: expect.stringContaining("Failed, last passed 5"),
+  });
+  expect(backupIncidentsOf(failed)).toEqual([
+    expect.stringContaining("g is foreign"),
+    "The restore test failed: f is gone.",
+  ]);
 });

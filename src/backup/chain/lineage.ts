@@ -1,0 +1,204 @@
+/** Tells how the chains and branches of one incarnation are related, by their writers and their changes. */
+import type { BackupStorage } from "../../env/storage/storage.ts";
+import { type Bytes, equalBytes } from "../../lib/bytes.ts";
+import { ByteWriter } from "../../lib/codec.ts";
+import { clusterKeyOf, type Moment } from "../backup-name.ts";
+import { FileHeads, flawOf } from "../file-heads.ts";
+import { hasCommitted } from "../writer.ts";
+import { type Chain, endOfChain, lastNameOf, splitBranches } from "./chains.ts";
+import { encodeStateChange } from "./change-codec.ts";
+import { changesOfIncrement } from "./increment.ts";
+import { hasReached, isBeyond, latestPoint, type RestorePoint } from "./point.ts";
+import { decodeListed } from "./read-chain.ts";
+
+/** A branch that may have another history than the chosen one. */
+export interface Rival {
+  readonly chain: Chain;
+  /** False if only the times speak for it, which a wrong clock explains as well. */
+  readonly isProven: boolean;
+}
+
+/** What the revisions that two branches both have show. A difference comes as its moment. */
+type Overlap = Moment | "equal" | "none" | "unreadable";
+
+/** The time in the name of a full backup may be this much too early. */
+const nameErrorMs = 1_000;
+/** Of chains that end at one revision, so many are read to find the newest. */
+const tiesMax = 64;
+
+export class Lineage {
+  readonly heads: FileHeads;
+  readonly #storage: Pick<BackupStorage, "read">;
+
+  constructor(
+    storage: Pick<BackupStorage, "read" | "readStart">,
+    heads = new FileHeads(async () => storage),
+  ) {
+    this.#storage = storage;
+    this.heads = heads;
+  }
+
+  /** Returns the chain that ends last. Among those that end at one revision, the log index decides, and not the clock. */
+  async newestOf(chains: readonly Chain[]): Promise<Chain> {
+    const revision = chains.reduce((most, chain) => Math.max(most, endOfChain(chain).revision), 0);
+    const ending = chains.filter((chain) => endOfChain(chain).revision === revision);
+    const whole = ending.filter(({ name, reach }) => name !== undefined && reach.revision === revision);
+    const tied = (whole.length > 0 ? whole : ending).toSorted((a, b) => a.full.timeMs - b.full.timeMs);
+    if (tied.length === 1) return tied[0]!;
+    // A clock that was behind puts the newest chain first.
+    const some = [...new Set([tied[0]!, ...tied.slice(-tiesMax)])];
+    const places = await Promise.all(
+      some.map(async (chain) => {
+        const [first, last] = [await this.heads.find(chain.name), await this.heads.find(lastNameOf(chain))];
+        return first && last ? [{ chain, first: first.index, last: last.index }] : [];
+      }),
+    );
+    const newest = places
+      .flat()
+      .sort((a, b) => a.last - b.last || a.first - b.first)
+      .at(-1);
+    // Damage of what seems to be the newest must not be passed over in silence.
+    return newest === undefined || places.at(-1)!.length === 0 ? some.at(-1)! : newest.chain;
+  }
+
+  /** Returns the branches of `chains` whose state at the point may be another one than that of `chosen`. */
+  async rivalsOf(
+    chosen: Chain,
+    chains: readonly Chain[],
+    point: RestorePoint = latestPoint,
+  ): Promise<Rival[]> {
+    const { revision, timeMs } = chosen.full;
+    // A branch that has ended before the chosen chain began, by both revision and time, is its past.
+    const isRecent = (moment: Moment) => moment.revision > revision || moment.timeMs >= timeMs;
+    const recent = chains.filter(({ full, increments }) => isRecent(full) || increments.some(isRecent));
+    const branches = recent.flatMap(splitBranches).filter(({ name }) => name !== undefined);
+    const rivals: Rival[] = [];
+    for (const chain of branches) {
+      if (lastNameOf(chain) === lastNameOf(chosen) || isBeyond(chain.full, point)) continue;
+      const verdict = await this.#judge(chain, chosen, branches, point);
+      if (verdict !== "same history") rivals.push({ chain, isProven: verdict === "other history" });
+    }
+    return rivals;
+  }
+
+  /** Returns the first chains of the incarnations that have forked from that of `chosen` without its state at the point. */
+  async disowning(chosen: Chain, chains: readonly Chain[], point: RestorePoint): Promise<Chain[]> {
+    const key = clusterKeyOf(chosen.full);
+    const relatives = chains.filter(
+      ({ full, name }) =>
+        name !== undefined && full.clusterId === chosen.full.clusterId && clusterKeyOf(full) !== key,
+    );
+    const found: Chain[] = [];
+    for (const [first] of Map.groupBy(relatives, ({ full }) => clusterKeyOf(full)).values()) {
+      const { parents, atFork } = (await this.heads.find(first!.name))?.writer ?? {};
+      if (atFork === undefined || parents?.at(-1) !== key) continue;
+      const last = hasReached(chosen.full, point)
+        ? chosen
+        : chosen.path.find((file) => hasReached(file, point));
+      const writer = (await this.heads.find(last?.name ?? lastNameOf(chosen)))?.writer;
+      if (writer !== undefined && (writer.number > atFork.number || hasCommitted(atFork, writer) === false))
+        found.push(first!);
+    }
+    return found;
+  }
+
+  async #judge(
+    other: Chain,
+    chosen: Chain,
+    all: readonly Chain[],
+    point: RestorePoint,
+  ): Promise<"same history" | "other history" | "doubtful"> {
+    const overlap = await this.#compare(other, chosen, point);
+    const isBranch = other.name === chosen.name;
+    if (typeof overlap === "object")
+      return isBranch && isBeyond(overlap, point) ? "same history" : "other history";
+    if (isBranch) return overlap === "unreadable" ? "doubtful" : "same history";
+    const isKin = await this.#areKin(other, chosen);
+    if (isKin === false) return "other history";
+    if (overlap === "equal" || !isInverted(other, chosen)) return "same history";
+    if (isKin && other.reach.revision === other.full.revision) return "same history";
+    // The times are out of order. That was a wrong clock if a chain takes up the lower one where that ends.
+    const lower =
+      (other.reach.revision - chosen.reach.revision || other.full.revision - chosen.full.revision) <= 0
+        ? other
+        : chosen;
+    for (const next of all.filter((each) => each.name !== lower.name && takesUp(each, lower)))
+      if (typeof (await this.#compare(lower, next, latestPoint)) !== "object") return "same history";
+    return "doubtful";
+  }
+
+  /** Whether one cluster has committed the writers of both. Undefined if the files cannot tell. */
+  async #areKin(a: Chain, b: Chain): Promise<boolean | undefined> {
+    const names = [a.name, b.name, lastNameOf(a), lastNameOf(b)];
+    const writers = (await Promise.all(names.map((name) => this.heads.find(name)))).map(
+      (head) => head?.writer,
+    );
+    const [first, second] = writers;
+    if (first === undefined || second === undefined) return undefined;
+    const later = first.number > second.number ? first : second;
+    if (writers.some((writer) => writer !== undefined && hasCommitted(later, writer) === false)) return false;
+    return hasCommitted(later, later === first ? second : first);
+  }
+
+  async #compare(a: Chain, b: Chain, point: RestorePoint): Promise<Overlap> {
+    const shared = a.path.findLast((file, at) => file.name === b.path[at]?.name);
+    const after = Math.max(a.full.revision, b.full.revision, shared?.revision ?? 0);
+    const last = Math.min(a.reach.revision, b.reach.revision, point.revision);
+    if (last <= after) return "none";
+    try {
+      const others = this.#keyChanges(b, after, last);
+      for await (const own of this.#keyChanges(a, after, last)) {
+        const { value: other = own, done } = await others.next();
+        if (done || !equalBytes(own.bytes, other.bytes)) return earlierOf(own.moment, other.moment);
+      }
+      return (await others.next()).value?.moment ?? "equal";
+    } catch (error) {
+      if (flawOf(error).flaw === "no key" && a.name === b.name) throw error;
+      return "unreadable";
+    }
+  }
+
+  /** Yields the changes of keys without what two members may tell differently. */
+  async *#keyChanges(
+    { path }: Chain,
+    after: number,
+    last: number,
+  ): AsyncGenerator<{ readonly moment: Moment; readonly bytes: Bytes }, undefined> {
+    const writer = new ByteWriter();
+    let moment: Moment = { revision: 0, timeMs: 0 };
+    for (const file of path.filter(({ revision }) => revision > after)) {
+      for (const change of changesOfIncrement(decodeListed(file, await this.#storage.read(file.name)))) {
+        if (change.kind === "revision") moment = { revision: change.revision, timeMs: change.wallMs };
+        if (moment.revision > last) return;
+        if (moment.revision <= after || !("key" in change)) continue;
+        writer.clear();
+        writer.varint(moment.revision);
+        encodeStateChange(writer, change.kind === "put" ? { ...change, ttlMs: 0, isPinned: false } : change);
+        yield { moment, bytes: writer.view() };
+      }
+      if (file.revision >= last) return;
+    }
+  }
+}
+
+function earlierOf(a: Moment, b: Moment): Moment {
+  return { revision: Math.min(a.revision, b.revision), timeMs: Math.min(a.timeMs, b.timeMs) };
+}
+
+/** Whether one of the two had passed a revision before the other one saved a lower one. */
+function isInverted(a: Chain, b: Chain): boolean {
+  const hasPassed = (one: Chain, other: Chain) =>
+    [other.full, other.reach].some((low) =>
+      [one.full, ...one.path].some(
+        ({ revision, timeMs }) => revision > low.revision && timeMs + nameErrorMs < low.timeMs,
+      ),
+    );
+  return hasPassed(a, b) || hasPassed(b, a);
+}
+
+/** Whether `next` begins at the end of a chain, or within it and reaches further. */
+function takesUp(next: Chain, { full, reach }: Chain): boolean {
+  const { revision } = next.full;
+  if (revision === reach.revision) return revision > full.revision || next.reach.revision > revision;
+  return revision >= full.revision && revision < reach.revision && next.reach.revision > reach.revision;
+}

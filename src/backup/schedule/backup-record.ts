@@ -1,0 +1,136 @@
+import { backupRecordLevel } from "../../kv/feature-level.ts";
+import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import type { ChangeSource } from "../../replica/history/change-source.ts";
+import type { WriterList } from "../writer.ts";
+
+/** Something that has happened, with its wall time. */
+export interface Incident {
+  readonly timeMs: number;
+  readonly problem: string;
+}
+
+/** What all members know of the automatic backups. The replicated state keeps it as JSON, and no backup has it. */
+export interface BackupRecord {
+  /** The newest ids of writers, the oldest first, and the number of the last one. See `Writer`. */
+  readonly writers: readonly string[];
+  readonly writerCount: number;
+  /** A log index from which on the cluster has feature level 8. */
+  readonly sinceIndex?: number;
+  readonly parents: readonly string[];
+  readonly atFork?: WriterList;
+  /** The key with which new files are encrypted. */
+  readonly publicKey?: string | undefined;
+  /** At the last change of `publicKey`. */
+  readonly keyChange?: { readonly writerCount: number; readonly revision: number };
+  /** The last full backup, and the setting `backup.to` of the member that has made it. */
+  readonly last?: { readonly name: string; readonly to: string } | undefined;
+  /** The full backups of the last chains that were found damaged. */
+  readonly damaged: readonly string[];
+  readonly gaps: number;
+  /** `chain` is the full backup before the gap. */
+  readonly gap?: Incident & { readonly chain: string };
+  readonly fork?: Incident | undefined;
+  readonly test?: (Incident & { readonly outcome: "passed" | "failed" | "skipped" }) | undefined;
+  readonly passed?: { readonly timeMs: number; readonly durationMs: number } | undefined;
+}
+
+/** Commits a record in the place of that with `version`. Resolves with false if the state has another one by now. */
+export type CommitRecord = (version: number, record: Uint8Array, incarnation?: string) => Promise<boolean>;
+
+export interface RecordParts {
+  readonly source: () => Pick<ChangeSource, "backups" | "mark"> | undefined;
+  /** Resolves with true when this member has every write that was acknowledged before the call. */
+  readonly catchUp: () => Promise<boolean>;
+  readonly commit: CommitRecord;
+}
+
+const emptyRecord: BackupRecord = { writers: [], writerCount: 0, parents: [], damaged: [], gaps: 0 };
+const damagedMax = 32;
+
+/** The cluster's BackupRecord. Below feature level 8, each process has one of its own. */
+export class SharedRecord {
+  readonly #parts: RecordParts;
+  #read = { bytes: emptyBytes, record: emptyRecord };
+  #local = emptyRecord;
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(parts: RecordParts) {
+    this.#parts = parts;
+  }
+
+  get isReplicated(): boolean {
+    return (this.#parts.source()?.mark.level ?? 0) >= backupRecordLevel;
+  }
+
+  /** As this member has applied it. */
+  get value(): BackupRecord {
+    if (!this.isReplicated) return this.#local;
+    const bytes = this.#parts.source()!.backups.record;
+    if (bytes !== this.#read.bytes)
+      this.#read = { bytes, record: bytes.length === 0 ? emptyRecord : JSON.parse(fromUtf8(bytes)) };
+    return this.#read.record;
+  }
+
+  /** Rejects unless this member has every write that was acknowledged before the call. */
+  async catchUp(): Promise<void> {
+    if (!(await this.#parts.catchUp())) throw new Error("this member reaches no leader");
+  }
+
+  /**
+   * Changes the present record, and resolves when this member has applied that. `change` may run again, and returns
+   * undefined to leave the record as it is. With `incarnation`, the cluster gets that at the same time.
+   */
+  update(change: (record: BackupRecord) => BackupRecord | undefined, incarnation?: string): Promise<void> {
+    const done = this.#turn.then(() => this.#update(change, incarnation));
+    this.#turn = done.catch(() => {});
+    return done;
+  }
+
+  async #update(
+    change: Parameters<SharedRecord["update"]>[0],
+    incarnation: string | undefined,
+  ): Promise<void> {
+    for (let isDone = false; ; ) {
+      await this.catchUp();
+      const next = isDone ? undefined : change(this.value);
+      if (next === undefined) return;
+      if (!this.isReplicated) {
+        this.#local = next;
+        return;
+      }
+      const { version } = this.#parts.source()!.backups;
+      isDone = await this.#parts.commit(version, toUtf8(JSON.stringify(next)), incarnation);
+    }
+  }
+}
+
+/** Returns the last `count` writers. */
+export function writersOf({ writers, writerCount }: BackupRecord, count = Infinity): WriterList {
+  return { id: writers.at(-1) ?? "", number: writerCount, earlier: writers.slice(-count, -1) };
+}
+
+/** Whether the last full backup, or its chain, is known to be of no use. */
+export function isBroken({ last, damaged }: BackupRecord): boolean {
+  return last !== undefined && damaged.includes(last.name);
+}
+
+/** Returns the record with one more gap, or undefined if the chain has been counted. */
+export function withGap(
+  record: BackupRecord,
+  gap: NonNullable<BackupRecord["gap"]>,
+): BackupRecord | undefined {
+  return record.gap?.chain === gap.chain ? undefined : { ...record, gaps: record.gaps + 1, gap };
+}
+
+export function withDamage(
+  record: BackupRecord,
+  gap: NonNullable<BackupRecord["gap"]>,
+): BackupRecord | undefined {
+  if (record.damaged.includes(gap.chain)) return undefined;
+  return { ...(withGap(record, gap) ?? record), damaged: [...record.damaged, gap.chain].slice(-damagedMax) };
+}
+
+/** Returns the record with which a new incarnation begins. */
+export function begunAnew(record: BackupRecord): BackupRecord {
+  return { ...record, last: undefined, test: undefined, passed: undefined };
+}

@@ -1,0 +1,64 @@
+/** Tells the files of this cluster from those of a copy of its disks. */
+
+import type { Clock } from "../../env/clock.ts";
+import { backupRecordLevel } from "../../kv/feature-level.ts";
+import { withoutControls } from "../../lib/text.ts";
+import type { ChangeSource } from "../../replica/history/change-source.ts";
+import { type ClusterName, clusterKeyOf } from "../backup-name.ts";
+import type { FileHead, UnreadHead } from "../file-heads.ts";
+import { hasCommitted } from "../writer.ts";
+import { type BackupRecord, writersOf } from "./backup-record.ts";
+
+/** A file with this cluster's id that this process has not written. */
+export interface Sighting {
+  readonly name: string;
+  /** What its name says. */
+  readonly cluster: ClusterName;
+  readonly revision: number;
+  /** Whether it has appeared since this member became the saver. */
+  readonly isNew: boolean;
+  readonly head: FileHead | UnreadHead;
+}
+
+/** This cluster, after a linearizable read that has followed the listing. */
+export interface OwnState {
+  readonly cluster: ClusterName;
+  readonly record: BackupRecord;
+  readonly clock: Clock;
+  readonly source: Pick<ChangeSource, "mark" | "revision" | "termAt" | "stampOf">;
+}
+
+/** The record keeps so many ids. The files of older ones were judged when they appeared. */
+export const writersMax = 256;
+
+/** Returns how a file shows a fork, or undefined if it shows none. */
+export async function forkIn(sighting: Sighting, own: OwnState): Promise<string | undefined> {
+  const why = await evidenceIn(sighting, own);
+  const { name, head } = sighting;
+  const host = head.flaw === undefined ? head.writer?.host : undefined;
+  return why && `${name}${host === undefined ? "" : `, saved by ${withoutControls(host)},`} ${why}`;
+}
+
+async function evidenceIn(sighting: Sighting, own: OwnState): Promise<string | undefined> {
+  const [{ head, isNew }, { record, source }, key] = [sighting, own, clusterKeyOf(own.cluster)];
+  if (clusterKeyOf(sighting.cluster) !== key)
+    return head.flaw === undefined && head.writer?.parents?.includes(key)
+      ? "has forked from this cluster"
+      : undefined;
+  const unknownChanges = "has changes that this cluster never had";
+  if (sighting.revision > source.revision) return unknownChanges;
+  if (head.flaw !== undefined)
+    return isNew && head.flaw === "no key" ? "is encrypted with another key" : undefined;
+  if (!isOwnWriter(head, record)) return "was not written by this cluster";
+  // The original's saver has a writer that its copy knows. But the copy has elected a leader since, or has other times.
+  if (head.index > source.mark.index || (source.termAt(head.index) ?? head.term) !== head.term)
+    return unknownChanges;
+  const stamp = head.stamp === undefined ? undefined : await source.stampOf(head.revision, own.clock);
+  return stamp === undefined || stamp === head.stamp ? undefined : unknownChanges;
+}
+
+function isOwnWriter({ writer, level, index }: FileHead, record: BackupRecord): boolean {
+  const { writerCount, sinceIndex = Infinity } = record;
+  if (writer === undefined) return level >= backupRecordLevel || index < sinceIndex;
+  return writer.number <= writerCount && hasCommitted(writersOf(record), writer) !== false;
+}

@@ -1,0 +1,198 @@
+/** The cluster's test of its own restore, from the bytes in the storage. */
+import { freeDiskBytes } from "../../env/process-usage.ts";
+import { roomCheckOf } from "../../env/spool.ts";
+import { chooseSpool, clearSpool } from "../../env/spool-folder.ts";
+import type { BackupStorage } from "../../env/storage/storage.ts";
+import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
+import { type Bytes, equalBytes } from "../../lib/bytes.ts";
+import { explanationOf, KvraftError, messageOf } from "../../lib/error.ts";
+import { type BackupName, clusterKeyOf, clusterPrefix, formatBackupName } from "../backup-name.ts";
+import { BackupReader } from "../backup-reader.ts";
+import { type Chain, chainsOf } from "../chain/chains.ts";
+import { Fold } from "../chain/fold.ts";
+import { latestPoint } from "../chain/point.ts";
+import { flawOf } from "../file-heads.ts";
+import { type JobHost, toEnd } from "./backup-job.ts";
+import type { JobSetup } from "./job-storage.ts";
+
+export interface TestOrder {
+  /** The present chain. */
+  readonly full: BackupName;
+  /** The chains that are known to be damaged. */
+  readonly damaged: readonly string[];
+  /** Files up to this revision may have a key that the servers no longer have. */
+  readonly keyRevision: number;
+}
+
+export interface TestResult {
+  readonly outcome: "passed" | "failed" | "skipped";
+  /** Empty if it has passed. */
+  readonly problem: string;
+  /** The full backup of the chain that has failed. */
+  readonly chain?: string;
+}
+
+/** Room for a download, its plain copy, the changed keys, and the result. */
+const roomFactor = 4;
+const stepsPerSign = 256;
+const passed: TestResult = { outcome: "passed", problem: "" };
+
+/**
+ * Restores the present chain to its end. Then it folds the chain before that up to the present full backup, which must
+ * have the same keys and records. Without such a chain, it checks the oldest backup. It blocks: see `job-process.ts`.
+ */
+export async function runRestoreTest(
+  { spool }: JobSetup,
+  order: TestOrder,
+  host: JobHost,
+): Promise<TestResult> {
+  clearSpool(spool.dataDir, "test");
+  try {
+    const { parent, prefix } = await chooseSpool(spool, "test");
+    const run = async (room: string) =>
+      new RestoreTest(await host.openStorage({ room }), order, room, host).run();
+    return await inTemporaryFolder(run, prefix, parent);
+  } catch (error) {
+    return { outcome: "skipped", problem: messageOf(error) };
+  }
+}
+
+class RestoreTest {
+  readonly #storage: BackupStorage;
+  readonly #order: TestOrder;
+  readonly #room: string;
+  readonly #stepped: () => void;
+
+  constructor(storage: BackupStorage, order: TestOrder, room: string, { moved }: JobHost) {
+    this.#storage = storage;
+    this.#order = order;
+    this.#room = room;
+    const checkRoom = roomCheckOf(room);
+    let steps = 0;
+    this.#stepped = () => {
+      if (++steps % stepsPerSign !== 0) return;
+      moved();
+      checkRoom(0);
+    };
+  }
+
+  /** Rejects if the test cannot tell. */
+  async run(): Promise<TestResult> {
+    const { full, damaged } = this.#order;
+    const [name, files] = [formatBackupName(full), await this.#storage.list(clusterPrefix(full))];
+    const own = chainsOf(files).filter(
+      (chain) =>
+        clusterKeyOf(chain.full) === clusterKeyOf(full) &&
+        chain.name !== undefined &&
+        !damaged.includes(chain.name),
+    );
+    const present = own.find((chain) => chain.name === name);
+    if (present === undefined) return failed(name, `${this.#storage.addressOf(name)} is gone`);
+    const older = own.slice(0, own.indexOf(present));
+    const before = older.findLast(
+      ({ full: first, reach, path }) =>
+        path.length > 0 && first.revision <= full.revision && reach.revision >= full.revision,
+    );
+    const other = before ?? older[0];
+    const bytesOf = (chain?: Chain) =>
+      (chain?.path ?? []).reduce(
+        (sum, { bytes }) => sum + bytes,
+        files.find((file) => file.name === chain?.name)?.bytes ?? 0,
+      );
+    this.#checkRoom(roomFactor * Math.max(bytesOf(present), bytesOf(other)));
+    return this.#judge(present, () =>
+      this.#withFold(present, Infinity, async (fold, reader) => {
+        const path = `${this.#room}/restored`;
+        toEnd(fold.write(path, 0), this.#stepped);
+        if (other === undefined) return passed;
+        return this.#judge(other, () =>
+          this.#withFold(
+            other,
+            before === undefined ? other.full.revision : full.revision,
+            async (earlier) => (before === undefined ? passed : this.#compare(earlier, reader, other)),
+          ),
+        );
+      }),
+    );
+  }
+
+  #checkRoom(bytes: number): void {
+    const freeBytes = freeDiskBytes(this.#room) ?? Infinity;
+    if (bytes > freeBytes / 2)
+      throw new Error(
+        `it needs about ${bytes} bytes, more than half of the ${freeBytes} that are free; ` +
+          "make room in the data folder or in TMPDIR",
+      );
+  }
+
+  /** Turns an error about the files of a chain into a result. */
+  async #judge(chain: Chain, test: () => Promise<TestResult>): Promise<TestResult> {
+    try {
+      return await test();
+    } catch (error) {
+      const isGone = error instanceof KvraftError && error.code === "NOT_FOUND";
+      const { flaw } = isGone ? { flaw: "missing" } : flawOf(error);
+      const isPresent = chain.name === formatBackupName(this.#order.full);
+      // Its owner has put an old backup away, or has given up its key.
+      if (
+        !isPresent &&
+        (flaw === "archived" || (flaw === "no key" && chain.full.revision <= this.#order.keyRevision))
+      )
+        return passed;
+      if (flaw === "archived" || flaw === "too new") throw error;
+      const { action, problem } = explanationOf(error as KvraftError);
+      return failed(
+        chain.name!,
+        action === undefined || action.startsWith("reach") ? problem : `cannot ${action}: ${problem}`,
+      );
+    }
+  }
+
+  async #withFold(
+    { name, path, stranded }: Chain,
+    revision: number,
+    use: (fold: Fold, reader: BackupReader) => Promise<TestResult>,
+  ): Promise<TestResult> {
+    const storage = this.#storage;
+    if (stranded !== undefined)
+      return failed(name!, `increment ${path.length + 1} of ${storage.addressOf(name!)} is gone`);
+    return storage.withFile(name!, async (file) => {
+      using opened = new DisposableStack();
+      const reader = opened.adopt(new BackupReader(file), (each) => each.close());
+      using fold = new Fold(
+        reader,
+        toEnd(reader.check(), this.#stepped),
+        { ...latestPoint, revision },
+        this.#room,
+      );
+      for await (const _ of fold.read(storage, path)) this.#stepped();
+      return await use(fold, reader);
+    });
+  }
+
+  #compare(fold: Fold, next: BackupReader, { name }: Chain): TestResult {
+    using folded = fold.keys();
+    let isEqual = fold.moment.revision === next.backup.revision;
+    for (const row of next.rows()) {
+      if ("storeKey" in row) continue;
+      const { done, value } = folded.next();
+      isEqual &&= !done && equalBytes(value.key, row.key) && isSameRecord(value.record, row);
+      if (!isEqual) break;
+      this.#stepped();
+    }
+    if (isEqual && folded.next().done) return passed;
+    // The key itself may be a secret, and the status is no place for those.
+    const problem = `gives other keys at revision ${next.backup.revision} than the next full backup has`;
+    return failed(name!, `the chain of ${this.#storage.addressOf(name!)} ${problem}`);
+  }
+}
+
+function failed(chain: string, problem: string): TestResult {
+  return { outcome: "failed", problem, chain };
+}
+
+function isSameRecord(a: KeyRecord, b: KeyRecord & { readonly key: Bytes }): boolean {
+  const fields = ["created", "modified", "count", "lease", "expires"] as const;
+  return fields.every((field) => a[field] === b[field]) && equalBytes(a.value, b.value);
+}

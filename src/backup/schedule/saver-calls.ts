@@ -1,0 +1,48 @@
+/** What the saver asks of its helper process. */
+import { BlockSpool, type SpoolBounds } from "../../env/storage/block-spool.ts";
+import { checkRoomBeside } from "../../env/storage/shared-disk.ts";
+import type { BackupStorage } from "../../env/storage/storage.ts";
+import { ChainWriter } from "./chain-writer.ts";
+import { StorageWatch } from "./storage-watch.ts";
+
+/** Any number of these calls may be under way. */
+export interface SaverCalls {
+  readonly writer: Pick<ChainWriter, keyof ChainWriter>;
+  readonly watch: Pick<StorageWatch, keyof StorageWatch>;
+}
+
+/** A storage is opened anew after this time, so that credentials can change while the server runs. */
+const reopenMs = 60_000;
+
+export interface SaverSide extends SaverCalls, Disposable {
+  /** Lets the next call open the storage anew. */
+  failed(): void;
+}
+
+/** Only tests give `bounds`. */
+export function saverSideOf(
+  dataDir: string,
+  open: (publicKey: string | undefined) => Promise<BackupStorage>,
+  monotonicMs: () => number,
+  bounds?: SpoolBounds,
+): SaverSide {
+  const opened = new Map<string | undefined, Promise<BackupStorage>>();
+  let openedAtMs = 0;
+  const storage = (publicKey?: string): Promise<BackupStorage> => {
+    if (monotonicMs() - openedAtMs > reopenMs) opened.clear();
+    if (opened.size === 0) openedAtMs = monotonicMs();
+    if (!opened.has(publicKey)) opened.set(publicKey, open(publicKey));
+    return opened.get(publicKey)!;
+  };
+  const checkRoom = async (bytes: number): Promise<void> => {
+    const { folder } = await storage();
+    if (folder !== undefined) await checkRoomBeside(dataDir, folder, bytes);
+  };
+  const [spool, watch] = [new BlockSpool(dataDir, bounds), new StorageWatch(storage)];
+  return {
+    writer: new ChainWriter({ storage, spool, checkRoom, wrote: (full, file) => watch.wrote(full, file) }),
+    watch,
+    failed: () => opened.clear(),
+    [Symbol.dispose]: () => spool[Symbol.dispose](),
+  };
+}

@@ -1,0 +1,373 @@
+import { defaultTestEveryMs } from "../../config/backup-settings.ts";
+import { formatDuration } from "../../config/units.ts";
+import { roundedAge } from "../../lib/text.ts";
+import { type BackupName, formatBackupName, lastBackupOf } from "../backup-name.ts";
+import type { BackupOrder, BackupResult } from "./backup-job.ts";
+import { isBroken } from "./backup-record.ts";
+import { ChangeSaver } from "./change-saver.ts";
+import { Custody, type CustodyParts } from "./custody.ts";
+import type { ChainParts } from "./open-chain.ts";
+import type { TestOrder, TestResult } from "./restore-test.ts";
+import { Task } from "./task.ts";
+
+/** See `BackupStatus.saver`. */
+export type SaverRole = "starting" | "saving" | "failing" | "relieved";
+
+/** What the saver asks of its schedule, and tells it. Times are on the monotonic clock. */
+export interface Shift {
+  /** Undefined if only full backups are made. */
+  readonly continuousMs: number | undefined;
+  /** The time between two checks of the storage. */
+  readonly checkMs: number;
+  /** The storage has this full backup. */
+  found(name: string): void;
+  /** The storage has every write that was acknowledged before `atMs`. */
+  saved(revision: number, atMs: number): void;
+  failed(problem: string, pauseMs: number): void;
+  /** Resolves with the roles of the other members that are known to be savers. */
+  otherSavers(): Promise<readonly SaverRole[]>;
+}
+
+export interface SaverParts extends CustodyParts, ChainParts {
+  readonly shift: Shift;
+  /** Resolves with true when this member has every write that was acknowledged before the call. */
+  readonly catchUp: () => Promise<boolean>;
+  /** `opened` hears the revision of the backup as soon as its snapshot is taken. */
+  readonly backUp: (order: BackupOrder, opened: (revision: number) => void) => Promise<BackupResult>;
+  readonly testRestore: (order: TestOrder) => Promise<TestResult>;
+}
+
+/** A saver that has no chain and cannot make one gives way to the other members. */
+export class NoChain extends Error {}
+
+export const retryMsMax = 300_000;
+const tickMsMax = 500;
+
+/** One member's time as the saver: it makes the full backups, saves the changes, and looks after the storage. */
+export class Saver {
+  readonly #parts: SaverParts;
+  readonly #custody: Custody;
+  readonly #changes: ChangeSaver;
+  readonly #tasks: Readonly<Record<"store" | "backup" | "check" | "rotation" | "test" | "look", Task>>;
+  #hasSaved = false;
+  /** Whether another member has become the saver. This one then only stores what it has read. */
+  #isRelieved = false;
+  /** Set once no more changes are read: until when those in the spool are still tried. */
+  #endsAtMs: number | undefined;
+  #isFinishing = false;
+  #failure: unknown;
+  /** Set by a restore test that has failed. */
+  #needsBackup = false;
+  /** A chain that has ended, until its gap is counted. The spool of another saver may close that. */
+  #ended: { readonly chain: BackupName; readonly problem: string; mayBeClosed: boolean } | undefined;
+  #unscheduled = { atMs: -Infinity, pauseMs: 0 };
+  /** Undefined until the first full backup. */
+  #rotatesFromMs: number | undefined;
+  #roundAtMs = 0;
+  /** Ends the pause after the present turn. */
+  #woken = Promise.withResolvers<void>();
+
+  constructor(parts: SaverParts) {
+    const { clock, shift, settings, log, record } = parts;
+    this.#parts = parts;
+    this.#custody = new Custody(parts, (chain) => this.#changes.drop(chain));
+    this.#changes = new ChangeSaver({
+      ...parts,
+      isContinuous: shift.continuousMs !== undefined,
+      seal: () => ({ writer: this.#custody.writer, publicKey: record.value.publicKey }),
+      wake: () => this.#wakeForRound(),
+      saved: (revision, atMs) => {
+        this.#hasSaved = true;
+        shift.saved(revision, atMs);
+      },
+      ended: (chain, problem) => {
+        log(
+          "warn",
+          `the chain of ${formatBackupName(chain)} ends, and a full backup begins a new one: ${problem}`,
+        );
+        this.#ended = { chain, problem, mayBeClosed: false };
+      },
+    });
+    const failed = (problem: string, pauseMs: number) => this.#isFinishing || shift.failed(problem, pauseMs);
+    const pauseMsMax = Math.min(retryMsMax, settings.everyMs);
+    this.#tasks = {
+      // An increment is cheap to try, and changes wait for it. So its pauses do not grow beyond one round.
+      store: new Task(clock, Math.min(shift.continuousMs ?? 0, shift.checkMs), failed),
+      backup: new Task(clock, pauseMsMax, (problem, pauseMs) => {
+        if (this.#changes.hasWaiting || (this.#changes.hasChain && shift.continuousMs !== undefined))
+          failed(problem, pauseMs);
+        else this.#fail(new NoChain(problem));
+      }),
+      check: new Task(clock, shift.checkMs, failed),
+      rotation: new Task(
+        clock,
+        pauseMsMax,
+        (problem) => this.#isFinishing || log("warn", `old backups stay: ${problem}`),
+      ),
+      test: new Task(clock, pauseMsMax, () => {}),
+      look: new Task(clock, shift.checkMs, () => {}),
+    };
+    this.#tasks.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
+  }
+
+  get role(): SaverRole {
+    const { store, check } = this.#tasks;
+    if (this.#isRelieved) return "relieved";
+    if (store.problem !== undefined || check.problem !== undefined) return "failing";
+    return this.#hasSaved ? "saving" : "starting";
+  }
+
+  get problem(): string | undefined {
+    const { store, backup, check } = this.#tasks;
+    return store.problem ?? backup.problem ?? check.problem;
+  }
+
+  get rotationProblem(): string | undefined {
+    return this.#tasks.rotation.problem;
+  }
+
+  get isBackingUp(): boolean {
+    return this.#tasks.backup.isRunning;
+  }
+
+  /** Resolves when another member should go on, or after `finish`. Rejects if this member cannot save. */
+  async run(): Promise<void> {
+    const { clock, shift } = this.#parts;
+    try {
+      await this.#takeOver();
+      while (await this.#turn()) {
+        const untilRoundMs = Math.max(0, Math.ceil(this.#roundAtMs - clock.monotonicMs()));
+        const timer = clock.after(Math.min(tickMsMax, shift.checkMs, untilRoundMs), this.#woken.resolve);
+        await this.#woken.promise;
+        timer.cancel();
+      }
+    } finally {
+      this.#isFinishing = true;
+      this.#changes.close();
+    }
+  }
+
+  /** Ends the shift after one more round. */
+  finish(): void {
+    this.#isFinishing = true;
+    this.#wakeForRound();
+  }
+
+  async #takeOver(): Promise<void> {
+    const { clock, shift, log } = this.#parts;
+    const feed = this.#changes.openFeed();
+    try {
+      const tip = await this.#custody.takeOver();
+      await this.#custody.commitWriter();
+      this.#tasks.check.notBeforeMs = clock.monotonicMs() + shift.checkMs;
+      if (tip === undefined) return feed?.close();
+      this.#changes.continueAfter(tip, feed);
+      const name = formatBackupName(tip.full);
+      shift.found(name);
+      if (feed === undefined) this.#hasSaved = !this.#isScheduled;
+      else log("info", `continues the chain of ${name} after revision ${tip.revision}`);
+    } catch (error) {
+      feed?.close();
+      throw error;
+    }
+  }
+
+  /** Returns whether another turn follows. */
+  async #turn(): Promise<boolean> {
+    const { clock, source } = this.#parts;
+    const [{ store, backup, check, rotation, test, look }, isLast] = [this.#tasks, this.#isFinishing];
+    this.#woken = Promise.withResolvers();
+    if (this.#failure !== undefined) throw this.#failure;
+    source.checkRunning();
+    const isCurrent = clock.monotonicMs() < this.#roundAtMs || (await this.#round());
+    if (isLast) {
+      // A run that was just ending has not seen the last round.
+      for (let runs = 0; runs < 2 && this.#changes.hasWaiting; runs++) await store.run(this.#store);
+      return false;
+    }
+    if (this.#changes.hasWaiting) store.start(this.#store);
+    else if (!isCurrent || this.#endsAtMs !== undefined) return false;
+    if (this.#endsAtMs !== undefined) return clock.monotonicMs() < this.#endsAtMs;
+    look.start(() => this.#look());
+    if (this.#isRelieved || this.#isFinishing) return true;
+    check.start(() => this.#check());
+    if (this.#isBackupDue) backup.start(() => this.#backUp());
+    if (!test.isRunning) rotation.start(() => this.#rotate());
+    if (!rotation.isRunning && !backup.isRunning && this.#isTestDue) test.start(() => this.#testRestore());
+    return true;
+  }
+
+  /** Spools the changes. Returns false if the member has no quorum. */
+  async #round(): Promise<boolean> {
+    const { clock, catchUp, shift } = this.#parts;
+    const beganMs = clock.monotonicMs();
+    this.#roundAtMs = beganMs + (shift.continuousMs ?? Infinity);
+    if (shift.continuousMs === undefined) return true;
+    // Also a member without a quorum saves what it has, which may be the last writes of a lost cluster.
+    const isCurrent = await catchUp();
+    await this.#changes.read(isCurrent ? beganMs : undefined);
+    return isCurrent;
+  }
+
+  readonly #store = (): Promise<void> => this.#changes.store();
+
+  /** Settles which of several savers goes on: the one that has committed its writer last. */
+  async #look(): Promise<void> {
+    const { clock, shift, record } = this.#parts;
+    const custody = this.#custody;
+    this.#tasks.look.notBeforeMs =
+      clock.monotonicMs() + Math.min(shift.checkMs, shift.continuousMs ?? Infinity);
+    const wasSuperseded = custody.isSuperseded;
+    const others = await shift.otherSavers();
+    await this.#countGap(others.length > 0);
+    // Below level 8 there are no writers. Both then end, and one claims the work again.
+    if (others.includes("saving") && (wasSuperseded || !record.isReplicated)) {
+      this.#isRelieved = true;
+      await this.#changes.read(undefined);
+      this.#changes.close();
+      this.#endsAtMs = clock.monotonicMs() + retryMsMax;
+      return;
+    }
+    this.#isRelieved = wasSuperseded && others.some((role) => role !== "relieved");
+    const needsWriter = wasSuperseded || (custody.writer === undefined && record.isReplicated);
+    if (needsWriter && !this.#isRelieved && !this.isBackingUp) await custody.commitWriter();
+  }
+
+  async #countGap(hasOthers: boolean): Promise<void> {
+    const [ended, { tip, hasChain }] = [this.#ended, this.#changes];
+    if (ended === undefined) return;
+    ended.mayBeClosed ||= hasOthers;
+    if (hasOthers || (ended.mayBeClosed && !hasChain)) return;
+    const isClosed =
+      ended.mayBeClosed && (await this.#parts.watch.reachOf(ended.chain)) >= tip!.full.revision;
+    if (!isClosed) await this.#custody.noteGap(formatBackupName(ended.chain), ended.problem);
+    if (this.#ended === ended) this.#ended = undefined;
+  }
+
+  async #check(): Promise<void> {
+    const { clock, shift } = this.#parts;
+    this.#tasks.check.notBeforeMs = clock.monotonicMs() + shift.checkMs;
+    await this.#custody.check();
+  }
+
+  /** Whether `every` has passed since the full backup of the present chain. */
+  get #isScheduled(): boolean {
+    const { clock, settings } = this.#parts;
+    const { tip } = this.#changes;
+    const last = tip && lastBackupOf([formatBackupName(tip.full)], this.#custody.cluster, clock.wallMs());
+    return last !== undefined && clock.wallMs() - last.timeMs >= settings.everyMs;
+  }
+
+  get #isBackupDue(): boolean {
+    const { clock, record } = this.#parts;
+    if (this.#isScheduled) return true;
+    const [{ tip, hasChain }, { atMs, pauseMs }] = [this.#changes, this.#unscheduled];
+    if (clock.monotonicMs() < atMs + pauseMs) return false;
+    if (tip === undefined || !hasChain || this.#needsBackup || isBroken(record.value)) return true;
+    // A chain of an earlier incarnation, with a date in the future, or under an earlier key is followed by a new one.
+    const isDated =
+      lastBackupOf([formatBackupName(tip.full)], this.#custody.cluster, clock.wallMs()) !== undefined;
+    return !isDated || tip.writerNumber <= (record.value.keyChange?.writerCount ?? -1);
+  }
+
+  async #backUp(): Promise<void> {
+    const { clock, shift, record, settings, log, watch, backUp } = this.#parts;
+    const isScheduled = this.#isScheduled;
+    await this.#custody.check();
+    // It is also the linearizable read that keeps a member which is cut off from passing old data off as new.
+    const writer = await this.#custody.commitWriter();
+    if (this.#isFinishing) return;
+    const order = { cluster: this.#custody.cluster, writer, publicKey: record.value.publicKey };
+    this.#needsBackup = false;
+    const next = this.#changes.prepareNext();
+    try {
+      const tip = await backUp(order, next.begin);
+      const name = formatBackupName(tip.full);
+      await watch.wrote(tip.full, { name, bytes: tip.bytes });
+      await next.stored(tip);
+      // The files of a copy must be there long enough for the original to see them, before the copy removes anything.
+      this.#rotatesFromMs ??= clock.monotonicMs() + 2 * shift.checkMs;
+      this.#tasks.rotation.notBeforeMs = this.#rotatesFromMs;
+      if (!isScheduled) this.#pauseUnscheduled();
+      await this.#tasks.store.run(this.#store);
+      const last = { name, to: settings.to };
+      await record.update((old) =>
+        this.#custody.cluster.incarnation === tip.full.incarnation ? { ...old, last } : undefined,
+      );
+      this.#hasSaved ||= shift.continuousMs === undefined;
+      shift.found(name);
+      log("info", `made the backup ${name} (${tip.bytes} bytes) in ${settings.to}`);
+      this.#wakeForRound();
+    } finally {
+      next.abandon();
+    }
+  }
+
+  /** A store that loses each backup must not be flooded with new ones. Only the first two come at once. */
+  #pauseUnscheduled(): void {
+    const { clock, shift, settings } = this.#parts;
+    const [nowMs, { atMs, pauseMs }] = [clock.monotonicMs(), this.#unscheduled];
+    const pauseMsMax = Math.min(retryMsMax, settings.everyMs);
+    const isRepeated = nowMs - atMs < 2 * pauseMsMax;
+    this.#unscheduled = {
+      atMs: nowMs,
+      pauseMs: isRepeated ? Math.min(pauseMsMax, 2 * pauseMs || shift.checkMs / 2) : 0,
+    };
+  }
+
+  async #rotate(): Promise<void> {
+    const { clock } = this.#parts;
+    const [{ rotation }, { tip }] = [this.#tasks, this.#changes];
+    rotation.notBeforeMs = Infinity;
+    const waitMs = await this.#custody.rotate(tip && formatBackupName(tip.full));
+    if (waitMs === undefined) return;
+    const atMs = Math.max(clock.monotonicMs() + waitMs, this.#rotatesFromMs ?? 0);
+    rotation.notBeforeMs = Math.min(rotation.notBeforeMs, atMs);
+  }
+
+  get #isTestDue(): boolean {
+    const { clock, record, settings } = this.#parts;
+    const [{ testEveryMs = defaultTestEveryMs, everyMs }, { test }] = [settings, record.value];
+    if (testEveryMs === 0 || !this.#changes.hasChain || this.#isBackupDue) return false;
+    if (test === undefined) return true;
+    const intervalMs = test.outcome === "passed" ? testEveryMs : Math.min(testEveryMs, everyMs);
+    return Math.abs(clock.wallMs() - test.timeMs) >= intervalMs;
+  }
+
+  async #testRestore(): Promise<void> {
+    const { clock, record, log, testRestore } = this.#parts;
+    const [{ damaged, keyChange }, beganMs] = [record.value, clock.monotonicMs()];
+    const { full } = this.#changes.tip!;
+    const { outcome, problem, chain } = await testRestore({
+      full,
+      damaged,
+      keyRevision: keyChange?.revision ?? 0,
+    });
+    // The rotation of another saver may have removed the files.
+    if (this.#isFinishing || this.#custody.isSuperseded) return;
+    const [timeMs, durationMs] = [clock.wallMs(), Math.ceil(clock.monotonicMs() - beganMs)];
+    if (outcome === "passed")
+      log(
+        "info",
+        `the restore test passed in ${durationMs < 1_000 ? formatDuration(durationMs) : roundedAge(durationMs)}`,
+      );
+    else if (outcome === "skipped") log("warn", `the restore test was skipped: ${problem}`);
+    else log("error", `the restore test failed: ${problem}`);
+    if (chain !== undefined) {
+      this.#needsBackup = true;
+      await this.#custody.noteDamage({ chain, problem });
+    }
+    const passed = outcome === "passed" && { passed: { timeMs, durationMs } };
+    await record.update((old) => ({ ...old, test: { outcome, problem, timeMs }, ...passed }));
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#isFinishing) this.#failure ??= error;
+    this.#woken.resolve();
+  }
+
+  #wakeForRound(): void {
+    this.#roundAtMs = 0;
+    this.#woken.resolve();
+  }
+}

@@ -1,0 +1,262 @@
+import type { BackupStorage, StoredFile } from "../../env/storage/storage.ts";
+import {
+  type BackupName,
+  type ClusterName,
+  clusterKeyOf,
+  clusterPrefix,
+  formatBackupName,
+  parseBackupName,
+} from "../backup-name.ts";
+import { type Chain, chainsOf, lastNameOf, lastOfBranches } from "../chain/chains.ts";
+import { chainPrefix, parseIncrementName } from "../chain/increment-name.ts";
+import { Lineage } from "../chain/lineage.ts";
+import { FileHeads } from "../file-heads.ts";
+import type { ChainTip } from "./chain-writer.ts";
+import type { Sighting } from "./ownership.ts";
+import { planRotation, type RotationRule } from "./rotation.ts";
+
+/** A chain that has lost a file, or a part of one. */
+export interface Damage {
+  /** Its full backup. */
+  readonly chain: string;
+  readonly problem: string;
+}
+
+export interface Findings {
+  readonly sightings: readonly Sighting[];
+  readonly damage?: Damage | undefined;
+  /** Whether there are files of other incarnations. Undefined unless all names have been seen since the last answer. */
+  readonly hasRelatives?: boolean | undefined;
+}
+
+export interface RotationPlan extends Findings {
+  readonly fulls: readonly BackupName[];
+  readonly waitMs?: number | undefined;
+}
+
+/** At a takeover, the ends of so many of the newest chains are read. Older ones are read before they are removed. */
+const judgedChains = 3;
+const judgedBranches = 8;
+const tailPagesMax = 20;
+/** It sorts behind all that follows the prefix of a chain. */
+const pastChain = "~";
+
+/** Compares what the storage has with what this cluster has written. It runs in the saver's helper process. */
+export class StorageWatch {
+  readonly #storage: () => Promise<BackupStorage>;
+  readonly #heads: FileHeads;
+  /** The names that need no judgement any more. */
+  #seen = new Set<string>();
+  /** The files of the present chain with their sizes, in the order of the chain. */
+  #followed: { readonly full: BackupName; readonly sizes: Map<string, number> } | undefined;
+  /** Where the next check goes on: among all names, among those of the present chain, and at its end. */
+  #after = { all: "", chain: "", tail: "" };
+  #hasRelatives = false;
+
+  constructor(storage: () => Promise<BackupStorage>) {
+    this.#storage = storage;
+    this.#heads = new FileHeads(storage);
+  }
+
+  /** Notes a file of this process. A full backup becomes the chain that is checked. */
+  async wrote(full: BackupName, { name, bytes }: StoredFile): Promise<void> {
+    this.#seen.add(name);
+    if (name === formatBackupName(full)) this.#follow(full, []);
+    if (this.#followed !== undefined && name.startsWith(chainPrefix(this.#followed.full)))
+      this.#followed.sizes.set(name, bytes);
+  }
+
+  async tryListing(cluster: ClusterName): Promise<void> {
+    await (await this.#storage()).listPage(clusterPrefix(cluster), "");
+  }
+
+  /** Lists all, and finds the end of the newest chain. `last` is a full backup that should be there. */
+  async survey(
+    cluster: ClusterName,
+    last: string | undefined,
+    damaged: readonly string[],
+  ): Promise<Findings & { readonly tip?: ChainTip | undefined }> {
+    const storage = await this.#storage();
+    const files = await storage.list(clusterPrefix(cluster));
+    const chains = chainsOf(files);
+    const own = chains.filter((chain) => isOf(cluster, chain.full));
+    const byTime = own.toSorted((a, b) => a.full.timeMs - b.full.timeMs);
+    const relatives = new Map(
+      chains.flatMap(({ full, name }) => (name && !isOf(cluster, full) ? [[clusterKeyOf(full), name]] : [])),
+    );
+    const newest = new Set([...own.slice(-judgedChains), ...byTime.slice(-judgedChains)]);
+    const sightings = await this.#sight([...[...newest].flatMap(endsOf), ...relatives.values()], false);
+    this.#seen = new Set(files.map(({ name }) => name));
+    const findings = { sightings, hasRelatives: own.length < chains.length };
+    if (last !== undefined && !this.#seen.has(last))
+      return { ...findings, damage: { chain: last, problem: `${storage.addressOf(last)} is gone` } };
+    const sound = own.filter(({ name }) => name !== undefined && !damaged.includes(name));
+    if (sound.length === 0) return findings;
+    const chain = await new Lineage(storage, this.#heads).newestOf(sound);
+    const found = await this.#tipOf(chain, files.find(({ name }) => name === chain.name)!, storage);
+    return {
+      ...findings,
+      ...(typeof found === "string" ? { damage: { chain: chain.name!, problem: found } } : { tip: found }),
+    };
+  }
+
+  /** Lists the end of the present chain with all that follows it, and a page of the rest in turn. */
+  async check(cluster: ClusterName): Promise<Findings> {
+    const storage = await this.#storage();
+    const followed = this.#followed;
+    const expected = [...(followed?.sizes ?? [])];
+    const sizes = new Map<string, number>();
+    const ranges: { readonly after: string; readonly last: string }[] = [];
+    const list = async (prefix: string, after: string): Promise<string | undefined> => {
+      const { files, next } = await storage.listPage(prefix, after);
+      for (const { name, bytes } of files) sizes.set(name, bytes);
+      ranges.push({ after, last: next ?? pastChain });
+      return next;
+    };
+    const after = { ...this.#after };
+    after.all = (await list(clusterPrefix(cluster), after.all)) ?? "";
+    if (followed !== undefined && (after.all !== "" || this.#after.all !== "")) {
+      const own = chainPrefix(followed.full);
+      after.chain = (await list(own, after.chain)) ?? "";
+      for (
+        let from: string | undefined = after.tail, pages = 0;
+        from !== undefined && pages < tailPagesMax;
+        pages++
+      ) {
+        from = await list(clusterPrefix(cluster), from);
+        // Of another chain, the first increments and the full backup tell enough.
+        if (from !== undefined && !from.startsWith(own)) from = from.replace(/\..*/s, ".k");
+      }
+    }
+    const isListed = (name: string) => ranges.some(({ after, last }) => name > after && name <= last);
+    const [lost] = expected.find(([name, bytes]) => isListed(name) && sizes.get(name) !== bytes) ?? [];
+    const sightings = await this.#sightNew([...sizes.keys()], cluster);
+    const hasRelatives = this.#hasRelatives || [...sizes.keys()].some((name) => isRelative(cluster, name));
+    this.#hasRelatives = hasRelatives && after.all !== "";
+    if (followed === this.#followed)
+      this.#after = { ...after, tail: tailOf(followed?.full, expected.at(-1)?.[0]) };
+    const problem =
+      lost && `${storage.addressOf(lost)} ${sizes.has(lost) ? "has changed its size" : "is gone"}`;
+    return {
+      sightings,
+      damage: problem ? { chain: formatBackupName(followed!.full), problem } : undefined,
+      hasRelatives: after.all === "" ? hasRelatives : undefined,
+    };
+  }
+
+  /** Returns the last revision that a chain has without a gap. */
+  async reachOf(full: BackupName): Promise<number> {
+    return chainsOf(await (await this.#storage()).list(chainPrefix(full)))[0]?.reach.revision ?? 0;
+  }
+
+  /** Returns the chains that may go if no sighting shows a fork. */
+  async planRotation(cluster: ClusterName, rule: RotationRule): Promise<RotationPlan> {
+    const files = await (await this.#storage()).list(clusterPrefix(cluster));
+    const own = chainsOf(files).filter(({ full, name }) => name !== undefined && isOf(cluster, full));
+    const { chains, waitMs } = await planRotation(own, rule, this.#heads);
+    const sightings = [
+      ...(await this.#sight(chains.flatMap(endsOf), false)),
+      ...(await this.#sightNew(
+        files.map(({ name }) => name),
+        cluster,
+      )),
+    ];
+    return { sightings, fulls: chains.map(({ full }) => full), waitMs };
+  }
+
+  /** Removes a chain from its end, so that an interrupted removal leaves a shorter chain. */
+  async removeChain(full: BackupName): Promise<void> {
+    const storage = await this.#storage();
+    const increments = (await storage.list(chainPrefix(full)))
+      .map(({ name }) => name)
+      .filter((name) => parseIncrementName(name.replace(/\.part$/, "")) !== undefined);
+    for (const name of [...increments.sort().reverse(), formatBackupName(full)]) {
+      await storage.remove(name);
+      this.#seen.delete(name);
+      this.#heads.forget(name);
+    }
+  }
+
+  /** Returns the problem if the chain is damaged, and undefined if it cannot be read for another reason. */
+  async #tipOf(
+    chain: Chain,
+    file: StoredFile,
+    storage: BackupStorage,
+  ): Promise<ChainTip | string | undefined> {
+    const { full, path, stranded } = chain;
+    const address = storage.addressOf(file.name);
+    if (stranded !== undefined) return `increment ${path.length + 1} of ${address} is gone`;
+    const names = [file.name, lastNameOf(chain)];
+    const [first, last] = await this.#heads.readAll(names);
+    for (const [at, head] of [first!, last!].entries())
+      if (head.flaw === "damaged" || head.flaw === "missing")
+        return `${storage.addressOf(names[at]!)} cannot be used: ${head.problem}`;
+    if (first === undefined || last === undefined || first.flaw !== undefined || last.flaw !== undefined)
+      return undefined;
+    if ((last.chain ?? first.checksum) !== first.checksum)
+      return `${address} is not the backup that its increments follow`;
+    const bytes = path.reduce((sum, each) => sum + each.bytes, file.bytes);
+    if (last.bytesBefore !== undefined && last.bytesBefore + path.at(-1)!.bytes !== bytes)
+      return `a file of the chain of ${address} has changed its size`;
+    this.#follow(full, [file, ...path]);
+    const { checksum, revision, stamp } = last;
+    const writerNumber = first.writer?.number ?? 0;
+    return {
+      full,
+      chain: first.checksum,
+      checksum,
+      number: path.length,
+      revision,
+      ...(stamp !== undefined && { stamp }),
+      bytes,
+      writerNumber,
+    };
+  }
+
+  #follow(full: BackupName, files: readonly StoredFile[]): void {
+    this.#followed = { full, sizes: new Map(files.map(({ name, bytes }) => [name, bytes])) };
+    this.#after = { all: this.#after.all, chain: "", tail: tailOf(full, files.at(-1)?.name) };
+  }
+
+  /** Reads what has appeared: each full backup, and the end of each branch of this incarnation. */
+  async #sightNew(listed: readonly string[], cluster: ClusterName): Promise<Sighting[]> {
+    const names = listed.filter((name) => !this.#seen.has(name));
+    const chains = chainsOf(names.map((name) => ({ name, bytes: 0 })));
+    const sightings = await this.#sight(
+      chains.flatMap((chain) => (isOf(cluster, chain.full) ? endsOf(chain) : (chain.name ?? []))),
+      true,
+    );
+    for (const name of names) this.#seen.add(name);
+    return sightings;
+  }
+
+  async #sight(names: readonly string[], isNew: boolean): Promise<Sighting[]> {
+    return (await this.#heads.readAll(names)).map((head, at) => {
+      const name = names[at]!;
+      const increment = parseIncrementName(name);
+      const full = increment?.full ?? parseBackupName(name)!;
+      // What others have written is not needed again.
+      if (isNew) this.#heads.forget(name);
+      return { name, cluster: full, revision: (increment ?? full).revision, isNew, head };
+    });
+  }
+}
+
+function isOf(cluster: ClusterName, full: BackupName): boolean {
+  return clusterKeyOf(full) === clusterKeyOf(cluster);
+}
+
+function isRelative(cluster: ClusterName, name: string): boolean {
+  const full = parseBackupName(name);
+  return full !== undefined && !isOf(cluster, full);
+}
+
+function endsOf({ name, increments }: Chain): string[] {
+  const ends = lastOfBranches(increments).slice(-judgedBranches);
+  return [...(name === undefined ? [] : [name]), ...ends.map((each) => each.name)];
+}
+
+/** Returns what sorts just before all increments with the number of `last`. */
+function tailOf(full: BackupName | undefined, last = ""): string {
+  return full === undefined ? "" : chainPrefix(full) + (/\.(\d+)-/.exec(last)?.[1] ?? "");
+}

@@ -1,0 +1,115 @@
+/** A real folder into which clusters in virtual time back up, and the restores from it. */
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { BackupReader } from "../../../src/backup/backup-reader.ts";
+import { chainsOf } from "../../../src/backup/chain/chains.ts";
+import { ChainChoice } from "../../../src/backup/chain/choice.ts";
+import { Fold } from "../../../src/backup/chain/fold.ts";
+import { latestPoint } from "../../../src/backup/chain/point.ts";
+import { stretchesOf } from "../../../src/backup/chain/spans.ts";
+import { listBackups } from "../../../src/backup/listing.ts";
+import { restoredState } from "../../../src/backup/restored-state.ts";
+import { toEnd } from "../../../src/backup/schedule/backup-job.ts";
+import { stateRowOf } from "../../../src/backup/state-row.ts";
+import { noKeys } from "../../../src/env/storage/backup-keys.ts";
+import { EncryptedStorage } from "../../../src/env/storage/encrypted-storage.ts";
+import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
+import { StateMachine } from "../../../src/kv/state-machine.ts";
+import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
+import { concatBytes, toHex } from "../../../src/lib/bytes.ts";
+import { temporaryFolder } from "../../unit/backup/folders.ts";
+import { MapStore } from "../../unit/kv/map-store.ts";
+
+export class SharedStore {
+  readonly folder = temporaryFolder();
+  /** The keys with which restores read. */
+  keys = noKeys;
+  /** They all run on one time. */
+  readonly worlds = [];
+  nowMs = 0;
+  /** Longer steps are quicker, and blur the order of events within a step. */
+  stepMs = 1;
+  /** Hear of the files that servers store and remove. */
+  onWrite = (_site, _name) => {};
+  onRemove = (_site, _name) => {};
+  /** When each full backup was ready for its upload. */
+  readonly readyAtMs = new Map();
+  #realWork = Promise.resolve();
+  #realWorkCount = 0;
+
+  get storage() {
+    return new EncryptedStorage(new FolderStorage(this.folder), this.keys, undefined, () => {});
+  }
+
+  get names() {
+    return readdirSync(this.folder).sort();
+  }
+
+  pathOf(name) {
+    return `${this.folder}/${name}`;
+  }
+
+  /** Whether a text is in any file. */
+  has(text) {
+    return this.names.some((name) => readFileSync(this.pathOf(name)).includes(text));
+  }
+
+  /** Runs real I/O in the order of the calls, while virtual time stands still. So a seed gives the same run each time. */
+  inNoTime(work) {
+    this.#realWorkCount++;
+    const done = this.#realWork.then(work);
+    this.#realWork = done.catch(() => {}).then(() => void this.#realWorkCount--);
+    return done;
+  }
+
+  async run(ms) {
+    for (let passed = 0; passed < ms; passed += this.stepMs) {
+      this.nowMs += this.stepMs;
+      for (const { clock, machines } of this.worlds) {
+        clock.run(this.stepMs);
+        for (const machine of machines) machine.runDisk();
+      }
+      do {
+        await this.#realWork;
+        await new Promise((resume) => setImmediate(resume));
+      } while (this.#realWorkCount > 0);
+    }
+  }
+
+  /** By the names alone. */
+  get chains() {
+    return chainsOf(this.names.map((name) => ({ name, bytes: statSync(this.pathOf(name)).size })));
+  }
+
+  async stretches() {
+    const { chains } = await listBackups(this.storage, true);
+    return stretchesOf(chains).map(({ kind, from, to }) => [kind, from.revision, to.revision]);
+  }
+
+  /** Returns the backup of a point, its rows, and the state machine of a server that is restored from it. */
+  async restore(given = {}, name = undefined) {
+    const [wanted, folder, { storage }] = [{ ...latestPoint, ...given }, temporaryFolder(), this];
+    const [choice, { chains }] = [new ChainChoice(storage), await listBackups(storage, true)];
+    const { chain, point } = await choice.choose(
+      name ? await choice.chainsFrom(name, chains, wanted) : chains,
+      wanted,
+    );
+    using opened = new DisposableStack();
+    const open = (path) => opened.adopt(new BackupReader(path), (reader) => reader.close());
+    await storage.withFile(chain.name, async (path) => {
+      const full = open(path);
+      using fold = new Fold(
+        full,
+        toEnd(full.check(), () => {}),
+        point,
+        folder,
+      );
+      await Array.fromAsync(fold.read(storage, chain.path));
+      toEnd(fold.write(`${folder}/backup`, 0), () => {});
+    });
+    const reader = open(`${folder}/backup`);
+    const [backup, rows] = [toEnd(reader.check(), () => {}), [...reader.rows()]];
+    const stored = [...decodeRows(concatBytes([...restoredState(backup, rows)]))].map(stateRowOf);
+    const store = new MapStore(new Map(stored.map(({ key, ...record }) => [toHex(key), record])));
+    return { backup, rows, machine: new StateMachine(store, 1) };
+  }
+}
