@@ -1,13 +1,24 @@
-import { planRollback, rollbackSteps } from "../../client/writes/rollback.ts";
+import { presentRevisionOf } from "../../client/reads/present-revision.ts";
+import {
+  planRollback,
+  type RollbackStep,
+  rollbackSteps,
+  stepsBetween,
+} from "../../client/writes/rollback.ts";
 import { rollbackJson } from "../../json/rollback.ts";
-import { rangeOfKey, rangeOfPrefix } from "../../kv/key-range.ts";
+import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../../kv/key-range.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { withoutControls } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
-import type { Command } from "../context.ts";
+import type { Call, Client, Command, Context } from "../context.ts";
 import { bytesFlag, prefixFlag, rangeOptions } from "../kv/range-flags.ts";
+import { tellWarning } from "../output/messages.ts";
 import { decodeArgument } from "../output/output.ts";
+import type { WantedBackup } from "../snapshot/with-backup.ts";
 import { withClient } from "../with-client.ts";
-import { momentFlag, targetAt } from "./moment.ts";
-import { checkCanConfirm, confirmationFlags, takeBack } from "./take-back.ts";
+import { backupFlags, wantedBackupOf, withBackupKeys } from "./backup-keys.ts";
+import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
+import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./take-back.ts";
 import { namingBackups } from "./way-to-backup.ts";
 
 export const rollbackCommand: Command = {
@@ -25,7 +36,9 @@ export const rollbackCommand: Command = {
       value: "MOMENT",
       summary: "a revision, a time with its zone, or how long ago, such as 10m",
     },
+    { name: "only-deleted", summary: "only bring back missing keys, and touch none that exists" },
     ...confirmationFlags,
+    ...backupFlags,
   ],
   details: [
     "Deleted keys come back, changed keys get their old values, and new keys go. The command shows up to 20 keys of each",
@@ -35,9 +48,12 @@ export const rollbackCommand: Command = {
     "as the history, by default an hour. A duration is exact to a second. Up to 4,000 keys or 4 MiB change at the same",
     "moment, and more in several steps. A rollback is a write like any other, so kvraft undo takes it back.",
     "",
+    "With --backup, the old keys come from a backup, so the history need not have them. --to then chooses a moment of a",
+    "continuous backup, as for snapshot restore, and may be latest. Without --to, they come from the full backup.",
+    "",
     "Exit status:",
     "  0  the keys are back, or there was nothing to do",
-    "  1  the answer was no, or some keys changed after the preview",
+    "  1  the answer was no, some keys changed after the preview, or the backup is damaged",
     "  4  the history does not have the revision",
     "  5  only a part may be done; repeat the command",
   ].join("\n"),
@@ -45,33 +61,93 @@ export const rollbackCommand: Command = {
     "kvraft rollback --prefix config/ --to 10m",
     "kvraft rollback greeting --to 120 --yes",
     "kvraft rollback --prefix user/ --to 1h --dry-run",
+    "kvraft rollback --prefix user/ --backup backups --to '2 days ago' --only-deleted",
   ],
   run: async (context, call) => {
     const [[text], prefix] = [call.positionals, bytesFlag(call, "prefix")];
     if ((text === undefined) === (prefix === undefined))
       throw usageError("rollback needs either a key or --prefix P", rollbackCommand);
     const key = prefix ?? decodeArgument(text!, call.settings.encoding, "key");
-    const range = rangeOptions(prefix === undefined ? rangeOfKey(key) : rangeOfPrefix(key));
-    const moment = momentFlag(call, "to", rollbackCommand);
-    if (moment === undefined)
+    const range = prefix === undefined ? rangeOfKey(key) : rangeOfPrefix(key);
+    const source = wantedBackupOf(context, call, rollbackCommand) ?? momentFlag(call, "to", rollbackCommand);
+    if (source === undefined)
       throw usageError(
         "--to is missing, must be a revision from 1, a duration such as 10m, or a time",
         rollbackCommand,
       );
     checkCanConfirm(context, call, rollbackCommand);
     return withClient(context, call.settings, async (client) => {
-      const plan = await namingBackups(planRollback(client, range, await targetAt(client, moment)));
-      return namingBackups(
-        takeBack(context, call, client, {
-          verbs: { question: "Roll back", would: "would roll back", did: "rolled back" },
-          way: `from revision ${plan.revision} to ${plan.to}`,
-          since: "after the preview",
-          again: `roll back to revision ${plan.to} again`,
-          prefix: key,
-          steps: (nowMs) => rollbackSteps(client, plan, nowMs),
-          json: (summary, isDryRun) => rollbackJson(plan, summary, isDryRun, call.settings.encoding),
-        }),
-      );
+      const rolling = { context, call, client, key, range };
+      return "place" in source ? fromBackup(rolling, source) : namingBackups(fromHistory(rolling, source));
     });
   },
 };
+
+interface Rolling {
+  readonly context: Context;
+  readonly call: Call;
+  readonly client: Client;
+  /** The key or the prefix. */
+  readonly key: Bytes;
+  readonly range: KeyRange;
+}
+
+async function fromHistory(rolling: Rolling, moment: GivenMoment): Promise<number> {
+  const { call, client, range } = rolling;
+  const plan = await planRollback(client, rangeOptions(range), await targetAt(client, moment));
+  return rollBack(rolling, {
+    way: `from revision ${plan.revision} to ${plan.to}`,
+    again: `roll back to revision ${plan.to} again`,
+    steps: (nowMs) => rollbackSteps(client, plan, nowMs),
+    json: (summary, isDryRun) => rollbackJson(plan, summary, isDryRun, call.settings.encoding),
+  });
+}
+
+async function fromBackup(rolling: Rolling, wanted: WantedBackup): Promise<number> {
+  const { context, call, client } = rolling;
+  const range = rangeOptions(rolling.range);
+  // A wrong address or a missing permission shows before the long read of the backup.
+  await presentRevisionOf(client, range);
+  const ownId = (await client.members()).clusterId;
+  return withBackupKeys(
+    context,
+    wanted,
+    rolling.range,
+    async ({ clusterId, revision: to, version, createdAt }, records) => {
+      const isOtherCluster = clusterId !== ownId;
+      if (version === "etcd")
+        tellWarning(context, "a snapshot of etcd does not say whether it is of this or another cluster");
+      else if (isOtherCluster)
+        tellWarning(
+          context,
+          `the backup is of another cluster: ${withoutControls(clusterId)}, and this one is ${ownId}`,
+        );
+      const revision = await presentRevisionOf(client, range);
+      return rollBack(rolling, {
+        way: `from revision ${revision} to ${to} of the backup`,
+        again: "repeat the command",
+        steps: (nowMs) => stepsBetween(records, client.scan({ ...range, revision }), nowMs),
+        json: (summary, isDryRun) => ({
+          ...rollbackJson({ to, revision }, summary, isDryRun, call.settings.encoding),
+          backup: { clusterId, createdAt, isOtherCluster },
+        }),
+      });
+    },
+  );
+}
+
+function rollBack(
+  { context, call, client, key }: Rolling,
+  work: Pick<TakeBack, "way" | "again" | "steps" | "json">,
+): Promise<number> {
+  async function* ofDeletedKeys(nowMs: number): AsyncGenerator<RollbackStep> {
+    for await (const step of work.steps(nowMs)) if (step.modified === 0) yield step;
+  }
+  return takeBack(context, call, client, {
+    ...work,
+    ...(call.flags.has("only-deleted") && { steps: ofDeletedKeys }),
+    verbs: { question: "Roll back", would: "would roll back", did: "rolled back" },
+    since: "after the preview",
+    prefix: key,
+  });
+}

@@ -1,13 +1,16 @@
-import type { Scan, ScannedRecord } from "../../client/kv-client.ts";
+import type { KeyRecord } from "../../client/kv-client.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context, Output, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { backupFlags, wantedBackupOf, withBackupKeys } from "../history/backup-keys.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { writeLines } from "../output/line-writer.ts";
 import { tellProblem, tellWarning } from "../output/messages.ts";
 import { NewFile } from "../output/new-file.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
+import { pointFlag } from "../snapshot/point-flag.ts";
 import { withClient } from "../with-client.ts";
 import { checkDocument, type DocumentLayout, writeDocument } from "./export-document.ts";
 import { type ExportFormat, exportFormats } from "./export-formats.ts";
@@ -44,6 +47,8 @@ export const exportCommand: Command = {
       summary: "for json and yaml: write each folder as a mapping, and numbers without quotes",
     },
     { name: "fail-if-empty", summary: "without keys, write nothing and end with status 1" },
+    ...backupFlags,
+    pointFlag,
   ],
   details: [
     "Writes one JSON object for each key into a new file, or to stdout. kvraft import reads them, in this or another",
@@ -55,6 +60,8 @@ export const exportCommand: Command = {
     "python-dotenv. If the format cannot hold a key or its value, the command names the key, writes nothing, and ends with",
     "status 2.",
     "",
+    "With --backup, the keys come from a backup, and no server is needed. --to chooses a moment of a continuous one.",
+    "",
     "An existing file is not overwritten, and the new file gets its name when it is complete. Ctrl-C leaves no file. An",
     "export has no old values, and import gives the keys new revisions. For a complete backup use kvraft snapshot save.",
   ].join("\n"),
@@ -65,46 +72,50 @@ export const exportCommand: Command = {
     "kvraft export --prefix app/ --strip-prefix --format env app.env",
     "kvraft export --prefix app/ --strip-prefix --format dotenv --env-names --fail-if-empty .env",
     "kvraft export --prefix app/ --strip-prefix --format yaml --nested",
+    "kvraft export --prefix app/ --backup backups --to 2h",
   ],
   run: async (context, call) => {
     const [path] = call.positionals;
     if (path === "") throw usageError('export found "", wanted the name of a file', exportCommand);
     const revision = numberFlag(call, "revision", exportCommand);
-    const options = {
-      ...rangeOptions(rangeOfFlags(call, exportCommand)),
-      ...(revision === undefined ? {} : { revision }),
-    };
+    const range = rangeOfFlags(call, exportCommand);
+    const backup = wantedBackupOf(context, call, exportCommand);
+    if (call.flags.has(backup === undefined ? "to" : "revision"))
+      throw usageError("--to is for --backup, and --revision for the servers", exportCommand);
     const layout = layoutOf(context, call);
-    const settings: Settings = { ...call.settings, format: "json" };
-    return withClient(context, settings, async (client) => {
-      const scan = (output: Pick<Output, "send">) =>
-        write(context, call, client.scan(options), layout, output);
-      const isForStdout = path === undefined || path === "-";
-      const file = isForStdout ? undefined : new NewFile(path);
-      try {
-        const exported = await (file ? untilInterrupted(context, () => scan(file)) : scan(context.stdout));
-        if (exported === 0 && call.flags.has("fail-if-empty")) {
-          tellProblem(
-            context,
-            "ErrNoKey",
-            "kvraft: Cannot export: there are no keys; check --prefix and the servers",
-          );
-          return exitStatus.negative;
-        }
-        if (file === undefined) return exitStatus.done;
-        file.finish();
-        context.stdout.write(
-          call.settings.format === "json"
-            ? jsonLine({ file: path, exported })
-            : `exported ${keysText(exported)}\n`,
+    const exportAll = async (records: Records, file: NewFile | undefined): Promise<number> => {
+      const run = () => write(context, call, records, layout, file ?? context.stdout);
+      const exported = await (file === undefined ? run() : untilInterrupted(context, run));
+      if (exported === 0 && call.flags.has("fail-if-empty")) {
+        tellProblem(
+          context,
+          "ErrNoKey",
+          "kvraft: Cannot export: there are no keys; check --prefix and the servers",
         );
-        return exitStatus.done;
-      } finally {
-        file?.close();
+        return exitStatus.negative;
       }
-    });
+      if (file === undefined) return exitStatus.done;
+      file.finish();
+      context.stdout.write(
+        call.settings.format === "json"
+          ? jsonLine({ file: path, exported })
+          : `exported ${keysText(exported)}\n`,
+      );
+      return exitStatus.done;
+    };
+    const options = { ...rangeOptions(range), ...(revision && { revision }) };
+    const use = async (records: Records): Promise<number> => {
+      const file = path === undefined || path === "-" ? undefined : new NewFile(path);
+      return exportAll(records, file).finally(() => file?.close());
+    };
+    return backup === undefined
+      ? withClient(context, call.settings, (client) => use(client.scan(options)))
+      : withBackupKeys(context, backup, range, (_, records) => use(records));
   },
 };
+
+/** Each loop gives the same records. */
+type Records = AsyncIterable<KeyRecord & { readonly key: Bytes }>;
 
 /** The format is undefined for kvraft's own lines. */
 type Layout = Omit<DocumentLayout, "format"> & { readonly format: ExportFormat | undefined };
@@ -147,7 +158,7 @@ function strippedBytesOf(call: Call): number {
 async function write(
   context: Context,
   call: Call,
-  records: Scan<ScannedRecord>,
+  records: Records,
   { format, ...layout }: Layout,
   output: Pick<Output, "send">,
 ): Promise<number> {

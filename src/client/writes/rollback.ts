@@ -1,6 +1,7 @@
 /** Puts a range of keys back as it was. The command line and the HTTP API share this. */
 
 import { parseDuration } from "../../config/units.ts";
+import type { Lifetime } from "../../kv/key-record.ts";
 import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
 import type { KVClient } from "../kv-client.ts";
 import { KVError, withoutPromise } from "../kv-error.ts";
@@ -35,7 +36,7 @@ export interface RollbackPlan {
 export type RollbackAction = "restore" | "revert" | "delete" | "skip";
 
 /** What a rollback needs of an old record, which may come from a backup. */
-export type OldRecord = Pick<ScannedRecord, "key" | "value" | "lease" | "expires" | "remainingMs">;
+export type OldRecord = Pick<ScannedRecord, "key" | "value" | "remainingMs"> & Lifetime;
 
 export interface RollbackStep {
   readonly action: RollbackAction | "conflict";

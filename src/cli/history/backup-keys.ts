@@ -1,0 +1,86 @@
+/** Reads the keys of a backup, for `rollback --backup` and `export --backup`. */
+import type { Backup } from "../../backup/backup.ts";
+import type { BackupRow } from "../../env/tables/sqlite-backup.ts";
+import type { KeyRange } from "../../kv/key-range.ts";
+import { compareBytes } from "../../lib/bytes.ts";
+import { usageError } from "../args.ts";
+import type { Call, Context, Flag, Syntax } from "../context.ts";
+import { ProgressLine, percentOf } from "../output/progress-line.ts";
+import type { OpenBackup } from "../snapshot/open-backup.ts";
+import { accessOf, storageFlags } from "../snapshot/places.ts";
+import { pointOf } from "../snapshot/point-flag.ts";
+import { type WantedBackup, withBackup } from "../snapshot/with-backup.ts";
+
+export const backupFlags: readonly Flag[] = [
+  {
+    name: "backup",
+    value: "SOURCE",
+    summary: "take the keys from this backup: a file, a folder or an s3:// address",
+  },
+  ...storageFlags,
+];
+
+/** The file is read synchronously, and signals and answers need turns of the event loop. */
+const turnMs = 20;
+
+/** Returns undefined without --backup. Throws a UsageError. */
+export function wantedBackupOf(context: Context, call: Call, command: Syntax): WantedBackup | undefined {
+  const place = call.flags.get("backup")?.toString();
+  const useless = storageFlags.find(({ name }) => call.flags.has(name));
+  if (place === undefined && useless !== undefined)
+    throw usageError(`--${useless.name} is for --backup`, command);
+  if (place === "")
+    throw usageError("--backup is empty, must be a file, a folder or an s3:// address", command);
+  if (place === undefined) return undefined;
+  return { place, access: accessOf(context, call, place, command), point: pointOf(call, command) };
+}
+
+/** Checks the whole backup, and calls `use`. Each loop over `records` reads the file again, so memory stays small. */
+export async function withBackupKeys(
+  context: Context,
+  wanted: WantedBackup,
+  range: KeyRange,
+  use: (backup: Backup, records: AsyncIterable<BackupRow, undefined>) => Promise<number>,
+): Promise<number> {
+  const ended = new AbortController();
+  try {
+    return await withBackup(context, wanted, ({ reader, checked }) =>
+      use(checked, {
+        [Symbol.asyncIterator]: () => recordsIn(context, reader, checked, range, ended.signal),
+      }),
+    );
+  } finally {
+    // After Ctrl-C, `use` may still be running.
+    ended.abort();
+  }
+}
+
+async function* recordsIn(
+  { stderr }: Context,
+  reader: OpenBackup,
+  { keys: total }: Backup,
+  { start, end }: KeyRange,
+  signal: AbortSignal,
+): AsyncGenerator<BackupRow, undefined> {
+  const progress = new ProgressLine(stderr);
+  let [done, turnEndsMs] = [0, 0];
+  try {
+    for (const row of reader.rows()) {
+      if ("storeKey" in row) continue;
+      if (end !== undefined && compareBytes(row.key, end) >= 0) return;
+      const isWanted = compareBytes(row.key, start) >= 0;
+      done++;
+      if (performance.now() >= turnEndsMs) {
+        await new Promise((resume) => setImmediate(resume));
+        if (!isWanted) progress.show(() => `searching the backup: ${percentOf({ done, total })}`);
+        turnEndsMs = performance.now() + turnMs;
+      }
+      signal.throwIfAborted();
+      if (!isWanted) continue;
+      progress.clear();
+      yield row;
+    }
+  } finally {
+    progress.clear();
+  }
+}

@@ -1,0 +1,112 @@
+// `rollback --backup` and `export --backup`, with the binary.
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { kvraft } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { awaitSaved } from "./saved.ts";
+
+afterAll(cleanUp);
+
+const all = async (client) =>
+  Object.fromEntries((await client.scan().toArray()).map((row) => [row.keyText, row.valueText]));
+
+test("keys of a moment come back from an encrypted chain after the history is gone, and without a server", async () => {
+  const [to, keyFile] = [temporaryFolder(), join(temporaryFolder(), "backup.key")];
+  await kvraft(["snapshot", "keygen", keyFile]);
+  await using cluster = await Cluster.start({ nodes: 1, backup: { to, continuous: "200ms", keyFile } });
+  const client = cluster.client({ timeoutMs: 60_000 });
+  await awaitSaved(client, await client.put("a", "old"));
+  for (const key of ["p/changed", "p/deleted", "q"]) await client.put(key, "old");
+  const good = await client.put("p/ttl", "old", { ttlMs: 3_600_000 });
+  const { expires } = await client.getRecord("p/ttl");
+  for (const key of ["p/deleted", "p/ttl", "q"]) await client.delete(key);
+  for (const key of ["a", "p/changed"]) await client.put(key, "new");
+  await awaitSaved(client, await client.put("p/new", "new"));
+  await client.compact();
+  const env = { TMPDIR: temporaryFolder() };
+  const rollBack = (...flags) =>
+    cluster.cli(["rollback", "--prefix", "p/", "--to", `${good}`, ...flags], { env });
+  expect(await rollBack("--yes")).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining("--backup SOURCE"),
+  });
+  const source = ["--backup", to, "--backup-key", keyFile];
+  const before = await all(client);
+  expect(await rollBack("--backup", to, "--yes")).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("--backup-key"),
+  });
+  expect(JSON.parse((await rollBack(...source, "--dry-run", "-o", "json")).stdout)).toMatchObject({
+    to: good,
+    counts: { restore: 2, revert: 1, delete: 1 },
+    backup: { isOtherCluster: false },
+  });
+  expect(await all(client)).toEqual(before);
+  const { code, stdout, stderr } = await rollBack(...source, "--only-deleted", "--yes");
+  expect([code, stderr.includes("another cluster")]).toEqual([0, false]);
+  expect(stdout).toStartWith("restore  p/deleted\nrestore  p/ttl\nrolled back 2 keys");
+  expect(await all(client)).toEqual({ ...before, "p/deleted": "old", "p/ttl": "old" });
+  expect((await client.getRecord("p/ttl")).expires).toBe(expires);
+  expect((await rollBack(...source, "--yes")).code).toBe(0);
+  expect(await all(client)).toEqual({ a: "new", "p/changed": "old", "p/deleted": "old", "p/ttl": "old" });
+
+  await cluster.stop(0);
+  const exported = await cluster.cli(
+    ["export", "--prefix", "p/", "--strip-prefix", "--format", "json", ...source, "--to", `${good}`],
+    { env },
+  );
+  expect(JSON.parse(exported.stdout)).toEqual({ changed: "old", deleted: "old", ttl: "old" });
+  expect(readdirSync(env.TMPDIR)).toEqual([]);
+});
+
+test("a file of another cluster is named as such, a damaged one changes nothing, and its export equals the server's", async () => {
+  await using other = await Cluster.start({ nodes: 1 });
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const [file, damaged, out] = ["other.kvraft", "damaged.kvraft", "out"].map((name) =>
+    join(other.folder, name),
+  );
+  const puts = Array.from({ length: 9000 }, (_, at) => ({
+    type: "put",
+    key: `p/${at}`,
+    value: `value ${at}.`,
+  }));
+  await other.client({ timeoutMs: 60_000 }).batch(puts);
+  await other.cli(["snapshot", "save", file]);
+  expect((await kvraft(["export", "--backup", file])).stdout).toBe((await other.cli(["export"])).stdout);
+  writeFileSync(damaged, readFileSync(file, "latin1").replace("value 8999.", "VALUE 8999."), "latin1");
+  const client = cluster.client({ timeoutMs: 60_000 });
+  const rollBack = (source) =>
+    cluster.cli(["rollback", "--prefix", "p/", "--backup", source, "--yes"], { timeoutMs: 60_000 });
+  expect([(await rollBack(damaged)).code, await client.count()]).toEqual([1, 0]);
+  expect([(await kvraft(["export", out, "--backup", damaged])).code, existsSync(out)]).toEqual([1, false]);
+  expect(await rollBack(file)).toMatchObject({ code: 0, stderr: expect.stringContaining("another cluster") });
+  expect(await client.count()).toBe(9000);
+  for (const flags of [
+    ["--to", "2"],
+    ["--backup-key", file],
+    ["--backup", file, "--revision", "2"],
+    ["--backup="],
+  ])
+    expect((await cluster.cli(["export", ...flags])).code).toBe(2);
+});
+
+test("export reads a snapshot of etcd", async () => {
+  const file = join(temporaryFolder(), "etcd.db");
+  writeFileSync(
+    file,
+    Bun.gunzipSync(readFileSync(join(import.meta.dir, "../etcd/snapshots/etcd-3.7.db.gz"))),
+  );
+  const { stdout } = await kvraft(["export", "--backup", file]);
+  const { keys } = JSON.parse((await kvraft(["snapshot", "inspect", file, "-o", "json"])).stdout);
+  expect(
+    new Set(
+      stdout
+        .trim()
+        .split("\n")
+        .map((line) => JSON.parse(line))
+        .map((row) => row.key ?? row.keyBase64),
+    ).size,
+  ).toBe(keys);
+});
