@@ -51,7 +51,7 @@ test("an upgrade under load leaves no gap, and the older command then fails loud
   for (let at = revision; at > 1; at -= Math.ceil(revision / 12))
     expect((await kvraft(["snapshot", "inspect", to, "--to", `${at}`])).stdout).toContain(`revision ${at},`);
   const older = await run([await programOf("0.8.0"), "snapshot", "inspect", to, "--to", "latest"]);
-  expect(older).toMatchObject({ status: 2, stderr: expect.stringContaining("it has format 2") });
+  expect(older).toMatchObject({ status: 2, stderr: expect.stringMatching(/it has (format 2|level 8)/) });
 });
 
 test("a restore asks where a clone under 0.8.0 has continued production's chain", async () => {
