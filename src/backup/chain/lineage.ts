@@ -75,7 +75,7 @@ export class Lineage {
     const rivals: Rival[] = [];
     for (const chain of branches) {
       if (lastNameOf(chain) === lastNameOf(chosen) || isBeyond(chain.full, point)) continue;
-      const verdict = await this.#judge(chain, chosen, branches, point);
+      const verdict = await this.#judge(chain, chosen, chains, point);
       if (verdict !== "same history") rivals.push({ chain, isProven: verdict === "other history" });
     }
     return rivals;
@@ -122,7 +122,9 @@ export class Lineage {
       (other.reach.revision - chosen.reach.revision || other.full.revision - chosen.full.revision) <= 0
         ? other
         : chosen;
-    for (const next of all.filter((each) => each.name !== lower.name && takesUp(each, lower)))
+    for (const next of all.filter(
+      (each) => each.name !== undefined && each.name !== lower.name && takesUp(each, lower),
+    ))
       if (typeof (await this.#compare(lower, next, latestPoint)) !== "object") return "same history";
     return "doubtful";
   }

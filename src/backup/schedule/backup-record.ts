@@ -24,6 +24,8 @@ export interface BackupRecord {
   readonly keyChange?: { readonly writerCount: number; readonly revision: number };
   /** The last full backup, and the setting `backup.to` of the member that has made it. */
   readonly last?: { readonly name: string; readonly to: string } | undefined;
+  /** How often the member that has made it checks the storage. */
+  readonly checkMs?: number;
   /** The full backups of the last chains that were found damaged. */
   readonly damaged: readonly string[];
   readonly gaps: number;

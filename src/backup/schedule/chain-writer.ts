@@ -2,7 +2,7 @@ import type { BlockSpool } from "../../env/storage/block-spool.ts";
 import type { BackupStorage, StoredFile } from "../../env/storage/storage.ts";
 import type { FeedPosition } from "../../kv/history/change-feed.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import type { BackupName } from "../backup-name.ts";
+import { type BackupName, formatBackupName } from "../backup-name.ts";
 import { encodeIncrement, type IncrementHead, packBlock } from "../chain/increment.ts";
 import { formatIncrementName, shortChecksum } from "../chain/increment-name.ts";
 import type { Writer } from "../writer.ts";
@@ -55,6 +55,10 @@ export class ChainWriter {
     return this.#parts.spool.hasRoom;
   }
 
+  async hasBackup(full: BackupName): Promise<boolean> {
+    return (await this.#parts.storage()).has(formatBackupName(full));
+  }
+
   /** Takes encoded changes as the next block of an increment. */
   addBlock(id: number, changes: Bytes): Promise<void> {
     return this.#parts.spool.add(id, packBlock(changes));
@@ -64,8 +68,13 @@ export class ChainWriter {
     for (const id of ids) this.#parts.spool.remove(id);
   }
 
-  /** Stores an increment after `tip`, and returns the new tip. After a failure, it stays in the spool. */
-  async append(id: number, tip: ChainTip, end: IncrementEnd, { writer, publicKey }: Seal): Promise<ChainTip> {
+  /** Stores increments as one file after `tip`, and returns the new tip. After a failure, they stay in the spool. */
+  async append(
+    ids: readonly number[],
+    tip: ChainTip,
+    end: IncrementEnd,
+    { writer, publicKey }: Seal,
+  ): Promise<ChainTip> {
     const { storage, spool, wrote, checkRoom } = this.#parts;
     const { full, chain, checksum: previous } = tip;
     const head = {
@@ -77,7 +86,10 @@ export class ChainWriter {
       writer,
       bytesBefore: tip.bytes,
     };
-    const { bytes: content, checksum } = encodeIncrement(head, spool.read(id));
+    const { bytes: content, checksum } = encodeIncrement(
+      head,
+      ids.flatMap((id) => spool.read(id)),
+    );
     const name = formatIncrementName({
       ...head,
       full,
@@ -86,7 +98,7 @@ export class ChainWriter {
     });
     await checkRoom(content.length);
     const bytes = await (await storage(publicKey)).write(name, content);
-    spool.remove(id);
+    await this.discard(ids);
     await wrote(full, { name, bytes });
     return {
       ...tip,

@@ -2,7 +2,7 @@ import type { ChangeFeed } from "../../kv/history/change-feed.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { type BackupName, formatBackupName } from "../backup-name.ts";
 import type { ChainTip, Seal } from "./chain-writer.ts";
-import { type ChainParts, OpenChain } from "./open-chain.ts";
+import { type ChainParts, OpenChain, type Waiting } from "./open-chain.ts";
 
 export interface ChangeSaverParts extends ChainParts {
   /** False if only full backups are made. A chain then has no feed. */
@@ -39,6 +39,8 @@ export class ChangeSaver {
   #idCount = 0;
   /** Whether the last read has stopped for lack of room. */
   #isBehind = false;
+  /** Whether the last file that was begun is not stored. */
+  #hasFailed = false;
 
   constructor(parts: ChangeSaverParts) {
     this.#parts = parts;
@@ -116,10 +118,19 @@ export class ChangeSaver {
   async store(): Promise<void> {
     const { writer, seal, wake } = this.#parts;
     for (let chain = this.#firstWaiting(); chain !== undefined; chain = this.#firstWaiting()) {
-      const first = chain.waiting[0]!;
-      chain.tip = await writer.append(first.id, chain.tip!, first.end, seal());
-      chain.waiting.shift();
-      this.#report(chain, first);
+      // During a long failure, another saver may have removed the chain. Its increments would then count as saved.
+      if (this.#hasFailed && !(await writer.hasBackup(chain.tip!.full))) {
+        this.drop(formatBackupName(chain.tip!.full));
+        continue;
+      }
+      const joined = chain.nextFile;
+      if (joined.length === 0) continue;
+      this.#hasFailed = true;
+      const ids = joined.map(({ id }) => id);
+      chain.tip = await writer.append(ids, chain.tip!, joined.at(-1)!.end, seal());
+      this.#hasFailed = false;
+      chain.waiting.splice(0, joined.length);
+      for (const each of joined) this.#report(chain, each);
     }
     if (this.#isBehind) wake();
   }
@@ -157,7 +168,7 @@ export class ChangeSaver {
     this.#firstWaiting();
   }
 
-  #report({ tip, hasAllBeforeMs }: OpenChain, stored: OpenChain["waiting"][number] | undefined): void {
+  #report({ tip, hasAllBeforeMs }: OpenChain, stored: Waiting | undefined): void {
     const atMs = hasAllBeforeMs.get(stored);
     hasAllBeforeMs.delete(stored);
     if (atMs !== undefined && tip !== undefined) this.#parts.saved(tip.revision, atMs);

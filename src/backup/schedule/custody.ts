@@ -39,7 +39,7 @@ export class Custody {
   /** The helper reports each file once. So these stay until they are judged, and below level 8 while they show a fork. */
   #unjudged: Sighting[] = [];
   #turn: Promise<unknown> = Promise.resolve();
-  /** Add this to the monotonic time to get a lease time that has surely been reached. */
+  /** Add this to the monotonic time to get the lease time of the last `commitWriter`, and the time since. */
   #leaseOffsetMs = -Infinity;
 
   constructor(parts: CustodyParts, dropped: (chain: string) => void) {
@@ -60,7 +60,7 @@ export class Custody {
 
   /** Commits a new id for the files that follow, and returns it with what a full backup says beside it. */
   async commitWriter(): Promise<Writer | undefined> {
-    const { record, source, host, newId } = this.#parts;
+    const { clock, record, source, host, newId } = this.#parts;
     const id = newId();
     let writer: Writer | undefined;
     await record.update((old) => {
@@ -79,7 +79,7 @@ export class Custody {
       return { ...old, sinceIndex, writers: [...writers, id].slice(-writersMax), writerCount: writer.number };
     });
     this.writer = writer && { id, number: writer.number, host };
-    this.#leaseMs();
+    this.#leaseOffsetMs = source.mark.clockMs - clock.monotonicMs();
     return writer;
   }
 
@@ -106,7 +106,14 @@ export class Custody {
     const { clock, watch, record, settings } = this.#parts;
     const [{ cluster }, { damaged, keyChange }] = [this, record.value];
     const { keep, everyMs } = settings;
-    const rule = { keep, everyMs, current, damaged, leaseMs: this.#leaseMs(), wallMs: clock.wallMs() };
+    const rule = {
+      keep,
+      everyMs,
+      current,
+      damaged,
+      leaseMs: clock.monotonicMs() + this.#leaseOffsetMs,
+      wallMs: clock.wallMs(),
+    };
     const { fulls, waitMs, sightings } = await watch.planRotation(cluster, rule);
     if (!(await this.#take({ sightings }, cluster))) return undefined;
     // Only a file from before the last change of the key can be ours although it cannot be read.
@@ -199,12 +206,6 @@ export class Custody {
     }, incarnation);
     if (wayOut !== undefined)
       log("error", `the backups in ${settings.to} have forked: ${problem}. ${forkCause}. ${wayOut}`);
-  }
-
-  #leaseMs(): number {
-    const { clock, source } = this.#parts;
-    this.#leaseOffsetMs = Math.max(this.#leaseOffsetMs, source.mark.clockMs - clock.monotonicMs());
-    return clock.monotonicMs() + this.#leaseOffsetMs;
   }
 }
 

@@ -17,8 +17,11 @@ export interface ChainParts {
 }
 
 /** An increment in the spool. */
-interface Waiting {
+export interface Waiting {
   readonly id: number;
+  /** Before compression. */
+  readonly bytes: number;
+  readonly hasUsers: boolean;
   readonly end: IncrementEnd;
 }
 
@@ -51,7 +54,7 @@ export class OpenChain {
   /** Undefined after `close`. */
   #feed: ChangeFeed | undefined;
   /** The increment that is being read, and the bytes that the spool has of it. */
-  #next: { readonly id: number; bytes: number };
+  #next: { readonly id: number; bytes: number; hasUsers: boolean };
   /** Present while a read lasts, also while it waits for room. */
   #pass: Pass | undefined;
   #turn: Promise<unknown> = Promise.resolve();
@@ -61,7 +64,7 @@ export class OpenChain {
     this.#feed = feed;
     this.#parts = parts;
     this.#newId = newId;
-    this.#next = { id: newId(), bytes: 0 };
+    this.#next = { id: newId(), bytes: 0, hasUsers: false };
   }
 
   get isOpen(): boolean {
@@ -76,6 +79,20 @@ export class OpenChain {
     const done = this.#turn.then(() => this.#read(hasAllBeforeMs));
     this.#turn = done.catch(() => {});
     return done;
+  }
+
+  /**
+   * Returns the first waiting increments, as many as go into one file. So a storage that is slower than the rounds gets
+   * larger files. A file ends with a change of users, whose only time is that of its file.
+   */
+  get nextFile(): Waiting[] {
+    const { incrementBytes = defaultIncrementBytes } = this.#parts;
+    let bytes = 0;
+    const count = this.waiting.findIndex((each, at) => {
+      bytes += each.bytes;
+      return at > 0 && (bytes > incrementBytes || this.waiting[at - 1]!.hasUsers);
+    });
+    return this.waiting.slice(0, count === -1 ? undefined : count);
   }
 
   /** Ends the reading. What waits can still be stored. */
@@ -119,6 +136,7 @@ export class OpenChain {
       const isFull = change?.kind === "revision" && this.#next.bytes + this.#block.length >= incrementBytes;
       if (isFull) await this.#finishIncrement(pass, pass.lastMs);
       if (change?.kind === "revision") pass.lastMs = change.wallMs;
+      if (change?.kind === "users") this.#next.hasUsers = true;
       if (change !== undefined) encodeStateChange(this.#block, change);
       if (isFull && !(await this.#hasRoom())) return false;
       if (change === undefined) await this.#pause();
@@ -159,7 +177,7 @@ export class OpenChain {
     const { revision, stamp } = this.#feed!.position;
     if (this.#block.length > 0) await this.#sendBlock();
     if (pass !== this.#pass) return;
-    this.waiting.push({ id: this.#next.id, end: { ...pass.mark, revision, stamp: stamp!, timeMs } });
-    this.#next = { id: this.#newId(), bytes: 0 };
+    this.waiting.push({ ...this.#next, end: { ...pass.mark, revision, stamp: stamp!, timeMs } });
+    this.#next = { id: this.#newId(), bytes: 0, hasUsers: false };
   }
 }

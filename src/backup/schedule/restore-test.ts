@@ -35,7 +35,7 @@ export interface TestResult {
 
 /** Room for a download, its plain copy, the changed keys, and the result. */
 const roomFactor = 4;
-const stepsPerSign = 256;
+const rowsPerSign = 256;
 const passed: TestResult = { outcome: "passed", problem: "" };
 
 /**
@@ -62,16 +62,15 @@ class RestoreTest {
   readonly #storage: BackupStorage;
   readonly #order: TestOrder;
   readonly #room: string;
-  readonly #stepped: () => void;
+  readonly #moved: () => void;
+  #rowCount = 0;
 
   constructor(storage: BackupStorage, order: TestOrder, room: string, { moved }: JobHost) {
     this.#storage = storage;
     this.#order = order;
     this.#room = room;
     const checkRoom = roomCheckOf(room);
-    let steps = 0;
-    this.#stepped = () => {
-      if (++steps % stepsPerSign !== 0) return;
+    this.#moved = () => {
       moved();
       checkRoom(0);
     };
@@ -116,6 +115,10 @@ class RestoreTest {
       }),
     );
   }
+
+  readonly #stepped = (): void => {
+    if (++this.#rowCount % rowsPerSign === 0) this.#moved();
+  };
 
   #checkRoom(bytes: number): void {
     const freeBytes = freeDiskBytes(this.#room) ?? Infinity;
@@ -162,11 +165,11 @@ class RestoreTest {
       const reader = opened.adopt(new BackupReader(file), (each) => each.close());
       using fold = new Fold(
         reader,
-        toEnd(reader.check(), this.#stepped),
+        toEnd(reader.check(), this.#moved),
         { ...latestPoint, revision },
         this.#room,
       );
-      for await (const _ of fold.read(storage, path)) this.#stepped();
+      for await (const _ of fold.read(storage, path)) this.#moved();
       return await use(fold, reader);
     });
   }

@@ -8,7 +8,7 @@ export interface RotationRule {
   /** The full backup of the chain that is being written. */
   readonly current: string | undefined;
   readonly damaged: readonly string[];
-  /** The present lease time, or an earlier one. */
+  /** The lease time just before the last full backup, and the time that has passed since. */
   readonly leaseMs: number;
   readonly wallMs: number;
 }

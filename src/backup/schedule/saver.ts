@@ -1,5 +1,6 @@
 import { defaultTestEveryMs } from "../../config/backup-settings.ts";
 import { formatDuration } from "../../config/units.ts";
+import { messageOf } from "../../lib/error.ts";
 import { roundedAge } from "../../lib/text.ts";
 import { type BackupName, formatBackupName, lastBackupOf } from "../backup-name.ts";
 import type { BackupOrder, BackupResult } from "./backup-job.ts";
@@ -61,7 +62,11 @@ export class Saver {
   /** A chain that has ended, until its gap is counted. The spool of another saver may close that. */
   #ended: { readonly chain: BackupName; readonly problem: string; mayBeClosed: boolean } | undefined;
   #unscheduled = { atMs: -Infinity, pauseMs: 0 };
-  /** Undefined until the first full backup. */
+  /**
+   * This may be a copy, so its first full backup must be there long enough for the original to see it, before it removes
+   * anything. The original checks at the pace of the last saver.
+   */
+  readonly #graceMs: number;
   #rotatesFromMs: number | undefined;
   #roundAtMs = 0;
   /** Ends the pause after the present turn. */
@@ -108,6 +113,8 @@ export class Saver {
       look: new Task(clock, shift.checkMs, () => {}),
     };
     this.#tasks.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
+    this.#tasks.rotation.notBeforeMs = Infinity;
+    this.#graceMs = 2 * Math.max(shift.checkMs, record.value.checkMs ?? 0);
   }
 
   get role(): SaverRole {
@@ -285,14 +292,13 @@ export class Saver {
       const name = formatBackupName(tip.full);
       await watch.wrote(tip.full, { name, bytes: tip.bytes });
       await next.stored(tip);
-      // The files of a copy must be there long enough for the original to see them, before the copy removes anything.
-      this.#rotatesFromMs ??= clock.monotonicMs() + 2 * shift.checkMs;
+      this.#rotatesFromMs ??= clock.monotonicMs() + this.#graceMs;
       this.#tasks.rotation.notBeforeMs = this.#rotatesFromMs;
       if (!isScheduled) this.#pauseUnscheduled();
-      await this.#tasks.store.run(this.#store);
-      const last = { name, to: settings.to };
+      await this.#storeForARound();
+      const noted = { last: { name, to: settings.to }, checkMs: shift.checkMs };
       await record.update((old) =>
-        this.#custody.cluster.incarnation === tip.full.incarnation ? { ...old, last } : undefined,
+        this.#custody.cluster.incarnation === tip.full.incarnation ? { ...old, ...noted } : undefined,
       );
       this.#hasSaved ||= shift.continuousMs === undefined;
       shift.found(name);
@@ -301,6 +307,15 @@ export class Saver {
     } finally {
       next.abandon();
     }
+  }
+
+  /** Lets a new chain get its first increment before it is reported, unless the storage is slow. */
+  async #storeForARound(): Promise<void> {
+    const { clock, shift } = this.#parts;
+    const late = Promise.withResolvers<void>();
+    const timer = clock.after(Math.min(shift.checkMs, shift.continuousMs ?? 0), late.resolve);
+    await Promise.race([this.#tasks.store.run(this.#store), late.promise]);
+    timer.cancel();
   }
 
   /** A store that loses each backup must not be flooded with new ones. Only the first two come at once. */
@@ -321,7 +336,7 @@ export class Saver {
     rotation.notBeforeMs = Infinity;
     const waitMs = await this.#custody.rotate(tip && formatBackupName(tip.full));
     if (waitMs === undefined) return;
-    const atMs = Math.max(clock.monotonicMs() + waitMs, this.#rotatesFromMs ?? 0);
+    const atMs = Math.max(clock.monotonicMs() + waitMs, this.#rotatesFromMs!);
     rotation.notBeforeMs = Math.min(rotation.notBeforeMs, atMs);
   }
 
@@ -342,7 +357,7 @@ export class Saver {
       full,
       damaged,
       keyRevision: keyChange?.revision ?? 0,
-    });
+    }).catch((error: unknown): TestResult => ({ outcome: "skipped", problem: messageOf(error) }));
     // The rotation of another saver may have removed the files.
     if (this.#isFinishing || this.#custody.isSuperseded) return;
     const [timeMs, durationMs] = [clock.wallMs(), Math.ceil(clock.monotonicMs() - beganMs)];

@@ -48,7 +48,13 @@ export const snapshotListCommand: Command = {
         const { backups, chains } = await listBackups(storage, false);
         const files = backups.map((backup) => fileOf(backup, storage.addressOf(backup.name)));
         const spans = stretchesOf(chains).map(spanOf);
-        const forks = (await forkSidesOf(chains, new Lineage(storage))).map(forkOf);
+        const lineage = new Lineage(storage);
+        const forks = (await forkSidesOf(chains, lineage)).map(forkOf);
+        const last = chains.at(-1)?.name;
+        if (last !== undefined && (await lineage.heads.read(last).catch(() => undefined))?.flaw === "no key")
+          context.stderr.write(
+            "the backups are encrypted, so forks show only with their key: add --backup-key\n",
+          );
         if (call.settings.format === "json")
           context.stdout.write(withChanges(files, spans, forks).map(jsonLine).join(""));
         else {

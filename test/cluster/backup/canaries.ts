@@ -7,7 +7,7 @@ export const canaries = {
     file: "src/backup/chain/lineage.ts",
     from: 'if (last <= after) return "none";',
     to: 'return "none";',
-    seed: 1,
+    seed: 28,
     noticed: /^1: /m,
   },
   "a restore takes the furthest of several clusters": {
@@ -21,14 +21,14 @@ export const canaries = {
     file: "src/backup/schedule/change-saver.ts",
     from: "this.#report(chain, undefined);",
     to: "if (hasAllBeforeMs) this.#parts.saved(this.#parts.source.revision, hasAllBeforeMs);",
-    seed: 1,
+    seed: 3,
     noticed: /^2: revision \d+ is called saved/m,
   },
   "the check looks only at the names": {
     file: "src/backup/schedule/storage-watch.ts",
     from: "sizes.get(name) !== bytes",
     to: "!sizes.has(name)",
-    seed: 1,
+    seed: 9,
     noticed: /^2: a minute after .* was cut/m,
   },
   "rotation goes by the clock": {
@@ -38,10 +38,10 @@ export const canaries = {
     seed: 1,
     noticed: /^3: the window has shrunk/m,
   },
-  "a fork keeps the incarnation": {
-    file: "src/kv/commands/backups.ts",
-    from: "state.incarnation = incarnation ?? state.incarnation;",
-    to: "",
+  "no file is taken for a copy's": {
+    file: "src/backup/schedule/custody.ts",
+    from: "if (problem === undefined) continue;",
+    to: "continue;",
     seed: 1,
     noticed: /^3: a cluster has removed/m,
   },

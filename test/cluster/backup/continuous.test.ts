@@ -106,7 +106,7 @@ test("where two members have saved the same revisions, a restore takes the branc
   );
   await rival.addBlock(1, Bun.zstdDecompressSync(third.blocks[0]));
   const tip = { ...second, full: chain.full, bytes: third.bytesBefore };
-  await rival.append(1, tip, { ...third, timeMs: third.timeMs + 9_000 }, third);
+  await rival.append([1], tip, { ...third, timeMs: third.timeMs + 9_000 }, third);
   expect([await revisionAt(site), await site.stretches()]).toEqual([4, [["span", 1, 4]]]);
   for (const path of paths.slice(2)) rmSync(path);
   expect(await revisionAt(site)).toBe(3);
@@ -206,6 +206,8 @@ test.each(["with", "without"])(
     site.fault = "refused for increments";
     await site.put("a");
     await site.world.run(20_000);
+    // The oldest of three goes as soon as its successor is as old as the window.
+    await site.until(() => site.store.chains.length === 2, "the rotation", 2_000);
     const fulls = site.store.chains.map(({ full }) => full);
     expect(fulls.map(({ revision }) => revision)).toEqual([2, 2]);
     expect(fulls[1].timeMs - fulls[0].timeMs).toBeGreaterThanOrEqual(5_000);
@@ -216,5 +218,6 @@ test.each(["with", "without"])(
     await site.put("b");
     await site.settle();
     expect(await revisionAt(site)).toBe(3);
+    expect(site.store.chains.filter(({ name }) => name === undefined)).toEqual([]);
   },
 );

@@ -138,9 +138,14 @@ class Run {
     await this.#work(prng.pick([0, 0, everyMs]));
     const isStopped = prng.chance(1, 4);
     if (isStopped) await own.site.world.stop();
+    // While neither can list the store, both continue one chain.
+    const isBlind = !isStopped && prng.chance(1, 2);
+    if (isBlind) own.site.fault = "refused for lists";
     await site.restart();
     await copy.write(prng);
     await site.settle();
+    if (isBlind) site.fault = "refused for lists";
+    for (let count = prng.int(0, 3); count > 0; count--) await copy.write(prng);
     this.#others.push(copy);
     this.#isAlone = false;
     if (isStopped) await own.site.restart();
@@ -148,6 +153,7 @@ class Run {
     await own.write(prng);
     await own.site.settle();
     await this.#checkRestores();
+    own.site.fault = site.fault = undefined;
     await this.#work(this.#keep * everyMs);
   }
 
@@ -261,6 +267,8 @@ class Run {
 
   /** Invariant 3. Returns the violation. */
   #judgeRemoval(remover, name) {
+    // Nothing tells whose an unfinished file is. If its job still runs, that fails and is repeated.
+    if (name.includes(".unverified")) return undefined;
     const isOwn = (each) => this.#files.get(each)?.writer === remover || remover.cluster?.inherited.has(each);
     if (!isOwn(name)) return `3: a cluster has removed ${name}, which another one has written`;
     if (!isFull(name)) return undefined;

@@ -23,6 +23,7 @@ type Fault =
   | "refused"
   | "refused for increments"
   | "refused for removals"
+  | "refused for lists"
   | "unconfirmed"
   | "slow"
   | "slow for backups";
@@ -40,6 +41,10 @@ export class Site {
   /** Of the next start. */
   keys = noKeys;
   spoolBounds;
+  /** How long the storage takes for a write. */
+  writeMs = 5;
+  /** If set, the process of each restore test ends with it. */
+  testError;
   /** The number of pages and whole lists that were asked for. */
   listCount = 0;
 
@@ -180,7 +185,10 @@ export class Site {
       checkMsMax: checkMs,
       backUp: (setup, order, open) =>
         job(setup, (host) => runBackup(own(setup), order, { ...host, openSnapshot: open })),
-      testRestore: (setup, order) => job(setup, (host) => runRestoreTest(own(setup), order, host)),
+      testRestore: (setup, order) =>
+        this.testError
+          ? Promise.reject(this.testError)
+          : job(setup, (host) => runRestoreTest(own(setup), order, host)),
       openSaver: (setup) => {
         const helper = running;
         const open = async (publicKey) => ({
@@ -215,13 +223,13 @@ export class Site {
       if (has("away", ...faults)) throw new KvraftError("IO_ERROR", `the storage is ${this.fault}`);
     };
     const pause = async (...slow) => {
-      do await new Promise((resume) => clock.after(5, resume));
+      do await new Promise((resume) => clock.after(this.writeMs, resume));
       while (has(...slow));
     };
     const plain =
       (method, isList) =>
       async (...given) => {
-        refuse();
+        refuse(isList ? "refused for lists" : "away");
         if (isList) this.listCount++;
         return store.inNoTime(() => real[method](...given));
       };

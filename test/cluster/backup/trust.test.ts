@@ -244,6 +244,72 @@ test("a saver for which alone the store fails is relieved, and its spool closes 
   expect([await store.stretches(), site.status.gaps]).toEqual([[["span", 1, 5]], 0]);
 });
 
+test("a store that is slower than the rounds gets larger files, and the full backups keep their pace", async () => {
+  const { site, store } = await begun({ everyMs: 3_000 });
+  site.writeMs = 300;
+  for (let count = 0; count < 150; count++) await site.put("a").then(() => store.run(100));
+  expect(site.status.lagMs).toBeLessThan(1_500);
+  expect(site.count("made the backup")).toBeGreaterThan(4);
+  await site.settle();
+  expect(await store.stretches()).toEqual([["span", 1, 152]]);
+});
+
+test("a time within changes that have waited for the store gets the users of that time", async () => {
+  const { site, store, world } = await begun();
+  site.fault = "away";
+  await world.wait(site.client.users.add("anna", null));
+  await site.put("a").then(() => store.run(500));
+  const timeMs = world.clock.wallMs();
+  await store.run(500);
+  await world.wait(site.client.users.delete("anna"));
+  await site.put("b").then(() => store.run(500));
+  site.fault = undefined;
+  await site.settle();
+  expect([...(await store.restore({ timeMs })).machine.users.byName.keys()]).toEqual(["anna"]);
+});
+
+test.each([{}, { continuousMs: undefined }])(
+  "a copy that keeps fewer backups, and checks more often, removes none of production's (%j)",
+  async (settings) => {
+    const { site, store } = await begun({ everyMs: 4_000, keep: 10, ...settings });
+    await site.until(() => fullsOf(store).length === 4, "four backups");
+    const copy = site.copy(2, { isStopped: true });
+    Object.assign(copy.settings, { everyMs: 200, keep: 1 });
+    const before = fullsOf(store);
+    await copy.restart();
+    await copy.until(() => copy.status.fork, "the fork");
+    await store.run(3 * checkMs);
+    expect(fullsOf(store)).toEqual(expect.arrayContaining(before));
+  },
+);
+
+test("time without a leader does not shorten the window", async () => {
+  const { site, store, world } = await begun(
+    { everyMs: 10_000, keep: 2, continuousMs: undefined },
+    {},
+    { count: 3 },
+  );
+  const others = world.machines.filter((machine) => machine !== site.saver);
+  for (const machine of others) machine.crash();
+  await store.run(7_000);
+  for (const machine of others) site.start(machine);
+  const [first] = fullsOf(store);
+  await site.until(() => site.count("made the backup") === 2, "the second backup");
+  const sinceMs = store.nowMs;
+  world.machines.map(({ clock }) => (clock.skewMs = 3_600_000));
+  await site.until(() => !fullsOf(store).includes(first), "the rotation");
+  expect(store.nowMs - sinceMs).toBeGreaterThan(9_500);
+});
+
+test("a restore test whose process is lost is reported as skipped", async () => {
+  const { site } = await begun(
+    { testEveryMs: 10_000 },
+    {},
+    { testError: new Error("its process ended with SIGKILL") },
+  );
+  await site.until(() => site.status.testSkipped?.includes("SIGKILL"), "the report");
+});
+
 test("a full backup that uploads slowly under compactions gets its chain", async () => {
   const site = new Site(1, {}, {}, { count: 1, fault: "slow for backups" });
   await site.store.run(2_000);
@@ -305,6 +371,9 @@ test.each(
     await store.run(2_000);
     const late = await timeOf("late");
     await site.put("who", "last");
+    // The chain with the wrong date must not come up again when its successor is no longer the newest.
+    site.settings.everyMs = 2_000;
+    for (let count = 0; count < 4; count++) await site.put("other").then(() => store.run(1_500));
     await site.settle();
     const points = [{}, { timeMs: early }, { timeMs: late }];
     expect(await Promise.all(points.map((point) => who(store.restore(point))))).toEqual([
