@@ -133,24 +133,26 @@ test("an update that waits for an earlier one ends at its own time limit, or wit
   }));
 
 test("update changes nothing when its function throws, and gives up when its time is up", () =>
-  inCluster(async (client) => {
+  inCluster(async (client, cluster) => {
     await client.put("a", "1");
     const mistake = new RangeError("too small");
     const thrower = () => {
       throw mistake;
     };
     expect(await client.update("a", thrower).catch((error: unknown) => error)).toBe(mistake);
+    // The time ends in the function. During a write, the outcome would rightly be unknown.
+    const timeoutMs = 1000;
+    let calls = 0;
     const always = async () => {
       await client.put("a", "other");
+      if (++calls === 3) await new Promise<void>((resume) => cluster.clock.after(timeoutMs, resume));
       return "mine";
     };
-    const giveUp = async () =>
-      (await client.update("a", always, { timeoutMs: 50 }).catch((error: unknown) => error)) as KVError;
-    // If the time ends while a write is under way, the outcome is rightly unknown. That is not the case under test.
-    let late = await giveUp();
-    for (let tries = 0; tries < 20 && late.outcome === "unknown"; tries++) late = await giveUp();
+    const late = (await client
+      .update("a", always, { timeoutMs })
+      .catch((error: unknown) => error)) as KVError;
     expect([late.outcome, late.code]).toEqual(["not-done", "Deadline"]);
-    expect(late.message).toContain("other programs have changed the key");
+    expect(late.message).toContain("other programs have changed the key after 2 reads");
     expect(await client.get("a")).toBe("other");
   }));
 
