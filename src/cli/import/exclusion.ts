@@ -34,5 +34,8 @@ export function exclusionOf(globs: readonly string[], prefix: string): Exclusion
       return path.endsWith("/") ? `${path}**` : [path, `${path}/**`];
     })
     .map((path) => new Bun.Glob(path));
-  return (name) => patterns.some((pattern) => pattern.match(name));
+  const matches = (name: string): boolean => patterns.some((pattern) => pattern.match(name));
+  // A folder that is left out is not read, so each key below it must count as excluded, too.
+  return (name) =>
+    matches(name) || name.matchAll(/\//g).some(({ index }) => matches(name.slice(0, index + 1)));
 }

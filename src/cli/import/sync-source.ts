@@ -50,7 +50,8 @@ export async function folderSource(
       context,
       `git ignores ${listOf(ignored)}, but the sync does not; --exclude leaves a file out`,
     );
-  return { wanted, isExcluded: (name) => isBookkeeping(name) || isExcluded(name) };
+  const isLeftOut = forPresentKeys(isExcluded, options);
+  return { wanted, isExcluded: (name) => isBookkeeping(name) || isLeftOut(name) };
 }
 
 export async function fileSource(
@@ -61,12 +62,15 @@ export async function fileSource(
 ): Promise<SyncSource> {
   const reading = new Reading({ ...options, prefix: undefined });
   let [count, skipped] = [0, 0];
+  const leased = new Set<string>();
   async function* puts(): AsyncGenerator<ImportedPut> {
     for await (const entry of chosen(await entriesOf(chunks, path, reading), reading)) {
       const put = entry.read();
       count++;
-      if (put.hasLease) skipped++;
-      else yield put;
+      if (put.hasLease) {
+        skipped++;
+        leased.add(fromUtf8(put.key));
+      } else yield put;
     }
   }
   const wanted = await wantedKeys(withoutPrefix(puts(), options), options.prefix);
@@ -85,7 +89,13 @@ export async function fileSource(
       'the object has "key" and "value" among other members; ' +
         "give --format json to store each member as a key, or --format kvraft for one record",
     );
-  return { wanted, isExcluded: options.isExcluded ?? (() => false), guessedFormat };
+  const isLeftOut: Exclusion = (name) => leased.has(name) || options.isExcluded?.(name) === true;
+  return { wanted, isExcluded: forPresentKeys(isLeftOut, options), guessedFormat };
+}
+
+/** With --strip-prefix, a key of the source is also left out by its whole name. */
+function forPresentKeys(isLeftOut: Exclusion, { prefix, hasPrefix }: SyncOptions): Exclusion {
+  return hasPrefix ? (name) => isLeftOut(name) || isLeftOut(fromUtf8(prefix) + name) : isLeftOut;
 }
 
 export function tellSkipped(context: Context, skipped: number): void {

@@ -242,6 +242,27 @@ test(
 );
 
 test(
+  "a key that is left out of the source is never deleted",
+  onStage(async (stage) => {
+    const run = shellOf(stage);
+    for (const key of ["app/a", "app/docs/x"]) await stage.client.put(key, "0");
+    const exported = (await run("export")).out;
+    const leased = (prefix) =>
+      `{"key":"${prefix}a","value":"0"}\n{"key":"${prefix}docs/x","value":"1","lease":"00000000000000a1"}`;
+    const found = [];
+    for (const [line, stdin] of [
+      [`${sync()} --strip-prefix --exclude */docs`, exported],
+      [`${sync(folderWith({ "app/a": "0", "app/docs/x": "1" }))} --strip-prefix --exclude */docs`],
+      [`${sync(folderWith({ a: "0", "docs/x": "1" }))} --exclude {docs/,tmp/}`],
+      [sync(), leased("")],
+      [`${sync()} --strip-prefix`, leased("app/")],
+    ])
+      found.push((await run(`${line} --dry-run`, stdin)).out.replace(/dry run.*: /, ""));
+    expect(found).toEqual(Array(5).fill("0 added, 0 changed, 0 deleted, 1 unchanged\n"));
+  }),
+);
+
+test(
   "--trim removes what an editor adds to a text, and a file that git ignores gives a warning",
   onStage(async (stage) => {
     const run = shellOf(stage);
