@@ -57,6 +57,8 @@ export interface Context {
    * (130 or 143). Returns a function that removes the handler.
    */
   onInterrupt(stop: (status: InterruptStatus) => void): () => void;
+  /** Makes the process end by the signal of this status. After a mere status, a shell would go on with its script. */
+  endBySignal?(status: InterruptStatus): void;
   /** Set only when the command runs at the prompt of `repl` or `dev`. */
   readonly prompt?: PromptContext;
 }

@@ -20,6 +20,22 @@ export async function untilInterrupted<T>(
   }
 }
 
+/** After Ctrl-C, a command waits this long for the answer to a write that it has sent. */
+const lastWriteMs = 3_000;
+
+/** Waits a short time for work that was told to stop. Returns its error, or "running" if it has not ended. */
+export async function endOf(work: Promise<unknown> | undefined): Promise<unknown> {
+  const late = Promise.withResolvers<"running">();
+  const timer = setTimeout(late.resolve, lastWriteMs, "running");
+  try {
+    return await Promise.race([work?.then(() => undefined), late.promise]);
+  } catch (error) {
+    return error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
 /**
  * Runs a task that normally continues until Ctrl-C, such as `lease renew --keep-alive`. Ctrl-C or SIGTERM aborts the
  * AbortSignal passed to `run`. Waits for `run` to finish, and returns whether it was aborted.

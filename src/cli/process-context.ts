@@ -35,6 +35,10 @@ export function processContext({ exitsSoon = false } = {}): Omit<Context, "stdou
     ask,
     askSecret: async (question) => (await import("./auth/ask-secret.ts")).askSecret(question),
     onInterrupt,
+    endBySignal: (status) =>
+      void process.once("exit", () =>
+        process.kill(process.pid, status === exitStatus.interrupted ? "SIGINT" : "SIGTERM"),
+      ),
   };
 }
 

@@ -33,6 +33,11 @@ export class Terminal {
     return this.#child.pid;
   }
 
+  /** The signal that has ended the program, or null. */
+  get signal(): string | null {
+    return this.#child.signalCode;
+  }
+
   /** The terminal's flags for echo and line editing (`c_lflag` of termios). */
   get modes(): number {
     return this.#child.terminal!.localFlags;
@@ -52,7 +57,7 @@ export class Terminal {
     this.#child.terminal!.write(keys);
   }
 
-  kill(signal: "SIGKILL" | "SIGTERM" | "SIGHUP"): void {
+  kill(signal: "SIGKILL" | "SIGTERM" | "SIGHUP" | "SIGINT"): void {
     this.#child.kill(signal);
   }
 

@@ -5,6 +5,7 @@ import type { KeyRange } from "../../kv/key-range.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Context, Flag, Syntax } from "../context.ts";
+import { endOf } from "../interruption.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import type { OpenBackup } from "../snapshot/open-backup.ts";
 import { accessOf, storageFlags } from "../snapshot/places.ts";
@@ -43,15 +44,18 @@ export async function withBackupKeys(
   use: (backup: Backup, records: AsyncIterable<BackupRow, undefined>) => Promise<number>,
 ): Promise<number> {
   const ended = new AbortController();
+  let using: Promise<number> | undefined;
   try {
-    return await withBackup(context, wanted, ({ reader, checked }) =>
-      use(checked, {
+    return await withBackup(context, wanted, ({ reader, checked }) => {
+      using = use(checked, {
         [Symbol.asyncIterator]: () => recordsIn(context, reader, checked, range, ended.signal),
-      }),
-    );
+      });
+      return using;
+    });
   } finally {
-    // After Ctrl-C, `use` may still be running.
+    // After Ctrl-C, `use` may still be running, and wait for the answer to a write.
     ended.abort();
+    await endOf(using);
   }
 }
 

@@ -14,7 +14,7 @@ import { isYes } from "../kv/delete.ts";
 import { encodeText, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { quoteWord } from "../prompt/quoting.ts";
-import { tellUndo } from "./undo-hint.ts";
+import { withUndoHint } from "./undo-hint.ts";
 
 export const confirmationFlags: readonly Flag[] = [
   { name: "yes", summary: "do not ask" },
@@ -63,16 +63,15 @@ export async function takeBack(
     context.stderr.write("nothing was changed\n");
     return exitStatus.negative;
   }
-  const written: number[] = [];
-  try {
+  return withUndoHint(context, settings, work.prefix, async (onRevision, signal) => {
     const result =
       isDryRun || count === 0
         ? preview
         : await applySteps(
             client,
-            withProgress(context, "writing", work.steps(nowMs)),
+            withProgress(context, "writing", work.steps(nowMs), signal),
             work.again,
-            (revision) => written.push(revision),
+            onRevision,
           );
     const { conflict } = result.counts;
     const left = conflict === 0 ? "" : `; left ${keysText(conflict)} that changed ${work.since}`;
@@ -80,23 +79,24 @@ export async function takeBack(
     const late = linesOf(call, result, conflict > preview.counts.conflict ? ["conflict"] : []);
     context.stdout.write(isJson ? jsonLine(work.json(result, isDryRun)) : late + sum);
     return conflict === 0 ? exitStatus.done : exitStatus.negative;
-  } finally {
-    tellUndo(context, settings, work.prefix, written);
-  }
+  });
 }
 
 async function* withProgress(
   { stderr }: Context,
   doing: string,
   steps: AsyncIterable<RollbackStep>,
+  signal?: AbortSignal,
 ): AsyncGenerator<RollbackStep> {
   const progress = new ProgressLine(stderr);
   let count = 0;
   try {
     for await (const step of steps) {
+      signal?.throwIfAborted();
       if (++count % 100 === 0) progress.show(() => `${doing}: ${count} keys`);
       yield step;
     }
+    signal?.throwIfAborted();
   } finally {
     progress.clear();
   }

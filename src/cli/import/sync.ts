@@ -4,7 +4,7 @@ import { KvraftError } from "../../lib/error.ts";
 import { defaultKeySeparators } from "../../lib/key-separators.ts";
 import type { Call, Client, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellUndo } from "../history/undo-hint.ts";
+import { withUndoHint } from "../history/undo-hint.ts";
 import { tellProblem } from "../output/messages.ts";
 import { encodeText, jsonField, jsonLine } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
@@ -27,15 +27,17 @@ export function syncPrefix(
     const plan = await planSync(client, prefix, source.wanted, source.isExcluded);
     if (options.hasPrefix === undefined) checkPrefixIsNotDoubled(prefix, source, plan);
     checkIsNoErrorPage(prefix, source, plan);
-    const revision = call.flags.has("dry-run") ? plan.revision : await applySync(client, plan);
-    if (revision === undefined) {
-      const problem = `somebody has changed ${quoteWord(prefix)} meanwhile; check with --dry-run, and sync again`;
-      tellProblem(context, "ConditionFalse", `kvraft: Cannot sync, and nothing was changed: ${problem}`);
-      return exitStatus.negative;
-    }
-    context.stdout.write(reportOf(call, plan, revision));
-    tellUndo(context, call.settings, prefix, revision === plan.revision ? [] : [revision]);
-    return exitStatus.done;
+    return withUndoHint(context, call.settings, prefix, async (onRevision) => {
+      const revision = call.flags.has("dry-run") ? plan.revision : await applySync(client, plan);
+      if (revision === undefined) {
+        const problem = `somebody has changed ${quoteWord(prefix)} meanwhile; check with --dry-run, and sync again`;
+        tellProblem(context, "ConditionFalse", `kvraft: Cannot sync, and nothing was changed: ${problem}`);
+        return exitStatus.negative;
+      }
+      context.stdout.write(reportOf(call, plan, revision));
+      if (revision !== plan.revision) onRevision(revision);
+      return exitStatus.done;
+    });
   });
 }
 

@@ -2,7 +2,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellUndo } from "../history/undo-hint.ts";
+import { withUndoHint } from "../history/undo-hint.ts";
 import { tellError } from "../output/messages.ts";
 import { decodeArgument, printDone } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
@@ -93,17 +93,11 @@ async function deletePrefix(context: Context, client: Client, call: Call, prefix
       return exitStatus.negative;
     }
   }
-  const revisions: number[] = [];
-  try {
-    const deleted = await client.deleteRange(
-      { prefix },
-      { onRevision: (revision) => revisions.push(revision) },
-    );
+  return withUndoHint(context, call.settings, prefix, async (onRevision) => {
+    const deleted = await client.deleteRange({ prefix }, { onRevision });
     printDone(context, call.settings, `${deleted}`, { deleted });
     return exitStatus.done;
-  } finally {
-    tellUndo(context, call.settings, prefix, revisions);
-  }
+  });
 }
 
 export function isYes(answer: string): boolean {

@@ -107,3 +107,33 @@ test("at a terminal, a deletion, a sync and a rollback show the undo of exactly 
     expect(await state()).toEqual(before);
   }
 });
+
+test("Ctrl-C in a rollback shows the undo of all that was written, and still ends a script", async () => {
+  const client = cluster.client({ timeoutMs: 60_000 });
+  const space = client.namespace("c/");
+  const puts = Array.from({ length: 5000 }, (_, at) => ({ type: "put", key: `${at}`, value: "1" }));
+  const empty = await client.put("before", "1");
+  const backup = join(cluster.folder, "empty.kvraft");
+  expect((await cluster.cli(["snapshot", "save", backup])).code).toBe(0);
+  for (let folder = 0; folder < 12; folder++) await space.namespace(`${folder}/`).batch(puts);
+  for (const args of [
+    ["rollback", "--to", `${empty}`],
+    ["rollback", "--backup", backup, "--to", "latest"],
+  ]) {
+    const since = await client.put("before", "1");
+    const terminal = new Terminal(
+      ["-e", cluster.endpoints, ...args, "--prefix", "c/", "--yes"],
+      cluster.folder,
+    );
+    for await (const _ of space.watch({ prefix: "", from: since + 1 })) break;
+    terminal.kill("SIGINT");
+    await terminal.see(` -e ${cluster.endpoints}\r\n`, 60_000);
+    await terminal.ended();
+    expect(terminal.signal).toBe("SIGINT");
+    const [, line, revisions] = /to take this back: kvraft (undo ([\d ]+) .*)\r/.exec(terminal.shown);
+    const own = await Array.fromAsync(space.changes({ since, maxKeys: 0 }), ({ revision }) => revision);
+    expect([own.reverse().join(" "), (await space.count()) > 0]).toEqual([revisions, true]);
+    expect((await cluster.cli([...line.split(" "), "--yes"])).code).toBe(0);
+    expect(await space.count()).toBe(60_000);
+  }
+});
