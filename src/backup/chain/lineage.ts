@@ -25,6 +25,10 @@ type Overlap = Moment | "equal" | "none" | "unreadable";
 const nameErrorMs = 1_000;
 /** Of chains that end at one revision, so many are read to find the newest. */
 const tiesMax = 64;
+/** So many of the newest chains are searched for a fork, so many at once. */
+const [chainsMax, concurrency] = [256, 8];
+/** Histories that have parted stay apart, so the end of an old branch tells enough. */
+const lastRevisions = 64;
 
 export class Lineage {
   readonly heads: FileHeads;
@@ -68,16 +72,20 @@ export class Lineage {
     point: RestorePoint = latestPoint,
   ): Promise<Rival[]> {
     const { revision, timeMs } = chosen.full;
-    // A branch that has ended before the chosen chain began, by both revision and time, is its past.
+    // Only a branch that has ended before the chosen chain began, by both revision and time, can be its past.
     const isRecent = (moment: Moment) => moment.revision > revision || moment.timeMs >= timeMs;
-    const recent = chains.filter(({ full, increments }) => isRecent(full) || increments.some(isRecent));
-    const branches = recent.flatMap(splitBranches).filter(({ name }) => name !== undefined);
+    const begun = chains.filter(({ name, full }) => name !== undefined && !isBeyond(full, point));
+    const branches = begun.slice(-chainsMax).flatMap(splitBranches);
+    const judge = async (chain: Chain): Promise<Rival[]> => {
+      if (lastNameOf(chain) === lastNameOf(chosen)) return [];
+      const isJudged = isRecent(chain.full) || chain.path.some(isRecent);
+      const verdict = isJudged ? await this.#judge(chain, chosen, chains, point) : "same history";
+      if (verdict !== "same history") return [{ chain, isProven: verdict === "other history" }];
+      return (await this.#wasLeftBehind(chain, chosen, branches)) ? [{ chain, isProven: true }] : [];
+    };
     const rivals: Rival[] = [];
-    for (const chain of branches) {
-      if (lastNameOf(chain) === lastNameOf(chosen) || isBeyond(chain.full, point)) continue;
-      const verdict = await this.#judge(chain, chosen, chains, point);
-      if (verdict !== "same history") rivals.push({ chain, isProven: verdict === "other history" });
-    }
+    for (let at = 0; at < branches.length; at += concurrency)
+      rivals.push(...(await Promise.all(branches.slice(at, at + concurrency).map(judge))).flat());
     return rivals;
   }
 
@@ -102,6 +110,22 @@ export class Lineage {
     return found;
   }
 
+  /**
+   * Whether a branch that ends before the chosen chain has other changes than one that goes further. It may be the end of
+   * the original, whose copy has run on.
+   */
+  async #wasLeftBehind(chain: Chain, chosen: Chain, branches: readonly Chain[]): Promise<boolean> {
+    const { revision } = chain.reach;
+    if (revision > chosen.full.revision) return false;
+    const further = branches.filter(
+      (each) => each !== chain && each.full.revision < revision && each.reach.revision >= revision,
+    );
+    for (const each of further)
+      if (typeof (await this.#compare(chain, each, latestPoint, revision - lastRevisions)) === "object")
+        return true;
+    return false;
+  }
+
   async #judge(
     other: Chain,
     chosen: Chain,
@@ -116,7 +140,8 @@ export class Lineage {
     const isKin = await this.#areKin(other, chosen);
     if (isKin === false) return "other history";
     if (overlap === "equal" || !isInverted(other, chosen)) return "same history";
-    if (isKin && other.reach.revision === other.full.revision) return "same history";
+    if (isKin && (other.reach.revision === other.full.revision || (await this.#precedes(other, chosen))))
+      return "same history";
     // The times are out of order. That was a wrong clock if a chain takes up the lower one where that ends.
     const lower =
       (other.reach.revision - chosen.reach.revision || other.full.revision - chosen.full.revision) <= 0
@@ -127,6 +152,16 @@ export class Lineage {
     ))
       if (typeof (await this.#compare(lower, next, latestPoint)) !== "object") return "same history";
     return "doubtful";
+  }
+
+  /** Whether the last file of `earlier` lies before the full backup of `later` by all that no clock can move. */
+  async #precedes(earlier: Chain, later: Chain): Promise<boolean> {
+    const [last, first] = [await this.heads.find(lastNameOf(earlier)), await this.heads.find(later.name)];
+    if (last?.writer === undefined || first?.writer === undefined) return false;
+    const fields = ["revision", "index", "term", "clockMs"] as const;
+    return (
+      hasCommitted(first.writer, last.writer) === true && fields.every((field) => last[field] <= first[field])
+    );
   }
 
   /** Whether one cluster has committed the writers of both. Undefined if the files cannot tell. */
@@ -142,9 +177,9 @@ export class Lineage {
     return hasCommitted(later, later === first ? second : first);
   }
 
-  async #compare(a: Chain, b: Chain, point: RestorePoint): Promise<Overlap> {
+  async #compare(a: Chain, b: Chain, point: RestorePoint, since = 0): Promise<Overlap> {
     const shared = a.path.findLast((file, at) => file.name === b.path[at]?.name);
-    const after = Math.max(a.full.revision, b.full.revision, shared?.revision ?? 0);
+    const after = Math.max(a.full.revision, b.full.revision, shared?.revision ?? 0, since);
     const last = Math.min(a.reach.revision, b.reach.revision, point.revision);
     if (last <= after) return "none";
     try {

@@ -235,7 +235,11 @@ export class Saver {
       this.#endsAtMs = clock.monotonicMs() + retryMsMax;
       return;
     }
-    this.#isRelieved = wasSuperseded && others.some((role) => role !== "relieved");
+    // A successor that fails gives the work back to one for which the storage works again.
+    const { hasChain, hasWaiting } = this.#changes;
+    const isWorking = hasChain && !hasWaiting && this.#tasks.store.problem === undefined;
+    this.#isRelieved =
+      wasSuperseded && others.some((role) => role !== "relieved" && !(role === "failing" && isWorking));
     const needsWriter = wasSuperseded || (custody.writer === undefined && record.isReplicated);
     if (needsWriter && !this.#isRelieved && !this.isBackingUp) await custody.commitWriter();
   }

@@ -93,6 +93,34 @@ test.each([7, 8])("at level %d, the branches of a copy are told apart by their c
   expect(await answersTo(store, question)).toContainAllValues(["production", "copy"]);
 });
 
+test("a restore asks although production's branch has ended several chains ago, and its copy has run on", async () => {
+  const site = new Site(1, { everyMs: 3_000 }, { levelMax: 7 }, { count: 1 });
+  const { store } = site;
+  await site.settle();
+  const copy = site.copy(2, { isStopped: true });
+  copy.start(copy.world.machines[0], { levelMax: 7 });
+  await copy.settle();
+  await Promise.all([site.put("who", "production"), copy.put("who", "copy")]);
+  await site.settle();
+  site.destroy();
+  while (copy.count("made the backup") < 3) await copy.put("more").then(() => store.run(500));
+  const question = await refusalOf(store.restore());
+  expect(question).toContain("the backups have two histories");
+  expect(await answersTo(store, question)).toContainAllValues(["production", "copy"]);
+});
+
+test("a saver whose successor fails takes the work back", async () => {
+  const { site, store, world } = await begun({ everyMs: 6_000 }, {}, { count: 3 });
+  const [first, [second, third]] = [site.saver, world.machines.filter((machine) => machine !== site.saver)];
+  third.crash();
+  Object.assign(site, { fault: "refused", faultyMachine: first });
+  await site.put("a");
+  await site.until(() => site.statuses[second.place].saver, "the second one's claim");
+  site.faultyMachine = second;
+  await store.run(9_000);
+  expect([site.statuses[first.place].saver, site.count("made the backup")]).toEqual(["saving", 2]);
+});
+
 test("below level 8, a fork is reported, and stops rotation", async () => {
   const { site, store } = await begun({ everyMs: 2_000, keep: 1 }, { levelMax: 7 });
   const copy = site.copy(2, { isStopped: true });
