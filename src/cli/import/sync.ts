@@ -27,6 +27,7 @@ export function syncPrefix(
     const plan = await planSync(client, prefix, source.wanted, source.isExcluded);
     if (options.hasPrefix === undefined) checkPrefixIsNotDoubled(prefix, source, plan);
     checkIsNoErrorPage(prefix, source, plan);
+    checkHasNoEnvNames(prefix, source, plan);
     return withUndoHint(context, call.settings, prefix, async (onRevision) => {
       const revision = call.flags.has("dry-run") ? plan.revision : await applySync(client, plan);
       if (revision === undefined) {
@@ -83,6 +84,20 @@ function checkIsNoErrorPage(prefix: Bytes, { wanted, guessedFormat }: SyncSource
   throw cannotSync(
     `the source looks like the error page of a server, and has none of the keys of ${quoteWord(prefix)}; ` +
       `check the file, or give --format ${guessedFormat}`,
+  );
+}
+
+/** `export --env-names` gives `db/max-conn` as `DB_MAX_CONN`. A sync of that file would rename every key. */
+function checkHasNoEnvNames(prefix: Bytes, { wanted, guessedFormat }: SyncSource, plan: SyncPlan): void {
+  if (guessedFormat === undefined || keepsAnyKey(plan)) return;
+  const plain = (key: Bytes): string => fromUtf8(key.subarray(prefix.length)).replaceAll(/[^a-z0-9]/gi, "");
+  const deleted = new Set(
+    plan.steps.flatMap(({ action, key }) => (action === "delete" ? plain(key).toUpperCase() : [])),
+  );
+  if (!wanted.every(({ key }) => deleted.has(plain(key)))) return;
+  throw cannotSync(
+    `the source looks like an export with --env-names, and would rename every key of ${quoteWord(prefix)}; ` +
+      `export without that flag, or give --format ${guessedFormat}`,
   );
 }
 

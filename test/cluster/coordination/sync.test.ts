@@ -168,6 +168,7 @@ test(
       ["a.json", '{"message":"Not Found","status":"404"}', "--format json", "app/message app/status"],
       ["a.properties", "<html>\n", "--format properties", "app/<html>"],
       ["a.json", "c=1", "--format env", "app/c"],
+      ["a.env", "A=1\nB=2", "--format env", "app/A app/B"],
       ["a.env", '{"c":1}', "--format json", "app/c"],
       ["a.yaml", '{"key":"c","value":"1"}', "--format kvraft", "app/c"],
       ["a.json", '{"a":"1","key":"k","value":"v"}', "--format json", "app/a app/key app/value"],
