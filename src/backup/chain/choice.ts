@@ -56,6 +56,8 @@ export class ChainChoice {
     const rivals = await this.#rivalsOf(found.chain, own, point);
     for (const chain of await this.lineage.disowning(found.chain, chains, found.point))
       rivals.push({ chain, isProven: true });
+    for (const chain of await this.#laterSidesOf(found.chain, chains, begun))
+      rivals.push({ chain, isProven: true });
     if (rivals.length > 0)
       throw await this.question(actionOf(point), causeOf(rivals), sidesOf(found.chain, rivals));
     return { chain: checkReach(found.chain, own, found.point), point: found.point };
@@ -124,6 +126,25 @@ export class ChainChoice {
     return (await this.lineage.rivalsOf(chosen, own, point)).filter(
       ({ chain, isProven }) => isProven || point.revision === Infinity || hasReached(chain.reach, point),
     );
+  }
+
+  /**
+   * Returns the first chains of the other sides of a fork that `chosen` has come from, if they begin after the point. The
+   * meant side may have had the point, and its rotation may have removed it.
+   */
+  async #laterSidesOf(chosen: Chain, chains: readonly Chain[], begun: readonly Chain[]): Promise<Chain[]> {
+    const begunKeys = new Set(begun.map(({ full }) => clusterKeyOf(full)));
+    const later = chains.filter(({ name, full }) => name !== undefined && !begunKeys.has(clusterKeyOf(full)));
+    const firsts = Array.from(
+      Map.groupBy(later, ({ full }) => clusterKeyOf(full)).values(),
+      ([first]) => first!,
+    );
+    const sides: Chain[] = [];
+    for (const chain of await this.#familyOf(chosen, [chosen, ...firsts])) {
+      const parents = (await this.lineage.heads.find(chain.name))?.writer?.parents;
+      if (chain !== chosen && !parents?.includes(clusterKeyOf(chosen.full))) sides.push(chain);
+    }
+    return sides;
   }
 
   /** Returns those of the chains whose incarnations have a common past with that of `chain`. */
