@@ -2,7 +2,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { forkSidesOf } from "../../../src/backup/chain/forks.ts";
+import { decodeIncrement } from "../../../src/backup/chain/increment.ts";
 import { Lineage } from "../../../src/backup/chain/lineage.ts";
+import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
 import { cleanUp } from "../../unit/backup/folders.ts";
 import { checkMs, Site } from "./site.ts";
@@ -412,16 +414,19 @@ test.each(
   },
 );
 
-test("a time before the snapshot of a full backup does not get its writes", async () => {
-  const site = new Site(1, { continuousMs: undefined, everyMs: 3_000 }, {}, { count: 1 });
-  const { store, world } = site;
-  const sent = [];
-  while (site.count("made the backup") < 4)
-    sent.push([world.clock.wallMs(), await site.put("who"), await store.run(90)]);
-  for (const [timeMs, revision] of sent) {
-    const restored = await store.restore({ timeMs: timeMs - 1 }).catch(() => undefined);
-    expect(restored?.backup.revision ?? 0).toBeLessThan(revision);
-  }
+test("a time just before the snapshot of a full backup does not get its writes", async () => {
+  const site = new Site(1, {}, {}, { count: 1, fault: "away" });
+  const [{ store, world }, sent] = [site, []];
+  await store.run(1_000);
+  site.fault = undefined;
+  while (site.count("made the backup") === 0)
+    sent.push([world.clock.wallMs(), await site.put("who"), await store.run(30)]);
+  const { full } = store.chains[0];
+  // Its name has whole seconds, so by that it seems to be older than these writes.
+  const late = sent.filter(([timeMs, revision]) => timeMs > full.timeMs && revision <= full.revision);
+  expect(late.length).toBeGreaterThan(0);
+  for (const [timeMs] of late)
+    expect(await refusalOf(store.restore({ timeMs }))).toContain("the first saved state is");
 });
 
 test("a long chain is checked with a few pages, and in turn", async () => {
@@ -478,3 +483,23 @@ test.each([
     expect(await who(store.restore())).toBe("production");
   },
 );
+
+test("a chain whose files are whole, but give other keys than the next full backup, fails the restore test", async () => {
+  const { site, store } = await begun({ everyMs: 2_000 });
+  await site.until(() => site.count("made the backup") === 2, "a backup");
+  const [{ full, name, path }] = store.chains;
+  const [before, last] = path.slice(-2).map((file) => decodeIncrement(readFileSync(store.pathOf(file.name))));
+  rmSync(store.pathOf(path.at(-1).name));
+  const changes = Buffer.from(Bun.zstdDecompressSync(last.blocks[0]));
+  changes.write("P", changes.indexOf("production"));
+  const { writer } = saverSideOf(
+    store.folder,
+    async () => store.storage,
+    () => 0,
+  );
+  await writer.addBlock(1, changes);
+  await writer.append([1], { ...before, full, bytes: last.bytesBefore }, last, last);
+  Object.assign(site.settings, { everyMs: 3_600_000, testEveryMs: 86_400_000 });
+  await site.until(() => site.status.testFailure, "the failure");
+  expect(site.status.testFailure).toContain(`${name} gives other keys at revision 2`);
+});
