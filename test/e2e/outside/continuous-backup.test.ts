@@ -14,7 +14,7 @@ import { startSeaweedFs } from "./seaweedfs.ts";
 
 afterAll(cleanUp);
 
-/** Runs the block of the page Recovery that restores the time `$good`, with `flags` for these members. */
+/** Runs the block of the page Recovery that restores the time `$moment`. The caller starts the members. */
 async function restoreByThePage(members, env) {
   const blocks = consoleBlocks(await Bun.file(`${root}/docs/recovery.md`).text(), "shell-session");
   const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`);
@@ -24,12 +24,12 @@ async function restoreByThePage(members, env) {
   );
   const preamble = `exec 2>&1; own=(none ${own.join(" ")})
     flags() { echo "\${own[$1]} --initial-cluster ${cluster}"; }
+    member() { :; }
     kvraft() { "${binary}" "$@"; }
     etcdutl() { "${await etcdTool("etcdutl")}" "$@"; }`;
   const cwd = temporaryFolder();
-  for (const { command, expected } of blocks.find((block) =>
-    block.some((step) => step.command.includes("--to $good")),
-  )) {
+  const block = blocks.find((steps) => steps.some(({ command }) => command.includes("convert $backups")));
+  for (const { command, expected } of block.filter((step) => !step.command.startsWith("etcdctl"))) {
     const output = await outputOf(["bash", "-ec", `${preamble}\n${command}`], { env, cwd });
     expect(isExpected(expected, output), output).toBe(true);
   }
@@ -79,7 +79,7 @@ test("the commands of the page Recovery bring back the objects of the moment bef
   const loseAll = () => members.map((member) => rmSync(directoryOf(member), { recursive: true }));
 
   loseAll();
-  await restoreByThePage(members, { ...env, good });
+  await restoreByThePage(members, { ...env, backups: to, moment: good });
   const compare = async (client) => {
     await using _ = await startApiServer();
     expect(await objects()).toEqual(before);
@@ -90,7 +90,7 @@ test("the commands of the page Recovery bring back the objects of the moment bef
 
   // A second restore repeats the cluster id and the revisions. It neither continues nor removes the chain of the first.
   loseAll();
-  await restoreByThePage(members, { ...env, good });
+  await restoreByThePage(members, { ...env, backups: to, moment: good });
   await whileServing(members, async (client) => awaitSaved(client, await client.put("second", "1")), {}, env);
   const [first, second] = (await list()).filter(({ kind, incarnation }) => kind === "span" && incarnation);
   expect(first.clusterId).toBe(second.clusterId);
