@@ -103,6 +103,8 @@ test("a small write does not keep the memory of the large request that arrived w
   await cluster.awaitEqual();
   process.stdout.write(`800 small writes with 160 MiB around them: ${before} MiB before, ${after} after\n`);
   expect(after - before).toBeLessThan(16);
+  // A read need not see writes that were never acknowledged, but they are committed before a later write.
+  await cluster.client({ timeoutMs: hangMs }).put("after", "");
   // A refused write would keep no memory either.
   expect(await cluster.client().count({ prefix: "k" })).toBeGreaterThan(0);
 });
