@@ -3,6 +3,7 @@ import { leaseIdAt } from "../kv/lease/lease-id.ts";
 import { leaseKeysRead } from "../kv/lease/lease-read.ts";
 import { ttlMsMax } from "../kv/state-limits.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import { ServiceError } from "../service/service-error.ts";
 import { asServer, permit } from "./admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "./call.ts";
 import { errors } from "./errors.ts";
@@ -132,10 +133,17 @@ function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"Le
     count--;
     call.send({ header: call.header(revision), ID, TTL: secondsOf(ttlMs) });
   };
+  /** The long command may outlast the timeout of a request, and a failure would end the stream for all its leases. */
+  const decide = (ID: bigint): Promise<Renewed> =>
+    call.db.renew(call, leaseOf(ID)).catch((error: unknown) => {
+      if (error instanceof ServiceError && error.status === "CommitTimeout" && !call.isGone)
+        return decide(ID);
+      throw error;
+    });
   const answer = (ID: bigint, renewed: Renewed): void => {
     const isUndecided = renewed.ttlMs === undecidedTtlMs;
     if (!isUndecided && !behind.has(ID)) return send(ID, renewed);
-    const decided = isUndecided ? call.db.renew(call, leaseOf(ID)) : renewed;
+    const decided = isUndecided ? decide(ID) : renewed;
     const last: Promise<void> = Promise.all([decided, behind.get(ID)]).then(([each]) => {
       if (behind.get(ID) === last) behind.delete(ID);
       send(ID, each);
