@@ -3,24 +3,16 @@ import { hasCode } from "../../client/kv-error.ts";
 import { presentRevisionOf } from "../../client/reads/present-revision.ts";
 import { jsonField, originJson, versionJson } from "../../json/records.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
-import { rangeOfKey, rangeOfPrefix } from "../../kv/key-range.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import {
-  bytesFlag,
-  limitFlag,
-  numberFlag,
-  prefixFlag,
-  rangeOptions,
-  revisionFlag,
-} from "../kv/range-flags.ts";
+import { limitFlag, numberFlag, prefixFlag, rangeOptions, revisionFlag } from "../kv/range-flags.ts";
 import { longFlag, writeField, writeOrigin } from "../kv/record-lines.ts";
 import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { keyNotFound, tellProblem } from "../output/messages.ts";
-import { decodeArgument, jsonText } from "../output/output.ts";
+import { jsonText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
+import { keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 
 /** A revision with more keys is summed up in one line. */
@@ -67,23 +59,20 @@ export const historyCommand: Command = {
     "kvraft history --prefix app/ --long --since '10 minutes ago'",
   ],
   run: async (context, call) => {
-    const [[text], prefix] = [call.positionals, bytesFlag(call, "prefix")];
-    if ((text === undefined) === (prefix === undefined))
-      throw usageError("history needs either a key or --prefix P", historyCommand);
-    const key = prefix ?? decodeArgument(text!, call.settings.encoding, "key");
+    const { key, isPrefix, range: keys } = keyOrPrefixOf(call, historyCommand);
     const limit = numberFlag(call, "limit", historyCommand);
     const revision = numberFlag(call, "revision", historyCommand);
     const moment = momentFlag(call, "since", historyCommand);
     return withClient(context, call.settings, async (client) => {
-      const range = rangeOptions(prefix === undefined ? rangeOfKey(key) : rangeOfPrefix(key));
+      const range = rangeOptions(keys);
       const since = moment === undefined ? 0 : await revisionOf(context, client, range, moment);
       const bounds = { ...(limit && { limit }), ...(revision && { revision }) };
-      const count = await (prefix === undefined ? printVersions : printChanges)(context, call, client, key, {
+      const count = await (isPrefix ? printChanges : printVersions)(context, call, client, key, {
         ...bounds,
         since,
       });
       if (count > 0) return exitStatus.done;
-      if (prefix === undefined && moment === undefined) return keyNotFound(context);
+      if (!isPrefix && moment === undefined) return keyNotFound(context);
       tellProblem(context, "ErrNoKey", "no changes");
       return exitStatus.negative;
     });

@@ -6,17 +6,17 @@ import {
   stepsBetween,
 } from "../../client/writes/rollback.ts";
 import { rollbackJson } from "../../json/rollback.ts";
-import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../../kv/key-range.ts";
+import type { KeyRange } from "../../kv/key-range.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { withoutControls } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
-import { bytesFlag, prefixFlag, rangeOptions } from "../kv/range-flags.ts";
+import { prefixFlag, rangeOptions } from "../kv/range-flags.ts";
 import { tellWarning } from "../output/messages.ts";
-import { decodeArgument } from "../output/output.ts";
 import type { WantedBackup } from "../snapshot/with-backup.ts";
 import { withClient } from "../with-client.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "./backup-keys.ts";
+import { keyOrPrefixOf } from "./key-or-prefix.ts";
 import { type GivenMoment, momentFlag, targetAt } from "./moment.ts";
 import { checkCanConfirm, confirmationFlags, type TakeBack, takeBack } from "./take-back.ts";
 import { namingBackups } from "./way-to-backup.ts";
@@ -64,11 +64,7 @@ export const rollbackCommand: Command = {
     "kvraft rollback --prefix user/ --backup backups --to '2 days ago' --only-deleted",
   ],
   run: async (context, call) => {
-    const [[text], prefix] = [call.positionals, bytesFlag(call, "prefix")];
-    if ((text === undefined) === (prefix === undefined))
-      throw usageError("rollback needs either a key or --prefix P", rollbackCommand);
-    const key = prefix ?? decodeArgument(text!, call.settings.encoding, "key");
-    const range = prefix === undefined ? rangeOfKey(key) : rangeOfPrefix(key);
+    const { key, range } = keyOrPrefixOf(call, rollbackCommand);
     const source = wantedBackupOf(context, call, rollbackCommand) ?? momentFlag(call, "to", rollbackCommand);
     if (source === undefined)
       throw usageError(
