@@ -81,7 +81,7 @@ function* rowsOf(backup: Backup, saved: Iterable<SavedRow>, revision: number): G
  * Returns the stored value of a lease with `clockAheadMs` added to its deadline. A restore advances the lease clock by the
  * same amount, so the lease keeps its remaining time.
  */
-function restoredLease(value: Bytes): Bytes {
+export function restoredLease(value: Bytes): Bytes {
   try {
     const { ttlMs, deadlineMs } = decodeLeaseTimes(value);
     return encodeLeaseTimes({ ttlMs, deadlineMs: checkTime(deadlineMs) + clockAheadMs });
@@ -98,10 +98,22 @@ function restoredLease(value: Bytes): Bytes {
  * prevent this, it refuses all sessions that began at or before `bornFloorMs`, a time `bornAheadMsMax` after the backup. Its
  * lease clock starts after `bornFloorMs`, so it accepts new sessions.
  */
-function restoredMeta({ level, clockMs, expiringKeys }: Backup, revision: number): Bytes {
+export function restoredMeta(
+  { level, clockMs, expiringKeys }: Pick<Backup, "level" | "clockMs" | "expiringKeys">,
+  revision: number,
+  historyBytes = 0,
+): Bytes {
   const bornFloorMs = clockMs + bornAheadMsMax;
   const empty = readMeta({ get: () => undefined });
   const clock = { clockMs: clockMs + clockAheadMs, wallMs: clockMs + clockAheadMs, bornFloorMs };
   const walkFrom = expiringKeys === undefined ? empty.walkFrom : expiryIndexStart;
-  return encodeMeta({ ...empty, walkFrom, level, revision, compactRevision: revision, ...clock });
+  return encodeMeta({
+    ...empty,
+    walkFrom,
+    level,
+    revision,
+    compactRevision: revision,
+    historyBytes,
+    ...clock,
+  });
 }

@@ -67,7 +67,7 @@ export function savedRowOf(row: StateRow): SavedRow | undefined {
  *
  * Throws FORMAT for an unknown key prefix, so that a backup never drops data silently.
  */
-export function kindOfRow({ key }: StateRow): "user" | "meta" | "other" | "left out" {
+export function kindOfRow({ key }: Pick<StateRow, "key">): "user" | "meta" | "other" | "left out" {
   const [first] = key;
   if (first === userByte) return "user";
   if (first === metaKey[0]) return "meta";

@@ -188,6 +188,12 @@ export class StoppedNode {
     return stored;
   }
 
+  /** About the size of the entries that `replay` would apply. */
+  get unappliedBytes(): number {
+    const { bytes, firstIndex, lastIndex } = this.#log;
+    return (bytes * (this.#target - this.#index)) / Math.max(1, lastIndex - firstIndex + 1);
+  }
+
   /** Returns the last list of members that the node has, committed or not. */
   readMembers(): Members {
     let newest = this.#machine.configuration;
@@ -206,15 +212,25 @@ export class StoppedNode {
 
   /** Applies the log entries that the store does not have yet. */
   *replay(): Generator<ExaminationProgress> {
+    yield* this.#replayOn(this.#machine);
+    this.#index = this.#target;
+  }
+
+  /** Applies them to a copy of the store instead. Call it before `replay`. */
+  replayOnCopy(copy: Store): Generator<ExaminationProgress> {
+    return this.#replayOn(replayOf(new StateMachine(copy, this.#index, this.#options.level)));
+  }
+
+  *#replayOn(machine: Replay): Generator<ExaminationProgress> {
     const from = this.#index;
-    while (this.#index < this.#target) {
-      for (const entry of this.#log.slice(this.#index + 1, this.#target + 1, sliceBytesMax)) {
-        this.#machine.apply(entry);
-        this.#index = entry.index;
+    for (let index = from; index < this.#target; ) {
+      for (const entry of this.#log.slice(index + 1, this.#target + 1, sliceBytesMax)) {
+        machine.apply(entry);
+        index = entry.index;
       }
-      yield { done: this.#index - from, total: this.#target - from };
+      yield { done: index - from, total: this.#target - from };
     }
-    this.#machine.save();
+    machine.save();
   }
 
   /** Returns all replicated rows in the order of their keys. Call `replay` first. */

@@ -16,6 +16,16 @@ const openFlags = {
   read: fs.constants.O_RDONLY,
 } as const;
 
+const linkRefusals: ReadonlySet<string | undefined> = new Set([
+  "EPERM",
+  "EACCES",
+  "EXDEV",
+  "EMLINK",
+  "ENOTSUP",
+  "EOPNOTSUPP",
+  "ENOSYS",
+]);
+
 /** The disk of this machine, through node:fs. */
 export class BunDisk implements Disk {
   createFolder(path: string, access?: "private"): void {
@@ -103,6 +113,18 @@ export class BunDisk implements Disk {
 
   rename(from: string, to: string): void {
     attempt(`rename to "${to}"`, from, () => fs.renameSync(from, to));
+  }
+
+  link(from: string, to: string): boolean {
+    return attempt(`link to "${to}"`, from, () => {
+      try {
+        fs.linkSync(from, to);
+        return true;
+      } catch (error) {
+        if (linkRefusals.has(codeOf(error))) return false;
+        throw error;
+      }
+    });
   }
 
   remove(path: string, freeing: "now" | "soon" = "now"): void {

@@ -37,6 +37,11 @@ export interface Disk {
   /** Renames a file or a folder. The new name is durable only after `syncFolder`. */
   rename(from: string, to: string): void;
   /**
+   * Gives a file a second name, which is durable only after `syncFolder`. Returns false if the file system has no hard
+   * links, or allows none here.
+   */
+  link?(from: string, to: string): boolean;
+  /**
    * Removes a file. A missing file is not an error. The removal is durable only after `syncFolder`. If `freeing` is "soon",
    * the file disappears at once, but its disk space may be freed in the background, because that is slow.
    */

@@ -1,13 +1,13 @@
 /** The setting `forceNewCluster`: decides whether the data folder becomes that of a new cluster of one. */
 
-import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
+import { peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { isForceSpent, settleSwap, swapNodes } from "../../directory/forced-swap.ts";
 import { deleteNodeFiles, immovablePartOf } from "../../directory/node-files.ts";
 import { finishInterrupted, openDirectory } from "../../directory/open.ts";
 import type { RejoinMark } from "../../directory/set-aside.ts";
 import { StoppedNode } from "../../directory/stopped-node.ts";
 import type { Env } from "../../env/env.ts";
-import { type FeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
+import { supportedLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { isDamage } from "../../lib/damage.ts";
 import { type ErrorCode, KvraftError, problemOf } from "../../lib/error.ts";
@@ -22,18 +22,12 @@ import {
 import { ownProfile, peerAddressIn, sharesPeerUrl } from "../../replica/members/profile.ts";
 import type { KVServerOptions } from "../kv-server.ts";
 import { ServerSecurity } from "../security/server-security.ts";
-import { buildForcedNode, type ForcedNode, soleOrigin } from "./forced-node.ts";
+import { buildForcedNode, type ForcedNode, type Forcing as NodeForcing, soleOrigin } from "./forced-node.ts";
 import { runningMembers } from "./old-cluster.ts";
 import { whileAnswering } from "./preparing-ports.ts";
-import { type StartProgress, startProgress } from "./start-progress.ts";
+import { startProgress } from "./start-progress.ts";
 
-interface Forcing extends KVServerOptions {
-  readonly env: Env;
-  readonly config: ServerConfig;
-  readonly level: FeatureLevel;
-  readonly log: (level: LogLevel, line: string) => void;
-  readonly progress: StartProgress;
-}
+type Forcing = KVServerOptions & NodeForcing;
 
 const action = "force a new cluster from";
 const afterwards =
@@ -108,7 +102,7 @@ async function buildSuccessor(
   forcing: Forcing,
   { nodeId, clusterId }: FolderIdentity,
 ): Promise<ForcedNode | undefined> {
-  const { env, config, level, log, progress } = forcing;
+  const { env, config, level, log } = forcing;
   const report = (line: string): void => log("warn", line);
   using node = StoppedNode.openLocked({
     env,
@@ -140,7 +134,7 @@ async function buildSuccessor(
       others.flatMap((member) => parseAddress(peerAddressIn(member)) ?? []),
     );
   for (const doubt of node.doubts) report(doubt);
-  return await buildForcedNode(env, config, level, node, progress);
+  return await buildForcedNode(forcing, node);
 }
 
 /** A restored folder that waits for its other founders has the right state already. */

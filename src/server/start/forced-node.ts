@@ -1,23 +1,38 @@
-/** Builds the data folder of a new cluster of one from a stopped node: a save and a restore, without a file between them. */
+/** Builds the data folder of a new cluster of one from a stopped node, as a save and a restore would. */
 
 import type { CheckedBackup } from "../../backup/backup-reader.ts";
 import { ContentChecksum } from "../../backup/content-checksum.ts";
 import { LastEventRows } from "../../backup/last-events.ts";
+import { restoreInPlace } from "../../backup/restore-in-place.ts";
 import { restoredRevision } from "../../backup/restored-state.ts";
 import { type SavedRow, savedRowOf } from "../../backup/state-row.ts";
-import type { ServerConfig } from "../../config/config.ts";
+import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { names } from "../../directory/layout.ts";
+import { deleteNodeFiles } from "../../directory/node-files.ts";
 import { prepareFolder } from "../../directory/restore.ts";
 import type { StoppedNode } from "../../directory/stopped-node.ts";
 import type { Env } from "../../env/env.ts";
 import { runInTurns } from "../../env/in-turns.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
+import { stateRetention } from "../../kv/history/state-retention.ts";
+import { userKey, userKeysEnd } from "../../kv/keys.ts";
+import { readMeta } from "../../kv/meta.ts";
+import { checkTables, linkStore } from "../../leveldb/linked-copy.ts";
+import { storeExists } from "../../leveldb/run/run-folder.ts";
+import { Store } from "../../leveldb/store.ts";
 import { formatAddresses } from "../../lib/address.ts";
+import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
+import { isDamage } from "../../lib/damage.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { openDataFolder } from "../../replica/folder/data-folder.ts";
-import { type Identity, type Origin, writeIdentity } from "../../replica/folder/identity.ts";
+import { openDataFolder, restoredEntry } from "../../replica/folder/data-folder.ts";
+import {
+  type Identity,
+  type Origin,
+  unstartedIdentity,
+  writeIdentity,
+} from "../../replica/folder/identity.ts";
 import { newId } from "../../replica/folder/ids.ts";
 import { membersOf } from "../../replica/members/members.ts";
 import { ownProfile } from "../../replica/members/profile.ts";
@@ -27,6 +42,20 @@ export interface ForcedNode {
   readonly clusterId: string;
   readonly keys: number;
   readonly revision: number;
+}
+
+export interface Forcing {
+  readonly env: Env;
+  readonly config: ServerConfig;
+  /** The highest that the build supports. */
+  readonly level: FeatureLevel;
+  readonly log: (level: LogLevel, line: string) => void;
+  readonly progress: StartProgress;
+}
+
+/** What a folder with the identity `prepared` holds. */
+interface Prepared extends Omit<ForcedNode, "clusterId"> {
+  readonly origin: Origin;
 }
 
 interface Content {
@@ -41,30 +70,106 @@ const [rowOverheadBytes, pageOverhead] = [32, 1.25];
 /** Room for the new log and the small files. */
 const reserveBytes = 8 * mebibyte;
 
-/** Builds the folder `force-new`, and resolves when it is durable. `level` is the highest that the build supports. */
-export async function buildForcedNode(
-  env: Env,
-  given: ServerConfig,
-  level: FeatureLevel,
+/** Builds the folder `force-new`, and resolves when it is durable. */
+export async function buildForcedNode(forcing: Forcing, node: StoppedNode): Promise<ForcedNode> {
+  const { env, config, level } = forcing;
+  const built = { ...config, dataDir: `${config.dataDir}/${names.forceNew}` };
+  const { origin, ...state } =
+    (await linkState(forcing, node, built.dataDir)) ?? (await rewriteState(forcing, node, built));
+  const { clusterId } = origin.founders!;
+  await found(env, built, level, clusterId);
+  return { ...state, clusterId };
+}
+
+/** Shares the files of the old store. Returns undefined if one of them is damaged, or cannot be linked. */
+async function linkState(forcing: Forcing, node: StoppedNode, folder: string): Promise<Prepared | undefined> {
+  const { env, config, log, progress } = forcing;
+  const oldStore = `${config.dataDir}/${names.store}`;
+  if (!storeExists(env.disk, oldStore)) return undefined;
+  try {
+    const liveBytes = await runInTurns(checkTables(env, oldStore), progress("checking"), env.clock);
+    // Merges soon write the state anew, and the old files keep their space.
+    checkSpace(env, config.dataDir, liveBytes + node.unappliedBytes * pageOverhead);
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    log("warn", `forcing a new cluster: ${error.message}. Trying to copy the keys without that part`);
+    return undefined;
+  }
+  env.disk.createFolder(folder, "private");
+  if (!linkStore(env.disk, oldStore, `${folder}/${names.store}`, restoredEntry)) {
+    log("info", "forcing a new cluster: the file system allows no hard links here, so the keys are copied");
+    deleteNodeFiles(env.disk, folder);
+    return undefined;
+  }
+  const { level, ...state } = await updateCopy(forcing, node, `${folder}/${names.store}`);
+  // Only founders compare checksums, and there is one.
+  const origin = soleOrigin(env, config, { level, checksum: "0".repeat(64) });
+  writeIdentity(env.disk, folder, unstartedIdentity("prepared", 0, origin));
+  return { ...state, origin };
+}
+
+/** Durably adds the rest of the log to the linked store, and what a restore changes. */
+async function updateCopy(
+  { env, config, level, progress }: Forcing,
   node: StoppedNode,
-  progress: StartProgress,
-): Promise<ForcedNode> {
+  folder: string,
+): Promise<Omit<Prepared, "origin"> & { readonly level: FeatureLevel }> {
+  const flushed = Promise.withResolvers<void>();
+  // The store's worker may fail before the promise is awaited.
+  flushed.promise.catch(() => {});
+  const store = Store.open(env, folder, {
+    ...stateRetention,
+    flushed: flushed.resolve,
+    failed: flushed.reject,
+  });
+  try {
+    await runInTurns(node.replayOnCopy(store), progress("replaying the log"), env.clock);
+    const meta = readMeta(store, level);
+    const revision = revisionAfter(config, meta);
+    const show = progress("writing");
+    await runInTurns(restoreInPlace(store, revision, level), () => show({ done: 0, total: 1 }), env.clock);
+    store.seal(restoredEntry);
+    const keys = await runInTurns(countKeys(store), progress("counting"), env.clock);
+    await flushed.promise;
+    return { keys, revision, level: meta.level };
+  } finally {
+    store.close();
+  }
+}
+
+function* countKeys(store: Store): Generator<ExaminationProgress, number> {
+  const total = store.state.runs.runs.reduce((sum, { rows }) => sum + rows, 0);
+  let done = 0;
+  for (let start = userKey(emptyBytes); compareBytes(start, userKeysEnd) < 0; yield { done, total }) {
+    const { count, end } = store.countSome({ start, end: userKeysEnd });
+    [done, start] = [done + count, end];
+  }
+  return done;
+}
+
+/** A save and a restore, without a file between them. It reads no old version of a key, so damage there does no harm. */
+async function rewriteState(
+  { env, config, progress }: Forcing,
+  node: StoppedNode,
+  built: ServerConfig,
+): Promise<Prepared> {
   await runInTurns(node.replay(), progress("replaying the log"), env.clock);
   const state = await runInTurns(describe(node), progress("reading"), env.clock);
-  checkSpace(env, given.dataDir, state.bytes);
-  const revision = given.etcd?.keepRevision ? state.revision : restoredRevision(state);
-  const origin = soleOrigin(env, given, state);
-  const config = { ...given, dataDir: `${given.dataDir}/${names.forceNew}` };
-  env.disk.createFolder(config.dataDir, "private");
+  checkSpace(env, config.dataDir, state.bytes * pageOverhead);
+  const revision = revisionAfter(config, state);
+  const origin = soleOrigin(env, config, state);
+  env.disk.createFolder(built.dataDir, "private");
   await prepareFolder(
     state,
     savedRows(node),
     { revision, place: 0, origin },
-    { env, config, progress: progress("writing") },
+    { env, config: built, progress: progress("writing") },
   );
-  const { clusterId } = origin.founders!;
-  await found(env, config, level, clusterId);
-  return { clusterId, keys: state.keys, revision };
+  return { keys: state.keys, revision, origin };
+}
+
+function revisionAfter({ etcd }: ServerConfig, state: { readonly revision: number }): number {
+  return etcd?.keepRevision ? state.revision : restoredRevision(state);
 }
 
 /** The ids are new, so that no old member accepts this node or is accepted by it. */
@@ -115,7 +220,7 @@ function* describe(node: StoppedNode): Generator<ExaminationProgress, CheckedBac
 }
 
 function checkSpace(env: Env, dataDir: string, bytes: number): void {
-  const neededBytes = bytes * pageOverhead + reserveBytes;
+  const neededBytes = bytes + reserveBytes;
   const freeBytes = env.freeDiskBytes?.(dataDir);
   if (freeBytes === undefined || freeBytes >= neededBytes) return;
   throw new KvraftError(

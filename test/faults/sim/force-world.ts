@@ -39,6 +39,7 @@ class Machine {
   readonly world: ForceWorld;
   readonly address;
   readonly disk: SimDisk;
+  readonly weather = { writeMsMin: 0.5, writeMsMax: 6, syncMsMin: 0.1, syncMsMax: 1, storeHangsUntilMs: 0 };
   process: SimProcess | undefined;
   server: KVServer | undefined;
   failure: KvraftError | undefined;
@@ -46,8 +47,8 @@ class Machine {
   constructor(world: ForceWorld, host: string) {
     this.world = world;
     this.address = { host, port: 5001 };
-    const weather = { writeMsMin: 0.5, writeMsMax: 6, syncMsMin: 0.1, syncMsMax: 1, storeHangsUntilMs: 0 };
-    this.disk = new SimDisk(world.timeline, world.prng.fork(), weather);
+    this.disk = new SimDisk(world.timeline, world.prng.fork(), this.weather);
+    this.disk.hasLinks = world.plan.seed % 5 !== 0;
   }
 
   envOf(process: SimProcess) {
@@ -132,7 +133,8 @@ export class ForceWorld {
     );
   }
 
-  run(): void {
+  /** `story` takes the place of the usual one. */
+  run(story = () => this.#story(), msMax = 4 * stepMsMax): void {
     const loop = new EventLoop(this.timeline, () => this.#step);
     const { cameBack } = Replica.prototype;
     const oldIds = new Set();
@@ -142,27 +144,27 @@ export class ForceWorld {
       cameBack.call(this, peer, ...rest);
     };
     let isDone = false;
-    const story = async () => {
-      await this.#story();
+    const told = async () => {
+      await story();
       isDone = true;
     };
     try {
-      this.#operator.soon(() => void story().catch((error) => loop.fail(`${this.#step}: ${error.message}`)));
-      loop.until("the forced cluster has grown", 4 * stepMsMax, () => isDone);
+      this.#operator.soon(() => void told().catch((error) => loop.fail(`${this.#step}: ${error.message}`)));
+      loop.until("the forced cluster has grown", msMax, () => isDone);
     } finally {
       Replica.prototype.cameBack = cameBack;
     }
   }
 
   async until(condition: () => boolean) {
-    while (!condition()) await this.#sleep(10);
+    while (!condition()) await this.sleep(10);
   }
 
   async #story() {
     const { machines, prng } = this;
     this.#step = "the old cluster works";
     for (const machine of machines) await machine.start();
-    const writer = this.#clientOf(machines);
+    const writer = this.clientOf(machines);
     await writer.put("kept", "1", { ttlMs: 3_600_000 });
     if (prng.chance(1, 3)) await this.#forceByMistake(prng.pick(machines));
     const acknowledged = await this.#writeUntilAllCrash(writer);
@@ -174,7 +176,7 @@ export class ForceWorld {
     await this.#force(survivor);
 
     this.#step = "the new cluster has the keys of the survivor";
-    const client = this.#clientOf([survivor]);
+    const client = this.clientOf([survivor]);
     const numbers = (await keysOf(client)).filter((key) => /^\d/.test(key)).map(Number);
     assert(
       numbers.every((number, at) => number === at),
@@ -192,8 +194,8 @@ export class ForceWorld {
     this.#step = "the old members come back";
     const others = machines.filter((machine) => machine !== survivor);
     for (const machine of others) await machine.start();
-    await this.#clientOf(others).put("old", "1");
-    await this.#sleep(prng.int(0, 1000));
+    await this.clientOf(others).put("old", "1");
+    await this.sleep(prng.int(0, 1000));
     await this.#grow(client, survivor, others.slice(0, 2));
     assert(`${await keysOf(client)}` === `${keys}`, "the new cluster has its own writes, and no others");
     for (const { failure } of machines) assert(failure === undefined, `no server ends: ${failure?.message}`);
@@ -201,7 +203,7 @@ export class ForceWorld {
   }
 
   async #forceByMistake(machine: Machine) {
-    await this.#sleep(1000);
+    await this.sleep(1000);
     machine.crash();
     await machine.start({ forces: true });
     assert(machine.failure?.code === "IDENTITY", "a force is refused while the others have a leader");
@@ -212,7 +214,7 @@ export class ForceWorld {
   /** Writes the keys 0, 1, 2 and so on. Returns how many were acknowledged. */
   async #writeUntilAllCrash(writer: KVClient) {
     const { prng, machines } = this;
-    await this.#sleep(500);
+    await this.sleep(500);
     const count = prng.int(1, 60);
     const put = (number) => writer.put(`${number}`.padStart(3, "0"), "v".repeat(prng.int(1, 4000)));
     const lagsFrom = prng.int(0, 2 * count);
@@ -221,7 +223,7 @@ export class ForceWorld {
       await put(number);
     }
     put(count).catch(() => {});
-    await this.#sleep(prng.int(0, 5));
+    await this.sleep(prng.int(0, 5));
     for (const machine of machines) machine.crash();
     void writer.close();
     return count;
@@ -255,23 +257,23 @@ export class ForceWorld {
       await machine.start({ join: survivor.address });
       const { nodeId } = readIdentity(machine.disk.of(machine.process), "data");
       const promote = () => client.changeMembers({ promote: [nodeId] });
-      while (await promote().catch(() => true)) await this.#sleep(200);
+      while (await promote().catch(() => true)) await this.sleep(200);
     }
     this.#step = "all restart, and the flag was forgotten in the survivor's unit";
     for (const machine of [survivor, ...wiped]) machine.crash();
     await survivor.start({ forces: true });
-    await this.#sleep(1000);
+    await this.sleep(1000);
     assert(survivor.server?.isLeader === false, "one voter of three does not lead");
     for (const machine of wiped) await machine.start();
   }
 
-  #clientOf(machines: Machine[]) {
+  clientOf(machines: Machine[]) {
     const env = { clock: this.#operator, net: this.net.of(this.#operator, "operator") };
     const addresses = machines.map(({ address }) => address);
     return new KVClient(clientEndsOf(addresses, env), { env, timeoutMs: stepMsMax });
   }
 
-  #sleep(ms: number) {
+  sleep(ms: number) {
     return new Promise((resume) => this.#operator.after(ms, resume));
   }
 }

@@ -66,6 +66,7 @@ export class SimDisk {
   };
   /** Whether only the sync of the target folder makes a move durable. Otherwise that of either folder does. */
   movesNeedTargetSync = false;
+  hasLinks = true;
   readonly #timeline: Timeline;
   readonly #prng: Prng;
   readonly #fates: Prng;
@@ -101,7 +102,7 @@ export class SimDisk {
     for (const changes of this.#unsyncedNames.values()) this.#cutNames(changes, fate);
     this.#unsyncedNames.clear();
     this.#names = new Map(this.#durableNames);
-    for (const file of this.#names.values()) file.powerCut(fate, this.#fates);
+    for (const file of new Set(this.#names.values())) file.powerCut(fate, this.#fates);
     this.#locks.clear();
   }
 
@@ -204,6 +205,15 @@ export class SimDisk {
     // The move is atomic: the old name goes only if the new one is there.
     const leave: NameChange = (names) => names.get(to) === file && names.delete(from);
     if (folderOf(from) !== folderOf(to)) this.#change(from, this.movesNeedTargetSync ? leave : move);
+  }
+
+  link(from: string, to: string): boolean {
+    if (!this.hasLinks) return false;
+    const file = this.#file("link", from);
+    assert(!this.#names.has(to), `a link gets a new name: "${to}"`);
+    this.#needRoom("link", to);
+    this.#change(to, (names) => names.set(to, file));
+    return true;
   }
 
   remove(path: string): void {
@@ -405,6 +415,11 @@ class ProcessDisk implements Disk {
   rename(from: string, to: string): void {
     this.#disk.operate(this.#process, `rename ${to}`);
     this.#disk.rename(from, to);
+  }
+
+  link(from: string, to: string): boolean {
+    this.#disk.operate(this.#process, `link ${to}`);
+    return this.#disk.link(from, to);
   }
 
   remove(path: string): void {

@@ -61,6 +61,10 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/leveldb/run/run-folder.ts: if (runs.length > 0) disk.syncFolder(folder);": {
     because: "it also belongs to the removal of a whole store; test/unit/leveldb/open.test.ts",
   },
+  "src/leveldb/linked-copy.ts: file.sync();": {
+    because:
+      "a server has synced its files, and only a person's copy may not be; test/faults/sim/force-steps.test.ts",
+  },
   "src/leveldb/repair/repair-files.ts: this.#disk.syncFolder(this.#folder);": {
     because: "no node repairs its store; test/unit/leveldb/repair.test.ts",
   },
