@@ -7,6 +7,7 @@ import type { EtcdSettings } from "./etcd-settings.ts";
 import type { HttpSettings } from "./http-settings.ts";
 import type { MetricsSettings } from "./listen-settings.ts";
 import type { MembershipSettings } from "./membership-settings.ts";
+import type { StandbySettings } from "./standby-settings.ts";
 
 /** One entry of the setting `servers`. Clients connect to the server at `host` and `port`. */
 export interface ListedServer extends Address {
@@ -100,6 +101,8 @@ export interface ServerConfig extends SecurityConfig {
   readonly etcd?: EtcdSettings;
   /** Undefined if the server makes no backups by itself. */
   readonly backup?: BackupSettings;
+  /** Makes empty servers a standby of another cluster. It never turns a primary into one. */
+  readonly standby?: StandbySettings;
   /** The data folder: an absolute path, or a path relative to the current folder. */
   readonly dataDir: string;
   /** The path of the audit log, which records changes to users and members, and denied access. Absent if it is off. */

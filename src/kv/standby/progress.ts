@@ -1,0 +1,66 @@
+/**
+ * How far a standby has followed its source.
+ *
+ *     progress := lastCommand varint, parts varint, position, currentLeaseMs varint, currentWallMs varint, bridgeMs varint
+ *     position := index varint, term varint, digest varint
+ */
+import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
+
+/** What the source was like at the standby's last revision. Each number is 0 while it is unknown. */
+export interface SourcePosition {
+  /** Of the source's Raft log. Its leader never has lower ones, unless it was restored. */
+  readonly index: number;
+  readonly term: number;
+  /** Tells that revision from one with the same number in another history. */
+  readonly digest: number;
+}
+
+export interface FollowProgress {
+  /** The random number of the last `follow` command. The next one must name it. */
+  readonly lastCommand: number;
+  /** How many parts of an unfinished revision are stored. */
+  readonly parts: number;
+  readonly position: SourcePosition;
+  /** The last moment at which the standby had all of the source, on its own lease clock and wall clock. */
+  readonly currentLeaseMs: number;
+  readonly currentWallMs: number;
+  /** See `StandbyStatus.bridgeMs`. 0 if unknown. */
+  readonly bridgeMs: number;
+}
+
+export const unknownPosition: SourcePosition = { index: 0, term: 0, digest: 0 };
+
+export const noProgress: FollowProgress = {
+  lastCommand: 0,
+  parts: 0,
+  position: unknownPosition,
+  currentLeaseMs: 0,
+  currentWallMs: 0,
+  bridgeMs: 0,
+};
+
+export function encodePosition(writer: ByteWriter, { index, term, digest }: SourcePosition): void {
+  for (const number of [index, term, digest]) writer.varint(number);
+}
+
+export function decodePosition(reader: ByteReader): SourcePosition {
+  return { index: reader.varint(), term: reader.varint(), digest: reader.varint() };
+}
+
+export function encodeProgress(writer: ByteWriter, progress: FollowProgress): void {
+  writer.varint(progress.lastCommand);
+  writer.varint(progress.parts);
+  encodePosition(writer, progress.position);
+  for (const ms of [progress.currentLeaseMs, progress.currentWallMs, progress.bridgeMs]) writer.varint(ms);
+}
+
+export function decodeProgress(reader: ByteReader): FollowProgress {
+  return {
+    lastCommand: reader.varint(),
+    parts: reader.varint(),
+    position: decodePosition(reader),
+    currentLeaseMs: reader.varint(),
+    currentWallMs: reader.varint(),
+    bridgeMs: reader.varint(),
+  };
+}

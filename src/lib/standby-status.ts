@@ -1,0 +1,89 @@
+/** Only a primary takes writes. A fenced cluster has stopped them for a successor. */
+export type ClusterRole = "primary" | "following" | "fenced";
+export type SourceKind = "kvraft" | "etcd";
+
+/** The cluster at the other site. */
+export interface OtherCluster {
+  readonly kind: SourceKind;
+  readonly clusterId: string;
+  /** Its servers, as in the setting `standby.of`. */
+  readonly address: string;
+}
+
+/**
+ * What is wrong between two clusters.
+ *
+ * - `unreachable`: the other one does not answer.
+ * - `halted`: the standby does not go on until a person has removed the cause.
+ * - `diverged`: the histories differ, so the standby needs a new seed.
+ * - `two primaries`: this cluster is a primary, and the other one takes writes too.
+ */
+export type TroubleKind = "unreachable" | "halted" | "diverged" | "two primaries";
+
+export interface Trouble {
+  readonly kind: TroubleKind;
+  /** The cause and the way out. */
+  readonly text: string;
+}
+
+/** A standby, as the member of the source that it last asked knows it. */
+export interface SeenStandby {
+  readonly clusterId: string;
+  readonly address: string;
+  /** What it last reported, plus the time since then. */
+  readonly lagMs: number;
+  /** The time since its last request. */
+  readonly silentMs: number;
+}
+
+/** What a member reports of its cluster's role. A cluster that has never had to do with a standby reports none. */
+export interface StandbyStatus {
+  readonly role: ClusterRole;
+  /** Rises with each change of the role, and with each abort. */
+  readonly epoch: number;
+  /** The source of a standby, the successor of a fenced cluster, or the old primary until it follows or is detached. */
+  readonly other?: OtherCluster;
+  /** A standby has every write that its source acknowledged longer ago than this. */
+  readonly lagMs?: number;
+  /** About how long the link may be cut before the source has compacted what a standby needs. Absent if unknown. */
+  readonly bridgeMs?: number;
+  /** Present while a planned promotion is under way. */
+  readonly isPromoting?: true;
+  readonly trouble?: Trouble;
+  /** Those that follow this cluster through this member. */
+  readonly standbys?: readonly SeenStandby[];
+}
+
+/** What a promotion would do now. */
+export interface PromotionPlan {
+  readonly role: ClusterRole;
+  /** A promotion that names this epoch is refused if the role has changed since. */
+  readonly epoch: number;
+  readonly other?: OtherCluster;
+  readonly revision: number;
+  readonly lagMs?: number;
+  readonly isPromoting?: true;
+  /** Why no planned promotion is possible. Only then may one be forced. */
+  readonly obstacle?: string;
+  readonly warnings: readonly string[];
+}
+
+/** A key that the two clusters do not have alike. */
+export interface DifferingKey {
+  readonly key: Uint8Array;
+  /** `missing` and `extra` are meant for the standby. */
+  readonly difference: "missing" | "extra" | "value" | "revisions" | "lease" | "expiry";
+}
+
+/** The comparison of one range of keys. */
+export interface ComparedRange {
+  readonly revision: number;
+  /** How many keys the source has in it, and their size with the values. */
+  readonly keys: number;
+  readonly bytes: number;
+  /** How many keys differ. `differing` may name only the first ones. */
+  readonly differingCount: number;
+  readonly differing: readonly DifferingKey[];
+  /** Where the next range begins. Absent after the last one. */
+  readonly next?: Uint8Array;
+}

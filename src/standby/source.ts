@@ -1,0 +1,152 @@
+import type { StandbySettings } from "../config/standby-settings.ts";
+import type { Env } from "../env/env.ts";
+import type { FeatureLevel } from "../kv/feature-level.ts";
+import type { StateChange } from "../kv/history/state-change.ts";
+import type { KeyRecord } from "../kv/key-record.ts";
+import type { SourcePosition } from "../kv/standby/progress.ts";
+import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import type { ClusterRole, OtherCluster, Trouble, TroubleKind } from "../lib/standby-status.ts";
+
+/**
+ * The cluster that a standby follows: kvraft or etcd. Making one connects to nothing. Each call ends in a bounded time, and
+ * rejects with a `SourceError`. After a failure, the next call tries another member.
+ *
+ * A *mark* is a number that rises with the source's changes: the log index of kvraft, or the revision of etcd.
+ */
+export interface StandbySource {
+  /** Linearizable. It works also while the source is fenced. */
+  describe(): Promise<SourceState>;
+  /** The same for each linearizable read at the standby. If asking for `fences` is expensive, they may be a moment old. */
+  present(): Promise<Pick<SourceState, "clusterId" | "role" | "fences" | "mark">>;
+  /** Without `from`, the feed begins at the present. It fails if the source is not the cluster `from.clusterId`. */
+  openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed;
+  /** `folder` is for temporary files, and the caller empties it. `progress` throws to end the work. */
+  snapshot(
+    folder: string,
+    progress: (stage: string, done: number, total: number) => void,
+  ): Promise<SourceSnapshot>;
+  /** Reads about a megabyte of records at `revision`, from the key `start` on. */
+  page(revision: number, start: Bytes): Promise<SourcePage>;
+  /** Stops the source's writes. It can be repeated. Open feeds then soon give a batch that names the fence. */
+  fence(attempt: string, successor: OtherCluster): Promise<void>;
+  /** Lifts this one fence, if it is there. */
+  lift(attempt: string): Promise<void>;
+  /** Fails all calls and feeds. */
+  close(): void;
+}
+
+export type OpenSource = (settings: StandbySettings, env: Env, password: () => string) => StandbySource;
+
+export interface SourceState {
+  readonly clusterId: string;
+  /** etcd is `fenced` while it has an alarm CORRUPT, and otherwise `primary`. */
+  readonly role: ClusterRole;
+  /** The attempts of promotion that have fenced it, 16 hexadecimal digits each. */
+  readonly fences: readonly string[];
+  readonly mark: number;
+  /** Only kvraft: its own source, successor or old primary. */
+  readonly other?: OtherCluster | undefined;
+  /** Only kvraft: the planned promotion that has made it a primary. */
+  readonly promotedBy?: string | undefined;
+  /** Only kvraft: its wall time, in ms since 1970. */
+  readonly wallMs?: number | undefined;
+}
+
+/** The feed begins after `revision`. It halts as `diverged` if the source contradicts `position`, or has a gap. */
+export interface FeedStart {
+  readonly clusterId: string;
+  readonly revision: number;
+  readonly position: SourcePosition;
+}
+
+/** The standby, as its feed sees it. */
+export interface FeedReader {
+  /** Its cluster id and servers, which the source shows. */
+  readonly own: OtherCluster;
+  lagMs(): number;
+  /** Its present users. Undefined while it is being seeded: a feed of etcd then tells no users. */
+  users(): ReadonlyUserTable | undefined;
+}
+
+export interface SourceFeed {
+  /** Resolves with all that has come, up to a few megabytes, and after half a second at the latest. One call at a time. */
+  next(): Promise<FeedBatch>;
+  close(): void;
+}
+
+export interface FeedBatch {
+  readonly clusterId: string;
+  /** Revisions follow each other without a gap. Each has at least one key, and no key twice. */
+  readonly changes: readonly StateChange[];
+  /** The mark of the state from which they were read. A seed drops the batches that are older than its snapshot. */
+  readonly mark: number;
+  /** Absent if the changes end within a revision, or within a list of all leases. */
+  readonly position?: SourcePosition | undefined;
+  /** Whether the standby has all up to `mark` with these changes. It requires `position`. */
+  readonly reachesMark: boolean;
+  /** Present if with them the standby has all keys that the source had at some moment. It requires `reachesMark`. */
+  readonly current?: SourceMoment | undefined;
+}
+
+export interface SourceMoment {
+  /** That moment, or an earlier one, on the monotonic clock of this process. */
+  readonly atMs: number;
+  readonly role: ClusterRole;
+  /**
+   * A batch may name a fence only if it completes the state under that fence: with all keys, all leases and their true times
+   * to live, and all users. The standby becomes the primary after it.
+   */
+  readonly fences: readonly string[];
+  /** The oldest revision that the source keeps. 0 if unknown. */
+  readonly compactRevision: number;
+  /** See `StandbyStatus.bridgeMs`. Without it, the standby notes how old a revision is when the source compacts it. */
+  readonly bridgeMs?: number | undefined;
+}
+
+export interface SourceSnapshot extends Disposable {
+  readonly clusterId: string;
+  readonly revision: number;
+  readonly mark: number;
+  readonly position: SourcePosition;
+  readonly level: FeatureLevel;
+  /** About the size of all chunks. */
+  readonly bytes: number;
+  /** The rows of a store with the meta row, as `restoredState` yields them, or a member sends them. */
+  readonly chunks: AsyncIterable<Bytes> | Iterable<Bytes>;
+}
+
+export interface SourcePage {
+  readonly rows: readonly { readonly key: Bytes; readonly record: KeyRecord }[];
+  /** Where the next page begins. Undefined after the last one. */
+  readonly next: Bytes | undefined;
+}
+
+/** Its message names the cause and the way out. */
+export class SourceError extends Error {
+  readonly trouble: Trouble;
+
+  constructor(kind: Exclude<TroubleKind, "two primaries">, text: string) {
+    super(text);
+    this.trouble = { kind, text };
+  }
+}
+
+const seedAgain = "To seed it again, stop the standby's servers, empty their data folders, and start them";
+
+/** `why` says how the histories of the source and the standby differ. */
+export function divergence(why: string): SourceError {
+  return new SourceError(
+    "diverged",
+    `The standby has halted, and keeps its data: ${why}. ${seedAgain}. To use its data instead, run "kvraft standby promote --force"`,
+  );
+}
+
+export function otherIdentity(address: string, found: string, wanted: string): SourceError {
+  return new SourceError(
+    "halted",
+    `The standby has halted, and keeps its data: ${address} is the cluster ${found}, and the source was ${wanted}. If that ` +
+      'is a mistake, correct standby.of. If the source was emptied or restored, run "kvraft standby promote --force" to use ' +
+      `the standby's data. ${seedAgain}`,
+  );
+}
