@@ -142,6 +142,18 @@ servers:
 # - ca: FILE                 a private CA of the S3 server
 # backup: {}
 
+# Makes empty servers a standby of another cluster (docs/standby.md). Give all servers the same. It never turns a primary
+# into a standby. By default there is none. Its keys:
+# - of: kvraft://db1:5001,db2:5001   the source; for etcd, its URLs with http:// or https://
+# - tls: false               true: reach a kvraft source with TLS. https://, ca and cert turn it on, too
+# - ca: FILE                 the CA of the source's certificates; by default the public CAs
+# - cert: FILE               the standby's certificate at the source
+# - key: FILE                the key of that certificate
+# - user: NAME               a user of the source with the role admin (in etcd: root)
+# - passwordFile: FILE       a file with that user's password
+# - forward: false           true: pass the writes of etcd's API on to a source that is etcd (docs/etcd.md)
+# standby: {}
+
 # TLS for clients, mutual TLS between the members (each needs a peerPort), and the key that members without TLS share. All
 # are off by default. A server reads the files again when they change. docs/tls.md has the steps.
 ## tls:

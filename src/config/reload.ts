@@ -60,6 +60,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "dataDir",
     "auditLog",
     "backup",
+    "standby",
     "timings",
     "levelMax",
     "rejoin",

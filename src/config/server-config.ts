@@ -48,6 +48,7 @@ import {
 } from "./scalars.ts";
 import { readSecurity } from "./security-settings.ts";
 import { readServers } from "./server-list.ts";
+import { readStandby } from "./standby-settings.ts";
 import { formatDuration, formatSize } from "./units.ts";
 import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
 
@@ -83,6 +84,7 @@ export function parseServerConfig(
   const logging = readLogging(file);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
   if (areForPeers) checkNativeClients(file, servers, levelMax);
+  const standby = readStandby(file, { ...ownAddresses(servers, me, listens), levelMax });
   const separators = readKeySeparators(file);
   const passwords = readBcryptCost(file);
   const repair = { ...readRejoin(file, servers, security), ...readForce(file), ...readScrub(file) };
@@ -105,6 +107,7 @@ export function parseServerConfig(
       ...held,
       ...repair,
       ...membership,
+      ...(standby && { standby }),
     },
     warnings: [...ignored, ...problems.warnings, ...warningsOf(config, file)],
   };
@@ -124,6 +127,7 @@ export const serverKeys = [
   "dataDir",
   "auditLog",
   "backup",
+  "standby",
   "timings",
   "limits",
   "history",
@@ -200,6 +204,18 @@ function readListens(
     ...(own && isElsewhere(listen, own) && { listen }),
     ...(peerAddress && isElsewhere(peerListen, peerAddress) && { peerListen }),
     ...(more.length > 0 && { morePeerListen: more }),
+  };
+}
+
+function ownAddresses(
+  servers: readonly ListedServer[] = [],
+  me = -1,
+  { listen, http, etcd }: Pick<ServerConfig, "listen" | "http" | "etcd">,
+): { addresses: Address[]; ownHost: string | undefined; listens: Address[] } {
+  return {
+    addresses: [...servers, ...servers.map(peerAddressOf)],
+    ownHost: servers[me]?.host,
+    listens: [listen ?? [], http?.listen ?? [], tcpUrlsOf(etcd?.listen), tcpUrlsOf(etcd?.httpListen)].flat(),
   };
 }
 
