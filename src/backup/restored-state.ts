@@ -3,15 +3,14 @@ import { expiryIndexStart } from "../kv/expiry/expiry-index.ts";
 import { leasePrefix, metaKey, userKey } from "../kv/keys.ts";
 import { decodeLeaseTimes, encodeLeaseTimes } from "../kv/lease/lease-rows.ts";
 import { encodeMeta, readMeta } from "../kv/meta.ts";
-import { writeRow } from "../leveldb/install/row-chunk.ts";
-import { encodeRecord } from "../leveldb/record.ts";
+import { writePutRow } from "../leveldb/install/row-chunk.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { Backup } from "./backup.ts";
 import { eventRowsOf } from "./last-events.ts";
-import type { SavedRow, StateRow } from "./state-row.ts";
+import { type SavedRow, userByte } from "./state-row.ts";
 
 /** `restoredState` yields a chunk of rows as soon as the chunk has at least this many bytes. */
 const chunkBytesMax = 1024 * 1024;
@@ -50,31 +49,24 @@ export function* restoredState(
   revision: number = restoredRevision(backup),
 ): Generator<Bytes> {
   const writer = new ByteWriter(chunkBytesMax);
-  for (const row of rowsOf(backup, saved, revision)) {
-    const record = encodeRecord({ ...row, isTombstone: false, isComplete: true });
-    writeRow(writer, { key: row.key, sequence: row.modified, record });
+  const addOther = (key: Bytes, value: Bytes): void =>
+    writePutRow(writer, key, { value, created: revision, modified: revision, count: 1 });
+  const events = revision === backup.revision ? (backup.lastEvents?.() ?? []) : [];
+  // The rows that no backup has are merged in by their first bytes, which no saved row shares.
+  const added = [...eventRowsOf(revision, events), { key: metaKey, value: restoredMeta(backup, revision) }];
+  for (const row of saved) {
+    const first = "storeKey" in row ? row.storeKey[0]! : userByte;
+    for (; added.length > 0 && added[0]!.key[0]! < first; added.shift())
+      addOther(added[0]!.key, added[0]!.value);
+    if ("storeKey" in row)
+      addOther(row.storeKey, first === leasePrefix ? restoredLease(row.value) : row.value);
+    else writePutRow(writer, userKey(row.key), row);
     if (writer.length < chunkBytesMax) continue;
     yield writer.copy();
     writer.clear();
   }
+  for (const { key, value } of added) addOther(key, value);
   if (writer.length > 0) yield writer.copy();
-}
-
-function* rowsOf(backup: Backup, saved: Iterable<SavedRow>, revision: number): Generator<StateRow> {
-  const life = { created: revision, modified: revision, count: 1 };
-  const events = revision === backup.revision ? (backup.lastEvents?.() ?? []) : [];
-  // The rows that no backup has are merged in by their first bytes, which no saved row shares.
-  const added = [
-    ...eventRowsOf(revision, events),
-    { key: metaKey, value: restoredMeta(backup, revision) },
-  ].map((row) => ({ ...row, ...life }));
-  for (const row of saved) {
-    const key = "storeKey" in row ? row.storeKey : userKey(row.key);
-    while (added.length > 0 && added[0]!.key[0]! < key[0]!) yield added.shift()!;
-    if (!("storeKey" in row)) yield { ...row, key };
-    else yield { key, value: key[0] === leasePrefix ? restoredLease(row.value) : row.value, ...life };
-  }
-  yield* added;
 }
 
 /**

@@ -65,11 +65,19 @@ export async function restore(
   return revision;
 }
 
+interface Preparation {
+  readonly revision: number;
+  readonly place: number;
+  readonly origin: Origin;
+  /** Gives the checksum of the origin, if that is known only after the last row. */
+  readonly lateChecksum?: () => string;
+}
+
 /** Replaces the store and the identity of a folder that the caller has locked. */
 export async function prepareFolder(
   checked: CheckedBackup,
   rows: Iterable<SavedRow>,
-  { revision, place, origin }: { readonly revision: number; readonly place: number; readonly origin: Origin },
+  { revision, place, origin, lateChecksum }: Preparation,
   options: RestoreOptions,
 ): Promise<void> {
   const [{ env }, { dataDir }] = [options, options.config];
@@ -77,7 +85,8 @@ export async function prepareFolder(
   writeIdentity(env.disk, dataDir, unstartedIdentity("restoring", place, origin));
   Store.destroy(env, `${dataDir}/store`);
   await makeStore(`${dataDir}/store`, restoredState(checked, rows, revision), revision, checked, options);
-  writeIdentity(env.disk, dataDir, unstartedIdentity("prepared", place, origin));
+  const checksum = lateChecksum?.() ?? origin.checksum;
+  writeIdentity(env.disk, dataDir, unstartedIdentity("prepared", place, { ...origin, checksum }));
 }
 
 async function makeStore(

@@ -219,7 +219,7 @@ class BunFile implements DiskFile {
         if (count === 0) break;
         done += count;
       }
-      return bytes.subarray(0, done);
+      return done === length ? bytes : bytes.subarray(0, done);
     });
   }
 

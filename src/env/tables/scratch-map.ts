@@ -1,14 +1,16 @@
-import { Database, SQLiteError } from "bun:sqlite";
+import { Database, SQLiteError, type Statement } from "bun:sqlite";
 import { rmSync } from "node:fs";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 
-const cacheKib = 16 * 1024;
+/** A million small rows fit. Once they do not, each one that comes out of order reads and writes a page. */
+const cacheKib = { small: 64 * 1024, large: 16 * 1024 };
 
 /** A sorted map of JSON values or bytes that spills into a file without a name. Its methods throw IO_ERROR. */
 export class ScratchMap<Value> {
   readonly #database = new Database(":memory:");
   readonly #folder: string | undefined;
+  readonly #insert: Statement;
 
   /**
    * Without a `folder`, SQLite chooses a temporary one when its cache is full. Large values are kept apart from the keys,
@@ -20,21 +22,22 @@ export class ScratchMap<Value> {
     this.#run("PRAGMA temp_store=FILE");
     this.#run("ATTACH ? AS scratch", path);
     // Bun ignores `journal_mode=OFF`. As root, SQLite calls fchown for a journal file, which a seccomp filter may punish.
-    for (const pragma of ["journal_mode=MEMORY", "synchronous=OFF", `cache_size=-${cacheKib}`])
+    for (const pragma of ["journal_mode=MEMORY", "synchronous=OFF", `cache_size=-${cacheKib[values]}`])
       this.#run(`PRAGMA scratch.${pragma}`);
     this.#run("BEGIN");
     this.#run(
       `CREATE TABLE scratch.map (key BLOB PRIMARY KEY, value) ${values === "small" ? "WITHOUT ROWID" : ""}`,
     );
     if (path !== "") rmSync(path);
+    this.#insert = this.#database.query("INSERT OR REPLACE INTO map VALUES (?, ?)");
   }
 
   set(key: Bytes, value: Value): void {
-    this.#run(
-      "INSERT OR REPLACE INTO map VALUES (?, ?)",
-      key,
-      value instanceof Uint8Array ? value : JSON.stringify(value),
-    );
+    try {
+      this.#insert.run(key, value instanceof Uint8Array ? value : JSON.stringify(value));
+    } catch (error) {
+      throw this.#failure(error);
+    }
   }
 
   delete(key: Bytes): void {

@@ -26,6 +26,8 @@ export const boltMagic = 0xed0c_daed;
 const headBytes = 16;
 const hashStepBytes = 1024 * 1024;
 const depthMax = 32;
+/** A walk reads a node at once, up to this size. */
+const nodeBytesMax = 256 * 1024;
 const itemBytesMax = 64 * 1024 * 1024;
 
 export function isBolt(file: ReadableFile): boolean {
@@ -53,6 +55,8 @@ export class BoltFile {
   readonly #size: number;
   readonly #pageBytes: number;
   readonly #buckets = new Map<string, Extent>();
+  /** The node that a walk has entered last. */
+  #node: { readonly at: number; readonly bytes: Buffer } = { at: 0, bytes: Buffer.alloc(0) };
 
   constructor(file: ReadableFile) {
     this.#file = file;
@@ -70,9 +74,12 @@ export class BoltFile {
   }
 
   read({ at, bytes }: Extent): Buffer {
+    const start = at - this.#node.at;
+    if (start >= 0 && start + bytes <= this.#node.bytes.length)
+      return this.#node.bytes.subarray(start, start + bytes);
     const found = bytes <= itemBytesMax && at + bytes <= this.#size ? this.#file.read(at, bytes) : undefined;
     if (found?.length !== bytes) throw new DecodeError("it points beyond its end");
-    return Buffer.from(found.buffer, found.byteOffset, bytes);
+    return found instanceof Buffer ? found : Buffer.from(found.buffer, found.byteOffset, bytes);
   }
 
   has(bucket: string): boolean {
@@ -97,10 +104,20 @@ export class BoltFile {
     return Number(id) * this.#pageBytes;
   }
 
+  /** Returns the beginning of a node. Neighbours mostly have the same size, so one read usually gets the whole. */
+  #enter(at: number): Buffer {
+    const read = (bytes: number): Buffer =>
+      this.read({ at, bytes: Math.max(headBytes, Math.min(bytes, nodeBytesMax, this.#size - at)) });
+    const guessed = read(this.#node.bytes.length);
+    const wanted = Math.min(nodeBytesMax, (1 + guessed.readUInt32LE(12)) * this.#pageBytes);
+    this.#node = { at, bytes: wanted <= guessed.length ? guessed.subarray(0, wanted) : read(wanted) };
+    return this.#node.bytes;
+  }
+
   *#walk(page: number, seen: Set<number>, depth: number): Generator<readonly [Buffer, Extent]> {
     if (seen.has(page) || depth > depthMax) throw new DecodeError("its pages form a cycle");
     seen.add(page);
-    const head = this.read({ at: page, bytes: headBytes });
+    const head = this.#enter(page);
     const [flags, count] = [head.readUInt16LE(8), head.readUInt16LE(10)];
     if (flags !== 1 && flags !== 2) throw new DecodeError("a page is neither a branch nor a leaf");
     const elements = this.read({ at: page + headBytes, bytes: 16 * count });

@@ -35,6 +35,8 @@ import { BoltFile, type Extent, hashOfBolt, type ReadableFile } from "./bolt-fil
 /** A key with its value must fit into one reply. */
 const dataBytesMax = frameBodyBytesMax - 4096;
 
+const numberMax = 2n ** 52n;
+
 /** Where the newest version of a key is, and the size of the key with its value. */
 type Newest = readonly [at: number, bytes: number, dataBytes: number, lease: string];
 
@@ -122,14 +124,14 @@ export class EtcdSnapshot {
     for (const [storeKey] of this.#attached) yield { storeKey, value: emptyBytes };
     for (const [key, [at, bytes, , lease]] of this.#keys) {
       const { value, createRevision, modRevision, version } = this.#decode("KeyValue", { at, bytes });
-      yield {
+      const row = {
         key,
         value,
         created: Number(createRevision),
         modified: Number(modRevision),
         count: Number(version),
-        ...(this.#leases.has(lease) && { lease }),
       };
+      yield this.#leases.has(lease) ? { ...row, lease } : row;
     }
     yield* sorted([...this.#leases.values()]);
     yield* this.#users;
@@ -155,8 +157,9 @@ export class EtcdSnapshot {
     let [revision, done] = [1n, 0];
     for (const [row, place] of this.#bolt.entries("key")) {
       if (row.length !== 17 && row.length !== 18) throw new DecodeError("a row has no revision");
-      if (row.readBigUInt64BE() !== revision) this.#lastRows = [];
-      revision = row.readBigUInt64BE();
+      const own = row.readBigUInt64BE();
+      if (own !== revision) this.#lastRows = [];
+      revision = own;
       // An empty row only raises the revision, as that of --bump-revision does.
       if (place.bytes === 0) continue;
       const { key, value, createRevision, modRevision, version, lease } = this.#decode("KeyValue", place);
@@ -166,8 +169,8 @@ export class EtcdSnapshot {
         createRevision < 1n ||
         createRevision > revision ||
         version < 1n ||
-        version > revision * 2n ** 16n ||
-        version >= 2n ** 52n
+        version > revision << 16n ||
+        version >= numberMax
       )
         throw new DecodeError("a row has a life that no key can have");
       else
@@ -189,7 +192,7 @@ export class EtcdSnapshot {
       if (name.toString().endsWith("CompactRev") && number() > revision)
         [revision, this.#lastRows] = [number(), []];
     }
-    if (revision >= 2n ** 52n) throw new DecodeError("its revision is too high");
+    if (revision >= numberMax) throw new DecodeError("its revision is too high");
     return Number(revision);
   }
 

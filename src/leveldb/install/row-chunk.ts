@@ -19,7 +19,7 @@
  */
 import { type Bytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { decodeRecord } from "../record.ts";
+import { decodeRecord, putHeaderBytes, type StoreRecord, writePutHeader } from "../record.ts";
 import type { RowSource, RunRowSink } from "../run/row-stream.ts";
 
 /** The maximum size of a row's header, in bytes. The header consists of three varints. */
@@ -51,6 +51,19 @@ export function writeRow(writer: ByteWriter, { key, sequence, record }: LiveRow)
   writer.varint(record.length);
   writer.raw(key);
   writer.raw(record);
+}
+
+/** Appends the row of a put whose `created` and `count` are exact. It copies the value only once. */
+export function writePutRow(writer: ByteWriter, key: Bytes, record: StoreRecord): void {
+  const life = { created: record.created, count: record.count, isComplete: true };
+  const headerBytes = putHeaderBytes(life, record);
+  writer.varint(record.modified);
+  writer.varint(key.length);
+  writer.varint(headerBytes + record.value.length);
+  writer.raw(key);
+  const headerAt = writer.skip(headerBytes);
+  writePutHeader(writer.memory, headerAt, life, record);
+  writer.raw(record.value);
 }
 
 /** The last row of the previous chunk, kept to check that the next chunk continues in sort order. */

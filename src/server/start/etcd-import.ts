@@ -1,6 +1,7 @@
 /** Checks and reads what `etcdutl snapshot restore` has left in a directory. */
 
 import { ContentChecksum } from "../../backup/content-checksum.ts";
+import type { SavedRow } from "../../backup/state-row.ts";
 import { type LogLevel, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { replaceEtcdFiles } from "../../directory/etcd-swap.ts";
 import { restoreAgain } from "../../directory/inspect.ts";
@@ -14,7 +15,6 @@ import { type RestoredWal, readRestoredWal } from "../../etcd/snapshot/restored-
 import { formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
-import type { ExaminationProgress } from "../../lib/examination.ts";
 import { isPeerless, isSocketUrl } from "../../lib/member-url.ts";
 import { isMemberName } from "../../lib/server-name.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -94,27 +94,23 @@ async function importDatabase(
   snapshot.checkSizes(config.limits.keyBytes);
   // The files differ on each machine, so the servers compare their content. The cluster id follows from the members.
   const { revision, keys, level } = checked;
-  const hash = await runInTurns(hashRows(snapshot, keys), progress("hashing"), env.clock);
-  const checksum = hash.finish(new Map(Object.entries({ clusterId: wal.clusterId, revision })));
-  const origin = { checksum, servers: formatAddresses(founders.servers), level, founders };
+  const hash = new ContentChecksum();
+  const lateChecksum = () => hash.finish(new Map(Object.entries({ clusterId: wal.clusterId, revision })));
+  const origin = { checksum: "", servers: formatAddresses(founders.servers), level, founders };
   await prepareFolder(
     checked,
-    snapshot.rows(),
-    { revision, place: wal.place, origin },
+    hashed(snapshot.rows(), hash),
+    { revision, place: wal.place, origin, lateChecksum },
     { env, config: { ...config, dataDir: newDb }, progress: progress("writing") },
   );
   return `${keys} keys at revision ${revision}`;
 }
 
-function* hashRows(snapshot: EtcdSnapshot, total: number): Generator<ExaminationProgress, ContentChecksum> {
-  const hash = new ContentChecksum();
-  let done = 0;
-  for (const row of snapshot.rows()) {
+function* hashed(rows: Iterable<SavedRow>, hash: ContentChecksum): Generator<SavedRow> {
+  for (const row of rows) {
     hash.add(row);
-    if ("key" in row) done++;
-    yield { done, total };
+    yield row;
   }
-  return hash;
 }
 
 function foundersOf({ clusterId, members, place }: RestoredWal, config: ServerConfig): Founders {
