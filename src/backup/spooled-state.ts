@@ -1,5 +1,6 @@
 import { BunDisk } from "../env/disk/bun-disk.ts";
 import type { DiskFile } from "../env/disk/disk.ts";
+import { writingBehind } from "../env/disk/write-behind.ts";
 import type { SpooledRows } from "../env/spool.ts";
 import { ScratchMap } from "../env/tables/scratch-map.ts";
 import type { BackupRow, OtherRow } from "../env/tables/sqlite-backup.ts";
@@ -10,10 +11,7 @@ import { DecodeError } from "../lib/codec.ts";
 import type { Backup } from "./backup.ts";
 import { metaOfState } from "./backup-writer.ts";
 import { type LastEvent, LastEventRows } from "./last-events.ts";
-import { kindOfRow, type StateRow, stateRowOf } from "./state-row.ts";
-
-/** A heap of unwritten pages could stall the server's log on the same disk. */
-const syncEveryBytes = 4 * 1024 * 1024;
+import { kindOfRow, type StateRow, stateRowOf, userByte } from "./state-row.ts";
 
 /**
  * Takes the rows of a state in the order of their keys, and gives them back in the order of their revisions. The chunks go
@@ -23,6 +21,7 @@ export class SpooledState implements Disposable {
   #rowCount = 0;
   readonly #opened: DisposableStack;
   readonly #file: DiskFile;
+  readonly #output: Pick<DiskFile, "write">;
   /** The length of each row, by its revision and its offset. Leases and users have revision 0. */
   readonly #places: ScratchMap<number>;
   readonly #events = new LastEventRows();
@@ -30,12 +29,12 @@ export class SpooledState implements Disposable {
   #keys = 0;
   #bytes = 0;
   #fileBytes = 0;
-  #syncedBytes = 0;
 
   /** The caller removes `folder` afterwards. */
   constructor(folder: string) {
     using opened = new DisposableStack();
     this.#file = opened.adopt(new BunDisk().open(`${folder}/rows`, "create"), (file) => file.close());
+    this.#output = writingBehind(this.#file);
     this.#places = opened.adopt(new ScratchMap(folder), (places) => places.close());
     this.#opened = opened.move();
   }
@@ -50,20 +49,22 @@ export class SpooledState implements Disposable {
 
   async fill(source: SpooledRows): Promise<void> {
     for await (const chunk of source) this.#add(chunk);
+    // The rows are read again, so a write that has failed in the background must show.
+    this.#file.sync();
     if (this.#rowCount !== source.rowCount)
       throw new DecodeError(`the state ends after ${this.#rowCount} rows`);
   }
 
   *otherRows(): Generator<OtherRow> {
     for (const row of this.#sorted()) {
-      if (kindOfRow(row) === "user") return;
-      yield { storeKey: row.key, value: row.value };
+      if (row.bytes[row.keyStart] === userByte) return;
+      const { key, value } = currentRow(row);
+      yield { storeKey: key, value };
     }
   }
 
   *keysByRevision(): Generator<BackupRow> {
-    for (const row of this.#sorted())
-      if (kindOfRow(row) === "user") yield { ...row, key: row.key.subarray(1) };
+    for (const row of this.#sorted()) if (row.bytes[row.keyStart] === userByte) yield currentRow(row, 1);
   }
 
   [Symbol.dispose](): void {
@@ -84,11 +85,8 @@ export class SpooledState implements Disposable {
       place.writeDoubleBE(this.#fileBytes + start, 8);
       this.#places.set(place, rows.recordEnd - start);
     }
-    this.#file.write(this.#fileBytes, chunk);
+    this.#output.write(this.#fileBytes, chunk);
     this.#fileBytes += chunk.length;
-    if (this.#fileBytes - this.#syncedBytes < syncEveryBytes) return;
-    this.#file.sync();
-    this.#syncedBytes = this.#fileBytes;
   }
 
   /** Returns the revision by which the row is sorted, or undefined if it is not read again. */
@@ -106,20 +104,21 @@ export class SpooledState implements Disposable {
     return undefined;
   }
 
-  *#sorted(): Generator<StateRow> {
+  *#sorted(): Generator<RowChunk> {
     const place = Buffer.alloc(16);
     for (const [key, length] of this.#places) {
       place.set(key);
       const bytes = this.#file.read(place.readDoubleBE(8), length);
       if (bytes.length < length) throw new DecodeError("its temporary file ends early");
-      yield currentRow(new RowChunk(bytes, false));
+      yield new RowChunk(bytes, false);
     }
   }
 }
 
-function currentRow({ bytes, keyStart, keyEnd, recordEnd, sequence }: RowChunk): StateRow {
+/** The key lacks its first `skipped` bytes. */
+function currentRow({ bytes, keyStart, keyEnd, recordEnd, sequence }: RowChunk, skipped = 0): StateRow {
   return stateRowOf({
-    key: bytes.subarray(keyStart, keyEnd),
+    key: bytes.subarray(keyStart + skipped, keyEnd),
     sequence,
     record: bytes.subarray(keyEnd, recordEnd),
   });

@@ -70,7 +70,8 @@ async function feedThread(
 ): Promise<readonly string[]> {
   const thread = new Worker(workerProgram, { workerData: { path, head } });
   const exited = once(thread, "exit").catch(() => {});
-  const send = (message: ToThread) => thread.postMessage(message);
+  const send = (message: ToThread) =>
+    thread.postMessage(message, message.chunk === undefined ? [] : [message.chunk.buffer as ArrayBuffer]);
   const chunks = source[Symbol.asyncIterator]();
   try {
     for await (const [message] of on(thread, "message") as AsyncIterable<[FromThread]>) {
@@ -122,14 +123,19 @@ export async function serveSpool<Head>(
   const { path, head } = workerData as { readonly path: string; readonly head: Head };
   const send = (message: FromThread) => parentPort!.postMessage(message);
   const checkRoom = roomCheckOf(dirname(dirname(path)));
+  const ask = (): Promise<unknown[]> => {
+    send("next");
+    return once(parentPort!, "message");
+  };
   const source = {
     rowCount: undefined as number | undefined,
     async *[Symbol.asyncIterator]() {
-      for (;;) {
-        send("next");
-        const [{ chunk, rowCount }] = (await once(parentPort!, "message")) as [ToThread];
+      for (let next = ask(); ; ) {
+        const [{ chunk, rowCount }] = (await next) as [ToThread];
         source.rowCount = rowCount;
         if (chunk === undefined) return;
+        // The server reads the next chunk while this one is written.
+        next = ask();
         checkRoom(chunk.length);
         yield chunk;
       }

@@ -4,7 +4,7 @@ import { SpooledState } from "../backup/spooled-state.ts";
 import { serveSpool } from "../env/spool.ts";
 
 /** An export asks after so many keys whether its client is still there. */
-const keysPerStep = 4096;
+const keysPerStep = 1024;
 
 /** The entry point of the thread that writes a backup for a download. */
 export function serveBackupThread(): Promise<void> {

@@ -13,11 +13,9 @@ const pageFlags = { branch: 1, leaf: 2, meta: 4, freeList: 16 } as const;
 const freeListPage = 2;
 /** So many revisions fill a branch. Longer keys make it span several pages. */
 const childrenMax = 120;
-/** A leaf with fewer rows grows over several pages, because a page for each large row would be half empty. */
-const leafRowsMin = 4;
+/** A leaf with fewer rows grows over several pages, because each leaf leaves a part of its last page empty. */
+const leafRowsMin = 16;
 const leafBytesMax = 64 * 1024;
-/** One huge sync at the end could stall a server on the same disk. */
-const syncEveryPages = 1024;
 const writeBytesMin = 256 * 1024;
 
 /** A row of a leaf, or with `page` a child of a branch. */
@@ -29,18 +27,17 @@ interface Element {
 }
 
 export class BoltWriter {
-  readonly #file: Pick<DiskFile, "write" | "sync">;
+  readonly #file: Pick<DiskFile, "write">;
   readonly #buckets: Element[] = [];
   #pages = freeListPage + 1;
   /** The last of these pages. */
   readonly #unwritten = new ByteWriter();
-  #syncedPages = 0;
   #leaf: Element[] = [];
   #leafBytes = headBytes;
   /** The pages that have no parent yet, by their height. */
   #orphans: Element[][] = [];
 
-  constructor(file: Pick<DiskFile, "write" | "sync">) {
+  constructor(file: Pick<DiskFile, "write">) {
     this.#file = file;
   }
 
@@ -127,9 +124,6 @@ export class BoltWriter {
   #flush(): void {
     this.#file.write(this.#pages * pageBytes - this.#unwritten.length, this.#unwritten.view());
     this.#unwritten.clear();
-    if (this.#pages - this.#syncedPages < syncEveryPages) return;
-    this.#file.sync();
-    this.#syncedPages = this.#pages;
   }
 }
 

@@ -2,6 +2,7 @@
 import type { Backup } from "../../backup/backup.ts";
 import type { LastEvent } from "../../backup/last-events.ts";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
+import { writingBehind } from "../../env/disk/write-behind.ts";
 import { ScratchMap } from "../../env/tables/scratch-map.ts";
 import type { BackupRow, OtherRow } from "../../env/tables/sqlite-backup.ts";
 import { checkFeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
@@ -20,6 +21,8 @@ import { exportUsers } from "./export-users.ts";
 
 /** About what a key takes in the new file, besides its own bytes and those of its value. */
 export const exportedRowBytes = 64;
+
+const underscore = 0x5f;
 
 type Loss = "empty key" | "administrators";
 
@@ -61,7 +64,7 @@ export function* exportToEtcd(request: ExportRequest): Generator<ExaminationProg
   const close = (each: { close(): void }): void => each.close();
   checkFeatureLevel("the backup", request.from.backup.level, supportedLevel);
   const file = opened.adopt(new BunDisk().open(request.to, "create"), close);
-  const bolt = new BoltWriter(file);
+  const bolt = new BoltWriter(writingBehind(file));
   const exported = yield* opened.adopt(new Export(bolt, request), close).write();
   const end = bolt.finish();
   if (request.withHash) file.write(end, fromHex(yield* hashOfBolt(file, end, 9 * end, 10 * end))!);
@@ -156,7 +159,11 @@ class Export {
       }
       if (row.modified === backup.revision) this.#deleted.delete(row.key);
       if (row.lease !== undefined && row.expires !== undefined) withBoth++;
-      const record = keyValueOf(row.key, { ...row, lease: row.lease ?? this.#leaseUntil(row.expires) });
+      const until = row.lease === undefined ? row.expires : undefined;
+      const record = keyValueOf(
+        row.key,
+        until === undefined ? row : { ...row, lease: this.#leaseUntil(until) },
+      );
       this.#bolt.add(this.#nextRowKey(row.modified), encode("KeyValue", record));
       keys++;
       bytes += row.key.length + row.value.length;
@@ -197,8 +204,7 @@ class Export {
   }
 
   /** Keys that expire in the same second share a lease. */
-  #leaseUntil(expires: number | undefined): string | undefined {
-    if (expires === undefined) return undefined;
+  #leaseUntil(expires: number): string {
     const seconds = Math.ceil(Math.min(expires - this.#request.nowMs, ttlMsMax) / 1000);
     const id = this.#ttlPrefix.toString(16) + seconds.toString(16).padStart(8, "0");
     this.#leases.set(fromHex(id)!, seconds);
@@ -216,8 +222,9 @@ class Export {
 }
 
 function rowKey(revision: number, number: number): Bytes {
-  const key = Buffer.alloc(17, "_");
-  key.writeBigUInt64BE(BigInt(revision));
-  key.writeBigUInt64BE(BigInt(number), 9);
+  const key = new Uint8Array(17);
+  key[8] = underscore;
+  for (let at = 7, rest = revision; rest > 0; at--, rest = Math.floor(rest / 256)) key[at] = rest % 256;
+  for (let at = 16, rest = number; rest > 0; at--, rest = Math.floor(rest / 256)) key[at] = rest % 256;
   return key;
 }

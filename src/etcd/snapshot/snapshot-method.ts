@@ -8,6 +8,7 @@ import { permit } from "../admin/access.ts";
 import type { GrpcCall } from "../call.ts";
 import { code, ownError } from "../errors.ts";
 import { clusterVersion } from "../version.ts";
+import { encodePooled } from "../wire/encode.ts";
 
 /**
  * Sends a backup and then its SHA-256. etcdctl wants those 32 bytes after a multiple of 512. Without a quorum it sends this
@@ -46,7 +47,9 @@ export async function sendSnapshot(call: GrpcCall<"SnapshotResponse">): Promise<
     for await (const blob of file.chunks) {
       sha.update(blob);
       remaining -= blob.length;
-      call.send({ remainingBytes: BigInt(remaining), blob, version: clusterVersion });
+      call.send({}, [
+        encodePooled("SnapshotResponse", { remainingBytes: remaining, blob, version: clusterVersion }),
+      ]);
       await call.room();
     }
   } finally {

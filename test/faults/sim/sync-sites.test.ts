@@ -20,7 +20,8 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/env/storage/folder-storage.ts: await folder.sync();": {
     because: "no simulated server makes backups",
   },
-  "src/etcd/snapshot/bolt-writer.ts: this.#file.sync();": {
+  "src/env/disk/write-behind.ts: file.sync();": { because: "it only spreads the work of the last sync" },
+  "src/env/disk/write-behind.ts: file.beginSync((error) => {": {
     because: "it only spreads the work of the last sync",
   },
   "src/backup/spooled-state.ts: this.#file.sync();": { because: "the file is temporary" },
