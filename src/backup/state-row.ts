@@ -7,6 +7,7 @@ import {
   expiryPrefix,
   leasePrefix,
   metaKey,
+  partPrefix,
   sessionPrefix,
   signingKeysKey,
   userKey,
@@ -30,6 +31,7 @@ const leftOut: ReadonlySet<number | undefined> = new Set([
   configurationKey[0],
   bootsKey[0],
   eventPrefix,
+  partPrefix,
 ]);
 /**
  * Key prefixes of the internal rows that a backup copies unchanged: leases, their attached keys, expiry times, and user

@@ -10,6 +10,9 @@
  *     03 03 01000000 00000000 00000000 00000000 00000000 00000000 00 AC 02
  */
 
+import { decodeFollowFields, encodeFollow, FollowCommand, type FollowFields } from "./commands/follow.ts";
+import { encodeRole, RoleCommand } from "./commands/role.ts";
+import { decodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
@@ -68,6 +71,8 @@ export type LogCommand =
   | UsersCommand
   | SweepCommand
   | BackupsCommand
+  | RoleCommand
+  | FollowCommand
   | TestCommand;
 
 /**
@@ -99,6 +104,8 @@ const typeNumbers: Record<EncodedType, number> = {
   "wide-users": 14,
   "root-role": 15,
   backups: 16,
+  role: 17,
+  follow: 18,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -124,6 +131,8 @@ const typeLevels: Record<EncodedType, number> = {
   "wide-users": 5,
   "root-role": 6,
   backups: 8,
+  role: 8,
+  follow: 8,
 };
 
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
@@ -172,6 +181,10 @@ export function encodeCommand(writer: ByteWriter, command: LogCommand): void {
       return encodeSweep(writer, command);
     case "backups":
       return encodeBackups(writer, command);
+    case "role":
+      return encodeRole(writer, command);
+    case "follow":
+      return encodeFollow(writer, command.follow);
     case "test":
       return;
     default:
@@ -241,6 +254,14 @@ export function backupsCommand(version: number, record: Bytes, incarnation: stri
     record,
     incarnation,
   });
+}
+
+export function roleCommand(record: RoleRecord, isForced = false): Bytes {
+  return bytesOfCommand({ type: "role", timeMs: 0, session: undefined, ...nobody, record, isForced });
+}
+
+export function followCommand(follow: FollowFields): Bytes {
+  return bytesOfCommand({ type: "follow", timeMs: 0, session: undefined, ...nobody, follow });
 }
 
 /** Returns a put that belongs to no session. */
@@ -335,6 +356,10 @@ function decodeBody(type: EncodedType, reader: ByteReader): LogCommand {
       return new SweepCommand(reader);
     case "backups":
       return new BackupsCommand(reader);
+    case "role":
+      return new RoleCommand(reader);
+    case "follow":
+      return new FollowCommand(reader);
     case "test":
       return new TestCommand(reader);
     default:
@@ -374,6 +399,10 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
       return;
     case "backups":
       return checkBackupsCommand(reader);
+    case "role":
+      return void [decodeRoleRecord(reader), reader.u8()];
+    case "follow":
+      return void decodeFollowFields(reader);
     case "test":
       return;
     default:

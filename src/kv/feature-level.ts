@@ -66,6 +66,9 @@ export const authorsLevel = 8;
 /** From this feature level on, the state has a record of the automatic backups, and their files name their writer. */
 export const backupRecordLevel = 8;
 
+/** From this feature level on, a cluster has a role, and can be a standby or its source. */
+export const standbyLevel = 8;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
 

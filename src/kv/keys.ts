@@ -7,6 +7,7 @@
  *     c  configuration: the list of the members            s  sessions of clients
  *     e  events: which keys have changed                   t  times at which keys may expire
  *     k  keys of clients                                   u  users, roles and the keys that sign tokens
+ *                                                          v  parts of a large revision, on a standby
  *                                                          x  local
  */
 import { type Bytes, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
@@ -21,6 +22,8 @@ export const attachedPrefix = 0x61;
 export const expiryPrefix = 0x74;
 /** The first byte of the store keys under which user accounts and roles are saved: see users/user-rows.ts. */
 export const usersPrefix = 0x75;
+/** These rows sort after `signingKeysKey`, so only members get them with a snapshot. */
+export const partPrefix = 0x76;
 const userByte = 0x6b;
 const sessionByte = 0x73;
 
@@ -29,7 +32,7 @@ export const configurationKey: Bytes = toUtf8("c");
 export const metaKey: Bytes = toUtf8("m");
 export const sessionPrefix: Bytes = toUtf8("s");
 /**
- * The store key for the secrets that sign login tokens. It sorts after all other replicated keys, so a backup can omit the
+ * The store key for the secrets that sign login tokens. It sorts after all that a backup needs, so a backup can omit the
  * secrets by stopping before this key.
  */
 export const signingKeysKey: Bytes = toUtf8("us");
@@ -48,6 +51,10 @@ export function userKey(key: Bytes): Bytes {
 
 /** The exclusive upper bound of the store keys that hold clients' data. */
 export const userKeysEnd: Bytes = new Uint8Array([userByte + 1]);
+
+export function partKey(number: number): Bytes {
+  return Uint8Array.of(partPrefix, number >>> 24, number >>> 16, number >>> 8, number);
+}
 
 export function sessionKey(name: string): Bytes {
   return toUtf8(`s${name}`);

@@ -1,3 +1,5 @@
+import { decodeProgress, encodeProgress, type FollowProgress } from "./standby/progress.ts";
+import { decodeRoleRecord, encodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -8,6 +10,7 @@ import {
   historyLevel,
   incarnationLevel,
   leaseLevel,
+  standbyLevel,
   supportedLevel,
 } from "./feature-level.ts";
 import { metaKey } from "./keys.ts";
@@ -47,19 +50,22 @@ interface Meta {
   /** See `State.incarnation`. */
   readonly incarnation?: string | undefined;
   readonly backups?: StoredBackupRecord;
+  /** Absent in a cluster that has never had to do with a standby. */
+  readonly standby?: { readonly role: RoleRecord; readonly progress: FollowProgress } | undefined;
 }
 
 /**
  * Encodes `Meta`, the record in which the store keeps the state machine's feature level, revision, clocks and hash:
  *
  *     meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
- *                hash u32, [history], [expiry], [backups], [incarnation id]
+ *                hash u32, [history], [expiry], [backups], [standby], [incarnation id]
  *     history := compactRevision varint, historyBytes varint            from level 2 on
  *     expiry  := walkFrom bytes                                         from level 3 on
  *     backups := version varint, record bytes                           from level 8 on
+ *     standby := 0 | 1, record, progress (standby/)                     from level 8 on
  *     incarnation                                                       from level 7 on, if the cluster has one
  *
- * `history`, `expiry` and `backups` are written only after the cluster has reached their feature level. Until then, older
+ * The parts in brackets are written only after the cluster has reached their feature level. Until then, older
  * builds that do not know these fields can still read the record.
  */
 export function encodeMeta(meta: Meta): Bytes {
@@ -80,6 +86,13 @@ export function encodeMeta(meta: Meta): Bytes {
     const { version, record } = meta.backups ?? noBackupRecord;
     writer.varint(version);
     writer.bytes(record);
+  }
+  if (meta.level >= standbyLevel) {
+    writer.u8(Number(meta.standby !== undefined));
+    if (meta.standby !== undefined) {
+      encodeRoleRecord(writer, meta.standby.role);
+      encodeProgress(writer, meta.standby.progress);
+    }
   }
   if (meta.level >= incarnationLevel && meta.incarnation !== undefined) writer.id(meta.incarnation);
   return writer.take();
@@ -116,6 +129,10 @@ export function readMeta(store: Pick<StateStore, "get">, supported = supportedLe
       level < backupRecordLevel
         ? noBackupRecord
         : { version: reader.varint(), record: copyBytes(reader.bytes()) },
+    standby:
+      level < standbyLevel || reader.u8() === 0
+        ? undefined
+        : { role: decodeRoleRecord(reader), progress: decodeProgress(reader) },
     incarnation: level < incarnationLevel || reader.remaining === 0 ? undefined : reader.id(),
   };
   reader.end();

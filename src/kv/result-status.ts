@@ -33,6 +33,8 @@
  * - `ErrPermissionLost` the user lost the permission while the command was under way; nothing was changed
  * - `ErrUsers`          users or roles cannot be changed like this, and the payload says why; nothing was changed
  * - `ErrQuota`          the leader's data folder is over its quota, and the write needs space; nothing was appended
+ * - `ErrStandby`        the cluster follows a source, or cannot change its role like this; nothing was changed
+ * - `ErrFenced`         the cluster has stopped for its successor; nothing was changed
  */
 export const statuses = [
   "OK",
@@ -64,6 +66,8 @@ export const statuses = [
   "ErrPermissionLost",
   "ErrUsers",
   "ErrQuota",
+  "ErrStandby",
+  "ErrFenced",
 ] as const;
 
 export type Status = (typeof statuses)[number];
@@ -102,6 +106,8 @@ const decided = {
   ErrPermissionLost: true,
   ErrUsers: true,
   ErrQuota: false,
+  ErrStandby: false,
+  ErrFenced: false,
 } as const satisfies Record<Status, boolean>;
 
 export type DecidedStatus = { [Each in Status]: (typeof decided)[Each] extends true ? Each : never }[Status];

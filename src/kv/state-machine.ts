@@ -1,3 +1,8 @@
+import { RoleExecution } from "./commands/role.ts";
+import { FollowExecution } from "./standby/follow-execution.ts";
+import { type FollowProgress, noProgress } from "./standby/progress.ts";
+import { needsPrimary, roleRefusalOf } from "./standby/refusal.ts";
+import { plainPrimary, type RoleRecord } from "./standby/role-record.ts";
 import { advice } from "../lib/advice.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
@@ -65,7 +70,7 @@ import { clusterLogin } from "./users/login.ts";
 import type { ReadonlyUserTable } from "./users/user-table.ts";
 
 /** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
-type LongCommand = Extract<LogCommand, { readonly type: "transaction" | "renew" | "expire" }>;
+type LongCommand = Extract<LogCommand, { readonly type: "transaction" | "renew" | "expire" | "role" | "follow" }>;
 
 /** A command that is being applied in steps, possibly over several turns of the event loop. */
 interface Running {
@@ -159,6 +164,8 @@ export class StateMachine {
       state.compactRevision = meta.compactRevision;
       state.incarnation = meta.incarnation;
       state.backups = meta.backups ?? noBackupRecord;
+      state.role = meta.standby?.role ?? plainPrimary;
+      state.progress = meta.standby?.progress ?? noProgress;
       state.events.load(meta.historyBytes);
       state.expiries.walkFrom = meta.walkFrom;
       this.#loading = meta.level >= leaseLevel ? state.leases.load() : undefined;
@@ -316,7 +323,20 @@ export class StateMachine {
     return this.#state.backups;
   }
 
-  get leases(): Pick<LeaseTable, "size" | "first" | "get" | "keysOf" | "counts" | "attachedBytes"> {
+  get role(): RoleRecord {
+    return this.#state.role;
+  }
+
+  get progress(): FollowProgress {
+    return this.#state.progress;
+  }
+
+  /** About how many bytes of keys and values were ever written. Compactions do not lower it. */
+  get historyBytes(): number {
+    return this.#state.events.bytes;
+  }
+
+  get leases(): Pick<LeaseTable, "size" | "all" | "first" | "get" | "keysOf" | "counts" | "attachedBytes"> {
     return this.#state.leases;
   }
 
@@ -357,6 +377,7 @@ export class StateMachine {
 
   /** Whether anything may be overdue at the lease time `leaseMs`. Reads nothing. At the time 0 nothing is. */
   isAnyDue(leaseMs: number): boolean {
+    if (this.#state.role.role !== "primary") return false;
     return leaseMs > 0 && (!this.areLeasesWhole || Overdue.at(this.#state, leaseMs) !== undefined);
   }
 
@@ -411,11 +432,16 @@ export class StateMachine {
         return this.#noteResult(data, answer);
       }
     }
+    if (state.role.role !== "primary" && needsPrimary(command, principal)) {
+      this.#advance(index);
+      state.clockMs = clockMs;
+      return this.#noteResult(data, plainResult(roleRefusalOf(state.role).status, state.revision));
+    }
     if (state.users.meta.isEnabled && !isStillPermitted(state.users, command))
       return this.#deny(index, data, command, clockMs);
     state.events.principal =
       state.users.meta.isEnabled && principal !== clusterLogin.principal ? principal : 0;
-    if (command.type === "transaction" || command.type === "renew" || command.type === "expire") {
+    if (isLong(command)) {
       this.#running = { index, data, command, execution: begin(state, command) };
       return this.#run(this.#running);
     }
@@ -605,6 +631,7 @@ export class StateMachine {
       walkFrom: this.#state.expiries.walkFrom,
       incarnation: this.incarnation,
       backups: this.backups,
+      standby: this.role.version === 0 ? undefined : { role: this.role, progress: this.progress },
     };
     store.put(metaKey, encodeMeta(meta), revision);
     return true;
@@ -748,7 +775,14 @@ export class StateMachine {
   };
 }
 
+function isLong(command: LogCommand): command is LongCommand {
+  const { type } = command;
+  return type === "transaction" || type === "renew" || type === "expire" || type === "role" || type === "follow";
+}
+
 function begin(state: State, command: LongCommand): Execution {
+  if (command.type === "follow") return new FollowExecution(state, command);
+  if (command.type === "role") return new RoleExecution(state, command);
   if (command.type === "transaction") return new TransactionExecution(state, command);
   return command.type === "renew" ? new RenewExecution(state, command) : new ExpireExecution(state, command);
 }

@@ -1,3 +1,5 @@
+import { type FollowProgress, noProgress } from "./standby/progress.ts";
+import { plainPrimary, type RoleRecord } from "./standby/role-record.ts";
 import type { BootRow } from "./admitted-boots.ts";
 import type { Author } from "./command-head.ts";
 import { DiskWaits } from "./disk-waits.ts";
@@ -61,6 +63,9 @@ export interface State {
    */
   incarnation: string | undefined;
   backups: StoredBackupRecord;
+  /** Unless it is a primary, the cluster takes no writes, and nothing in it ends by its own clocks. */
+  role: RoleRecord;
+  progress: FollowProgress;
   /** Each is called just before the history older than `revision` is discarded. Not replicated. */
   readonly compactionListeners: Set<(revision: number) => void>;
 }
@@ -87,6 +92,8 @@ export function emptyState(store: StateStore, supportedLevel: FeatureLevel): Sta
     bootsChanges: 0,
     incarnation: undefined,
     backups: noBackupRecord,
+    role: plainPrimary,
+    progress: noProgress,
     compactionListeners: new Set<(revision: number) => void>(),
     events: new EventLog(store, clocks),
     leases,

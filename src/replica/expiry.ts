@@ -40,7 +40,7 @@ const slowApplyMs = 1_000;
 export interface ExpiryOptions {
   readonly machine: Pick<
     StateMachine,
-    "leases" | "firstExpiryMs" | "expiringCount" | "freedCount" | "clockMs" | "featureLevel"
+    "leases" | "firstExpiryMs" | "expiringCount" | "freedCount" | "clockMs" | "featureLevel" | "role"
   >;
   readonly driver: Pick<Driver, "propose" | "schedule">;
   readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs" | "preparedMs" | "preparedWallMs">;
@@ -100,6 +100,7 @@ export class Expiry {
     const isUnsure =
       machine.clockMs < this.#lastCommandMs || (this.#pending.length > 0 && this.#delayMs >= 0);
     if (!isUnsure || this.#hasBacklog || machine.featureLevel < leaseLevel) return;
+    if (machine.role.role !== "primary") return;
     const sinceMs = Math.max(machine.clockMs, this.#busySinceMs, this.#proposedMs);
     if (time.preparedMs - sinceMs >= slowApplyMs && time.isRunning && time.prepare())
       this.#propose(usualCount);
@@ -144,6 +145,7 @@ export class Expiry {
   /** For how long the first lease or key has been expired. Negative if it has time left. */
   get #delayMs(): number {
     const { machine, time } = this.#options;
+    if (machine.role.role !== "primary") return Number.NEGATIVE_INFINITY;
     const deadlineMs = machine.leases.first?.deadlineMs ?? Number.POSITIVE_INFINITY;
     return Math.max(time.preparedMs - deadlineMs, time.preparedWallMs - machine.firstExpiryMs);
   }

@@ -10,6 +10,7 @@ import {
   leaseIdIn,
   leaseRowKey,
   pinnedMark,
+  unknownTtlMs,
 } from "../../kv/lease/lease-rows.ts";
 import { keyAsMapKey } from "../../kv/lease/lease-table.ts";
 import { encodeMeta, readMeta } from "../../kv/meta.ts";
@@ -19,10 +20,7 @@ import type { Backup } from "../backup.ts";
 import type { BackupReader } from "../backup-reader.ts";
 import type { LastEvent } from "../last-events.ts";
 import { type StateRow, userByte } from "../state-row.ts";
-import { decodeStateChange, encodeStateChange } from "./change-codec.ts";
-
-/** The time to live of a lease that began and ended within one increment. */
-const unknownTtlMs = 60_000;
+import { decodeStateChange, encodeStateChange } from "../../kv/history/change-codec.ts";
 
 /** A full backup with changes on top. Keys lie in temporary files. Leases and users are in memory, as in a server. */
 export class FoldedState implements Disposable {

@@ -9,7 +9,7 @@ import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { StateMark } from "../../replica/history/change-source.ts";
 import { decodeWriter, encodeWriter, type Writer } from "../writer.ts";
-import { decodeStateChange } from "./change-codec.ts";
+import { decodeStateChange } from "../../kv/history/change-codec.ts";
 
 export interface IncrementHead extends StateMark {
   /** The checksums of the chain's full backup, and of the file before this one. */

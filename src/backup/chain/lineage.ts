@@ -6,7 +6,7 @@ import { clusterKeyOf, type Moment } from "../backup-name.ts";
 import { FileHeads, flawOf } from "../file-heads.ts";
 import { hasCommitted } from "../writer.ts";
 import { type Chain, endOfChain, lastNameOf, splitBranches } from "./chains.ts";
-import { encodeStateChange } from "./change-codec.ts";
+import { encodeStateChange } from "../../kv/history/change-codec.ts";
 import { changesOfIncrement } from "./increment.ts";
 import { hasReached, isBeyond, latestPoint, type RestorePoint } from "./point.ts";
 import { decodeListed } from "./read-chain.ts";

@@ -4,7 +4,7 @@ import type { ChangeFeed } from "../../kv/history/change-feed.ts";
 import type { ChangeSteps } from "../../kv/history/history-view.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import type { ChangeSource, StateMark } from "../../replica/history/change-source.ts";
-import { encodeStateChange } from "../chain/change-codec.ts";
+import { encodeStateChange } from "../../kv/history/change-codec.ts";
 import type { ChainTip, IncrementEnd } from "./chain-writer.ts";
 import type { SaverCalls } from "./saver-calls.ts";
 

@@ -28,7 +28,8 @@ export class Overdue {
     const isAnyDue =
       state.expiries.firstMs <= leaseMs + state.wallOffsetMs ||
       (state.leases.first?.deadlineMs ?? Number.POSITIVE_INFINITY) <= leaseMs;
-    return isAnyDue && state.featureLevel >= overdueLevel ? new Overdue(state, leaseMs) : undefined;
+    const mayEnd = isAnyDue && state.featureLevel >= overdueLevel && state.role.role === "primary";
+    return mayEnd ? new Overdue(state, leaseMs) : undefined;
   }
 
   private constructor(state: State, leaseMs: number) {

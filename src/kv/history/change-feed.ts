@@ -46,15 +46,17 @@ export class ChangeFeed {
   /**
    * Returns the changes from `position` up to the state at this call, in which no large command may be writing. The first
    * read has all leases and users. Run the steps to their end, or close the feed. They throw COMPACTED at a gap.
+   *
+   * A reader that shows the changes before it has them all takes the users first, so that no key outruns a revocation.
    */
-  read(): ChangeSteps {
+  read(users: "first" | "last" = "last"): ChangeSteps {
     const [leases, { revision }] = [this.#leases, this.#state.users.meta];
     const withUsers = revision !== this.#usersRevision;
     this.#leases = new Set();
     this.#usersRevision = revision;
     const present = new HistoryView(this.#state);
     this.#views.push(present);
-    return this.#changesUpTo(present, leases, withUsers);
+    return this.#changesUpTo(present, leases, withUsers ? users : undefined);
   }
 
   /** Returns `FeedPosition.stamp` of a revision, or undefined if the history lacks it. No large command may be writing. */
@@ -75,14 +77,15 @@ export class ChangeFeed {
     for (const view of this.#views.splice(0)) view.release();
   }
 
-  *#changesUpTo(present: HistoryView, leases: Set<string> | undefined, withUsers: boolean): ChangeSteps {
+  *#changesUpTo(present: HistoryView, leases: Set<string> | undefined, users?: "first" | "last"): ChangeSteps {
+    if (users === "first") yield* present.users();
     for (const held of this.#views.slice(0, this.#views.indexOf(present))) {
       if (held.revision > this.position.revision) yield* this.#keysOf(held);
       this.#views.shift()!.release();
     }
     yield* this.#keysOf(present);
     yield* leases === undefined ? present.allLeases() : present.leases(leases);
-    if (withUsers) yield* present.users();
+    if (users === "last") yield* present.users();
     this.#views.shift()!.release();
   }
 

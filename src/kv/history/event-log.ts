@@ -91,6 +91,8 @@ export class EventLog {
   readonly counts = { puts: 0, deletions: 0 };
   /** The number of the user whose command is being applied, or 0. */
   principal = 0;
+  /** On a standby: when the source has made the revision that is being applied. */
+  sourceWallMs: number | undefined;
   readonly #store: StateStore;
   readonly #clocks: Clocks & { readonly featureLevel: number };
   /**
@@ -153,6 +155,7 @@ export class EventLog {
     this.#unfinished = 0;
     this.#isSaved = true;
     this.#known = undefined;
+    this.sourceWallMs = undefined;
     const last = lastRow(this.#store);
     if (last === undefined || last.place.part > 0) return;
     const events = [...eventsIn(last)];
@@ -275,7 +278,9 @@ export class EventLog {
 
   #add(revision: number, kind: number, key: Bytes, valueBytes: number): void {
     const row = this.#row;
-    if (row.length > 0 && (row.length + key.length > rowBytesMax || this.#isOld)) this.#end(revision);
+    // A forced promotion skips revisions, and a row counts them.
+    const isApart = revision !== this.#place.revision + this.#revisions;
+    if (row.length > 0 && (row.length + key.length > rowBytesMax || isApart || this.#isOld)) this.#end(revision);
     if (row.length === 0) this.#begin(revision);
     const hasAuthor = (kind & ~lastFlag) !== expired && this.#clocks.featureLevel >= authorsLevel;
     const author = hasAuthor ? this.principal : 0;
@@ -286,7 +291,7 @@ export class EventLog {
     this.listener?.changed(revision, eventKinds[kind & ~lastFlag]!, key);
     this.#isSaved = false;
     this.#lastChangeMs = this.#clocks.clockMs;
-    this.#times?.set(revision, Math.max(0, this.#clocks.clockMs + this.#clocks.wallOffsetMs));
+    this.#times?.set(revision, Math.max(0, this.#wallMs));
     this.#bytes += changeBytes(key.length, valueBytes);
     if (kind < lastFlag) this.#unfinished = revision;
     else if (++this.#revisions === rowRevisionsMax || this.#place.part > 0) this.#end(revision);
@@ -302,20 +307,24 @@ export class EventLog {
     }
   }
 
+  get #wallMs(): number {
+    return this.sourceWallMs ?? this.#clocks.clockMs + this.#clocks.wallOffsetMs;
+  }
+
   get #isOld(): boolean {
     const { bytesBefore, timeMs, wallMs } = this.#head;
-    const { clockMs, wallOffsetMs, featureLevel } = this.#clocks;
-    if (featureLevel >= wallRowsLevel && Math.abs(clockMs + wallOffsetMs - wallMs) >= shortRowMsMax)
+    const { clockMs, featureLevel } = this.#clocks;
+    if (featureLevel >= wallRowsLevel && Math.abs(this.#wallMs - wallMs) >= shortRowMsMax)
       return true;
     const msMax = featureLevel >= shortRowsLevel ? shortRowMsMax : rowMsMax;
     return this.#bytes - bytesBefore >= rowChangesBytesMax || clockMs - timeMs >= msMax;
   }
 
   #begin(revision: number): void {
-    const { clockMs, wallOffsetMs } = this.#clocks;
+    const { clockMs } = this.#clocks;
     const isContinued = revision === this.#unfinished;
     this.#place = { revision, part: isContinued ? this.#place.part + 1 : 0 };
-    const wallMs = Math.max(0, clockMs + wallOffsetMs);
+    const wallMs = Math.max(0, this.#wallMs);
     this.#head = { timeMs: clockMs, wallMs, bytesBefore: this.#bytes };
     this.#author = 0;
     writeRowHead(this.#row, this.#head);

@@ -53,10 +53,11 @@ export class HistoryView {
     for (let place = { revision: after + 1, part: 0 }; place.revision <= this.revision; ) {
       const row = yield* this.#restOfRow(place);
       if (row === undefined) throw incomplete(place.revision);
-      for (const { revision, kind, key, isLast } of row.events) {
+      for (const { revision, kind, key, isLast, principal } of row.events) {
         if (stamp === undefined) {
           stamp = row.wallMs;
-          yield { kind: "revision", revision, wallMs: this.#state.events.exactTimeOf(revision) ?? stamp };
+          const wallMs = this.#state.events.exactTimeOf(revision) ?? stamp;
+          yield { kind: "revision", revision, wallMs, principal, isExpiry: kind === "expired" };
         }
         yield kind === "put" ? yield* this.#read(() => this.#putOf(key, revision)) : { kind: "delete", key };
         if (!isLast) continue;

@@ -1,9 +1,17 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { KeyRecord } from "../key-record.ts";
 
-/** One step from a state to a later one. Revisions come first, each before its keys. Leases and users follow. */
+/** One step from a state to a later one. Revisions come first, each before its keys. Leases follow. */
 export type StateChange =
-  | { readonly kind: "revision"; readonly revision: number; readonly wallMs: number }
+  | {
+      readonly kind: "revision";
+      readonly revision: number;
+      /** 0 if unknown. */
+      readonly wallMs: number;
+      /** The number of its author, and whether time has ended its keys. Backups keep neither. */
+      readonly principal?: number;
+      readonly isExpiry?: boolean;
+    }
   | KeyPut
   | { readonly kind: "delete"; readonly key: Bytes }
   /** All leases that exist follow. */

@@ -12,6 +12,7 @@
  *
  * Example, the row of a lease with a time to live of 300 ms, 100 ms left and two keys: 01 0123456789ABCDEF AC 02 64 02.
  */
+import { noDeadlineMs } from "./lease-rows.ts";
 import { type Bytes, fromHex } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { rangeOfPrefix } from "../key-range.ts";
@@ -62,7 +63,7 @@ export function encodeListedLease(
 ): void {
   output.id(id);
   output.varint(ttlMs);
-  output.varint(Math.max(0, deadlineMs - leaseMs));
+  output.varint(deadlineMs === noDeadlineMs ? ttlMs : Math.max(0, deadlineMs - leaseMs));
   output.varint(keyCount);
 }
 

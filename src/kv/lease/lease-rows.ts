@@ -10,12 +10,16 @@
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
-import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
+import { commandTimeMsMax, ttlMsMax, ttlMsMin } from "../state-limits.ts";
 
 export const leaseIdBytes = 8;
 export const pinnedMark: Bytes = Uint8Array.of(1);
 /** The placeholder id for "no lease", used when a transaction compares the lease of a key. */
 export const noLease = "0000000000000000";
+/** The deadline of a lease that only its source can end: on a standby, and after a promotion from etcd. */
+export const noDeadlineMs = commandTimeMsMax;
+/** The time to live of a lease that had ended when its key was read from the history. */
+export const unknownTtlMs = 60_000;
 
 export interface LeaseTimes {
   /** The lease's full time to live, in ms. Each renewal restarts it. */

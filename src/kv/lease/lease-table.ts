@@ -16,6 +16,7 @@ import {
   type LeaseTimes,
   leaseIdIn,
   leaseRowKey,
+  noDeadlineMs,
   pinnedMark,
 } from "./lease-rows.ts";
 
@@ -104,6 +105,11 @@ export class LeaseTable {
     return this.#byId.get(id);
   }
 
+  /** The table may change meanwhile. */
+  all(): Iterable<StoredLease> {
+    return this.#byId.values();
+  }
+
   /** Returns the id of the lease to which `key` is attached, or undefined if it has no lease. */
   leaseOf(key: Bytes): string | undefined {
     return this.#filter.mayHave(key) ? this.#byKey.get(keyAsMapKey(key))?.id : undefined;
@@ -174,6 +180,13 @@ export class LeaseTable {
     for (const listener of this.listeners) listener(id);
     lease.ttlMs = ttlMs;
     this.renew(id, nowMs, revision);
+  }
+
+  /** Creates or changes a lease so that it has no deadline until it is renewed. */
+  suspend(id: string, ttlMs: number, revision: number): void {
+    const lease = this.#byId.get(id);
+    if (lease?.ttlMs !== ttlMs || lease.deadlineMs !== noDeadlineMs)
+      this.grant(id, ttlMs, noDeadlineMs - ttlMs, revision);
   }
 
   /** Restarts a lease's time to live at `nowMs`. Returns the time to live in ms, or 0 if there is no such lease. */

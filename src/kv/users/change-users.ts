@@ -67,7 +67,7 @@ export function changeUsers(state: State, change: UserChange): Reason {
  * Replaces the signing keys by one whose secret is the next higher number. HMAC is safe with related keys, and logins need
  * not wait for a leader to draw one.
  */
-function endTokens({ users, revision, clockMs }: State): void {
+export function endTokens({ users, revision, clockMs }: State): void {
   const [newest] = users.signingKeys;
   if (newest === undefined) return;
   const secret = Uint8Array.from(newest.secret);

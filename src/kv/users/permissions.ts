@@ -24,6 +24,7 @@ export type PlainRequestType =
   | "scrub"
   | "activity"
   | "usage"
+  | "standby"
   | "snapshot";
 
 /** A decoded request, as input to `isPermitted`. Every `Command` and every `Read` is assignable to this type. */
@@ -38,7 +39,9 @@ export type Request =
         | "level"
         | "expire"
         | "sweep"
-        | "backups";
+        | "backups"
+        | "role"
+        | "follow";
     }
   | { readonly type: "transaction"; readonly transaction: Transaction }
   | { readonly type: "users"; readonly change: UserChange }
@@ -110,6 +113,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "scrub":
     case "activity":
     case "snapshot":
+    case "standby":
       return rights.is("admin");
     case "clock":
     case "boots":
@@ -117,6 +121,8 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "expire":
     case "sweep":
     case "backups":
+    case "role":
+    case "follow":
       return rights.is("server");
     default:
       return unreachable(request);

@@ -116,8 +116,9 @@ export class HistoryCompaction {
     this.#freeSpace(nowMs);
     const waiting = this.#leading.term === raft.term ? this.#search : undefined;
     this.#search = undefined;
-    if (!driver.isReady || (history.automatic === false && this.#options.quota?.staysExceeded !== true))
-      return;
+    // A standby compacts where its source has.
+    const isAutomatic = history.automatic !== false && machine.role.role === "primary";
+    if (!driver.isReady || (!isAutomatic && this.#options.quota?.staysExceeded !== true)) return;
     if (this.#leading.term !== raft.term) this.#leading = { term: raft.term, sinceMs: nowMs };
     const isDue = waiting !== undefined || nowMs - this.#lookedAtMs >= history.leastMs / looksPerLeast;
     if (!isDue || !time.isRunning) return;

@@ -1,5 +1,5 @@
 /** Increments of a continuous backup. A damaged one must be refused, and a forged one must not crash the reader. */
-import { encodeStateChange } from "../../../src/backup/chain/change-codec.ts";
+import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import {
   changesOfIncrement,
   decodeIncrement,

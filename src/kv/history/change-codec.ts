@@ -1,9 +1,9 @@
-/** The bytes of one change in an increment. FORMAT.md has the grammar. */
-import { checkTime } from "../../kv/command-head.ts";
-import type { KeyPut, PlainRow, StateChange } from "../../kv/history/state-change.ts";
-import { decodeKeyRecord, encodeKeyRecord } from "../../kv/key-record.ts";
-import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
-import { decodeUserRow } from "../../kv/users/user-rows.ts";
+/** The bytes of one change in an increment. backup/FORMAT.md has the grammar. */
+import { checkTime } from "../command-head.ts";
+import type { KeyPut, PlainRow, StateChange } from "./state-change.ts";
+import { decodeKeyRecord, encodeKeyRecord } from "../key-record.ts";
+import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
+import { decodeUserRow } from "../users/user-rows.ts";
 import { unreachable } from "../../lib/assert.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 

@@ -1,0 +1,99 @@
+/**
+ * The encoded body of a `role` command, and the payload of its result:
+ *
+ *     role    := record (../standby/role-record.ts), isForced u8
+ *     payload := [1]                        if the record was replaced
+ */
+import { emptyBytes } from "../../lib/bytes.ts";
+import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
+import { CommandHead } from "../command-head.ts";
+import { type Execution, type Steps, writtenAtOnceMax } from "../execution.ts";
+import { revisionsAhead } from "../history/restored-revision.ts";
+import { partKey } from "../keys.ts";
+import { noDeadlineMs } from "../lease/lease-rows.ts";
+import type { Result } from "../result.ts";
+import { dropParts } from "../standby/follow-execution.ts";
+import { noProgress } from "../standby/progress.ts";
+import { decodeRoleRecord, encodeRoleRecord, type RoleRecord } from "../standby/role-record.ts";
+import type { State } from "../state.ts";
+import { raiseCompactRevision } from "./compact.ts";
+
+/** Replaces the record of the role by its next version. */
+export class RoleCommand extends CommandHead {
+  readonly type = "role";
+  readonly record: RoleRecord;
+  /** The old primary may have made revisions that this cluster lacks, so it goes on as a restored one does. */
+  readonly isForced: boolean;
+
+  constructor(reader: ByteReader) {
+    super(reader);
+    this.record = decodeRoleRecord(reader);
+    this.isForced = reader.u8() !== 0;
+  }
+}
+
+export function encodeRole(writer: ByteWriter, { record, isForced }: RoleCommand): void {
+  encodeRoleRecord(writer, record);
+  writer.u8(Number(isForced));
+}
+
+export class RoleExecution implements Execution {
+  readonly readBytes = 0;
+  readonly finishSteps = 0;
+  readonly isLarge: boolean;
+  readonly #state: State;
+  readonly #command: RoleCommand;
+  readonly #isNext: boolean;
+  /** The leases that get their full time to live. */
+  readonly #restarted: "all" | "inherited" | "none";
+
+  constructor(state: State, command: RoleCommand) {
+    this.#state = state;
+    this.#command = command;
+    this.#isNext = command.record.version === state.role.version + 1;
+    this.#restarted = this.#isNext ? restartedLeases(state.role, command.record) : "none";
+    // After a large command, watchers read the store, and so learn of the jump.
+    this.isLarge = command.isForced || (this.#restarted !== "none" && state.leases.size > writtenAtOnceMax);
+  }
+
+  step(): boolean {
+    return true;
+  }
+
+  *finish(): Steps<Result> {
+    const state = this.#state;
+    const { record, isForced } = this.#command;
+    if (!this.#isNext) return { status: "OK", revision: state.revision, payload: emptyBytes };
+    if (this.#restarted !== "none")
+      for (const { id, deadlineMs } of state.leases.all()) {
+        if (this.#restarted === "all" || deadlineMs === noDeadlineMs)
+          state.leases.renew(id, state.clockMs, state.revision);
+        yield;
+      }
+    if (record.epoch !== state.role.epoch) dropParts(state);
+    // A fenced cluster has all that its successor began with.
+    if (record.role === "fenced" && state.role.role === "primary")
+      state.progress = {
+        ...noProgress,
+        currentLeaseMs: state.clockMs,
+        currentWallMs: Math.max(0, state.clockMs + state.wallOffsetMs),
+      };
+    if (isForced) {
+      state.revision += revisionsAhead;
+      // The store learns of a revision only by a write.
+      state.store.delete(partKey(0), state.revision);
+      raiseCompactRevision(state, state.revision);
+    }
+    state.role = record;
+    return { status: "OK", revision: state.revision, payload: Uint8Array.of(1) };
+  }
+
+  abandon(): void {}
+}
+
+/** Nobody could renew a lease at a cluster that was no primary. But a fenced etcd still renews those of its clients. */
+function restartedLeases(before: RoleRecord, after: RoleRecord): "all" | "inherited" | "none" {
+  if (after.role !== "primary" || after.other?.kind === "etcd") return "none";
+  if (before.role !== "primary") return "all";
+  return before.other?.kind === "etcd" ? "inherited" : "none";
+}

@@ -1,0 +1,36 @@
+import type { LogCommand } from "../command.ts";
+import type { Status } from "../result-status.ts";
+import { clusterLogin } from "../users/login.ts";
+import type { RoleRecord } from "./role-record.ts";
+
+/** Whether only a primary applies this command. `principal` is its sender's. */
+export function needsPrimary({ type }: LogCommand, principal: number | undefined): boolean {
+  switch (type) {
+    case "put":
+    case "delete":
+    case "transaction":
+    case "renew":
+    case "expire":
+    case "test":
+      return true;
+    // A standby compacts, draws signing keys, and can be opened by a reset.
+    case "compact":
+    case "users":
+      return principal !== clusterLogin.principal;
+    default:
+      return false;
+  }
+}
+
+/** Returns the answer of a cluster that is no primary. */
+export function roleRefusalOf({ role, other }: RoleRecord): { readonly status: Status; readonly text: string } {
+  return role === "fenced"
+    ? {
+        status: "ErrFenced",
+        text: `This cluster is fenced, because its standby takes over; use ${other!.address}`,
+      }
+    : {
+        status: "ErrStandby",
+        text: `This cluster is a standby, and takes no writes; write to its source ${other!.address}, or promote it with "kvraft standby promote"`,
+      };
+}

@@ -1,0 +1,82 @@
+/**
+ * The role of a cluster, as the log and the meta record have it.
+ *
+ *     record  := version varint, role u8, epoch varint, [other], [attempt id], count varint, withdrawn id*, [trouble]
+ *     other   := kind u8, cluster id, address text
+ *     trouble := kind u8, text
+ *
+ * A byte before each part in brackets says whether it is there. Words are their places in the lists below.
+ */
+import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import type { ClusterRole, OtherCluster, SourceKind, Trouble, TroubleKind } from "../../lib/standby-status.ts";
+
+export interface RoleRecord {
+  /** Rises with each change of this record. */
+  readonly version: number;
+  readonly role: ClusterRole;
+  /** See `StandbyStatus`. A `follow` command applies only in its epoch. */
+  readonly epoch: number;
+  readonly other?: OtherCluster | undefined;
+  /** The id of a planned promotion: the one under way, the one that has fenced this cluster, or has made it a primary. */
+  readonly attempt?: string | undefined;
+  /** The last attempts that were aborted. None of them can succeed any more, so their fences may be lifted. */
+  readonly withdrawn: readonly string[];
+  readonly trouble?: Trouble | undefined;
+}
+
+/** The record of a cluster that has never had to do with a standby. */
+export const plainPrimary: RoleRecord = { version: 0, role: "primary", epoch: 0, withdrawn: [] };
+
+export const withdrawnMax = 16;
+export const roleTextBytesMax = 8192;
+
+const roles: readonly ClusterRole[] = ["primary", "following", "fenced"];
+const sourceKinds: readonly SourceKind[] = ["kvraft", "etcd"];
+const troubleKinds: readonly TroubleKind[] = ["unreachable", "halted", "diverged", "two primaries"];
+
+export function encodeRoleRecord(writer: ByteWriter, record: RoleRecord): void {
+  const { other, attempt, withdrawn, trouble } = record;
+  writer.varint(record.version);
+  writer.u8(roles.indexOf(record.role));
+  writer.varint(record.epoch);
+  writer.u8(Number(other !== undefined));
+  if (other !== undefined) encodeOtherCluster(writer, other);
+  writer.u8(Number(attempt !== undefined));
+  if (attempt !== undefined) writer.id(attempt);
+  writer.varint(withdrawn.length);
+  for (const id of withdrawn) writer.id(id);
+  writer.u8(Number(trouble !== undefined));
+  if (trouble === undefined) return;
+  writer.u8(troubleKinds.indexOf(trouble.kind));
+  writer.text(trouble.text);
+}
+
+/** Throws DecodeError. */
+export function decodeRoleRecord(reader: ByteReader): RoleRecord {
+  const [version, role, epoch] = [reader.varint(), wordOf(roles, reader), reader.varint()];
+  const other = reader.u8() === 0 ? undefined : decodeOtherCluster(reader);
+  const attempt = reader.u8() === 0 ? undefined : reader.id();
+  const count = reader.varint();
+  if (count > withdrawnMax) throw new DecodeError(`a role has over ${withdrawnMax} aborted promotions`);
+  const withdrawn = Array.from({ length: count }, () => reader.id());
+  const trouble =
+    reader.u8() === 0 ? undefined : { kind: wordOf(troubleKinds, reader), text: reader.text(roleTextBytesMax) };
+  if (role !== "primary" && other === undefined) throw new DecodeError("a role lacks the other cluster");
+  return { version, role, epoch, other, attempt, withdrawn, trouble };
+}
+
+export function encodeOtherCluster(writer: ByteWriter, { kind, clusterId, address }: OtherCluster): void {
+  writer.u8(sourceKinds.indexOf(kind));
+  writer.id(clusterId);
+  writer.text(address);
+}
+
+export function decodeOtherCluster(reader: ByteReader): OtherCluster {
+  return { kind: wordOf(sourceKinds, reader), clusterId: reader.id(), address: reader.text(roleTextBytesMax) };
+}
+
+function wordOf<Word>(words: readonly Word[], reader: ByteReader): Word {
+  const word = words[reader.u8()];
+  if (word === undefined) throw new DecodeError("a role has a part of an unknown kind");
+  return word;
+}
