@@ -1,4 +1,5 @@
 import type { BackupFields } from "../env/tables/sqlite-backup.ts";
+import type { StandbyMeta } from "../kv/meta.ts";
 import { KvraftError } from "../lib/error.ts";
 import { abridged } from "../lib/text.ts";
 import type { LastEvent } from "./last-events.ts";
@@ -36,6 +37,8 @@ export interface Backup {
   readonly version: string;
   /** Returns the events of `revision`, or none if they are unknown. Only the source has them: the file does not. */
   readonly lastEvents?: () => readonly LastEvent[];
+  /** Only the state of a forced new cluster keeps its role. No file has one. */
+  readonly standby?: StandbyMeta | undefined;
 }
 
 const textNames = ["clusterId", "createdAt", "version"] as const;

@@ -27,7 +27,7 @@ export function* restoreInPlace(
         continue;
       }
       if (!rows.isDeleted()) {
-        if (key[0] === leasePrefix) store.put(key, restoredLease(rows.value()), revision);
+        if (key[0] === leasePrefix) store.put(key, restoredLease(rows.value(), meta), revision);
         else if (key[0] === localPrefix[0] || kindOfRow({ key }) === "left out") store.delete(key, revision);
       }
       rows.next();

@@ -1,7 +1,8 @@
 import { checkTime } from "../kv/command-head.ts";
 import { expiryIndexStart } from "../kv/expiry/expiry-index.ts";
+import { revisionsAhead } from "../kv/history/restored-revision.ts";
 import { leasePrefix, metaKey, userKey } from "../kv/keys.ts";
-import { decodeLeaseTimes, encodeLeaseTimes } from "../kv/lease/lease-rows.ts";
+import { decodeLeaseTimes, encodeLeaseTimes, noDeadlineMs } from "../kv/lease/lease-rows.ts";
 import { encodeMeta, readMeta } from "../kv/meta.ts";
 import { writePutRow } from "../leveldb/install/row-chunk.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -15,11 +16,6 @@ import { type SavedRow, userByte } from "./state-row.ts";
 /** `restoredState` yields a chunk of rows as soon as the chunk has at least this many bytes. */
 const chunkBytesMax = 1024 * 1024;
 
-/**
- * The revision of a restored cluster jumps ahead by this number. The old cluster may have kept running after the backup, and
- * the restored cluster must not reuse the revisions of that time.
- */
-const revisionsAhead = 2 ** 32;
 /**
  * A restore moves the cluster's lease clock forward by this many ms. The new cluster can then recognize and refuse client
  * sessions of the old cluster, because they started before the jump. A session's start time may be up to `bornAheadMsMax` ms
@@ -59,7 +55,7 @@ export function* restoredState(
     for (; added.length > 0 && added[0]!.key[0]! < first; added.shift())
       addOther(added[0]!.key, added[0]!.value);
     if ("storeKey" in row)
-      addOther(row.storeKey, first === leasePrefix ? restoredLease(row.value) : row.value);
+      addOther(row.storeKey, first === leasePrefix ? restoredLease(row.value, backup) : row.value);
     else writePutRow(writer, userKey(row.key), row);
     if (writer.length < chunkBytesMax) continue;
     yield writer.copy();
@@ -71,12 +67,17 @@ export function* restoredState(
 
 /**
  * Returns the stored value of a lease with `clockAheadMs` added to its deadline. A restore advances the lease clock by the
- * same amount, so the lease keeps its remaining time.
+ * same amount, so the lease keeps its remaining time. One that a standby has held gets its full time to live.
  */
-export function restoredLease(value: Bytes): Bytes {
+export function restoredLease(
+  value: Bytes,
+  { clockMs, standby }: Pick<Backup, "clockMs" | "standby">,
+): Bytes {
   try {
     const { ttlMs, deadlineMs } = decodeLeaseTimes(value);
-    return encodeLeaseTimes({ ttlMs, deadlineMs: checkTime(deadlineMs) + clockAheadMs });
+    if (deadlineMs === noDeadlineMs && standby !== undefined) return value;
+    const endsMs = deadlineMs === noDeadlineMs ? clockMs + ttlMs : checkTime(deadlineMs);
+    return encodeLeaseTimes({ ttlMs, deadlineMs: endsMs + clockAheadMs });
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     throw new KvraftError("CORRUPTION", `Cannot restore a lease: ${error.message}; use another backup`);
@@ -91,7 +92,7 @@ export function restoredLease(value: Bytes): Bytes {
  * lease clock starts after `bornFloorMs`, so it accepts new sessions.
  */
 export function restoredMeta(
-  { level, clockMs, expiringKeys }: Pick<Backup, "level" | "clockMs" | "expiringKeys">,
+  { level, clockMs, expiringKeys, standby }: Pick<Backup, "level" | "clockMs" | "expiringKeys" | "standby">,
   revision: number,
   historyBytes = 0,
 ): Bytes {
@@ -102,6 +103,8 @@ export function restoredMeta(
   return encodeMeta({
     ...empty,
     walkFrom,
+    // The stored parts of a revision are left out.
+    standby: standby && { ...standby, progress: { ...standby.progress, parts: 0 } },
     level,
     revision,
     compactRevision: revision,

@@ -35,6 +35,9 @@ const table = {
   rejoin: ["rejoin", "mark"],
   authReset: ["auth-reset", "mark"],
   forceSpent: ["force-spent", "mark"],
+  seeding: ["seeding", "mark"],
+  /** The temporary files of a seed. */
+  seed: ["standby-seed", "no data"],
   forceNew: ["force-new", "swap"],
   forceLeaving: ["force-leaving", "swap"],
   forceArriving: ["force-arriving", "swap"],

@@ -84,17 +84,18 @@ export async function prepareFolder(
   assert(env.disk.list(`${dataDir}/${names.log}`).length === 0, "a folder with a log is never prepared anew");
   writeIdentity(env.disk, dataDir, unstartedIdentity("restoring", place, origin));
   Store.destroy(env, `${dataDir}/store`);
-  await makeStore(`${dataDir}/store`, restoredState(checked, rows, revision), revision, checked, options);
+  await installState(`${dataDir}/store`, restoredState(checked, rows, revision), revision, checked, options);
   const checksum = lateChecksum?.() ?? origin.checksum;
   writeIdentity(env.disk, dataDir, unstartedIdentity("prepared", place, { ...origin, checksum }));
 }
 
-async function makeStore(
+/** Makes a store with these rows, for a cluster that is yet to be formed. */
+export async function installState(
   folder: string,
-  chunks: Iterable<Bytes>,
+  chunks: Iterable<Bytes> | AsyncIterable<Bytes>,
   revision: number,
-  { bytes, level }: CheckedBackup,
-  { env, progress }: RestoreOptions,
+  { bytes, level }: Pick<CheckedBackup, "bytes" | "level">,
+  { env, progress }: Pick<RestoreOptions, "env" | "progress">,
 ): Promise<void> {
   const outcome = Promise.withResolvers<void>();
   // The store's worker may reject this promise before it is awaited. An unhandled rejection would crash the process.
@@ -117,7 +118,7 @@ async function makeStore(
       installed: outcome.resolve,
       refused: outcome.reject,
     });
-    for (const chunk of chunks) {
+    for await (const chunk of chunks) {
       waiting += chunk.length;
       install.add(chunk);
       progress({ done: Math.min(done, bytes), total: bytes });

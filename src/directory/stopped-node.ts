@@ -206,7 +206,7 @@ export class StoppedNode {
   }
 
   /** Call `replay` first. */
-  readMeta(): Pick<Backup, "level" | "revision" | "clockMs"> {
+  readMeta(): Pick<Backup, "level" | "revision" | "clockMs" | "standby"> {
     return readMeta(this.#store, this.#options.level);
   }
 

@@ -10,9 +10,6 @@
  *     03 03 01000000 00000000 00000000 00000000 00000000 00000000 00 AC 02
  */
 
-import { decodeFollowFields, encodeFollow, FollowCommand, type FollowFields } from "./commands/follow.ts";
-import { encodeRole, RoleCommand } from "./commands/role.ts";
-import { decodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
@@ -35,6 +32,7 @@ import {
   encodeFeatureLevelCommand,
   FeatureLevelCommand,
 } from "./commands/feature-level.ts";
+import { decodeFollowFields, encodeFollow, FollowCommand, type FollowFields } from "./commands/follow.ts";
 import { checkPut, encodePut, PutCommand } from "./commands/put.ts";
 import {
   acceptsUndecided,
@@ -43,12 +41,14 @@ import {
   type Renewal,
   RenewCommand,
 } from "./commands/renew.ts";
+import { encodeRole, RoleCommand } from "./commands/role.ts";
 import { decodeSweptRows, encodeSweep, SweepCommand } from "./commands/sweep.ts";
 import { TestCommand } from "./commands/test.ts";
 import { encodeTransactionCommand, TransactionCommand } from "./commands/transaction.ts";
 import { UsersCommand } from "./commands/users.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import { leaseLevel, testLevel } from "./feature-level.ts";
+import { decodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import { checkTransaction, levelOfTransaction, type Transaction } from "./transaction/transaction.ts";
 import { clusterLogin } from "./users/login.ts";
 import {

@@ -1,5 +1,3 @@
-import { decodeProgress, encodeProgress, type FollowProgress } from "./standby/progress.ts";
-import { decodeRoleRecord, encodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -14,6 +12,8 @@ import {
   supportedLevel,
 } from "./feature-level.ts";
 import { metaKey } from "./keys.ts";
+import { decodeProgress, encodeProgress, type FollowProgress } from "./standby/progress.ts";
+import { decodeRoleRecord, encodeRoleRecord, type RoleRecord } from "./standby/role-record.ts";
 import type { StateStore } from "./state-store.ts";
 import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
 
@@ -33,6 +33,11 @@ const emptyMeta: Meta = {
 /** The version of the format in which the state machine stores its state. A build reads only its own version. */
 const stateVersion = 5;
 
+export interface StandbyMeta {
+  readonly role: RoleRecord;
+  readonly progress: FollowProgress;
+}
+
 interface Meta {
   readonly level: FeatureLevel;
   readonly revision: number;
@@ -51,7 +56,7 @@ interface Meta {
   readonly incarnation?: string | undefined;
   readonly backups?: StoredBackupRecord;
   /** Absent in a cluster that has never had to do with a standby. */
-  readonly standby?: { readonly role: RoleRecord; readonly progress: FollowProgress } | undefined;
+  readonly standby?: StandbyMeta | undefined;
 }
 
 /**

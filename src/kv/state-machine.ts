@@ -1,8 +1,3 @@
-import { RoleExecution } from "./commands/role.ts";
-import { FollowExecution } from "./standby/follow-execution.ts";
-import { type FollowProgress, noProgress } from "./standby/progress.ts";
-import { needsPrimary, roleRefusalOf } from "./standby/refusal.ts";
-import { plainPrimary, type RoleRecord } from "./standby/role-record.ts";
 import { advice } from "../lib/advice.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
@@ -23,6 +18,7 @@ import { type DeleteCommand, executeDelete } from "./commands/delete.ts";
 import { executeFeatureLevel } from "./commands/feature-level.ts";
 import { executePut, type PutCommand } from "./commands/put.ts";
 import { RenewExecution } from "./commands/renew.ts";
+import { RoleExecution } from "./commands/role.ts";
 import { executeSweep } from "./commands/sweep.ts";
 import { executeTest } from "./commands/test.ts";
 import { TransactionExecution } from "./commands/transaction.ts";
@@ -62,6 +58,10 @@ import { isDecided, statusNumber } from "./result-status.ts";
 import { loadGaps, saveGaps } from "./saved-gaps.ts";
 import type { SliceLimits } from "./scan.ts";
 import { SessionTable, type SessionVerdict } from "./session-table.ts";
+import { FollowExecution } from "./standby/follow-execution.ts";
+import { type FollowProgress, noProgress } from "./standby/progress.ts";
+import { needsPrimary, roleRefusalOf } from "./standby/refusal.ts";
+import { plainPrimary, type RoleRecord } from "./standby/role-record.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { AtSequence, StateStore } from "./state-store.ts";
 import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
@@ -70,7 +70,10 @@ import { clusterLogin } from "./users/login.ts";
 import type { ReadonlyUserTable } from "./users/user-table.ts";
 
 /** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
-type LongCommand = Extract<LogCommand, { readonly type: "transaction" | "renew" | "expire" | "role" | "follow" }>;
+type LongCommand = Extract<
+  LogCommand,
+  { readonly type: "transaction" | "renew" | "expire" | "role" | "follow" }
+>;
 
 /** A command that is being applied in steps, possibly over several turns of the event loop. */
 interface Running {
@@ -777,7 +780,9 @@ export class StateMachine {
 
 function isLong(command: LogCommand): command is LongCommand {
   const { type } = command;
-  return type === "transaction" || type === "renew" || type === "expire" || type === "role" || type === "follow";
+  return (
+    type === "transaction" || type === "renew" || type === "expire" || type === "role" || type === "follow"
+  );
 }
 
 function begin(state: State, command: LongCommand): Execution {

@@ -1,5 +1,3 @@
-import { type FollowProgress, noProgress } from "./standby/progress.ts";
-import { plainPrimary, type RoleRecord } from "./standby/role-record.ts";
 import type { BootRow } from "./admitted-boots.ts";
 import type { Author } from "./command-head.ts";
 import { DiskWaits } from "./disk-waits.ts";
@@ -7,6 +5,8 @@ import { ExpiryIndex } from "./expiry/expiry-index.ts";
 import type { FeatureLevel } from "./feature-level.ts";
 import { EventLog } from "./history/event-log.ts";
 import { LeaseTable } from "./lease/lease-table.ts";
+import { type FollowProgress, noProgress } from "./standby/progress.ts";
+import { plainPrimary, type RoleRecord } from "./standby/role-record.ts";
 import type { ReadStore, StateStore } from "./state-store.ts";
 import { noBackupRecord, type StoredBackupRecord } from "./stored-backup-record.ts";
 import type { UserChange } from "./users/user-change.ts";

@@ -1,6 +1,6 @@
 import { decodeCommand, type LogCommand, levelOfType } from "../kv/command.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
-import { leaseLevel } from "../kv/feature-level.ts";
+import { leaseLevel, standbyLevel } from "../kv/feature-level.ts";
 import { encodeKeyRecord, endless, type KeyRecord, withoutLifetimes } from "../kv/key-record.ts";
 import { decodePage, decodeRangeRead, isList, type RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
@@ -35,6 +35,7 @@ export interface ClientRequestsOptions {
   readonly replies: Replies;
   /** The highest feature level that this node supports. Commands that need a higher one are refused. */
   readonly level: FeatureLevel;
+  readonly clusterLevel: () => FeatureLevel;
   /** Whether this node leads and has applied all entries of earlier leaders. */
   readonly isReady: () => boolean;
   /** `host:port` of the leader. Empty when this node knows no leader. */
@@ -96,11 +97,12 @@ export class ClientRequests {
         this.#notePage(request);
         return this.#options.service.read(request);
       }
-      case method.readIndex:
+      case method.readIndex: {
+        const request = new IndexRequest(this.#replies, connection, number, requestId, head);
+        request.skipsSource = reader.remaining > 0 && reader.u8() === 1;
         reader.end();
-        return this.#options.service.read(
-          new IndexRequest(this.#replies, connection, number, requestId, head),
-        );
+        return this.#options.service.read(request);
+      }
       case method.put:
       case method.delete:
       case method.propose: {
@@ -152,7 +154,11 @@ export class ClientRequests {
 
   #dispatchOther(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): void {
     const { isReady, leaderAddress, statusJson, others } = this.#options;
-    if (forTheLeader.has(replyTo.method) && !isReady() && this.#relay(replyTo, head, reader)) return;
+    // A leader of an earlier release would close the connection.
+    const mayRelay =
+      forTheLeader.has(replyTo.method) ||
+      (replyTo.method === method.standby && this.#options.clusterLevel() >= standbyLevel);
+    if (mayRelay && !isReady() && this.#relay(replyTo, head, reader)) return;
     // Skip the permission check for watch requests: `Watches` checks each watch separately.
     if (replyTo.method !== method.watch && !this.#permit(replyTo, head, reader)) return;
     // A member asks for the load with a further byte (service/activity/cluster-activity.ts).
@@ -194,7 +200,7 @@ export class ClientRequests {
     } = this.#options;
     const type = typesOfMethods.get(replyTo.method);
     if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
-    if ((type === "snapshot" || type === "activity") && authorizer.isJoining) {
+    if ((type === "snapshot" || type === "activity" || type === "standby") && authorizer.isJoining) {
       this.#replies.refuse(replyTo, "ErrWrongLeader", "This node has just joined, and is still catching up");
       return false;
     }
@@ -452,6 +458,7 @@ class PageRequest extends ReadRequest implements PageRead {
 class IndexRequest extends ReadRequest implements IndexRead {
   readonly type = "index";
   readonly waitingBytes = requestBytes;
+  skipsSource = false;
 
   index(index: number): void {
     this.replies.answer(this, "OK", (body) => {

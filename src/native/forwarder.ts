@@ -78,10 +78,10 @@ export class Forwarder implements Forwarding, MemberLeader {
   }
 
   /** Asks the leader which log index this node must have applied before it answers a read. */
-  readIndex(onResult: OnIndex): void {
+  readIndex(onResult: OnIndex, skipsSource: boolean): void {
     const leader = this.#options.leader();
     if (leader === undefined) return onResult(undefined, "No leader is known");
-    this.#send(leader, new IndexCall(this, onResult));
+    this.#send(leader, new IndexCall(this, onResult, skipsSource));
   }
 
   /**
@@ -305,17 +305,22 @@ class PageCall extends ReadCall<PageRead> {
 class IndexCall extends ForwardedCall {
   readonly method = method.readIndex;
   readonly #onResult: OnIndex;
+  readonly #skipsSource: boolean;
 
-  constructor(forwarder: Forwarder, onResult: OnIndex) {
+  constructor(forwarder: Forwarder, onResult: OnIndex, skipsSource: boolean) {
     super(forwarder, indexMsMax, clusterLogin);
     this.#onResult = onResult;
+    this.#skipsSource = skipsSource;
   }
 
-  protected writeArguments(): void {}
+  protected writeArguments(body: ByteWriter): void {
+    if (this.#skipsSource) body.u8(1);
+  }
 
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
-    if (reply.kind !== "answer") return this.#onResult(undefined, reply.text);
+    if (reply.kind !== "answer")
+      return this.#onResult(undefined, reply.text, 0, reply.kind === "refusal" ? reply.status : undefined);
     const { payload } = reply;
     this.#onResult(payload.varint(), "", payload.remaining > 0 ? payload.varint() : 0);
   }

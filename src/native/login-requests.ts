@@ -1,3 +1,4 @@
+import { changesRole, decodeStandbyRequest } from "../kv/standby/standby-messages.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { PlainRequestType } from "../kv/users/permissions.ts";
 import { decodeCredential, encodeGrant, passwordBytesMax } from "../kv/users/user-messages.ts";
@@ -40,6 +41,8 @@ export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.scrub, "scrub"],
   [method.activity, "activity"],
   [method.usage, "usage"],
+  [method.standby, "standby"],
+  [method.feed, "snapshot"],
   [method.join, "join"],
   [method.permit, "join"],
   [method.login, "login"],
@@ -59,6 +62,10 @@ export function auditDetailsOf(
   if (number === method.changeMembers) return { change: decodeChangeMembers(reader) };
   if (number === method.transferLeader) return { to: reader.id() };
   if (number === method.join) return { server: decodeJoin(reader) };
+  if (number === method.standby) {
+    const request = decodeStandbyRequest(reader);
+    return changesRole(request) ? { standby: request } : undefined;
+  }
   return number === method.openSnapshot ? {} : undefined;
 }
 

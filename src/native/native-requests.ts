@@ -14,6 +14,7 @@ import { dispatchMemberRequest } from "./member-requests.ts";
 import { Replies } from "./replies.ts";
 import { answerReport } from "./report-requests.ts";
 import { answerSnapshot } from "./snapshot-requests.ts";
+import { answerStandby } from "./standby-requests.ts";
 import { type EachClient, UnauthenticatedClients } from "./unauthenticated-clients.ts";
 import { WatchRequests } from "./watch-requests.ts";
 
@@ -63,11 +64,13 @@ export class NativeRequests {
       replies,
       leaderAddress,
       level: options.level,
+      clusterLevel: () => services.db.featureLevel,
       isReady: () => status.isLeading,
       others: (replyTo, reader, head) =>
         logins.dispatch(replyTo, reader, head) ||
         this.#watches.dispatch(replyTo, reader) ||
         answerReport(services, replies, replyTo, reader, head) ||
+        answerStandby(services.standby, replies, replyTo, reader) ||
         answerRevisionBefore(status, replies, replyTo, reader) ||
         dispatchMemberRequest(services.members, replies, replyTo, reader, head) ||
         answerSnapshot(services.snapshots, replies, replyTo, reader, head.remainingMs),

@@ -1,4 +1,4 @@
-import { usersLevel } from "../kv/feature-level.ts";
+import { standbyLevel, usersLevel } from "../kv/feature-level.ts";
 import { type DecidedStatus, isRetryable, type Status, statusNumber } from "../kv/result-status.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
@@ -21,15 +21,20 @@ export interface ReplyTo {
   readonly metered?: MeteredRequest;
 }
 
-/**
- * Maps newer statuses to older ones, for clients and members below feature level 4, which do not know the newer ones. For
- * example, they get `ErrTooLarge` instead of `ErrQuota`. None of these statuses is retryable.
- */
-const olderStatuses: Partial<Record<Status, Status>> = {
-  ErrQuota: "ErrTooLarge",
-  ErrUnauthenticated: "NoKeyValue",
-  ErrPermission: "NoKeyValue",
+/** For a newer status: the level from which clients and members know it, and what others get. None is retryable. */
+const olderStatuses: Partial<Record<Status, readonly [number, Status]>> = {
+  ErrQuota: [usersLevel, "ErrTooLarge"],
+  ErrUnauthenticated: [usersLevel, "NoKeyValue"],
+  ErrPermission: [usersLevel, "NoKeyValue"],
+  ErrStandby: [standbyLevel, "NoKeyValue"],
+  ErrFenced: [standbyLevel, "NoKeyValue"],
 };
+
+/** A client would take a status that it does not know for a corrupt reply. */
+export function statusAtLevel(status: Status, level = 1): Status {
+  const older = olderStatuses[status];
+  return older !== undefined && level < older[0] ? older[1] : status;
+}
 
 /** Encodes the replies to requests. A reply to a closed connection is dropped. */
 export class Replies {
@@ -106,9 +111,7 @@ export class Replies {
     // that attempt is counted instead.
     const isRedirect = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && leader !== "");
     if (series !== undefined) this.meter.refused(isRedirect ? undefined : series[replyTo.method], status);
-    // Replace a status that an older client does not know, because that client would treat the reply as corrupt.
-    const known = level < usersLevel ? (olderStatuses[status] ?? status) : status;
-    encodeRefusal(body, statusNumber(known), {
+    encodeRefusal(body, statusNumber(statusAtLevel(status, level)), {
       retryable: isRetryable(status),
       wasProposed: status === "CommitTimeout",
       leader,

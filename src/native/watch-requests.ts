@@ -23,6 +23,7 @@ import type { Watcher, WatchSink } from "../service/watch/watcher.ts";
 import type { Watches } from "../service/watch/watches.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
+import { statusAtLevel } from "./replies.ts";
 
 export interface WatchRequestsOptions {
   readonly watches: Watches;
@@ -180,7 +181,7 @@ class Notices {
     const refusal = { retryable: ofThisNode.has(status), wasProposed: false, leader: "", text };
     encodeRefusal(
       body,
-      statusNumber(status),
+      statusNumber(statusAtLevel(status, this.connection.context?.level)),
       oldestRevision === undefined ? refusal : { ...refusal, oldestRevision },
     );
     this.connection.end();

@@ -3,7 +3,7 @@
  *
  * - 1 to 15 (KVServer): called by clients, and by servers that forward a client's request.
  * - 16 to 47 (Raft): called only by servers.
- * - 48 and above: called by clients, and never forwarded.
+ * - 48 and above: called by clients, and never forwarded, except for Standby.
  */
 export const method = {
   get: 1,
@@ -46,6 +46,8 @@ export const method = {
   revisionBefore: 56,
   activity: 57,
   usage: 58,
+  standby: 59,
+  feed: 60,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */
@@ -94,6 +96,8 @@ const names: { readonly [number: number]: string | undefined } = {
   [method.revisionBefore]: "KVServer.RevisionBefore",
   [method.activity]: "KVServer.Activity",
   [method.usage]: "KVServer.Usage",
+  [method.standby]: "KVServer.Standby",
+  [method.feed]: "KVServer.Feed",
 };
 
 /**

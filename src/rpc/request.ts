@@ -7,7 +7,8 @@
  *     Get         = head, flags u8 (1: `withLife`), key bytes
  *     Put, Delete, Propose = head, command        (kv/command.ts), up to the end
  *     Range       = head, range-read              (kv/range-read.ts)
- *     IsLeader, Status, ReadIndex = head
+ *     IsLeader, Status = head
+ *     ReadIndex   = head, [1]                     1: the leader of a standby need not ask its source
  *
  * - `headBytes`: the length of the header after this field. It lets later versions add fields.
  * - `remainingMs`: how much longer the client will wait for the reply.

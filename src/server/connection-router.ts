@@ -261,7 +261,7 @@ export class ConnectionRouter implements Router {
  * need these methods to forward clients' requests and to download snapshots.
  */
 function isForPeers(number: number): boolean {
-  return number <= clientMethodMax;
+  return number <= clientMethodMax || number === method.standby;
 }
 
 function isOfJoin(number: number): boolean {

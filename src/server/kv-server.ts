@@ -14,11 +14,13 @@ import { inDialect, type KvraftError } from "../lib/error.ts";
 import { type OwnServer, ownServer } from "../replica/members/profile.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
 import { Services } from "../service/services.ts";
+import type { OpenSource } from "../standby/source.ts";
 import { ConnectionRouter } from "./connection-router.ts";
 import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
+import { openSourceOf, readStandbyPassword } from "./node-standby.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
 import { ServerSecurity } from "./security/server-security.ts";
 import { describePorts, type ServerPorts } from "./server-ports.ts";
@@ -35,6 +37,8 @@ export interface KVServerOptions {
   readonly level?: FeatureLevel;
   /** Replaces the function that reads the files named in the setting `clusterKey`. Only simulations set this option. */
   readonly readFile?: ReadFile;
+  /** @internal Makes the way to the cluster of `standby.of`. By default that is kvraft. */
+  readonly openSource?: OpenSource;
 }
 
 /** Milliseconds between two checks whether the data folder was removed or replaced. */
@@ -87,6 +91,8 @@ export class KVServer {
     const env = options.env ?? realEnv();
     const log = options.log ?? (() => {});
     checkDescriptors(descriptorsOf(env.descriptorsMax, config));
+    if (config.standby?.passwordFile !== undefined)
+      readStandbyPassword(config.standby.passwordFile, options.readFile);
     const security = new ServerSecurity(env, config, log, options.readFile);
     return new KVServer(config, { ...options, env: security.env, log }, security);
   }
@@ -98,6 +104,8 @@ export class KVServer {
       log,
       join,
       level = supportedLevel,
+      openSource,
+      readFile,
     }: Required<Pick<KVServerOptions, "env" | "log">> & KVServerOptions,
     security: ServerSecurity,
   ) {
@@ -113,6 +121,7 @@ export class KVServer {
       level,
       join,
       log,
+      openSource: () => openSourceOf(env, this.#config, openSource, readFile),
       makeNode: (own) => this.#makeNode(own, join),
       changed: (why, who) => {
         this.gateway.changed();

@@ -2,7 +2,7 @@ import { defaultSlowRequestMs } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Address } from "../lib/address.ts";
 import type { BackupStatus } from "../lib/backup-status.ts";
-import { inDialect } from "../lib/error.ts";
+import { inDialect, KvraftError } from "../lib/error.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { Forwarder } from "../native/forwarder.ts";
 import { NativeRequests } from "../native/native-requests.ts";
@@ -28,12 +28,17 @@ import { RequestProcessor } from "../service/request-processor.ts";
 import { summaryOf } from "../service/request-summary.ts";
 import type { MemberServices } from "../service/services.ts";
 import { Snapshots } from "../service/snapshots.ts";
+import { openPortProblemOf } from "../standby/admission.ts";
+import type { StandbySource } from "../standby/source.ts";
+import type { SpooledFeed } from "../standby/spooled-feed.ts";
+import { Standby } from "../standby/standby.ts";
 import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { ageProblemOf } from "./monitor/health-checks.ts";
 import { OutageDetector } from "./monitor/outage-detector.ts";
 import { noteSlowRequests } from "./monitor/slow-request.ts";
 import { StallDetector, stallParts } from "./monitor/stall-detector.ts";
+import { standbyHostOf } from "./node-standby.ts";
 import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { sidePortTitles } from "./side-ports.ts";
@@ -51,6 +56,9 @@ export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUser
   readonly join?: Address;
   /** Says how far a rejoin has got, if one is under way. */
   readonly rejoinProblem: () => string | undefined;
+  /** The way to the cluster of `standby.of`, and the changes that came during a seed. The node closes both. */
+  readonly source: StandbySource | undefined;
+  readonly spooled: SpooledFeed | undefined;
 }
 
 /**
@@ -122,6 +130,9 @@ export class Node implements Answerer {
     driver.serve(this.service, this);
     this.#ownAddress = jobs.add(this.#makeOwnAddress());
     try {
+      const { role, users } = replica.machine;
+      const problem = role.role === "following" ? openPortProblemOf(config, users.meta.isEnabled) : undefined;
+      if (problem !== undefined) throw new KvraftError("CONFIG", problem);
       this.#ownAddress.check(members.inForce.list);
       jobs.add({ tick: () => this.#ownAddress.publish(replica) });
       this.#tick();
@@ -150,6 +161,7 @@ export class Node implements Answerer {
   turnEnds(): void {
     this.service.turnEnds();
     this.services.members.turn();
+    this.services.standby.turnEnds();
     this.native.turnEnds();
     this.requestMeter.turnEnded();
     this.#garbage.turnEnded();
@@ -165,6 +177,7 @@ export class Node implements Answerer {
   retire(): void {
     this.service.stop();
     this.services.members.lostLeadership();
+    this.services.standby.stop();
     this.replica.driver.schedule();
   }
 
@@ -180,14 +193,20 @@ export class Node implements Answerer {
     const options = this.#options;
     const { config, identity } = options;
     const { clock } = options.env;
-    const { driver, machine, members, time, freshness } = replica;
+    const { driver, machine, members, time } = replica;
+    const standby = (): Standby => this.services.standby;
     return new RequestProcessor({
       clock,
       machine,
       driver,
       time,
-      freshness,
+      freshness: {
+        get ageMs() {
+          return standby().ageMs;
+        },
+      },
       forwarder,
+      reachSource: () => standby().reach(),
       level: replica.levelRaiser,
       expiry: replica.expiry,
       quota: replica.quota,
@@ -201,7 +220,7 @@ export class Node implements Answerer {
 
   #makeServices(forwarder: Forwarder): MemberServices {
     const { replica, service } = this;
-    const { env, identity, audit, config, level, log } = this.#options;
+    const { env, identity, audit, config, level, log, source, spooled } = this.#options;
     const snapshots = replica.jobs.add(
       new Snapshots(env.clock, replica, config.limits, () => problemOfBackup(env)),
     );
@@ -224,6 +243,7 @@ export class Node implements Answerer {
       status: new ReplicaStatus(replica),
       snapshots,
       changes: new ChangeSource(replica, config),
+      standby: replica.jobs.add(new Standby(standbyHostOf(this.#options, replica, db), source, spooled)),
       members,
       membership: replica.jobs.add(new Membership(context, members, forwarder)),
       quota: replica.quota,
@@ -304,6 +324,7 @@ export class Node implements Answerer {
   #status(): Record<string, unknown> {
     const { replica } = this;
     const { config, level } = this.#options;
+    const { standby } = this.services;
     this.stalls.tick();
     const { passes, progress, damage } = replica.scrub;
     const stalls = stallParts.map((part) => this.stalls.problemOf(part));
@@ -314,8 +335,13 @@ export class Node implements Answerer {
       lateVoterProblemOf(replica),
       damage === undefined ? "" : inDialect(damage, config.dialect).message,
       this.#options.rejoinProblem() ?? "",
+      standby.problem,
     ].filter((text) => text !== "");
-    const warnings = [...this.services.snapshots.warnings, ...this.#options.securityWarnings()];
+    const warnings = [
+      ...this.services.snapshots.warnings,
+      ...this.#options.securityWarnings(),
+      ...standby.warnings,
+    ];
     const behind = ageProblemOf(replica, config.timings);
     return {
       ...statusReportOf(ownProfile(config, level), replica),
@@ -329,6 +355,7 @@ export class Node implements Answerer {
       ...(warnings.length > 0 && { warnings }),
       ...(behind !== "" && { behind }),
       backup: this.#options.backupStatus?.(),
+      standby: standby.status(),
       reserved: this.services.members.reserved,
       requests: summaryOf(this.requestMeter),
       counters: countersOf(replica, this.clientTraffic),

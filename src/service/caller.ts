@@ -106,6 +106,8 @@ interface AnyRead extends Caller {
   leaseMs: number;
   /** Whether the read waits for this member however far it is behind, because the leader cannot answer it. */
   readonly isLocal?: boolean;
+  /** Whether it needs only this cluster's state, also on a standby. That is so for every read of `ownSource`. */
+  readonly skipsSource?: boolean;
 }
 
 /** Reads one key. */

@@ -11,10 +11,22 @@ export interface Problem {
   readonly text: string;
 }
 
-/** The commands that come as requests: from clients, or `backups` from a member. */
+/** The commands that come as requests: from clients, or `backups`, `role` and `follow` from a member. */
 export type KeyCommand = Extract<
   LogCommand,
-  { readonly type: "put" | "delete" | "transaction" | "compact" | "renew" | "users" | "backups" | "test" }
+  {
+    readonly type:
+      | "put"
+      | "delete"
+      | "transaction"
+      | "compact"
+      | "renew"
+      | "users"
+      | "backups"
+      | "role"
+      | "follow"
+      | "test";
+  }
 >;
 
 type KeyLimits = Pick<Limits, "keyBytes" | "valueBytes">;
@@ -44,6 +56,8 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
     case "renew":
     case "users":
     case "backups":
+    case "role":
+    case "follow":
       return undefined;
     case "transaction":
       return problemOfTransaction(command.transaction, limits);

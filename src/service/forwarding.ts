@@ -1,3 +1,4 @@
+import type { Status } from "../kv/result-status.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Caller, Read } from "./caller.ts";
 
@@ -5,7 +6,7 @@ import type { Caller, Read } from "./caller.ts";
  * Receives the leader's answer to a request for a read index: the log index that this node must apply before it answers
  * reads, and the leader's lease time. If the request failed, `index` is undefined and `text` says why.
  */
-export type OnIndex = (index: number | undefined, text: string, leaseMs?: number) => void;
+export type OnIndex = (index: number | undefined, text: string, leaseMs?: number, status?: Status) => void;
 
 /** How a member that does not lead reaches the leader. A request makes at most one such hop. */
 export interface Forwarding {
@@ -19,5 +20,5 @@ export interface Forwarding {
   propose(caller: Caller, command: Bytes, chunk: Bytes): void;
   /** Lets the leader answer a read, because this node lags too far behind. */
   read(read: Read): void;
-  readIndex(onResult: OnIndex): void;
+  readIndex(onResult: OnIndex, skipsSource: boolean): void;
 }

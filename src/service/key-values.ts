@@ -241,6 +241,11 @@ export class KeyValues {
     return payload.length > 0;
   }
 
+  /** Only a server may call it: proposes an encoded command, whose result says the rest. */
+  proposeAsServer(caller: AsyncCaller, command: Bytes): Promise<Result> {
+    return this.#write(caller, command);
+  }
+
   /** Discards the history before `upTo`. `isRepeated` says that exactly this was done before. */
   async compact(caller: AsyncCaller, upTo: number): Promise<Answer & { readonly isRepeated: boolean }> {
     const { status, revision, payload } = await this.#write(caller, compactCommand(upTo, 0));

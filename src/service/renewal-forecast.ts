@@ -63,6 +63,8 @@ export class RenewalForecast {
 
   commandProposed(index: number, command: LogCommand): void {
     if (command.type === "transaction") this.#noteOperation(index, command);
+    // A fence takes the right to renew from everybody.
+    if (command.type === "role") this.#proposals.push({ index, kind: "rights" });
     if (command.type !== "users") return;
     if (command.change.type === "enable") this.#enableIndex = index;
     if (this.#mayNeedRights && !harmlessChanges.has(command.change.type))
@@ -139,6 +141,7 @@ export class RenewalForecast {
   #outcomeOf(id: string, outlook: Outlook, principal: number, stampMs: number): number | undefined {
     const machine = this.#machine;
     if (machine.isLoading || outlook.changeIndex > this.#appliedIndex) return undefined;
+    if (machine.role.role !== "primary") return undefined;
     const lease = machine.leases.get(id);
     if (lease === undefined) return 0;
     const { deadlineMs } = outlook.renewalIndex > this.#appliedIndex ? outlook : lease;

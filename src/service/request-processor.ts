@@ -6,6 +6,8 @@ import type { RenewCommand } from "../kv/commands/renew.ts";
 import type { TransactionCommand } from "../kv/commands/transaction.ts";
 import { overdueLevel, wideLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
+import type { Status } from "../kv/result-status.ts";
+import { needsPrimary, roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { isReadOnly } from "../kv/transaction/transaction.ts";
 import { resultForRetry } from "../kv/users/apply-check.ts";
@@ -25,7 +27,7 @@ import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Authorizer } from "./access/authorizer.ts";
 import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
-import type { Caller, Proposer, Read, Source } from "./caller.ts";
+import { type Caller, ownSource, type Proposer, type Read, type Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarding } from "./forwarding.ts";
 import { LargeWrites } from "./large-writes.ts";
@@ -62,6 +64,8 @@ export interface RequestProcessorOptions {
   readonly freshness: Pick<Freshness, "ageMs">;
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly forwarder: Forwarding;
+  /** See `Standby.reach`. */
+  readonly reachSource: () => Promise<string | undefined>;
   readonly audit?: AuditLog | undefined;
   /**
    * Whether this node is a new server that is still applying the log entries from before it joined. Its users and roles are
@@ -102,7 +106,10 @@ export class RequestProcessor {
    * Reads that wait until a quorum has confirmed that this node leads. The reads of one turn of the event loop form a batch.
    * The key is the number of the batch.
    */
-  readonly #unconfirmed = new Map<number, Pick<Behind, "reads" | "index">>();
+  readonly #unconfirmed = new Map<
+    number,
+    Pick<Behind, "reads" | "index"> & { readonly hasSource: boolean }
+  >();
   /** Reads whose ReadIndex round has not started yet. `turnBegins` starts one round for all of them. */
   #newReads: Read[] = [];
   /** Reads that wait until this node has applied more of the log, sorted by the index that they wait for. */
@@ -177,7 +184,13 @@ export class RequestProcessor {
     if (session !== undefined && this.#isDecided(caller, command, session)) return;
     if (!this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
     if (session !== undefined && this.#waiters.join(session, caller, deadlineMs, login?.principal)) return;
-    const problem = this.authorizer.refusalOf(caller, command) ?? this.#problemOf(command, bytes.length);
+    const { role } = this.#options.machine;
+    const problem =
+      this.authorizer.refusalOf(caller, command) ??
+      (role.role !== "primary" && needsPrimary(command, login?.principal)
+        ? roleRefusalOf(role)
+        : undefined) ??
+      this.#problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") return this.#renew(caller, command);
     // A revocation must not overtake the renewals that have arrived before it.
@@ -306,8 +319,10 @@ export class RequestProcessor {
     const chain = this.#waiters.take(id.index);
     for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next) {
       if (waiter.reply === undefined) continue;
-      if (waiter.term === id.term) waiter.reply.done(result);
-      else waiter.reply.unknown("An entry of another leader has replaced the command in the log");
+      if (waiter.term !== id.term)
+        waiter.reply.unknown("An entry of another leader has replaced the command in the log");
+      else if (result.status !== "ErrFenced" && result.status !== "ErrStandby") waiter.reply.done(result);
+      else waiter.reply.refused(result.status, roleRefusalOf(this.#options.machine.role).text);
     }
   }
 
@@ -342,11 +357,51 @@ export class RequestProcessor {
     if (this.#askedUntilMs > 0 && !driver.isReady && clock.monotonicMs() < this.#askedUntilMs) return;
     const reads = this.#newReads;
     this.#newReads = [];
-    const batch = ++this.#batchNumber;
+    const { role } = this.#options.machine.role;
+    if (role === "primary") return this.#confirm(reads, false);
+    const [own, others] = [reads.filter(skipsSource), reads.filter((read) => !skipsSource(read))];
+    if (own.length > 0) this.#confirm(own, false);
+    if (others.length === 0) return;
+    if (role === "following" && driver.isReady) this.#reachSource(others);
+    else this.#confirm(others, false);
+  }
+
+  /** Gets a read index. `hasSource` says that the state has all that the source had when the reads arrived. */
+  #confirm(reads: readonly Read[], hasSource: boolean): void {
+    const { driver } = this.#options;
     if (!driver.isReady) return this.#askLeader(reads);
-    const index = this.#giveTime(reads);
-    if (index !== undefined && driver.readIndex(batch)) this.#unconfirmed.set(batch, { reads, index });
+    const [batch, index] = [++this.#batchNumber, this.#giveTime(reads)];
+    if (index !== undefined && driver.readIndex(batch))
+      this.#unconfirmed.set(batch, { reads, index, hasSource });
     else this.#askLeader(reads);
+  }
+
+  /** The read index comes second, because it shows a promotion that this leader has missed. */
+  #reachSource(reads: readonly Read[]): void {
+    const { machine, driver, reachSource } = this.#options;
+    const { trouble } = machine.role;
+    if (trouble !== undefined && trouble.kind !== "unreachable") {
+      const text = `Only stale reads are possible. ${trouble.text}`;
+      for (const read of this.#countAsReady(reads)) this.#refuseRead(read, text, "ErrStandby");
+      return;
+    }
+    void reachSource().then((problem) => {
+      driver.schedule();
+      if (problem === undefined || machine.role.role === "primary")
+        return this.#confirm(reads, problem === undefined);
+      for (const read of this.#countAsReady(reads))
+        this.#refuseRead(read, `${problem}; a stale read needs no source`, "ErrBusy");
+    });
+  }
+
+  /** Returns the reads that the role lets this cluster answer, and refuses the others. */
+  #admitted(reads: readonly Read[], hasSource: boolean): readonly Read[] {
+    const { role } = this.#options.machine;
+    if (role.role === "primary" || (role.role === "following" && hasSource)) return reads;
+    const { status, text } = role.role === "fenced" ? roleRefusalOf(role) : roleChanged;
+    for (const read of this.#countAsReady(reads.filter((read) => !skipsSource(read))))
+      this.#refuseRead(read, text, status);
+    return reads.filter(skipsSource);
   }
 
   /**
@@ -410,7 +465,7 @@ export class RequestProcessor {
     const confirmed = this.#unconfirmed.get(batch);
     if (confirmed === undefined) return;
     this.#unconfirmed.delete(batch);
-    const { reads, index } = confirmed;
+    const [{ index }, reads] = [confirmed, this.#admitted(confirmed.reads, confirmed.hasSource)];
     if (index > this.#options.driver.applied.index) return this.#awaitIndex(reads, index);
     this.#ready.add(this.#countAsReady(reads));
     this.#answerReads();
@@ -573,18 +628,18 @@ export class RequestProcessor {
     if (asked.length === 0) return;
     const { clock, forwarder, driver } = this.#options;
     this.#askedUntilMs = clock.monotonicMs() + askedMsMax;
-    forwarder.readIndex((index, text, leaseMs = 0) => {
+    const isOwn = this.#options.machine.role.role !== "primary" && asked.every(skipsSource);
+    forwarder.readIndex((index, text, leaseMs = 0, status) => {
       this.#askedUntilMs = 0;
       if (this.#newReads.length > 0) driver.schedule();
-      this.#confirmed(asked, index, text, leaseMs);
-    });
+      if (index !== undefined) return this.#confirmed(asked, index, leaseMs);
+      const isFinal = status === "ErrFenced" || status === "ErrStandby";
+      for (const read of this.#countAsReady(asked))
+        this.#refuseRead(read, text, isFinal && !skipsSource(read) ? status : undefined);
+    }, isOwn);
   }
 
-  #confirmed(reads: readonly Read[], index: number | undefined, text: string, leaseMs: number): void {
-    if (index === undefined) {
-      for (const read of this.#countAsReady(reads)) this.#refuseRead(read, text);
-      return;
-    }
+  #confirmed(reads: readonly Read[], index: number, leaseMs: number): void {
     for (const read of reads) read.leaseMs = leaseMs;
     this.#awaitIndex(reads, index);
   }
@@ -611,9 +666,9 @@ export class RequestProcessor {
     if (this.#ready.count > 0) this.#options.driver.schedule();
   }
 
-  #refuseRead(read: Read, text = "This node does not lead"): void {
+  #refuseRead(read: Read, text = "This node does not lead", status: Status = "ErrWrongLeader"): void {
     read.memory?.release();
-    read.refused("ErrWrongLeader", text);
+    read.refused(status, text);
   }
 
   /** Renewals have room of their own, so that a backlog of other requests ends no lease. */
@@ -644,8 +699,28 @@ const behindMsMax = 200;
 const askedMsMax = 10;
 
 const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type"]>([
-  ...(["put", "delete", "transaction", "compact", "renew", "users", "backups", "test"] as const),
+  ...([
+    "put",
+    "delete",
+    "transaction",
+    "compact",
+    "renew",
+    "users",
+    "backups",
+    "role",
+    "follow",
+    "test",
+  ] as const),
 ]);
+
+const roleChanged: Problem = {
+  status: "ErrBusy",
+  text: "The role of the cluster has just changed; try again",
+};
+
+function skipsSource(read: Read): boolean {
+  return read.source === ownSource || read.skipsSource === true;
+}
 
 function isForClients(command: LogCommand): command is KeyCommand {
   return clientCommands.has(command.type);

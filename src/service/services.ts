@@ -8,6 +8,7 @@ import type { Scrub } from "../replica/scrub.ts";
 import type { Ledger } from "../rpc/memory/ledger.ts";
 import type { PortShare } from "../rpc/port-share.ts";
 import type { Traffic } from "../rpc/traffic.ts";
+import type { Standby } from "../standby/standby.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import type { Authorizer } from "./access/authorizer.ts";
 import type { Logins } from "./access/logins.ts";
@@ -35,6 +36,7 @@ export interface MemberServices {
   readonly snapshots: Snapshots;
   /** For the continuous backup, which needs no permission. */
   readonly changes: ChangeSource;
+  readonly standby: Standby;
   readonly quota: Pick<Quota, "usedBytes" | "bytesMax" | "isExceeded" | "reclaim">;
   readonly scrub: Pick<Scrub, "begin">;
   readonly users: ReadonlyUserTable;

@@ -2,8 +2,8 @@ import type { StandbySettings } from "../config/standby-settings.ts";
 import type { Env } from "../env/env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
-import type { KeyRecord } from "../kv/key-record.ts";
 import type { SourcePosition } from "../kv/standby/progress.ts";
+import type { RecordPage } from "../kv/standby/standby-messages.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ClusterRole, OtherCluster, Trouble, TroubleKind } from "../lib/standby-status.ts";
@@ -28,8 +28,8 @@ export interface StandbySource {
   ): Promise<SourceSnapshot>;
   /** Reads about a megabyte of records at `revision`, from the key `start` on. */
   page(revision: number, start: Bytes): Promise<SourcePage>;
-  /** Stops the source's writes. It can be repeated. Open feeds then soon give a batch that names the fence. */
-  fence(attempt: string, successor: OtherCluster): Promise<void>;
+  /** Stops the writes of the source, if it is `clusterId`. It can be repeated. Open feeds then soon give a batch that names the fence. */
+  fence(attempt: string, successor: OtherCluster, clusterId: string): Promise<void>;
   /** Lifts this one fence, if it is there. */
   lift(attempt: string): Promise<void>;
   /** Fails all calls and feeds. */
@@ -47,7 +47,7 @@ export interface SourceState {
   readonly mark: number;
   /** Only kvraft: its own source, successor or old primary. */
   readonly other?: OtherCluster | undefined;
-  /** Only kvraft: the planned promotion that has made it a primary. */
+  /** Only kvraft: the planned promotion that has made it a primary, or is about to. */
   readonly promotedBy?: string | undefined;
   /** Only kvraft: its wall time, in ms since 1970. */
   readonly wallMs?: number | undefined;
@@ -116,18 +116,18 @@ export interface SourceSnapshot extends Disposable {
   readonly chunks: AsyncIterable<Bytes> | Iterable<Bytes>;
 }
 
-export interface SourcePage {
-  readonly rows: readonly { readonly key: Bytes; readonly record: KeyRecord }[];
-  /** Where the next page begins. Undefined after the last one. */
-  readonly next: Bytes | undefined;
-}
+export type SourcePage = RecordPage;
 
 /** Its message names the cause and the way out. */
 export class SourceError extends Error {
   readonly trouble: Trouble;
 
-  constructor(kind: Exclude<TroubleKind, "two primaries">, text: string) {
+  /** Whether `page` has failed because the source no longer has that revision. */
+  readonly isCompacted: boolean;
+
+  constructor(kind: Exclude<TroubleKind, "two primaries">, text: string, isCompacted = false) {
     super(text);
+    this.isCompacted = isCompacted;
     this.trouble = { kind, text };
   }
 }

@@ -1,5 +1,6 @@
 import { ScratchMap } from "../../env/tables/scratch-map.ts";
 import { exactExpiryRow } from "../../kv/expiry/expiry-index.ts";
+import { decodeStateChange, encodeStateChange } from "../../kv/history/change-codec.ts";
 import type { KeyPut, PlainRow, StateChange } from "../../kv/history/state-change.ts";
 import { attachedPrefix, leasePrefix, metaKey, userKey, usersPrefix } from "../../kv/keys.ts";
 import {
@@ -20,7 +21,6 @@ import type { Backup } from "../backup.ts";
 import type { BackupReader } from "../backup-reader.ts";
 import type { LastEvent } from "../last-events.ts";
 import { type StateRow, userByte } from "../state-row.ts";
-import { decodeStateChange, encodeStateChange } from "../../kv/history/change-codec.ts";
 
 /** A full backup with changes on top. Keys lie in temporary files. Leases and users are in memory, as in a server. */
 export class FoldedState implements Disposable {

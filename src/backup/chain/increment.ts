@@ -3,13 +3,13 @@ import { Sha256 } from "../../env/crypto/sha-256.ts";
 import { compress, decompressWithin } from "../../env/tables/zstd.ts";
 import { checkTime } from "../../kv/command-head.ts";
 import { checkFeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
+import { decodeStateChange } from "../../kv/history/change-codec.ts";
 import type { StateChange } from "../../kv/history/state-change.ts";
 import { type Bytes, equalBytes, fromHex, toHex, toUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { StateMark } from "../../replica/history/change-source.ts";
 import { decodeWriter, encodeWriter, type Writer } from "../writer.ts";
-import { decodeStateChange } from "../../kv/history/change-codec.ts";
 
 export interface IncrementHead extends StateMark {
   /** The checksums of the chain's full backup, and of the file before this one. */

@@ -1,12 +1,12 @@
 /** Tells how the chains and branches of one incarnation are related, by their writers and their changes. */
 import type { BackupStorage } from "../../env/storage/storage.ts";
+import { encodeStateChange } from "../../kv/history/change-codec.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { clusterKeyOf, type Moment } from "../backup-name.ts";
 import { FileHeads, flawOf } from "../file-heads.ts";
 import { hasCommitted } from "../writer.ts";
 import { type Chain, endOfChain, lastNameOf, splitBranches } from "./chains.ts";
-import { encodeStateChange } from "../../kv/history/change-codec.ts";
 import { changesOfIncrement } from "./increment.ts";
 import { hasReached, isBeyond, latestPoint, type RestorePoint } from "./point.ts";
 import { decodeListed } from "./read-chain.ts";

@@ -1,11 +1,12 @@
 /** The bytes of one change in an increment. backup/FORMAT.md has the grammar. */
+
+import { unreachable } from "../../lib/assert.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkTime } from "../command-head.ts";
-import type { KeyPut, PlainRow, StateChange } from "./state-change.ts";
 import { decodeKeyRecord, encodeKeyRecord } from "../key-record.ts";
 import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
 import { decodeUserRow } from "../users/user-rows.ts";
-import { unreachable } from "../../lib/assert.ts";
-import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import type { KeyPut, PlainRow, StateChange } from "./state-change.ts";
 
 /** Files contain the places in this list. */
 const kinds: readonly StateChange["kind"][] = [

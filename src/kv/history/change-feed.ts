@@ -77,7 +77,11 @@ export class ChangeFeed {
     for (const view of this.#views.splice(0)) view.release();
   }
 
-  *#changesUpTo(present: HistoryView, leases: Set<string> | undefined, users?: "first" | "last"): ChangeSteps {
+  *#changesUpTo(
+    present: HistoryView,
+    leases: Set<string> | undefined,
+    users?: "first" | "last",
+  ): ChangeSteps {
     if (users === "first") yield* present.users();
     for (const held of this.#views.slice(0, this.#views.indexOf(present))) {
       if (held.revision > this.position.revision) yield* this.#keysOf(held);

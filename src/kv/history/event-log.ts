@@ -280,7 +280,8 @@ export class EventLog {
     const row = this.#row;
     // A forced promotion skips revisions, and a row counts them.
     const isApart = revision !== this.#place.revision + this.#revisions;
-    if (row.length > 0 && (row.length + key.length > rowBytesMax || isApart || this.#isOld)) this.#end(revision);
+    if (row.length > 0 && (row.length + key.length > rowBytesMax || isApart || this.#isOld))
+      this.#end(revision);
     if (row.length === 0) this.#begin(revision);
     const hasAuthor = (kind & ~lastFlag) !== expired && this.#clocks.featureLevel >= authorsLevel;
     const author = hasAuthor ? this.principal : 0;
@@ -314,8 +315,7 @@ export class EventLog {
   get #isOld(): boolean {
     const { bytesBefore, timeMs, wallMs } = this.#head;
     const { clockMs, featureLevel } = this.#clocks;
-    if (featureLevel >= wallRowsLevel && Math.abs(this.#wallMs - wallMs) >= shortRowMsMax)
-      return true;
+    if (featureLevel >= wallRowsLevel && Math.abs(this.#wallMs - wallMs) >= shortRowMsMax) return true;
     const msMax = featureLevel >= shortRowsLevel ? shortRowMsMax : rowMsMax;
     return this.#bytes - bytesBefore >= rowChangesBytesMax || clockMs - timeMs >= msMax;
   }

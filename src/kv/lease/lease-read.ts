@@ -12,11 +12,12 @@
  *
  * Example, the row of a lease with a time to live of 300 ms, 100 ms left and two keys: 01 0123456789ABCDEF AC 02 64 02.
  */
-import { noDeadlineMs } from "./lease-rows.ts";
+
 import { type Bytes, fromHex } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { rangeOfPrefix } from "../key-range.ts";
 import { pageEnd, type RangeRead, recordRow } from "../range-read.ts";
+import { noDeadlineMs } from "./lease-rows.ts";
 import type { StoredLease } from "./lease-table.ts";
 
 export interface ListedLease {

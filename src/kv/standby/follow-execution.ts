@@ -89,7 +89,6 @@ export class FollowExecution implements Execution {
     for (let part = 0; part < this.#parts; part++) {
       let bytes: Bytes | undefined;
       while (!waits.attempt((key) => (bytes = store.get(key)), partKey(part))) yield;
-      // A forced new cluster keeps the count of the parts, but its first command drops them.
       yield* decodeMirrored(bytes!);
     }
     yield* this.#command.changes;
@@ -142,6 +141,9 @@ export function dropParts(state: State): void {
 }
 
 function versionDiffers(key: Bytes, revision: number, count: number, before: Life | undefined): string {
-  const had = before === undefined ? "lacks that key" : `has version ${before.count} of it, created at ${before.created}`;
+  const had =
+    before === undefined
+      ? "lacks that key"
+      : `has version ${before.count} of it, created at ${before.created}`;
   return `revision ${revision} of the source makes version ${count} of ${JSON.stringify(abridged(fromUtf8(key)))}, and the standby ${had}`;
 }

@@ -120,7 +120,11 @@ function replaceUsers(state: State, given: readonly PlainRow[]): void {
     return own === undefined || !isSameRow(own, row);
   });
   for (const row of changed) users.put(row, revision);
-  const { isEnabled = false, hasRoot = false, lastPrincipal = 0 } = rows.find((row) => row.kind === "meta") ?? {};
+  const {
+    isEnabled = false,
+    hasRoot = false,
+    lastPrincipal = 0,
+  } = rows.find((row) => row.kind === "meta") ?? {};
   const meta = { ...users.meta, isEnabled, hasRoot, lastPrincipal };
   if (removed.length === 0 && changed.length === 0 && isSameRow(meta, users.meta)) return;
   if (users.meta.isEnabled && !isEnabled) endTokens(state);

@@ -23,7 +23,10 @@ export function needsPrimary({ type }: LogCommand, principal: number | undefined
 }
 
 /** Returns the answer of a cluster that is no primary. */
-export function roleRefusalOf({ role, other }: RoleRecord): { readonly status: Status; readonly text: string } {
+export function roleRefusalOf({ role, other }: RoleRecord): {
+  readonly status: Status;
+  readonly text: string;
+} {
   return role === "fenced"
     ? {
         status: "ErrFenced",

@@ -8,7 +8,13 @@
  * A byte before each part in brackets says whether it is there. Words are their places in the lists below.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import type { ClusterRole, OtherCluster, SourceKind, Trouble, TroubleKind } from "../../lib/standby-status.ts";
+import type {
+  ClusterRole,
+  OtherCluster,
+  SourceKind,
+  Trouble,
+  TroubleKind,
+} from "../../lib/standby-status.ts";
 
 export interface RoleRecord {
   /** Rises with each change of this record. */
@@ -60,7 +66,9 @@ export function decodeRoleRecord(reader: ByteReader): RoleRecord {
   if (count > withdrawnMax) throw new DecodeError(`a role has over ${withdrawnMax} aborted promotions`);
   const withdrawn = Array.from({ length: count }, () => reader.id());
   const trouble =
-    reader.u8() === 0 ? undefined : { kind: wordOf(troubleKinds, reader), text: reader.text(roleTextBytesMax) };
+    reader.u8() === 0
+      ? undefined
+      : { kind: wordOf(troubleKinds, reader), text: reader.text(roleTextBytesMax) };
   if (role !== "primary" && other === undefined) throw new DecodeError("a role lacks the other cluster");
   return { version, role, epoch, other, attempt, withdrawn, trouble };
 }
@@ -72,7 +80,11 @@ export function encodeOtherCluster(writer: ByteWriter, { kind, clusterId, addres
 }
 
 export function decodeOtherCluster(reader: ByteReader): OtherCluster {
-  return { kind: wordOf(sourceKinds, reader), clusterId: reader.id(), address: reader.text(roleTextBytesMax) };
+  return {
+    kind: wordOf(sourceKinds, reader),
+    clusterId: reader.id(),
+    address: reader.text(roleTextBytesMax),
+  };
 }
 
 function wordOf<Word>(words: readonly Word[], reader: ByteReader): Word {

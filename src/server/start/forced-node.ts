@@ -168,8 +168,11 @@ async function rewriteState(
   return { keys: state.keys, revision, origin };
 }
 
-function revisionAfter({ etcd }: ServerConfig, state: { readonly revision: number }): number {
-  return etcd?.keepRevision ? state.revision : restoredRevision(state);
+/** Only a primary makes revisions. */
+function revisionAfter({ etcd }: ServerConfig, state: Pick<CheckedBackup, "revision" | "standby">): number {
+  return etcd?.keepRevision || (state.standby?.role.role ?? "primary") !== "primary"
+    ? state.revision
+    : restoredRevision(state);
 }
 
 /** The ids are new, so that no old member accepts this node or is accepted by it. */

@@ -146,8 +146,16 @@ export function formatServers(servers: readonly ListedServer[]): string {
     .join(" ");
 }
 
-export function originChecksum({ origin }: Identity): string {
-  return origin?.checksum ?? "";
+/** Stands for the checksum in the origin of a folder that was seeded from a source. */
+export const seedChecksum = "seed";
+
+export function isSeeded({ origin }: Identity): boolean {
+  return origin?.checksum === seedChecksum;
+}
+
+/** The other servers of a standby wait for its first one with empty folders. */
+export function originChecksum(identity: Identity): string {
+  return isSeeded(identity) ? "" : (identity.origin?.checksum ?? "");
 }
 
 function describeBackup(checksum: string): string {

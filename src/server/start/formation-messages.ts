@@ -53,8 +53,9 @@ export interface FormReply {
   readonly level: FeatureLevel;
   /** Present if a person has just run `kvraft form` against the answering server. */
   readonly isAsked?: true;
-  /** `majority`: the server would form a cluster without some of the list. `importing`: it will have a restored folder. */
-  readonly stance?: "majority" | "importing" | undefined;
+  /** `majority`: the server would form a cluster without some of the list. `importing`: it will have a restored folder.
+   * `standby`: it agrees, but only to a standby, so `accepted` is false for the others. */
+  readonly stance?: "majority" | "importing" | "standby" | undefined;
   /** The setting `membership.token`. */
   readonly token?: string | undefined;
   /** The peer addresses, with spaces between them, under which the asker may claim a member; or `unknownAddresses`. */
@@ -67,7 +68,7 @@ export type FormReplies = ReadonlyMap<number, FormReply>;
 /** Stands in `reserved` while the answering member has no list of members. */
 export const unknownAddresses = "*";
 
-const stances: readonly FormReply["stance"][] = [undefined, "majority", "importing"];
+const stances: readonly FormReply["stance"][] = [undefined, "majority", "importing", "standby"];
 const states: readonly FormationState[] = ["alone", "forming", "formed"];
 /** The maximum size in bytes of the fields `servers` and `text`: enough for a hundred servers with long names. */
 const textBytesMax = 32_768;

@@ -10,7 +10,7 @@ import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { shellWord } from "../../lib/text.ts";
 import type { NodeId } from "../../raft/types.ts";
-import { aloneIdentity, type Identity } from "../../replica/folder/identity.ts";
+import { aloneIdentity, type Identity, type Origin } from "../../replica/folder/identity.ts";
 import { type Member, membersOf } from "../../replica/members/members.ts";
 import { type Profile, profileOf } from "../../replica/members/profile.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
@@ -21,6 +21,7 @@ import {
   disagreementWith,
   formatServer,
   formatServers,
+  isSeeded,
   mayAwait,
   originChecksum,
   whyForeign,
@@ -50,6 +51,8 @@ export interface FormationOptions {
   readonly rejoins: boolean;
   /** Whether an earlier process has called `bootstrap`. Its proposal is decided then. */
   readonly hasLog: boolean;
+  /** Present if the servers are to become a standby. It fills the store, or resolves with undefined if it was stopped. */
+  readonly seed?: (() => Promise<Origin | undefined>) | undefined;
   /** Returns when the identity is durable. */
   readonly store: (identity: Identity) => void;
   /** Returns a random id. */
@@ -79,6 +82,7 @@ const explainEveryMs = 60_000;
 const withdrawAfterMs = 3000;
 /** A server that tells at least this level lets go of a proposal that was withdrawn. */
 const withdrawalLevel = 7;
+const sameSetting = "give all servers the setting standby.of, or none";
 
 /**
  * Forms a cluster from a list of servers, at their first start:
@@ -93,6 +97,8 @@ const withdrawalLevel = 7;
  *
  * With `majority`, the lowest place that is present does the same with those that are present, and reserves members for the
  * others. Until step 4 it may withdraw its proposal. DESIGN.md says why that is safe.
+ *
+ * The first server of a standby seeds its store after step 1, and is the only voter. The others claim reserved members.
  *
  * A new server stops if the cluster is already formed and has reserved no member for it, because it may really be a member
  * that has lost its data folder. Such a member has forgotten entries that it acknowledged, so it must not vote again.
@@ -136,7 +142,8 @@ export class Formation {
    */
   run(): Promise<Identity> {
     const { state, origin } = this.#identity;
-    if (state === "forming" && origin === undefined && this.#options.hasLog) this.#finish();
+    const isDecided = isSeeded(this.#identity) || (origin === undefined && this.#options.hasLog);
+    if (state === "forming" && isDecided) this.#finish();
     else this.#ask();
     return this.#done.promise;
   }
@@ -166,8 +173,10 @@ export class Formation {
     const refusal = this.#accept(request);
     const { place, nodeId, state, clusterId } = this.#identity;
     const backup = originChecksum(this.#identity);
-    const accepted = refusal === undefined;
-    const text = refusal ?? "";
+    const isStandby = refusal === undefined && this.#options.seed !== undefined;
+    const accepted = refusal === undefined && !isStandby;
+    const own = formatServer(this.#options.servers[place]!);
+    const text = isStandby ? `${own} is to become a standby; ${sameSetting}` : (refusal ?? "");
     const isAsked = this.#options.env.clock.monotonicMs() < this.#askedUntilMs;
     return {
       place,
@@ -180,6 +189,7 @@ export class Formation {
       level: this.#options.level,
       ...(isAsked && { isAsked }),
       ...(this.#takesMajority && { stance: "majority" }),
+      ...(isStandby && state === "alone" && { stance: "standby" }),
     };
   }
 
@@ -195,6 +205,7 @@ export class Formation {
     // A proposal names this node only if the node has accepted before.
     if (request.prepare === undefined)
       return this.#mayForm ? undefined : 'With rejoin, a new cluster needs "kvraft form"';
+    if (this.#options.seed !== undefined) return `This server is to become a standby; ${sameSetting}`;
     const { clusterId, members } = request.prepare;
     if (this.#identity.state !== "alone") {
       const isSame = this.#identity.clusterId === clusterId;
@@ -252,7 +263,7 @@ export class Formation {
     else this.#explain(place, result.text);
     if (!result.ok) return undefined;
     try {
-      const reply = decodeFormReply(new ByteReader(result.body));
+      const reply = this.#asSeenByStandby(decodeFormReply(new ByteReader(result.body)), place);
       if (!reply.accepted || reply.place === place) return reply;
       const server = formatServer(this.#options.servers[place]!);
       const own = worded(advice.ownPlace, this.#options.dialect);
@@ -262,6 +273,13 @@ export class Formation {
       if (!(error instanceof DecodeError)) throw error;
       return undefined;
     }
+  }
+
+  #asSeenByStandby(reply: FormReply, place: number): FormReply {
+    if (this.#options.seed === undefined || reply.state !== "alone") return reply;
+    if (reply.stance === "standby") return { ...reply, accepted: true, text: "" };
+    const text = `${formatServer(this.#options.servers[place]!)} lacks the setting standby.of; ${sameSetting}`;
+    return reply.accepted ? { ...reply, accepted: false, text } : reply;
   }
 
   /** Occasionally logs why a server is unreachable, so that the operator can spot a wrong host name or a firewall. */
@@ -297,8 +315,22 @@ export class Formation {
     if (state !== "alone") return;
     const free = all.filter((reply) => reply.accepted && reply.state === "alone");
     const isWhole = place === 0 && free.length === this.#ends.size;
+    if (isWhole && this.#options.seed !== undefined) return void this.#seed(this.#options.seed);
     const voters = isWhole ? free : majority?.dueVoters(this.#identity, servers.length, replies);
     if (voters !== undefined) this.#propose(voters);
+  }
+
+  /** No other server can form a cluster meanwhile, because each one needs this server. */
+  async #seed(seed: () => Promise<Origin | undefined>): Promise<void> {
+    this.stop();
+    try {
+      const origin = await seed();
+      if (origin === undefined) return;
+      this.#identity = { ...this.#identity, origin };
+      this.#propose([]);
+    } catch (error) {
+      this.#done.reject(error);
+    }
   }
 
   /** A server that is meant for another cluster counts as one that is not ready yet. */
@@ -484,10 +516,11 @@ export class Formation {
           wantsVote: true,
         }),
       );
-    assert(2 * list.length > servers.length, "any two proposals share a voter");
+    const isSole = servers.length === 1 || isSeeded(this.#identity);
+    assert(isSole || 2 * list.length > servers.length, "any two proposals share a voter");
     const clusterId = this.#identity.origin?.founders?.clusterId ?? newId();
     this.#become({ ...this.#identity, state: "forming", clusterId, members: membersOf(list, [], reserved) });
-    if (servers.length === 1) this.#finish();
+    if (isSole) this.#finish();
   }
 
   #finish(): void {
@@ -541,6 +574,7 @@ export class Formation {
       return [
         "a restored cluster needs all its members: to do with fewer, restore with only those in --initial-cluster",
       ];
+    if (this.#options.seed !== undefined) return ["a standby is seeded when all its servers answer"];
     if (origin !== undefined || servers.length < 3) return [];
     if (majority !== undefined)
       return majority.objectors(replies).map((place) => {

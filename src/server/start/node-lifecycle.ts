@@ -2,6 +2,7 @@ import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { setForceSpent } from "../../directory/forced-swap.ts";
 import { names } from "../../directory/layout.ts";
 import { finishInterrupted, openDirectory } from "../../directory/open.ts";
+import { endSeed, settleSeed } from "../../directory/seed-files.ts";
 import { deleteSpareFolders, type RejoinMark, removeMark, writeMark } from "../../directory/set-aside.ts";
 import type { Timer } from "../../env/clock.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
@@ -18,6 +19,7 @@ import {
   aloneIdentity,
   type FolderIdentity,
   type Identity,
+  type Origin,
   readIdentity,
 } from "../../replica/folder/identity.ts";
 import { newId } from "../../replica/folder/ids.ts";
@@ -25,13 +27,15 @@ import type { Members } from "../../replica/members/members.ts";
 import { joinAddressOf, ownProfile, ownServer, titleOf } from "../../replica/members/profile.ts";
 import { nameOf, placesOf, predecessorOf } from "../../replica/members/succession.ts";
 import { noId } from "../../rpc/hello.ts";
+import type { StandbySource } from "../../standby/source.ts";
 import type { Node, NodeOptions } from "../node.ts";
 import { Formation, foundingServers } from "./formation.ts";
-import { answerFormed, formatServer, reservedFor } from "./formation-answers.ts";
+import { answerFormed, formatServer, isSeeded, reservedFor } from "./formation-answers.ts";
 import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
 import { type Joined, Joining, type JoiningOptions } from "./joining.ts";
 import { Obstacles } from "./obstacles.ts";
+import { Seed } from "./seed.ts";
 
 export interface NodeLifecycleOptions {
   readonly env: Env;
@@ -39,7 +43,10 @@ export interface NodeLifecycleOptions {
   readonly level: FeatureLevel;
   readonly join: Address | undefined;
   readonly log: (level: LogLevel, line: string) => void;
-  readonly makeNode: (own: Pick<NodeOptions, "identity" | "folder" | "failed" | "retired">) => Node;
+  readonly makeNode: (
+    own: Pick<NodeOptions, "identity" | "folder" | "failed" | "retired" | "source" | "spooled">,
+  ) => Node;
+  readonly openSource: () => StandbySource | undefined;
   /** Called when clients, and perhaps peers, must connect anew, because another node or none answers them now. */
   readonly changed: (why: string, who: "clients" | "all") => void;
   /** Called when the server cannot go on. */
@@ -84,6 +91,8 @@ export class NodeLifecycle {
   readonly #majority: Majority;
   /** Outlives each `Joining`, because a server that cannot join searches for its cluster again and again. */
   #joinObstacles = new Obstacles();
+  /** From the start of a standby's seed until its node runs. */
+  #seed: Seed | undefined;
   #timer: Timer | undefined;
   #isStopped = false;
 
@@ -137,6 +146,7 @@ export class NodeLifecycle {
 
   /** What the status says while no node serves. */
   get statusProblem(): string | undefined {
+    if (this.#seed !== undefined) return this.#seed.stage;
     const obstacle = !this.#formation?.obstacle && this.#joinObstacles.main;
     return this.problem ?? (obstacle ? `This server waits to join its cluster: ${obstacle}` : undefined);
   }
@@ -207,6 +217,7 @@ export class NodeLifecycle {
   stop(): void {
     this.#isStopped = true;
     this.#stopAsking();
+    this.#dropSeed();
   }
 
   /** Closes the folder, and releases its lock. */
@@ -248,6 +259,7 @@ export class NodeLifecycle {
     const mark = finishInterrupted(env.disk, config.dataDir);
     setForceSpent(env.disk, config.dataDir, config.forceNewCluster === true);
     try {
+      settleSeed(env, config.dataDir);
       if (config.rejoin !== undefined && mark?.stage === "unusable") throw damageOf(mark);
       const folder = openDataFolder(env, config, join !== undefined, (line) => log("warn", line), level);
       this.#state = { kind: "open", folder, mark };
@@ -338,15 +350,21 @@ export class NodeLifecycle {
     const whileOwn = (run: (error: KvraftError) => void) => (error: KvraftError) => {
       if (this.#folder === folder) run(error);
     };
+    const { source = this.#options.openSource(), spooled } = this.#seed?.handOver() ?? {};
+    this.#seed = undefined;
     let node: Node;
     try {
       node = makeNode({
         identity,
         folder,
+        source,
+        spooled,
         failed: whileOwn((error) => this.fail(error)),
         retired: whileOwn((error) => this.#retired(error)),
       });
     } catch (error) {
+      spooled?.close();
+      source?.close();
       if (this.#makesRoom(error)) {
         this.#leave();
         return this.#reopen();
@@ -371,6 +389,7 @@ export class NodeLifecycle {
     // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
     const levelMax = Math.min(level, config.levelMax ?? level);
     const mayReserve = !rejoins && folder.identity.origin === undefined && levelMax >= reservationLevel;
+    const isStandby = config.standby !== undefined && folder.identity.origin === undefined;
     const formation = new Formation({
       env,
       folder: config.dataDir,
@@ -380,10 +399,14 @@ export class NodeLifecycle {
       level: levelMax,
       profile: ownProfile(config, level),
       membership,
-      majority: membership.formation === "majority" && mayReserve ? this.#majority : undefined,
+      majority: membership.formation === "majority" && mayReserve && !isStandby ? this.#majority : undefined,
       rejoins,
       hasLog: folder.hasLog,
-      store: (identity) => folder.store(identity),
+      seed: isStandby ? () => this.#beginSeed() : undefined,
+      store: (identity) => {
+        folder.store(identity);
+        if (this.#seed !== undefined) endSeed(env.disk, config.dataDir);
+      },
       newId: () => newId(env),
       log: (line) => log("info", line),
       bootstrap: (identity, done) => folder.bootstrap(identity, done),
@@ -394,13 +417,24 @@ export class NodeLifecycle {
     });
     this.#run(formation, (identity) => {
       log("info", `the cluster ${identity.clusterId} is formed`);
-      for (const absent of identity.members.reserved)
+      for (const absent of isSeeded(identity) ? [] : identity.members.reserved)
         log(
           "warn",
           `${titleOf(absent)} was absent, and joins when it comes; until then the cluster bears fewer failures`,
         );
       this.#startNode(identity);
     });
+  }
+
+  #beginSeed(): Promise<Origin | undefined> {
+    const { env, config, openSource, log } = this.#options;
+    this.#seed = new Seed(env, config, openSource()!, log);
+    return this.#seed.run();
+  }
+
+  #dropSeed(): void {
+    this.#seed?.stop();
+    this.#seed = undefined;
   }
 
   #join(clusterId: string | undefined): void {
@@ -576,6 +610,7 @@ export class NodeLifecycle {
   #leave(): void {
     const [node, folder] = [this.node, this.#folder];
     this.#stopAsking();
+    this.#dropSeed();
     this.#state = { kind: "closed" };
     node?.abandon();
     folder?.close(false);

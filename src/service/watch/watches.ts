@@ -6,6 +6,7 @@ import type { EventKind } from "../../kv/history/event-row.ts";
 import { beginsWithJump } from "../../kv/history/restored-revision.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
+import { roleRefusalOf } from "../../kv/standby/refusal.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { Dialect } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
@@ -277,6 +278,9 @@ export class Watches implements HistoryListener {
   turnEnds(): void {
     // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
     if (this.#checkedRevision !== this.#options.authorizer.revision) this.#checkPermissions();
+    // No event will come here any more, and silence would look like a quiet key.
+    if (this.#count > 0 && this.#options.machine.role.role === "fenced")
+      this.#each((watcher) => this.#end(watcher, roleRefusalOf(this.#options.machine.role)));
     if (!this.#hasWork) return;
     const { driver } = this.#options;
     this.#isServing = true;
@@ -528,6 +532,7 @@ export class Watches implements HistoryListener {
       const text = `A watch needs level ${historyLevel}, and this node has level ${featureLevel}; upgrade all servers`;
       return { status: "ErrLevel", text };
     }
+    if (machine.role.role === "fenced") return roleRefusalOf(machine.role);
     if (end !== undefined && compareBytes(start, end) >= 0)
       return { status: "NoKeyValue", text: "The range of the watch is empty; wanted a start before its end" };
     // A watch of the single key "a" has the range ["a", "a\0"). So `end` may be one byte longer than the largest key.

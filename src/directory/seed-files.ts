@@ -1,0 +1,40 @@
+/** The files of a standby's seed in a data folder. While the mark exists, the store counts only if the identity says so. */
+import type { Disk } from "../env/disk/disk.ts";
+import { replaceFile } from "../env/disk/replace-file.ts";
+import type { Env } from "../env/env.ts";
+import { Store } from "../leveldb/store.ts";
+import { toUtf8 } from "../lib/bytes.ts";
+import { readIdentity } from "../replica/folder/identity.ts";
+import { names } from "./layout.ts";
+
+const markText =
+  "This server is copying the source of its standby. If that is interrupted, it begins again.\n";
+
+/** Returns an empty folder for temporary files. */
+export function beginSeed(env: Env, dataDir: string): string {
+  settleSeed(env, dataDir);
+  replaceFile(env.disk, dataDir, names.seeding, toUtf8(markText));
+  env.disk.createFolder(`${dataDir}/${names.seed}`, "private");
+  return `${dataDir}/${names.seed}`;
+}
+
+/** Call it when the identity names the seed. */
+export function endSeed(disk: Disk, dataDir: string): void {
+  disk.remove(`${dataDir}/${names.seeding}`);
+  disk.syncFolder(dataDir);
+}
+
+/** Removes what an interrupted seed has left. */
+export function settleSeed(env: Env, dataDir: string): void {
+  const { disk } = env;
+  const folder = `${dataDir}/${names.seed}`;
+  for (const name of disk.list(folder)) disk.remove(`${folder}/${name}`);
+  if (disk.exists(folder)) disk.removeFolder?.(folder);
+  if (!disk.exists(`${dataDir}/${names.seeding}`)) return;
+  // A killed process may have left its identity unsynced.
+  disk.syncFolder(dataDir);
+  const identity = readIdentity(disk, dataDir);
+  if (identity?.state === "alone" && identity.origin === undefined)
+    Store.destroy(env, `${dataDir}/${names.store}`);
+  endSeed(disk, dataDir);
+}

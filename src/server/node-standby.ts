@@ -1,0 +1,92 @@
+/** Connects the room `standby` to a server. */
+import type { ServerConfig } from "../config/config.ts";
+import { readGivenFile } from "../env/disk/read-given-file.ts";
+import type { Env } from "../env/env.ts";
+import { clusterLogin } from "../kv/users/login.ts";
+import { passwordBytesMax } from "../kv/users/user-messages.ts";
+import { KvraftError } from "../lib/error.ts";
+import { savedText } from "../lib/saved-text.ts";
+import type { Replica } from "../replica/replica.ts";
+import { ownSource } from "../service/caller.ts";
+import type { KeyValues } from "../service/key-values.ts";
+import { ServiceError } from "../service/service-error.ts";
+import { type StandbyHost, StandbyRefusal } from "../standby/host.ts";
+import { KvraftSource } from "../standby/kvraft-source.ts";
+import type { OpenSource, StandbySource } from "../standby/source.ts";
+import type { ReadFile } from "./security/cluster-key-files.ts";
+
+/** A command may be one revision with a million keys. */
+const commandMs = 60_000;
+const readMs = 3_000;
+
+export function standbyHostOf(
+  { env, config, log }: Pick<StandbyHost, "env" | "config" | "log">,
+  replica: Replica,
+  db: KeyValues,
+): StandbyHost {
+  let isGone = false;
+  replica.jobs.add({ stop: () => (isGone = true) });
+  const callerOf = (timeoutMs: number) => ({
+    ...{ source: ownSource, login: clusterLogin, timeoutMs },
+    get isGone() {
+      return isGone;
+    },
+  });
+  const [writer, reader] = [callerOf(commandMs), callerOf(readMs)];
+  const call = <Answer>(begin: () => Promise<Answer>): Promise<Answer> =>
+    isGone
+      ? Promise.reject(new StandbyRefusal("ErrWrongLeader", "This node stops"))
+      : begin().catch(asRefusal);
+  return {
+    ...{ env, config, log, replica },
+    propose: (command) => call(() => db.proposeAsServer(writer, command)),
+    catchUp: () => call(() => db.catchUp(reader)),
+    range: (read) => call(() => db.range(reader, read)),
+  };
+}
+
+function asRefusal(error: unknown): never {
+  throw error instanceof ServiceError ? new StandbyRefusal(error.status, error.message) : error;
+}
+
+/** Returns undefined without the setting. Throws CONFIG if the password cannot be read. */
+export function openSourceOf(
+  env: Env,
+  { standby }: ServerConfig,
+  open: OpenSource = (...given) => new KvraftSource(...given),
+  readFile: ReadFile = readGivenFile,
+): StandbySource | undefined {
+  if (standby === undefined) return undefined;
+  const { passwordFile } = standby;
+  let password = passwordFile === undefined ? "" : readStandbyPassword(passwordFile, readFile);
+  return open(standby, env, () => {
+    try {
+      password = passwordFile === undefined ? "" : readStandbyPassword(passwordFile, readFile);
+    } catch (error) {
+      // Somebody may be replacing the file.
+      if (!(error instanceof KvraftError)) throw error;
+    }
+    return password;
+  });
+}
+
+/** Throws CONFIG. */
+export function readStandbyPassword(path: string, readFile: ReadFile = readGivenFile): string {
+  const unusable = (why: string): KvraftError =>
+    new KvraftError(
+      "CONFIG",
+      `Cannot use standby.passwordFile: ${why}; name a file with the password as its only line`,
+    );
+  let content: ReturnType<ReadFile>;
+  try {
+    content = readFile(path, 4 * passwordBytesMax);
+  } catch (error) {
+    throw error instanceof KvraftError ? unusable(error.message) : error;
+  }
+  // The setting may hold the password itself, so its value is not shown.
+  if (content === undefined) throw unusable("there is no such file");
+  const password = savedText(content)?.replace(/^\n+|\n+$/g, "");
+  if (!password || password.includes("\n"))
+    throw unusable(password ? "it has several lines" : "it has no text");
+  return password;
+}

@@ -1,0 +1,217 @@
+import { kindOfRow } from "../../backup/state-row.ts";
+import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import { names } from "../../directory/layout.ts";
+import { installState } from "../../directory/restore.ts";
+import { beginSeed } from "../../directory/seed-files.ts";
+import type { Env } from "../../env/env.ts";
+import { standbyLevel } from "../../kv/feature-level.ts";
+import { eventPrefix, leasePrefix, usersPrefix } from "../../kv/keys.ts";
+import { decodeLeaseTimes, encodeLeaseTimes, noDeadlineMs } from "../../kv/lease/lease-rows.ts";
+import { encodeMeta, readMeta } from "../../kv/meta.ts";
+import { noProgress } from "../../kv/standby/progress.ts";
+import { plainPrimary } from "../../kv/standby/role-record.ts";
+import { noBackupRecord } from "../../kv/stored-backup-record.ts";
+import { decodeUserRow } from "../../kv/users/user-rows.ts";
+import { decodeRows, writeRow } from "../../leveldb/install/row-chunk.ts";
+import { decodeRecord, encodeRecord } from "../../leveldb/record.ts";
+import { formatAddresses } from "../../lib/address.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { Origin } from "../../replica/folder/identity.ts";
+import { noId } from "../../rpc/hello.ts";
+import { checkSizes, openPortProblemOf } from "../../standby/admission.ts";
+import { sleep } from "../../standby/host.ts";
+import { SourceError, type SourceSnapshot, type StandbySource } from "../../standby/source.ts";
+import { SpooledFeed } from "../../standby/spooled-feed.ts";
+import { ownCluster } from "../../standby/standby.ts";
+import { seedChecksum } from "./formation-answers.ts";
+import { startProgress } from "./start-progress.ts";
+
+const [pauseMsMin, pauseMsMax] = [250, 2_000];
+/** A failure after so many bytes has cost the source much, and may come again. */
+const [costlyBytes, costlyPauseMs] = [64 * 1024 * 1024, 30_000];
+const collectEveryBytes = 16 * 1024 * 1024;
+
+/** Fills the store of a standby's first server from a snapshot of the source. It tries until that works. */
+export class Seed {
+  /** How far it has got, or what it waits for. */
+  stage: string;
+  readonly #env: Env;
+  readonly #config: ServerConfig;
+  readonly #source: StandbySource;
+  readonly #log: (level: LogLevel, line: string) => void;
+  readonly #stopped = new AbortController();
+  #spooled: SpooledFeed | undefined;
+  #copiedBytes = 0;
+
+  constructor(
+    env: Env,
+    config: ServerConfig,
+    source: StandbySource,
+    log: (level: LogLevel, line: string) => void,
+  ) {
+    this.#env = env;
+    this.#config = config;
+    this.#source = source;
+    this.#log = log;
+    this.stage = `This server asks ${config.standby!.of} for a snapshot, to seed a standby`;
+  }
+
+  /** Resolves when the store is durable, or with undefined after `stop`. Rejects with a KvraftError. */
+  async run(): Promise<Origin | undefined> {
+    let told = "";
+    for (let pauseMs = pauseMsMin; !this.#stopped.signal.aborted; pauseMs = Math.min(2 * pauseMs, pauseMsMax))
+      try {
+        await this.#copy();
+        return {
+          checksum: seedChecksum,
+          servers: formatAddresses(this.#config.servers),
+          level: standbyLevel,
+        };
+      } catch (error) {
+        this.#spooled?.close();
+        if (this.#stopped.signal.aborted) break;
+        if (!(error instanceof SourceError || error instanceof DecodeError)) throw error;
+        const why =
+          error instanceof DecodeError ? `The snapshot is damaged: ${error.message}` : error.message;
+        this.stage = `This server waits to seed a standby. ${why.replace("The standby has halted, and keeps its data: ", "It cannot, because ")}`;
+        const kind =
+          error instanceof SourceError && error.trouble.kind === "unreachable" ? "unreachable" : why;
+        if (kind !== told) this.#log("warn", this.stage);
+        told = kind;
+        await sleep(this.#env.clock, this.#copiedBytes > costlyBytes ? costlyPauseMs : pauseMs);
+      }
+    return undefined;
+  }
+
+  /** Gives the node what this seed has opened. */
+  handOver(): { readonly source: StandbySource; readonly spooled: SpooledFeed | undefined } {
+    return { source: this.#source, spooled: this.#spooled };
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+    this.#spooled?.close();
+    this.#source.close();
+  }
+
+  async #copy(): Promise<void> {
+    const [env, config] = [this.#env, this.#config];
+    const { of } = config.standby!;
+    this.#copiedBytes = 0;
+    const state = await this.#source.describe();
+    if (state.role !== "primary")
+      throw new SourceError(
+        "halted",
+        `The source ${of} is ${state.role === "fenced" ? "fenced" : "a standby itself"}, so it may lack writes; set ` +
+          `standby.of to the primary${state.other === undefined ? "" : `, ${state.other.address}`}`,
+      );
+    this.#stopped.signal.throwIfAborted();
+    const folder = beginSeed(env, config.dataDir);
+    const [beganMs, beganWallMs] = [env.clock.monotonicMs(), env.clock.wallMs()];
+    const reader = {
+      own: ownCluster(noId, config),
+      lagMs: () => env.clock.monotonicMs() - beganMs,
+      users: () => undefined,
+    };
+    const spooled = new SpooledFeed(env, this.#source, reader, `${folder}/changes`);
+    this.#spooled = spooled;
+    const first = await spooled.begin();
+    const show = this.#progress(spooled);
+    using snapshot = await this.#source.snapshot(folder, show);
+    if (snapshot.clusterId !== first.clusterId || snapshot.clusterId !== state.clusterId)
+      throw new SourceError(
+        "halted",
+        `The servers of ${of} belong to more than one cluster; correct standby.of`,
+      );
+    if (snapshot.mark < first.mark)
+      throw new SourceError("unreachable", `The member of ${of} that gave the snapshot is behind the others`);
+    show("copying", 0, snapshot.bytes);
+    spooled.continueAfter(snapshot);
+    const content = { bytes: snapshot.bytes, level: Math.max(snapshot.level, standbyLevel) };
+    await installState(
+      `${config.dataDir}/${names.store}`,
+      this.#chunks(snapshot, beganWallMs),
+      snapshot.revision,
+      content,
+      {
+        env,
+        progress: ({ done, total }) => show("copying", done, total),
+      },
+    );
+    show("copying", 1, 1);
+    this.#log("info", `seeded the standby from ${of} at revision ${snapshot.revision}`);
+  }
+
+  #progress(spooled: SpooledFeed): (stage: string, done: number, total: number) => void {
+    const doing = `seeding the standby from ${this.#config.standby!.of}`;
+    const logged = startProgress(
+      this.#env.clock,
+      (line) => this.#log("info", `${doing}: ${line}`),
+      this.#stopped.signal,
+    );
+    return (stage, done, total) => {
+      if (spooled.failure !== undefined) throw spooled.failure;
+      logged(stage)({ done, total });
+      this.stage = `This server is ${doing}: ${stage}, ${Math.floor((100 * done) / Math.max(1, done, total))} %`;
+    };
+  }
+
+  /** Leaves out what belongs to the source alone, and gives the state its role. */
+  async *#chunks(snapshot: SourceSnapshot, wallMs: number): AsyncGenerator<Bytes> {
+    let [hasMeta, usersAreOn] = [false, false];
+    for await (const chunk of snapshot.chunks) {
+      const writer = new ByteWriter(chunk.length);
+      for (const row of decodeRows(chunk)) {
+        const { key } = row;
+        const [kind, stored] = [kindOfRow(row), decodeRecord(row.record)];
+        let { value } = stored;
+        if (kind === "left out" && key[0] !== eventPrefix) continue;
+        if (kind === "user") checkSizes(key.subarray(1), value.length, this.#config.limits);
+        else if (kind === "meta") [hasMeta, value] = [true, this.#metaOf(value, snapshot, wallMs)];
+        else if (key[0] === leasePrefix)
+          value = encodeLeaseTimes({ ...decodeLeaseTimes(value), deadlineMs: noDeadlineMs });
+        else if (key[0] === usersPrefix) usersAreOn ||= isEnabling(key, value);
+        writeRow(
+          writer,
+          value === stored.value ? row : { ...row, record: encodeRecord({ ...stored, value }) },
+        );
+      }
+      const before = this.#copiedBytes;
+      this.#copiedBytes += chunk.length;
+      if (Math.floor(before / collectEveryBytes) < Math.floor(this.#copiedBytes / collectEveryBytes))
+        this.#env.collect?.();
+      if (writer.length > 0) yield writer.take();
+    }
+    if (!hasMeta) throw new DecodeError("it has no record of its revision");
+    const problem = openPortProblemOf(this.#config, usersAreOn);
+    if (problem !== undefined) throw new KvraftError("CONFIG", problem);
+  }
+
+  #metaOf(stored: Bytes, { clusterId, revision, position }: SourceSnapshot, currentWallMs: number): Bytes {
+    const meta = readMeta({ get: () => stored });
+    const { kind, of: address } = this.#config.standby!;
+    return encodeMeta({
+      ...meta,
+      ...{
+        level: Math.max(meta.level, standbyLevel),
+        revision,
+        compactRevision: revision,
+        hash: 0,
+        bornFloorMs: 0,
+      },
+      incarnation: undefined,
+      backups: noBackupRecord,
+      standby: {
+        role: { ...plainPrimary, version: 1, role: "following", other: { kind, clusterId, address } },
+        progress: { ...noProgress, position, currentLeaseMs: meta.clockMs, currentWallMs },
+      },
+    });
+  }
+}
+
+function isEnabling(key: Bytes, value: Bytes): boolean {
+  const row = decodeUserRow(key, value);
+  return row.kind === "meta" && row.isEnabled;
+}

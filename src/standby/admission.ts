@@ -1,0 +1,65 @@
+/** What a standby does not take from its source. These checks depend on settings, so they run before a command is proposed. */
+import type { Limits, ServerConfig } from "../config/config.ts";
+import type { StateChange } from "../kv/history/state-change.ts";
+import { attachedBytesMax, leasesMax } from "../kv/state-limits.ts";
+import { decodeUserRow } from "../kv/users/user-rows.ts";
+import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
+import { abridged } from "../lib/text.ts";
+import type { Replica } from "../replica/replica.ts";
+import { SourceError } from "./source.ts";
+
+export function checkChange(change: StateChange, config: ServerConfig): void {
+  if (change.kind === "put") checkSizes(change.key, change.record.value.length, config.limits);
+  if (change.kind !== "users") return;
+  const usersAreOn = change.rows.some(({ key, value }) => {
+    const row = decodeUserRow(key, value);
+    return row.kind === "meta" && row.isEnabled;
+  });
+  const problem = openPortProblemOf(config, usersAreOn);
+  if (problem !== undefined) throw new SourceError("halted", problem);
+}
+
+export function checkSizes(key: Bytes, valueBytes: number, limits: Limits): void {
+  const [part, bytes] =
+    key.length > limits.keyBytes ? (["key", key.length] as const) : (["value", valueBytes] as const);
+  const setting = `${part}Bytes` as const;
+  if (bytes <= limits[setting]) return;
+  const shown = JSON.stringify(abridged(fromUtf8(key.subarray(0, 256))));
+  throw halt(
+    `the source's key ${shown} has ${part === "key" ? "" : "a value of "}${bytes} bytes, and at most ${limits[setting]} are allowed here`,
+    `raise limits.${setting} on the standby's servers`,
+  );
+}
+
+export function checkRoom({ quota, machine }: Replica): void {
+  if (quota.isExceeded)
+    throw halt("its data folder is over its quota", "raise limits.quotaBytes on its servers");
+  if (
+    machine.areLeasesWhole &&
+    (machine.leases.size > leasesMax || machine.leases.attachedBytes > attachedBytesMax)
+  )
+    throw halt(
+      `it holds more than ${leasesMax} leases, or more than ${attachedBytesMax} bytes of keys with leases`,
+      "revoke leases at the source, and seed the standby again",
+    );
+}
+
+/** Says so if anybody could read at the standby what needs a certificate at the source. */
+export function openPortProblemOf(
+  { standby, tls, etcd, insecurePeers }: ServerConfig,
+  usersAreOn: boolean,
+): string | undefined {
+  if (standby?.tls?.cert === undefined || usersAreOn) return undefined;
+  const urls = [...(etcd?.listen ?? []), ...(etcd?.httpListen ?? [])];
+  const isPlain = urls.some((url) => url.isTls === false && !("path" in url));
+  if (tls?.clientAuth === "required" && !isPlain && insecurePeers !== true) return undefined;
+  return (
+    "The standby shows a certificate to its source, which has no users, but anybody could read the copy here. Demand " +
+    "certificates on each port (tls.clientCa with tls.clientAuth: required, or --client-cert-auth, and no http:// URL), " +
+    "or remove standby.cert if the source needs none"
+  );
+}
+
+export function halt(cause: string, wayOut: string): SourceError {
+  return new SourceError("halted", `The standby has halted, and keeps its data: ${cause}; ${wayOut}`);
+}

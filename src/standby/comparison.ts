@@ -1,0 +1,105 @@
+import type { KeyRecord } from "../kv/key-record.ts";
+import type { RangeRead } from "../kv/range-read.ts";
+import type { RecordPage } from "../kv/standby/standby-messages.ts";
+import { type Bytes, compareBytes, equalBytes, successorOf } from "../lib/bytes.ts";
+import type { ComparedRange, DifferingKey } from "../lib/standby-status.ts";
+import { problemOfSource } from "./following.ts";
+import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import { SourceError, type StandbySource } from "./source.ts";
+
+const pageBytes = 1024 * 1024;
+/** About what a row takes besides its key and value. */
+const rowBytes = 32;
+const namedKeysMax = 100;
+
+/** Reads about a megabyte of this member's records. */
+export async function readRecords(host: StandbyHost, revision: number, start: Bytes): Promise<RecordPage> {
+  const rows: RecordPage["rows"][number][] = [];
+  const keys = { start, end: undefined };
+  let read: RangeRead | undefined = {
+    reads: "records",
+    isReverse: false,
+    revision,
+    limit: 0,
+    bytesMax: 0,
+    keys,
+  };
+  for (let bytes = 0; read !== undefined && bytes < pageBytes; ) {
+    const page = await host.range(read);
+    for (const { key, record } of page.rows) {
+      rows.push({ key, record: record! });
+      bytes += rowBytes + key.length + record!.value.length;
+    }
+    read = page.next;
+  }
+  return { rows, next: read && successorOf(rows.at(-1)!.key) };
+}
+
+/** Compares the records from `start` on, as far as one page of each cluster reaches. Revision 0 is the standby's present. */
+export async function compareRecords(
+  host: StandbyHost,
+  source: StandbySource,
+  wanted: number,
+  start: Bytes,
+): Promise<ComparedRange> {
+  const revision = wanted || host.replica.machine.revision;
+  const [theirs, ours] = await Promise.all([
+    readSource(host, source, revision, start, wanted === 0),
+    readRecords(host, revision, start),
+  ]);
+  const [next] = [theirs.next, ours.next].filter((key) => key !== undefined).sort(compareBytes);
+  const within = ({ rows }: RecordPage): RecordPage["rows"] =>
+    next === undefined ? rows : rows.filter(({ key }) => compareBytes(key, next) < 0);
+  const rows = within(theirs);
+  const differing = [...differencesOf(rows, within(ours))];
+  return {
+    revision,
+    keys: rows.length,
+    bytes: rows.reduce((sum, { key, record }) => sum + key.length + record.value.length, 0),
+    differingCount: differing.length,
+    differing: differing.slice(0, namedKeysMax),
+    ...(next && { next }),
+  };
+}
+
+async function readSource(
+  host: StandbyHost,
+  source: StandbySource,
+  revision: number,
+  start: Bytes,
+  isFirst: boolean,
+): Promise<RecordPage> {
+  try {
+    const record = host.replica.machine.role;
+    const state = isFirst ? await source.describe() : undefined;
+    if (state !== undefined && state.clusterId !== record.other?.clusterId)
+      throw problemOfSource(record, state);
+    return await source.page(revision, start);
+  } catch (error) {
+    if (!(error instanceof SourceError)) throw error;
+    throw new StandbyRefusal(
+      error.isCompacted ? "ErrCompacted" : "ErrStandby",
+      `Cannot read the source: ${error.message}`,
+    );
+  }
+}
+
+function* differencesOf(theirs: RecordPage["rows"], ours: RecordPage["rows"]): Generator<DifferingKey> {
+  let at = 0;
+  for (const { key, record } of theirs) {
+    for (; at < ours.length && compareBytes(ours[at]!.key, key) < 0; at++)
+      yield { key: ours[at]!.key, difference: "extra" };
+    const own = at < ours.length && equalBytes(ours[at]!.key, key) ? ours[at++]!.record : undefined;
+    const difference = own === undefined ? "missing" : differenceOf(record, own);
+    if (difference !== undefined) yield { key, difference };
+  }
+  for (const { key } of ours.slice(at)) yield { key, difference: "extra" };
+}
+
+function differenceOf(one: KeyRecord, other: KeyRecord): DifferingKey["difference"] | undefined {
+  if (!equalBytes(one.value, other.value)) return "value";
+  if (one.created !== other.created || one.modified !== other.modified || one.count !== other.count)
+    return "revisions";
+  if (one.lease !== other.lease) return "lease";
+  return one.expires === other.expires ? undefined : "expiry";
+}

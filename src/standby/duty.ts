@@ -1,0 +1,79 @@
+import type { RoleRecord } from "../kv/standby/role-record.ts";
+import type { Trouble } from "../lib/standby-status.ts";
+import { changeRole, type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
+import { SourceError } from "./source.ts";
+
+/** An election at the source, or a lost connection, is over sooner. */
+const unreachableAfterMs = 3_000;
+const [pauseMsMin, pauseMsMax] = [20, 2_000];
+
+/** What the leader does about the other cluster in one epoch. It repeats `step` until it is stopped. */
+export abstract class Duty {
+  readonly epoch: number;
+  protected readonly host: StandbyHost;
+  protected isOver = false;
+  #failingSinceMs: number | undefined;
+  #pauseMs = pauseMsMin;
+
+  constructor(host: StandbyHost) {
+    this.host = host;
+    this.epoch = host.replica.machine.role.epoch;
+  }
+
+  async run(): Promise<void> {
+    const { clock } = this.host.env;
+    while (!this.isOver) {
+      const beganMs = clock.monotonicMs();
+      try {
+        await sleep(clock, await this.step());
+      } catch (error) {
+        if (error instanceof SourceError) await this.#failed(error.trouble, beganMs).catch(ignoreRefusal);
+        else ignoreRefusal(error);
+        await sleep(clock, this.#pauseMs);
+        this.#pauseMs = Math.min(2 * this.#pauseMs, pauseMsMax);
+      }
+    }
+  }
+
+  stop(): void {
+    this.isOver = true;
+  }
+
+  /** Resolves with the pause before the next step, in ms. */
+  protected abstract step(): Promise<number>;
+
+  /** Like `changeRole`, but only in this epoch. */
+  protected change(change: (record: RoleRecord) => Partial<RoleRecord> | undefined): Promise<void> {
+    return changeRole(this.host, (record) =>
+      this.isOver || record.epoch !== this.epoch ? undefined : change(record),
+    );
+  }
+
+  /** Commits the trouble, so that every member reports it. */
+  protected report(trouble: Trouble | undefined): Promise<void> {
+    return this.change((record) => (isSameTrouble(record.trouble, trouble) ? undefined : { trouble }));
+  }
+
+  protected succeeded(): void {
+    this.#failingSinceMs = undefined;
+    this.#pauseMs = pauseMsMin;
+  }
+
+  async #failed(trouble: Trouble, beganMs: number): Promise<void> {
+    const nowMs = this.host.env.clock.monotonicMs();
+    // A feed may have worked for days before it failed.
+    this.#failingSinceMs ??= Math.max(beganMs, nowMs - unreachableAfterMs / 2);
+    if (trouble.kind !== "unreachable" || nowMs - this.#failingSinceMs >= unreachableAfterMs)
+      await this.report(trouble);
+  }
+}
+
+/** The text of an unreachable source differs with each server that was tried last. */
+function isSameTrouble(one: Trouble | undefined, other: Trouble | undefined): boolean {
+  return one?.kind === other?.kind && (one?.kind === "unreachable" || one?.text === other?.text);
+}
+
+/** The member has lost its leadership, or is busy. */
+function ignoreRefusal(error: unknown): void {
+  if (!(error instanceof StandbyRefusal)) throw error;
+}

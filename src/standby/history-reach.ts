@@ -1,0 +1,41 @@
+import type { History } from "../config/config.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
+
+interface Sample {
+  readonly atMs: number;
+  readonly revision: number;
+  readonly bytes: number;
+}
+
+/** The rate of writes is that of the last one to two such times. */
+const sampleEveryMs = 30_000;
+/** A single write in a shorter time is no rate. */
+const spanMsMin = 1_000;
+
+/** Estimates how far back the history reaches at the present rate of writes. */
+export class HistoryReach {
+  readonly #machine: Pick<StateMachine, "revision" | "historyBytes">;
+  #samples: Sample[] = [];
+
+  constructor(machine: Pick<StateMachine, "revision" | "historyBytes">) {
+    this.#machine = machine;
+  }
+
+  /** Returns undefined if only clients compact the history. Call it regularly. */
+  msAt(atMs: number, history: History): number | undefined {
+    const now = { atMs, revision: this.#machine.revision, bytes: this.#machine.historyBytes };
+    const last = this.#samples.at(-1);
+    if (last === undefined || atMs - last.atMs >= 2 * sampleEveryMs) this.#samples = [now];
+    else if (atMs - last.atMs >= sampleEveryMs) this.#samples = [last, now];
+    if (history.automatic === false) return undefined;
+    const first = this.#samples[0]!;
+    const spanMs = Math.max(spanMsMin, atMs - first.atMs);
+    const msFor = (limit: number, used: number): number =>
+      used > 0 ? (spanMs * limit) / used : history.ageMs;
+    const byRate = Math.min(
+      msFor(history.revisions, now.revision - first.revision),
+      msFor(history.bytes, now.bytes - first.bytes),
+    );
+    return Math.floor(Math.max(history.leastMs, Math.min(history.ageMs, byRate)));
+  }
+}

@@ -1,0 +1,79 @@
+import type { LogLevel, ServerConfig } from "../config/config.ts";
+import type { Clock } from "../env/clock.ts";
+import type { Env } from "../env/env.ts";
+import { roleCommand } from "../kv/command.ts";
+import type { PageRow, RangeRead } from "../kv/range-read.ts";
+import type { Result } from "../kv/result.ts";
+import type { Status } from "../kv/result-status.ts";
+import { type RoleRecord, withdrawnMax } from "../kv/standby/role-record.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { startOfText } from "../lib/text.ts";
+import type { Replica } from "../replica/replica.ts";
+
+/** The member on which the parts of this room run. Its calls never ask a source, and reject with a `StandbyRefusal`. */
+export interface StandbyHost {
+  readonly env: Env;
+  readonly config: ServerConfig;
+  readonly replica: Replica;
+  readonly log: (level: LogLevel, line: string) => void;
+  propose(command: Bytes): Promise<Result>;
+  /** Resolves when this member has applied all that was committed before the call. */
+  catchUp(): Promise<unknown>;
+  range(
+    read: RangeRead,
+  ): Promise<{ readonly rows: readonly PageRow[]; readonly next: RangeRead | undefined }>;
+}
+
+/** With ErrStandby, asking again does not help. */
+export class StandbyRefusal extends Error {
+  readonly status: Status;
+
+  constructor(status: Status, text: string) {
+    super(text);
+    this.status = status;
+  }
+}
+
+/** Four bytes for each of so many characters still fit into the record. */
+const troubleLengthMax = 2000;
+
+/**
+ * Commits the fields that `change` returns for the present record, and returns when this member has applied them. `change`
+ * is called again if the record was outdated. Without fields, nothing is committed. A change of the role raises the epoch.
+ */
+export async function changeRole(
+  host: StandbyHost,
+  change: (record: RoleRecord) => Partial<RoleRecord> | undefined,
+  isForced = false,
+): Promise<void> {
+  for (;;) {
+    const before = host.replica.machine.role;
+    const fields = change(before);
+    if (fields === undefined) return;
+    const epoch = before.epoch + Number((fields.role ?? before.role) !== before.role);
+    const after = { ...before, epoch, ...fields, version: before.version + 1 };
+    const trouble = after.trouble && {
+      ...after.trouble,
+      text: startOfText(after.trouble.text, troubleLengthMax),
+    };
+    const { payload } = await host.propose(roleCommand({ ...after, trouble }, isForced));
+    const isReplaced = payload.length > 0;
+    if (!isReplaced || host.replica.machine.role.version < after.version) await host.catchUp();
+    if (isReplaced) return;
+  }
+}
+
+/** Returns the fields that end the attempt of a record for good. */
+export function withoutAttempt({
+  attempt,
+  withdrawn,
+}: RoleRecord): Pick<RoleRecord, "attempt" | "withdrawn"> {
+  return {
+    attempt: undefined,
+    withdrawn: attempt === undefined ? withdrawn : [...withdrawn, attempt].slice(-withdrawnMax),
+  };
+}
+
+export function sleep(clock: Clock, ms: number): Promise<void> {
+  return new Promise((resume) => clock.after(ms, resume));
+}

@@ -1,0 +1,289 @@
+import { ClientCore } from "../client/client-core.ts";
+import { clientEndsOf } from "../client/client-ends.ts";
+import { askStandby } from "../client/cluster/standby-calls.ts";
+import { KVError } from "../client/kv-error.ts";
+import { SnapshotStream } from "../client/reads/snapshot-stream.ts";
+import type { StandbySettings } from "../config/standby-settings.ts";
+import type { Env } from "../env/env.ts";
+import { standbyLevel, supportedLevel } from "../kv/feature-level.ts";
+import { decodeMirrored } from "../kv/standby/mirrored-changes.ts";
+import type { RoleRecord } from "../kv/standby/role-record.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { OtherCluster } from "../lib/standby-status.ts";
+import { withCredentials } from "../rpc/dial-credentials.ts";
+import { method } from "../rpc/method.ts";
+import { decodeFeedAnswer, encodeFeedRequest, type FeedRequest } from "./feed-messages.ts";
+import {
+  divergence,
+  type FeedBatch,
+  type FeedReader,
+  type FeedStart,
+  otherIdentity,
+  SourceError,
+  type SourceFeed,
+  type SourcePage,
+  type SourceSnapshot,
+  type SourceState,
+  type StandbySource,
+} from "./source.ts";
+
+/** It outlasts an election at the source. */
+const callMs = 4_000;
+/** A batch or a page may have a value of many megabytes. */
+const transferMs = 15_000;
+
+/** A source that is kvraft, reached through its port for clients. */
+export class KvraftSource implements StandbySource {
+  readonly #settings: StandbySettings;
+  readonly #env: Env;
+  readonly #password: () => string;
+  readonly #links = new Set<Link>();
+  /** Large answers have connections of their own, so that they delay no read. */
+  readonly #control: Link;
+  readonly #pages: Link;
+  #connections = 0;
+  #isClosed = false;
+
+  constructor(settings: StandbySettings, env: Env, password: () => string) {
+    this.#settings = settings;
+    this.#env = env;
+    this.#password = password;
+    this.#control = this.#newLink();
+    this.#pages = this.#newLink();
+  }
+
+  async describe(): Promise<SourceState> {
+    const { clusterId, record, index, wallMs } = await this.#control.use(({ calls }) =>
+      askStandby(calls, { type: "describe" }),
+    );
+    const { role, other, attempt } = record;
+    const promotedBy = role === "fenced" ? undefined : attempt;
+    return { clusterId, role, fences: fencesOf(record), mark: index, other, promotedBy, wallMs };
+  }
+
+  present(): Promise<SourceState> {
+    return this.describe();
+  }
+
+  openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed {
+    return new KvraftFeed(this.#env, this.#newLink(), this.#settings.of, from, reader);
+  }
+
+  async snapshot(): Promise<SourceSnapshot> {
+    const link = this.#newLink();
+    const stream = await link
+      .use(async (core) => {
+        await askStandby(core.calls, { type: "describe" });
+        const end = core.endOf(core.search.current.address);
+        const options = {
+          clock: this.#env.clock,
+          end,
+          timeoutMs: 2 * transferMs,
+          closed: () => link.close(),
+        };
+        link.alsoCloses = () => void end.close();
+        return SnapshotStream.open(options, true);
+      })
+      .catch((error: unknown) => {
+        link.close();
+        throw error;
+      });
+    const { clusterId, revision, index, term, bytes } = stream;
+    return {
+      ...{ clusterId, revision, bytes, mark: index, level: standbyLevel },
+      position: { index, term, digest: 0 },
+      chunks: chunksOf(stream, this.#settings),
+      [Symbol.dispose]: () => stream.close(),
+    };
+  }
+
+  page(revision: number, start: Bytes): Promise<SourcePage> {
+    return this.#pages.use(({ calls }) => askStandby(calls, { type: "page", revision, start }, transferMs));
+  }
+
+  async fence(attempt: string, successor: OtherCluster, clusterId: string): Promise<void> {
+    await this.#control.use(({ calls }) =>
+      askStandby(calls, { type: "fence", attempt, clusterId, successor }),
+    );
+  }
+
+  async lift(attempt: string): Promise<void> {
+    await this.#control.use(({ calls }) => askStandby(calls, { type: "lift", attempt }));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const link of this.#links) link.close();
+  }
+
+  #newLink(): Link {
+    const link: Link = new Link(
+      this.#settings,
+      () => this.#connect(),
+      () => this.#links.delete(link),
+    );
+    this.#links.add(link);
+    if (this.#isClosed) link.close();
+    return link;
+  }
+
+  /** A client keeps to the cluster that answers first. So each begins with another server, in case one address is wrong. */
+  #connect(): ClientCore {
+    const { servers, tls, user } = this.#settings;
+    const first = this.#connections++ % servers.length;
+    const env = { clock: this.#env.clock, net: withCredentials(this.#env.net, undefined) };
+    const login = user === undefined ? {} : { user, password: this.#password };
+    const ends = clientEndsOf([...servers.slice(first), ...servers.slice(0, first)], env);
+    return new ClientCore(ends, { env, tls, timeoutMs: callMs, ...login });
+  }
+}
+
+/** Connections to the source, which are made anew after a failure. */
+class Link {
+  alsoCloses: (() => void) | undefined;
+  readonly #settings: StandbySettings;
+  readonly #connect: () => ClientCore;
+  readonly #closed: () => void;
+  #core: ClientCore | undefined;
+  #isClosed = false;
+
+  constructor(settings: StandbySettings, connect: () => ClientCore, closed: () => void) {
+    this.#settings = settings;
+    this.#connect = connect;
+    this.#closed = closed;
+  }
+
+  async use<Answer>(call: (core: ClientCore) => Promise<Answer>): Promise<Answer> {
+    if (this.#isClosed) throw new SourceError("unreachable", "The connection to the source is closed");
+    let core = this.#core;
+    try {
+      core = this.#core ??= this.#connect();
+      return await call(core);
+    } catch (error) {
+      if (this.#core === core) this.#disconnect();
+      throw asSourceError(error, this.#settings);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#disconnect();
+    this.alsoCloses?.();
+    this.#closed();
+  }
+
+  #disconnect(): void {
+    void this.#core?.close();
+    this.#core = undefined;
+  }
+}
+
+class KvraftFeed implements SourceFeed {
+  readonly #env: Env;
+  readonly #link: Link;
+  readonly #address: string;
+  readonly #from: FeedStart | undefined;
+  readonly #reader: FeedReader;
+  readonly #token: number;
+  #number = 0;
+  /** When the source has begun the reading of which more batches follow. */
+  #readAtMs: number | undefined;
+
+  constructor(env: Env, link: Link, address: string, from: FeedStart | undefined, reader: FeedReader) {
+    this.#env = env;
+    this.#link = link;
+    this.#address = address;
+    this.#from = from;
+    this.#reader = reader;
+    this.#token = env.random32() * 2 ** 20 + (env.random32() >>> 12);
+  }
+
+  async next(): Promise<FeedBatch> {
+    const sentMs = this.#env.clock.monotonicMs();
+    const { clusterId, level, batch, changes } = await this.#ask({
+      token: this.#token,
+      number: this.#number++,
+      standby: this.#reader.own,
+      lagMs: Math.ceil(this.#reader.lagMs()),
+      start: this.#from,
+    });
+    if (this.#from !== undefined && clusterId !== this.#from.clusterId)
+      throw otherIdentity(this.#address, clusterId, this.#from.clusterId);
+    if (level > supportedLevel)
+      throw new SourceError(
+        "halted",
+        `The source ${this.#address} has level ${level}, and this build supports levels up to ${supportedLevel}; ` +
+          "upgrade the standby's servers",
+      );
+    if (typeof batch === "string") throw divergence(`at the source ${this.#address}, ${batch}`);
+    const { mark, position, moment, heldMs } = batch;
+    const atMs = this.#readAtMs ?? sentMs + heldMs;
+    this.#readAtMs = moment === undefined ? atMs : undefined;
+    const current = moment && {
+      atMs,
+      role: moment.record.role,
+      fences: fencesOf(moment.record),
+      compactRevision: moment.compactRevision,
+      bridgeMs: moment.bridgeMs || undefined,
+    };
+    return { clusterId, changes, mark, position, reachesMark: moment !== undefined, current };
+  }
+
+  close(): void {
+    this.#link.close();
+  }
+
+  async #ask(request: FeedRequest) {
+    const { payload } = await this.#link.use(({ calls }) =>
+      calls.call(
+        {
+          name: "read the changes",
+          method: method.feed,
+          attemptMs: transferMs,
+          write: (body) => encodeFeedRequest(body, request),
+          read(reader) {
+            const answer = decodeFeedAnswer(reader, supportedLevel);
+            const { batch } = answer;
+            return { ...answer, changes: typeof batch === "string" ? [] : decodeMirrored(batch.changes) };
+          },
+        },
+        request.number === 0 ? 2 * callMs : transferMs,
+      ),
+    );
+    return payload;
+  }
+}
+
+function fencesOf({ role, attempt }: RoleRecord): string[] {
+  return role === "fenced" && attempt !== undefined ? [attempt] : [];
+}
+
+async function* chunksOf(stream: SnapshotStream, settings: StandbySettings): AsyncGenerator<Bytes> {
+  try {
+    yield* stream;
+  } catch (error) {
+    throw asSourceError(error, settings);
+  }
+}
+
+function asSourceError(error: unknown, { of }: StandbySettings): unknown {
+  if (error instanceof KvraftError) return new SourceError("halted", error.message);
+  if (!(error instanceof KVError)) return error;
+  const { code, message } = error;
+  if (code === "ErrUnauthenticated" || code === "ErrPermission")
+    return new SourceError(
+      "halted",
+      `The source ${of} refuses the standby: ${message}. Name a user with the role admin in standby.user and ` +
+        "standby.passwordFile, or in the certificate standby.cert",
+    );
+  // An earlier release does not know the methods.
+  if (code === "ErrLevel" || code === "NoKeyValue")
+    return new SourceError(
+      "halted",
+      `The source ${of} needs level ${standbyLevel}; upgrade all its servers to 0.9.0 or later (${message})`,
+    );
+  if (code === "ErrStandby" || code === "ErrCompacted" || code === "ErrFutureRevision")
+    return new SourceError("halted", message, code === "ErrCompacted");
+  return new SourceError("unreachable", `The source ${of} does not answer: ${message}`);
+}

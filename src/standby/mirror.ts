@@ -1,0 +1,128 @@
+import { followCommand } from "../kv/command.ts";
+import { type FollowFields, followOutcome } from "../kv/commands/follow.ts";
+import type { StateChange } from "../kv/history/state-change.ts";
+import { encodeMirrored } from "../kv/standby/mirrored-changes.ts";
+import { changedBytesMax, clearedBytesMax } from "../kv/state-limits.ts";
+import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
+import { ByteWriter } from "../lib/codec.ts";
+import { checkChange, checkRoom, halt } from "./admission.ts";
+import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import { divergence, type FeedBatch } from "./source.ts";
+
+/** More changes are divided into parts. */
+const commandBytes = 3 * 1024 * 1024;
+const pendingBytesMax = 8 * 1024 * 1024;
+const pendingMax = 32;
+/** A revision is written into one memtable. This is more than any revision of kvraft has. */
+const revisionBytesMax = 2 * (clearedBytesMax + changedBytesMax);
+/** While nothing changes, the log notes this often that the standby is not behind. So all members know the lag. */
+const noteEveryMs = 750;
+
+/** That the standby is not behind with a batch. */
+export interface Currency {
+  readonly atMs: number;
+  readonly bridgeMs: number;
+}
+
+/** Commits the batches of one feed, without waiting for each. After a failure, the state is a whole revision of the source. */
+export class Mirror {
+  readonly #host: StandbyHost;
+  readonly #epoch: number;
+  readonly #pending: { readonly bytes: number; readonly done: Promise<void> }[] = [];
+  /** It never rejects. */
+  #done: Promise<void> = Promise.resolve();
+  #failure: { readonly error: unknown } | undefined;
+  #after: number;
+  #number: number;
+  #isFirst = true;
+  /** The size of the parts that wait for the end of their revision. */
+  #storedBytes = 0;
+  #notedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** The feed must begin at the state of this moment. */
+  constructor(host: StandbyHost) {
+    const { env, replica } = host;
+    this.#host = host;
+    this.#epoch = replica.machine.role.epoch;
+    this.#after = replica.machine.progress.lastCommand;
+    this.#number = env.random32() * 2 ** 20 + (env.random32() >>> 12);
+  }
+
+  /** Resolves when there is room for another batch. Calls `applied` once the state has this one, and awaits it in order. */
+  async add(
+    batch: FeedBatch,
+    currency: Currency | undefined,
+    applied: () => Promise<void> | void,
+  ): Promise<void> {
+    this.#throwFailure();
+    const { env, config, replica } = this.#host;
+    if (batch.changes.length > 0) checkRoom(replica);
+    for (const change of batch.changes) checkChange(change, config);
+    const nowMs = env.clock.monotonicMs();
+    const isNoted = currency === undefined || nowMs - this.#notedAtMs < noteEveryMs;
+    if (batch.changes.length > 0 || this.#storedBytes > 0 || !isNoted) this.#propose(batch, currency, nowMs);
+    this.#then(0, applied);
+    const pending = this.#pending;
+    while (
+      pending.length > pendingMax ||
+      pending.reduce((sum, { bytes }) => sum + bytes, 0) > pendingBytesMax
+    )
+      await pending.shift()!.done;
+    this.#throwFailure();
+  }
+
+  /** Resolves when all batches are applied. */
+  async finish(): Promise<void> {
+    await this.#done;
+    this.#throwFailure();
+  }
+
+  #propose({ changes, position }: FeedBatch, currency: Currency | undefined, nowMs: number): void {
+    const writer = new ByteWriter();
+    for (const change of changes) {
+      if (writer.length > 0 && writer.length + bytesOf(change) > commandBytes)
+        this.#commit(writer.take(), {});
+      encodeMirrored(writer, change);
+    }
+    if (currency !== undefined) this.#notedAtMs = nowMs;
+    const ageMs = currency && Math.max(0, Math.ceil(nowMs - currency.atMs));
+    this.#commit(writer.view(), { position, ageMs, bridgeMs: currency?.bridgeMs ?? 0 });
+  }
+
+  #commit(bytes: Bytes, fields: Partial<FollowFields>): void {
+    this.#storedBytes = fields.position === undefined ? this.#storedBytes + bytes.length : 0;
+    if (this.#storedBytes > revisionBytesMax)
+      throw halt(`one revision of the source has more than ${revisionBytesMax} bytes`, "seed it again");
+    const number = ++this.#number;
+    const turn = { epoch: this.#epoch, after: this.#after, number, isFirst: this.#isFirst };
+    const nothing = { position: undefined, ageMs: undefined, bridgeMs: 0, changes: [] };
+    const result = this.#host.propose(followCommand({ ...turn, ...nothing, ...fields, bytes }));
+    // An earlier command may fail first, and then nobody awaits this one.
+    result.catch(() => {});
+    this.#after = number;
+    this.#isFirst = false;
+    this.#then(bytes.length, async () => {
+      const { payload } = await result;
+      if (payload[0] === followOutcome.differs) throw divergence(fromUtf8(payload.subarray(1)));
+      if (payload[0] === followOutcome.late)
+        throw new StandbyRefusal("ErrBusy", "Another command came first");
+    });
+  }
+
+  #then(bytes: number, step: () => Promise<void> | void): void {
+    this.#done = this.#done
+      .then(() => (this.#failure === undefined ? step() : undefined))
+      .catch((error: unknown) => {
+        this.#failure = { error };
+      });
+    this.#pending.push({ bytes, done: this.#done });
+  }
+
+  #throwFailure(): void {
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+}
+
+function bytesOf(change: StateChange): number {
+  return change.kind === "put" ? change.key.length + change.record.value.length : 0;
+}

@@ -1,0 +1,159 @@
+import { shareMs } from "../env/scheduler.ts";
+import type { ChangeFeed } from "../kv/history/change-feed.ts";
+import type { ChangeSteps } from "../kv/history/history-view.ts";
+import type { StateChange } from "../kv/history/state-change.ts";
+import { encodeMirrored } from "../kv/standby/mirrored-changes.ts";
+import type { SourcePosition } from "../kv/standby/progress.ts";
+import { ByteWriter } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { EntryId } from "../raft/types.ts";
+import type { SentBatch, SentMoment } from "./feed-messages.ts";
+import { type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
+import type { FeedStart } from "./source.ts";
+
+/** A batch ends at the next revision after so many bytes, and within a revision after twice as many. */
+const batchBytes = 1024 * 1024;
+/** Without a new entry, a request is answered after this time. That tells the standby that it is not behind. */
+const holdMsMax = 400;
+/** Over a short link, a busy source would otherwise answer one request for each write. */
+const readEveryMs = 5;
+const changesPerLook = 64;
+
+/** One pass from the reader's position to a state. */
+interface Reading extends EntryId {
+  readonly steps: ChangeSteps;
+  readonly moment: SentMoment;
+  /** The change that did not fit into the last batch. */
+  held?: StateChange | undefined;
+}
+
+/** The feed of one standby on a member of its source. */
+export class ServedFeed {
+  /** The number of the request that it waits for. Undefined while it answers one. */
+  expected: number | undefined = 0;
+  askedAtMs = 0;
+  readonly #host: StandbyHost;
+  readonly #start: FeedStart | undefined;
+  readonly #bridgeMs: () => number | undefined;
+  #feed: ChangeFeed | undefined;
+  #reading: Reading | undefined;
+  #read = { index: 0, atMs: Number.NEGATIVE_INFINITY };
+  #wake: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(host: StandbyHost, start: FeedStart | undefined, bridgeMs: () => number | undefined) {
+    this.#host = host;
+    this.#start = start;
+    this.#bridgeMs = bridgeMs;
+  }
+
+  /** Resolves with a text if the history cannot continue the standby's. */
+  async next(): Promise<SentBatch | string> {
+    const { clock } = this.#host.env;
+    const arrivedMs = clock.monotonicMs();
+    try {
+      const beganMs = this.#reading === undefined ? await this.#begin() : arrivedMs;
+      return { ...(await this.#fill(this.#reading!)), heldMs: Math.floor(beganMs - arrivedMs) };
+    } catch (error) {
+      if (!(error instanceof KvraftError)) throw error;
+      if (error.code === "COMPACTED") return error.message;
+      throw new StandbyRefusal("ErrLevelDB", error.message);
+    }
+  }
+
+  turnEnds(): void {
+    if (this.#host.replica.driver.applied.index > this.#read.index) this.#wake?.();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#feed?.close();
+    this.#wake?.();
+  }
+
+  /** Returns a time before which the state of the new reading has every acknowledged write. */
+  async #begin(): Promise<number> {
+    const { env, replica } = this.#host;
+    const { machine, driver } = replica;
+    if (driver.applied.index <= this.#read.index) await this.#hold();
+    const earlyMs = this.#read.atMs + readEveryMs - env.clock.monotonicMs();
+    if (earlyMs > 0) await sleep(env.clock, earlyMs);
+    const atMs = env.clock.monotonicMs();
+    await this.#host.catchUp();
+    while (machine.isWriting && !this.#isClosed) await sleep(env.clock, 5);
+    this.#checkOpen();
+    this.#feed ??= this.#open();
+    const { role: record, compactRevision } = machine;
+    this.#read = { index: driver.applied.index, atMs };
+    this.#reading = {
+      ...driver.applied,
+      steps: this.#feed.read("first"),
+      moment: { record, compactRevision, bridgeMs: this.#bridgeMs() ?? 0 },
+    };
+    return atMs;
+  }
+
+  async #hold(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#host.env.clock.after(holdMsMax, resolve);
+    this.#wake = resolve;
+    await promise;
+    this.#wake = undefined;
+    timer.cancel();
+  }
+
+  #open(): ChangeFeed {
+    const { machine, driver } = this.#host.replica;
+    const { revision = machine.revision, position } = this.#start ?? {};
+    const { index, term } = driver.applied;
+    if (position !== undefined && (index < position.index || term < position.term))
+      throw new KvraftError(
+        "COMPACTED",
+        `the cluster was set back: its log ends at entry ${index} of term ${term}, and had reached entry ` +
+          `${position.index} of term ${position.term}`,
+      );
+    const feed = machine.openFeed(() => {});
+    feed.position = { revision, ...(position?.digest ? { stamp: position.digest } : {}) };
+    return feed;
+  }
+
+  async #fill(reading: Reading): Promise<Omit<SentBatch, "heldMs">> {
+    const { clock } = this.#host.env;
+    const writer = new ByteWriter();
+    const batch = (isWhole: boolean, moment?: SentMoment): Omit<SentBatch, "heldMs"> => {
+      const position = isWhole ? this.#positionIn(reading) : undefined;
+      return { mark: reading.index, position, moment, changes: writer.view() };
+    };
+    for (let count = 1, untilMs = clock.monotonicMs() + shareMs.longReads; ; count++) {
+      const step = reading.held === undefined ? reading.steps.next() : { done: false, value: reading.held };
+      reading.held = undefined;
+      if (step.done) {
+        this.#reading = undefined;
+        return batch(true, reading.moment);
+      }
+      const change = step.value as StateChange | undefined;
+      const isBetween = change?.kind === "revision";
+      if (change !== undefined && writer.length >= (isBetween ? 1 : 2) * batchBytes) {
+        reading.held = change;
+        return batch(isBetween);
+      }
+      if (change !== undefined) encodeMirrored(writer, change);
+      if (change !== undefined && (count % changesPerLook > 0 || clock.monotonicMs() < untilMs)) continue;
+      await (change === undefined ? sleep(clock, 1) : new Promise<void>((resume) => clock.soon(resume)));
+      this.#checkOpen();
+      untilMs = clock.monotonicMs() + shareMs.longReads;
+    }
+  }
+
+  #positionIn({ index, term }: Reading): SourcePosition {
+    return { index, term, digest: this.#feed!.position.stamp ?? 0 };
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw lostFeed();
+  }
+}
+
+export function lostFeed(): StandbyRefusal {
+  return new StandbyRefusal("ErrSnapshot", "This member no longer has the feed; open another one");
+}

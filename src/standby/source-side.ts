@@ -1,0 +1,153 @@
+import type { DescribedCluster, StandbyRequest } from "../kv/standby/standby-messages.ts";
+import type { SeenStandby } from "../lib/standby-status.ts";
+import { printable } from "../rpc/printable.ts";
+import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
+import { HistoryReach } from "./history-reach.ts";
+import { changeRole, type StandbyHost, StandbyRefusal, withoutAttempt } from "./host.ts";
+import { lostFeed, ServedFeed } from "./served-feed.ts";
+
+/** Each feed may hold some of the history. A further one takes the place of the one that was silent for the longest. */
+const feedsMax = 8;
+const feedIdleMsMax = 30_000;
+/** A standby that has fallen silent is shown for a day. */
+const seenMsMax = 24 * 3_600_000;
+
+interface Seen extends Omit<SeenStandby, "silentMs"> {
+  readonly atMs: number;
+}
+
+/** What a member does for the standbys of its cluster. Any member answers, after a read index. */
+export class SourceSide {
+  readonly #host: StandbyHost;
+  readonly #reach: HistoryReach;
+  /** By their tokens. */
+  readonly #feeds = new Map<number, ServedFeed>();
+  /** By their addresses, so that a standby that was seeded again takes its own place. The last one has asked last. */
+  readonly #seen = new Map<string, Seen>();
+  #isStopped = false;
+
+  constructor(host: StandbyHost) {
+    this.#host = host;
+    this.#reach = new HistoryReach(host.replica.machine);
+  }
+
+  get standbys(): SeenStandby[] {
+    const nowMs = this.#host.env.clock.monotonicMs();
+    return Array.from(this.#seen.values(), ({ clusterId, address, lagMs, atMs }) => {
+      const silentMs = Math.floor(nowMs - atMs);
+      return { clusterId, address, lagMs: lagMs + silentMs, silentMs };
+    });
+  }
+
+  get bridgeMs(): number | undefined {
+    return this.#reach.msAt(this.#host.env.clock.monotonicMs(), this.#host.config.history);
+  }
+
+  async describe(): Promise<DescribedCluster> {
+    await this.#host.catchUp();
+    const { identity, machine, driver, time } = this.#host.replica;
+    const wallMs = Math.max(0, time.wallMs);
+    return { clusterId: identity.clusterId, record: machine.role, index: driver.applied.index, wallMs };
+  }
+
+  async fence({
+    attempt,
+    clusterId,
+    successor,
+  }: StandbyRequest & { type: "fence" }): Promise<DescribedCluster> {
+    const own = await this.describe();
+    const other = { ...successor, address: printable(successor.address) };
+    await changeRole(this.#host, (record) => {
+      if (record.role === "fenced" && record.attempt === attempt) return undefined;
+      if (own.clusterId !== clusterId)
+        throw cannotFence(`it is the cluster ${own.clusterId}, and not ${clusterId}`);
+      if (record.withdrawn.includes(attempt)) throw cannotFence("that promotion is over");
+      if (record.role !== "primary")
+        throw cannotFence(
+          `it is no primary any more, and ${record.other!.address} has taken over or is about to`,
+        );
+      if (record.other?.kind === "etcd")
+        throw cannotFence(
+          'it holds leases for the clients of etcd; stop etcd, and run "kvraft standby detach" there',
+        );
+      return { role: "fenced", other, attempt, trouble: undefined };
+    });
+    return this.describe();
+  }
+
+  async lift(attempt: string): Promise<DescribedCluster> {
+    await this.#host.catchUp();
+    await changeRole(this.#host, (record) =>
+      record.role === "fenced" && record.attempt === attempt
+        ? { role: "primary", other: undefined, trouble: undefined, ...withoutAttempt(record) }
+        : undefined,
+    );
+    return this.describe();
+  }
+
+  async feed(request: FeedRequest): Promise<FeedAnswer> {
+    const { identity, machine } = this.#host.replica;
+    const { token, number, start } = request;
+    const { clusterId } = identity;
+    if (start !== undefined && start.clusterId !== clusterId)
+      return { clusterId, level: machine.featureLevel, batch: "" };
+    const feed = number === 0 && !this.#isStopped ? this.#open(request) : this.#feeds.get(token);
+    if (feed?.expected !== number) throw lostFeed();
+    feed.expected = undefined;
+    this.#note(feed, request);
+    try {
+      const batch = await feed.next();
+      feed.expected = typeof batch === "string" ? undefined : number + 1;
+      return { clusterId, level: machine.featureLevel, batch };
+    } finally {
+      if (feed.expected === undefined && this.#feeds.get(token) === feed) this.#close(token);
+    }
+  }
+
+  turnEnds(): void {
+    if (this.#feeds.size > 0) for (const feed of this.#feeds.values()) feed.turnEnds();
+  }
+
+  tick(): void {
+    const nowMs = this.#host.env.clock.monotonicMs();
+    for (const [token, { askedAtMs }] of this.#feeds)
+      if (nowMs - askedAtMs > feedIdleMsMax) this.#close(token);
+    for (const [address, { atMs }] of this.#seen) if (nowMs - atMs > seenMsMax) this.#seen.delete(address);
+  }
+
+  /** Forgets the standbys, because they no longer follow this cluster. */
+  forget(): void {
+    this.#seen.clear();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const token of this.#feeds.keys()) this.#close(token);
+  }
+
+  #open({ token, start }: FeedRequest): ServedFeed {
+    this.#close(token);
+    if (this.#feeds.size === feedsMax)
+      this.#close([...this.#feeds].sort(([, a], [, b]) => a.askedAtMs - b.askedAtMs)[0]![0]);
+    const feed = new ServedFeed(this.#host, start, () => this.bridgeMs);
+    this.#feeds.set(token, feed);
+    return feed;
+  }
+
+  #note(feed: ServedFeed, { standby, lagMs }: FeedRequest): void {
+    const [address, atMs] = [printable(standby.address), this.#host.env.clock.monotonicMs()];
+    feed.askedAtMs = atMs;
+    this.#seen.delete(address);
+    this.#seen.set(address, { clusterId: standby.clusterId, address, lagMs, atMs });
+    if (this.#seen.size > feedsMax) this.#seen.delete(this.#seen.keys().next().value!);
+  }
+
+  #close(token: number): void {
+    this.#feeds.get(token)?.close();
+    this.#feeds.delete(token);
+  }
+}
+
+function cannotFence(why: string): StandbyRefusal {
+  return new StandbyRefusal("ErrStandby", `Cannot fence the source: ${why}`);
+}

@@ -1,0 +1,148 @@
+import type { DiskFile } from "../env/disk/disk.ts";
+import type { Env } from "../env/env.ts";
+import type { StateChange } from "../kv/history/state-change.ts";
+import { decodeMirrored, encodeMirrored } from "../kv/standby/mirrored-changes.ts";
+import { ByteWriter } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
+import { sleep } from "./host.ts";
+import {
+  type FeedBatch,
+  type FeedReader,
+  type FeedStart,
+  SourceError,
+  type SourceFeed,
+  type SourceSnapshot,
+  type StandbySource,
+} from "./source.ts";
+
+const reopenAfterMs = 200;
+
+/** A batch whose changes are in the file. */
+interface Spooled extends Omit<FeedBatch, "changes"> {
+  readonly offset: number;
+  readonly length: number;
+}
+
+/**
+ * Keeps the source's changes in a file while its snapshot is fetched, so that no compaction overtakes the seed. It ends when
+ * its reader has caught up. The file need not outlast the process.
+ */
+export class SpooledFeed {
+  /** Why the spool has stopped growing. */
+  failure: SourceError | KvraftError | undefined;
+  readonly #env: Env;
+  readonly #source: StandbySource;
+  readonly #reader: FeedReader;
+  readonly #path: string;
+  readonly #file: DiskFile;
+  readonly #batches: Spooled[] = [];
+  #feed: SourceFeed;
+  /** Where a new feed would go on, and how many batches lie before that. */
+  #whole: { readonly from: FeedStart; readonly count: number } | undefined;
+  /** The last revision that has begun in the spool. */
+  #revision: number | undefined;
+  #taken = 0;
+  #seed: Pick<SourceSnapshot, "mark" | "revision"> = { mark: 0, revision: 0 };
+  /** Whether the revision that the reader is in is one that the seed has. */
+  #isSkipping = true;
+  #isClosed = false;
+
+  constructor(env: Env, source: StandbySource, reader: FeedReader, path: string) {
+    this.#env = env;
+    this.#source = source;
+    this.#reader = reader;
+    this.#path = path;
+    this.#file = env.disk.open(path, "create");
+    this.#feed = source.openFeed(undefined, reader);
+  }
+
+  /** Resolves with the first batch. A snapshot must not be older. */
+  async begin(): Promise<FeedBatch> {
+    const first = await this.#feed.next();
+    this.#append(first);
+    void this.#pump();
+    return first;
+  }
+
+  /** From now on, `next` gives what follows this snapshot. */
+  continueAfter({ mark, revision }: SourceSnapshot): void {
+    this.#seed = { mark, revision };
+    this.#revision ??= revision;
+  }
+
+  /** Resolves with undefined when nothing is left. */
+  async next(): Promise<FeedBatch | undefined> {
+    while (!this.#isClosed && this.#taken < this.#batches.length) {
+      const { offset, length, ...batch } = this.#batches[this.#taken++]!;
+      if (batch.mark < this.#seed.mark) continue;
+      try {
+        return this.#afterSeed(batch, decodeMirrored(this.#file.read(offset, length)));
+      } catch (error) {
+        if (!(error instanceof KvraftError)) throw error;
+        return undefined;
+      }
+    }
+    return undefined;
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#feed.close();
+    this.#file.close();
+    try {
+      this.#env.disk.remove(this.#path, "soon");
+    } catch (error) {
+      // The next start removes it.
+      if (!(error instanceof KvraftError)) throw error;
+    }
+  }
+
+  #afterSeed(batch: Omit<FeedBatch, "changes">, all: readonly StateChange[]): FeedBatch {
+    const changes = all.filter((change) => {
+      if (change.kind === "revision") this.#isSkipping = change.revision <= this.#seed.revision;
+      return !this.#isSkipping || (change.kind !== "revision" && !("key" in change));
+    });
+    // Such a batch may end at an earlier revision than the seed's.
+    const isEarly = this.#isSkipping && !batch.reachesMark;
+    return { ...batch, changes, position: isEarly ? undefined : batch.position };
+  }
+
+  async #pump(): Promise<void> {
+    while (!this.#isClosed && this.failure === undefined)
+      try {
+        const batch = await this.#feed.next();
+        if (!this.#isClosed) this.#append(batch);
+      } catch (error) {
+        if (!(error instanceof SourceError || error instanceof KvraftError)) throw error;
+        this.#feed.close();
+        const mayPass = error instanceof SourceError && error.trouble.kind === "unreachable";
+        if (mayPass) await sleep(this.#env.clock, reopenAfterMs);
+        if (!mayPass || !this.#reopen()) this.failure = error;
+      }
+  }
+
+  /** A feed that has told no revision yet cannot go on, because nothing says where it has begun. */
+  #reopen(): boolean {
+    if (this.#isClosed || this.#whole === undefined || this.#taken > this.#whole.count) return false;
+    this.#batches.length = this.#whole.count;
+    this.#revision = this.#whole.from.revision;
+    this.#feed = this.#source.openFeed(this.#whole.from, this.#reader);
+    return true;
+  }
+
+  #append({ changes, ...batch }: FeedBatch): void {
+    const writer = new ByteWriter();
+    for (const change of changes) {
+      encodeMirrored(writer, change);
+      if (change.kind === "revision") this.#revision = change.revision;
+    }
+    const last = this.#batches.at(-1);
+    const offset = last === undefined ? 0 : last.offset + last.length;
+    if (writer.length > 0) this.#file.write(offset, writer.view());
+    this.#batches.push({ ...batch, offset, length: writer.length });
+    const [{ clusterId, position }, revision] = [batch, this.#revision];
+    if (position !== undefined && revision !== undefined)
+      this.#whole = { from: { clusterId, revision, position }, count: this.#batches.length };
+  }
+}

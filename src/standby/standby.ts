@@ -1,0 +1,266 @@
+import type { StandbySettings } from "../config/standby-settings.ts";
+import { standbyLevel } from "../kv/feature-level.ts";
+import { roleRefusalOf } from "../kv/standby/refusal.ts";
+import type { RoleRecord } from "../kv/standby/role-record.ts";
+import type { StandbyAnswer, StandbyRequest } from "../kv/standby/standby-messages.ts";
+import { formatAddress } from "../lib/address.ts";
+import { unreachable } from "../lib/assert.ts";
+import type { OtherCluster, StandbyStatus } from "../lib/standby-status.ts";
+import { startOfText } from "../lib/text.ts";
+import type { Age } from "../replica/freshness.ts";
+import { compareRecords, readRecords } from "./comparison.ts";
+import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
+import { Following } from "./following.ts";
+import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import { Probing } from "./probing.ts";
+import { Promotion } from "./promotion.ts";
+import type { StandbySource } from "./source.ts";
+import { SourceSide } from "./source-side.ts";
+import type { SpooledFeed } from "./spooled-feed.ts";
+
+/** All that one member does because its cluster is a standby, has one, or has been one. */
+export class Standby {
+  /** This member's way to the other cluster. Undefined without the setting. */
+  readonly source: StandbySource | undefined;
+  readonly #host: StandbyHost;
+  readonly #sourceSide: SourceSide;
+  readonly #promotion: Promotion;
+  readonly #listeners = new Set<() => void>();
+  #duty: Following | Probing | undefined;
+  #spooled: SpooledFeed | undefined;
+  #seen: RoleRecord;
+  #isStopped = false;
+
+  /** `spooled` has the changes that came while this process seeded the cluster. */
+  constructor(host: StandbyHost, source: StandbySource | undefined, spooled: SpooledFeed | undefined) {
+    this.source = source;
+    this.#host = host;
+    this.#spooled = spooled;
+    this.#seen = this.record;
+    this.#sourceSide = new SourceSide(host);
+    this.#promotion = new Promotion(host, {
+      source,
+      own: () => this.#own,
+      lagMs: () => this.lagMs,
+      reach: () => this.reach(),
+    });
+  }
+
+  /** As this member has applied it. */
+  get record(): RoleRecord {
+    return this.#host.replica.machine.role;
+  }
+
+  get settings(): StandbySettings | undefined {
+    return this.#host.config.standby;
+  }
+
+  /** See `StandbyStatus.lagMs`. For a fenced cluster it is the time since the fence. Undefined for a primary. */
+  get lagMs(): number | undefined {
+    const { env, replica } = this.#host;
+    if (this.record.role === "primary") return undefined;
+    const atMs = this.#following?.currentAtMs;
+    if (atMs !== undefined) return Math.max(0, Math.ceil(env.clock.monotonicMs() - atMs));
+    // The lease clock stands still in a downtime, and the wall clock can be set back.
+    const { currentLeaseMs, currentWallMs } = replica.machine.progress;
+    const { ageMs } = replica.freshness;
+    const byWallMs = (ageMs === "unknown" ? env.clock.wallMs() : replica.time.wallMs) - currentWallMs;
+    return Math.ceil(
+      Math.max(0, replica.time.leaseMs - currentLeaseMs, byWallMs, ageMs === "unknown" ? 0 : ageMs),
+    );
+  }
+
+  /** How far a stale read may be out of date. */
+  get ageMs(): Age {
+    const { ageMs } = this.#host.replica.freshness;
+    const { role } = this.record;
+    if (role === "primary" || ageMs === "unknown") return ageMs;
+    return role === "fenced" ? "unknown" : this.lagMs!;
+  }
+
+  status(): StandbyStatus | undefined {
+    const { role, epoch, other, attempt, trouble, version } = this.record;
+    const { standbys } = this.#sourceSide;
+    if (version === 0 && standbys.length === 0) return undefined;
+    const isFollowing = role === "following";
+    const bridgeMs = isFollowing
+      ? this.#host.replica.machine.progress.bridgeMs
+      : standbys[0] && this.#sourceSide.bridgeMs;
+    return {
+      role,
+      epoch,
+      ...(other && { other }),
+      ...(isFollowing && { lagMs: this.lagMs! }),
+      ...(bridgeMs ? { bridgeMs } : {}),
+      ...(isFollowing && attempt !== undefined && { isPromoting: true }),
+      ...(trouble && { trouble }),
+      ...(standbys.length > 0 && { standbys }),
+    };
+  }
+
+  /** What makes the cluster unhealthy. */
+  get problem(): string {
+    return (
+      this.record.trouble?.text ?? (this.record.role === "fenced" ? roleRefusalOf(this.record).text : "")
+    );
+  }
+
+  get warnings(): string[] {
+    const { role, other, attempt } = this.record;
+    if (role === "following") {
+      if (this.source === undefined)
+        return [`This server lacks the setting standby.of; set it to ${other!.address}`];
+      return attempt === undefined
+        ? []
+        : [
+            'A promotion is under way, and the source may be fenced; finish it with "kvraft standby promote", or add --abort',
+          ];
+    }
+    if (role === "fenced" || other === undefined)
+      return this.#duty instanceof Probing && this.#duty.warning !== undefined ? [this.#duty.warning] : [];
+    const detach = 'When it is stopped for good, run "kvraft standby detach"';
+    if (other.kind === "etcd")
+      return [
+        `The old primary ${other.address} may still renew leases, so those that nobody renews here do not end. ${detach}`,
+      ];
+    return this.source === undefined
+      ? [
+          `Without the setting standby.of, nobody checks that the old primary ${other.address} takes no writes. ${detach}`,
+        ]
+      : [];
+  }
+
+  /** Calls `run` after each change of `record`. Returns a function that ends this. */
+  atChange(run: () => void): () => void {
+    this.#listeners.add(run);
+    return () => this.#listeners.delete(run);
+  }
+
+  /** On the leader, resolves when the state has all that the source had at the call, or with the reason why it has not. */
+  reach(): Promise<string | undefined> {
+    this.#review();
+    return this.#following?.barrier.wait() ?? Promise.resolve("This node does not lead a standby");
+  }
+
+  /** Rejects with a StandbyRefusal. */
+  async ask(request: StandbyRequest): Promise<StandbyAnswer> {
+    this.#checkLevel();
+    switch (request.type) {
+      case "describe":
+        return this.#sourceSide.describe();
+      case "fence":
+        return this.#sourceSide.fence(request);
+      case "lift":
+        return this.#sourceSide.lift(request.attempt);
+      case "page":
+        return readRecords(this.#host, request.revision, request.start);
+    }
+    if (!this.#host.replica.driver.isReady)
+      throw new StandbyRefusal("ErrWrongLeader", "This node does not lead");
+    switch (request.type) {
+      case "plan":
+        return this.#promotion.plan();
+      case "promote":
+        return this.#promotion.promote(request.epoch, request.isForced);
+      case "abort":
+        return this.#promotion.abort();
+      case "detach":
+        return this.#promotion.detach();
+      case "compare":
+        if (this.record.role === "following" && this.source !== undefined)
+          return compareRecords(this.#host, this.source, request.revision, request.start);
+        throw new StandbyRefusal(
+          "ErrStandby",
+          "Cannot verify: this cluster follows no source; name the standby's servers",
+        );
+      default:
+        return unreachable(request);
+    }
+  }
+
+  /** Rejects with a StandbyRefusal. */
+  async feed(request: FeedRequest): Promise<FeedAnswer> {
+    this.#checkLevel();
+    return this.#sourceSide.feed(request);
+  }
+
+  turnEnds(): void {
+    if (this.record !== this.#seen) this.#review();
+    this.#sourceSide.turnEnds();
+  }
+
+  tick(): void {
+    this.#review();
+    this.#sourceSide.tick();
+  }
+
+  lostLeadership(): void {
+    this.#duty?.stop();
+    this.#duty = undefined;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.lostLeadership();
+    this.#spooled?.close();
+    this.#sourceSide.stop();
+    this.source?.close();
+  }
+
+  get #following(): Following | undefined {
+    return this.#duty instanceof Following ? this.#duty : undefined;
+  }
+
+  get #own(): OtherCluster {
+    const { replica, config } = this.#host;
+    return ownCluster(replica.identity.clusterId, config);
+  }
+
+  #checkLevel(): void {
+    const { machine, levelRaiser } = this.#host.replica;
+    if (machine.featureLevel >= standbyLevel) return;
+    const { status, text } = levelRaiser.refusalOf(standbyLevel);
+    throw new StandbyRefusal(status, text);
+  }
+
+  /** Gives the leader the duty of the present epoch. */
+  #review(): void {
+    const { record, source } = this;
+    const { replica } = this.#host;
+    if (this.#duty?.epoch !== record.epoch || !replica.driver.isReady) this.lostLeadership();
+    if (this.#duty === undefined && replica.driver.isReady && !this.#isStopped) {
+      const reader = { own: this.#own, lagMs: () => this.lagMs ?? 0, users: () => replica.machine.users };
+      if (record.role === "following") this.#duty = new Following(this.#host, source, reader, this.#spooled);
+      else if (source !== undefined) this.#duty = new Probing(this.#host, source);
+      this.#spooled = undefined;
+      void this.#duty?.run();
+    }
+    if (record === this.#seen) return;
+    this.#logChange(this.#seen, record);
+    if (record.role === "following") this.#sourceSide.forget();
+    this.#seen = record;
+    for (const run of [...this.#listeners]) run();
+  }
+
+  #logChange(before: RoleRecord, { role, other, trouble }: RoleRecord): void {
+    const { log, replica } = this.#host;
+    const at = `at revision ${replica.machine.revision}`;
+    if (role === "primary" && before.role !== role) log("warn", `this cluster is the primary ${at}`);
+    else if (before.role !== role)
+      log("warn", `this cluster ${role === "fenced" ? "is fenced by" : "follows"} ${other!.address} ${at}`);
+    if (trouble !== undefined && trouble.text !== before.trouble?.text)
+      log(trouble.kind === "unreachable" ? "warn" : "error", trouble.text);
+    else if (trouble === undefined && before.trouble !== undefined && role === "following")
+      log("info", `this cluster follows ${other!.address} again ${at}`);
+  }
+}
+
+/** How a cluster names itself to the other one. */
+export function ownCluster(clusterId: string, { servers, etcd }: StandbyHost["config"]): OtherCluster {
+  // With etcd's flags, a server knows only the others' addresses for peers.
+  const listed =
+    etcd?.nativeClients && etcd.advertise
+      ? etcd.advertise
+      : `kvraft://${servers.map(formatAddress).join(",")}`;
+  return { kind: "kvraft", clusterId, address: startOfText(listed, 2000) };
+}
