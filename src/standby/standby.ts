@@ -61,13 +61,12 @@ export class Standby {
     if (this.record.role === "primary") return undefined;
     const atMs = this.#following?.currentAtMs;
     if (atMs !== undefined) return Math.max(0, Math.ceil(env.clock.monotonicMs() - atMs));
-    // The lease clock stands still in a downtime, and the wall clock can be set back.
-    const { currentLeaseMs, currentWallMs } = replica.machine.progress;
+    // The lease clock stands still in a downtime, and the wall clock can be set back. Both stop without a leader.
+    const [{ currentLeaseMs, currentWallMs }, { time }] = [replica.machine.progress, replica];
     const { ageMs } = replica.freshness;
-    const byWallMs = (ageMs === "unknown" ? env.clock.wallMs() : replica.time.wallMs) - currentWallMs;
-    return Math.ceil(
-      Math.max(0, replica.time.leaseMs - currentLeaseMs, byWallMs, ageMs === "unknown" ? 0 : ageMs),
-    );
+    const wallMs = ageMs === "unknown" ? env.clock.wallMs() : time.wallMs + ageMs;
+    const leaseMs = time.leaseMs + (ageMs === "unknown" ? 0 : ageMs);
+    return Math.ceil(Math.max(0, leaseMs - currentLeaseMs, wallMs - currentWallMs));
   }
 
   /** How far a stale read may be out of date. */
