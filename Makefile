@@ -22,7 +22,7 @@ OUTSIDE := test/e2e/outside/
 MACHINES := test/machines/
 
 .DEFAULT_GOAL := help
-.PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format clean
+.PHONY: FORCE help build library run test unit e2e sim sim-standby canaries fuzz chaos programs check format clean
 
 help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -149,6 +149,9 @@ searches: $(STAMP) ## The simulator with its canaries, and crashes at every step
 
 e2e: build dist/bytecode/kvraft ## Tests of the built binary and the package: kill -9, damage, the README's commands
 	$(E2E)
+
+sim-standby: $(STAMP) ## Two clusters in the simulator, which switch over and back. RUNS, FROM, SEED and TRACE as for sim
+	@$(BUN) test/faults/sim/standby/main.ts
 
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/faults/sim/main.ts

@@ -2,7 +2,7 @@ import { GivenSettings, type UsedSetting } from "../config/given-settings.ts";
 import { formatDuration } from "../config/units.ts";
 import { formatAddress } from "../lib/address.ts";
 import { toUtf8 } from "../lib/bytes.ts";
-import { looksLikeKey } from "../lib/secret-text.ts";
+import { looksLikeKey } from "../lib/text.ts";
 import type { Command, Context, Settings } from "./context.ts";
 import { recordFor, resolveEndpoints } from "./endpoints.ts";
 import { exitStatus } from "./exit-status.ts";

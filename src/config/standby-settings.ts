@@ -6,8 +6,8 @@ import {
   parseFindableAddress,
   placeOf,
 } from "../lib/address.ts";
-import { looksLikeKey } from "../lib/secret-text.ts";
 import type { SourceKind } from "../lib/standby-status.ts";
+import { looksLikeKey } from "../lib/text.ts";
 import { readBoolean, readPath } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 

@@ -18,21 +18,18 @@ export function beginSeed(env: Env, dataDir: string): string {
   return `${dataDir}/${names.seed}`;
 }
 
-/** Call it when the identity names the seed. */
+/** Call it when the identity that names the seed is durable. A mark that a power cut brings back does no harm then. */
 export function endSeed(disk: Disk, dataDir: string): void {
   disk.remove(`${dataDir}/${names.seeding}`);
-  disk.syncFolder(dataDir);
 }
 
-/** Removes what an interrupted seed has left. */
+/** Removes what an interrupted seed has left. The identity must be durable, as it is in an open `DataFolder`. */
 export function settleSeed(env: Env, dataDir: string): void {
   const { disk } = env;
   const folder = `${dataDir}/${names.seed}`;
   for (const name of disk.list(folder)) disk.remove(`${folder}/${name}`);
   if (disk.exists(folder)) disk.removeFolder?.(folder);
   if (!disk.exists(`${dataDir}/${names.seeding}`)) return;
-  // A killed process may have left its identity unsynced.
-  disk.syncFolder(dataDir);
   const identity = readIdentity(disk, dataDir);
   if (identity?.state === "alone" && identity.origin === undefined)
     Store.destroy(env, `${dataDir}/${names.store}`);

@@ -1,4 +1,4 @@
-/** What a standby does not take from its source. These checks depend on settings, so they run before a command is proposed. */
+/** What a standby does not take from its source. These checks depend on settings, so they run before a proposal. */
 import type { Limits, ServerConfig } from "../config/config.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
 import { attachedBytesMax, leasesMax } from "../kv/state-limits.ts";
@@ -26,7 +26,8 @@ export function checkSizes(key: Bytes, valueBytes: number, limits: Limits): void
   if (bytes <= limits[setting]) return;
   const shown = JSON.stringify(abridged(fromUtf8(key.subarray(0, 256))));
   throw halt(
-    `the source's key ${shown} has ${part === "key" ? "" : "a value of "}${bytes} bytes, and at most ${limits[setting]} are allowed here`,
+    `the source's key ${shown} has ${part === "key" ? "" : "a value of "}${bytes} bytes, ` +
+      `and at most ${limits[setting]} are allowed here`,
     `raise limits.${setting} on the standby's servers`,
   );
 }
@@ -61,5 +62,5 @@ export function openPortProblemOf(
 }
 
 export function halt(cause: string, wayOut: string): SourceError {
-  return new SourceError("halted", `The standby has halted, and keeps its data: ${cause}; ${wayOut}`);
+  return new SourceError("halted", `The standby cannot follow: ${cause}; ${wayOut}`);
 }

@@ -13,7 +13,7 @@ const rowBytes = 32;
 const namedKeysMax = 100;
 
 /** Reads about a megabyte of this member's records. */
-export async function readRecords(host: StandbyHost, revision: number, start: Bytes): Promise<RecordPage> {
+export async function readRecordPage(host: StandbyHost, revision: number, start: Bytes): Promise<RecordPage> {
   const rows: RecordPage["rows"][number][] = [];
   const keys = { start, end: undefined };
   let read: RangeRead | undefined = {
@@ -45,7 +45,7 @@ export async function compareRecords(
   const revision = wanted || host.replica.machine.revision;
   const [theirs, ours] = await Promise.all([
     readSource(host, source, revision, start, wanted === 0),
-    readRecords(host, revision, start),
+    readRecordPage(host, revision, start),
   ]);
   const [next] = [theirs.next, ours.next].filter((key) => key !== undefined).sort(compareBytes);
   const within = ({ rows }: RecordPage): RecordPage["rows"] =>

@@ -161,7 +161,8 @@ export function problemOfSource(
   if (foreign === undefined) return undefined;
   return kind === "etcd"
     ? halt(
-        `its source ${address} has the alarm CORRUPT of member ${foreign}, so it is damaged, or another standby has fenced it`,
+        `its source ${address} has the alarm CORRUPT of member ${foreign}, ` +
+          "so it is damaged, or another standby has fenced it",
         'it goes on when that is mended or aborted ("etcdctl alarm list" shows it)',
       )
     : halt(

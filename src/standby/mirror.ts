@@ -24,7 +24,7 @@ export interface Currency {
   readonly bridgeMs: number;
 }
 
-/** Commits the batches of one feed, without waiting for each. After a failure, the state is a whole revision of the source. */
+/** Commits the batches of one feed, without waiting for each. After a failure, the state is a whole revision. */
 export class Mirror {
   readonly #host: StandbyHost;
   readonly #epoch: number;

@@ -59,7 +59,8 @@ export class Promotion {
       if (isForced) await this.#force(epoch, obstacle);
       else if (role === "fenced")
         throw cannotPromote(
-          `this cluster is fenced. With standby.of set to ${this.#record.other!.address}, it follows its successor, and can be promoted back`,
+          `this cluster is fenced. With standby.of set to ${this.#record.other!.address}, ` +
+            "it follows its successor, and can be promoted back",
         );
       else if (obstacle === undefined) await this.#handOver(epoch);
       else throw isPromoting ? stillUnderWay(obstacle) : cannotPromote(obstacle);
@@ -97,7 +98,8 @@ export class Promotion {
       if (!(error instanceof SourceError)) throw error;
       throw new StandbyRefusal(
         "ErrStandby",
-        `No promotion is under way any more, but the source may still be fenced. The standby lifts its fence as soon as it can. ${error.message}`,
+        `No promotion is under way any more, but the source may still be fenced. ` +
+          `The standby lifts its fence as soon as it can. ${error.message}`,
       );
     }
   }
@@ -151,7 +153,7 @@ export class Promotion {
     const { machine, time } = this.#host.replica;
     const apartMs = wallMs === undefined ? 0 : Math.abs(time.wallMs - wallMs);
     if (apartMs <= clocksApartMsMax || machine.firstExpiryMs === Number.POSITIVE_INFINITY) return undefined;
-    return `The clocks of the two clusters are ${roundedAge(apartMs)} apart, so keys would expire at the wrong time; correct the clocks`;
+    return `The two clusters' clocks are ${roundedAge(apartMs)} apart, so keys would expire at the wrong time; correct them`;
   }
 
   async #force(epoch: number, obstacle: string | undefined): Promise<void> {

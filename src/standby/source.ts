@@ -28,7 +28,7 @@ export interface StandbySource {
   ): Promise<SourceSnapshot>;
   /** Reads about a megabyte of records at `revision`, from the key `start` on. */
   page(revision: number, start: Bytes): Promise<SourcePage>;
-  /** Stops the writes of the source, if it is `clusterId`. It can be repeated. Open feeds then soon give a batch that names the fence. */
+  /** Stops the writes of the source, if it is `clusterId`. It can be repeated. Open feeds soon name the fence. */
   fence(attempt: string, successor: OtherCluster, clusterId: string): Promise<void>;
   /** Lifts this one fence, if it is there. */
   lift(attempt: string): Promise<void>;
@@ -138,15 +138,16 @@ const seedAgain = "To seed it again, stop the standby's servers, empty their dat
 export function divergence(why: string): SourceError {
   return new SourceError(
     "diverged",
-    `The standby has halted, and keeps its data: ${why}. ${seedAgain}. To use its data instead, run "kvraft standby promote --force"`,
+    `The standby has halted, and keeps its data: ${why}. ${seedAgain}. ` +
+      'To use its data instead, run "kvraft standby promote --force"',
   );
 }
 
 export function otherIdentity(address: string, found: string, wanted: string): SourceError {
   return new SourceError(
     "halted",
-    `The standby has halted, and keeps its data: ${address} is the cluster ${found}, and the source was ${wanted}. If that ` +
-      'is a mistake, correct standby.of. If the source was emptied or restored, run "kvraft standby promote --force" to use ' +
-      `the standby's data. ${seedAgain}`,
+    `The standby has halted, and keeps its data: ${address} is the cluster ${found}, and the source was ${wanted}. ` +
+      "If that is a mistake, correct standby.of. If the source was emptied or restored, run " +
+      `"kvraft standby promote --force" to use the standby's data. ${seedAgain}`,
   );
 }

@@ -8,7 +8,7 @@ import { unreachable } from "../lib/assert.ts";
 import type { OtherCluster, StandbyStatus } from "../lib/standby-status.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Age } from "../replica/freshness.ts";
-import { compareRecords, readRecords } from "./comparison.ts";
+import { compareRecords, readRecordPage } from "./comparison.ts";
 import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { Following } from "./following.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
@@ -112,7 +112,7 @@ export class Standby {
       return attempt === undefined
         ? []
         : [
-            'A promotion is under way, and the source may be fenced; finish it with "kvraft standby promote", or add --abort',
+            'A promotion is under way, so the source may be fenced; run "kvraft standby promote" again, or with --abort',
           ];
     }
     if (role === "fenced" || other === undefined)
@@ -152,7 +152,7 @@ export class Standby {
       case "lift":
         return this.#sourceSide.lift(request.attempt);
       case "page":
-        return readRecords(this.#host, request.revision, request.start);
+        return readRecordPage(this.#host, request.revision, request.start);
     }
     if (!this.#host.replica.driver.isReady)
       throw new StandbyRefusal("ErrWrongLeader", "This node does not lead");

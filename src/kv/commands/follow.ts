@@ -1,7 +1,8 @@
 /**
  * The encoded body of a `follow` command, and the payload of its result:
  *
- *     follow  := epoch varint, after varint, number varint, flags u8, [position], [ageMs varint, bridgeMs varint], changes bytes
+ *     follow  := epoch varint, after varint, number varint, flags u8, [position], [ageMs varint, bridgeMs varint],
+ *                changes bytes
  *     flags   := 1 isFirst | 2 it has a position | 4 it has an age
  *     payload := 0 | 1 | 2, text            not its turn; applied; the changes do not fit the state, and why
  */

@@ -145,5 +145,6 @@ function versionDiffers(key: Bytes, revision: number, count: number, before: Lif
     before === undefined
       ? "lacks that key"
       : `has version ${before.count} of it, created at ${before.created}`;
-  return `revision ${revision} of the source makes version ${count} of ${JSON.stringify(abridged(fromUtf8(key)))}, and the standby ${had}`;
+  const shown = JSON.stringify(abridged(fromUtf8(key)));
+  return `revision ${revision} of the source makes version ${count} of ${shown}, and the standby ${had}`;
 }

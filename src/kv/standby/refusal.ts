@@ -34,6 +34,8 @@ export function roleRefusalOf({ role, other }: RoleRecord): {
       }
     : {
         status: "ErrStandby",
-        text: `This cluster is a standby, and takes no writes; write to its source ${other!.address}, or promote it with "kvraft standby promote"`,
+        text:
+          `This cluster is a standby, and takes no writes; write to its source ${other!.address}, or ` +
+          'promote it with "kvraft standby promote"',
       };
 }

@@ -1,7 +1,7 @@
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
-import { looksLikeKey } from "../../lib/secret-text.ts";
+import { looksLikeKey } from "../../lib/text.ts";
 import { type ClusterKeys, nonceBytes } from "../../rpc/key-proof.ts";
 
 /** Returns the content of a file, or undefined if there is no such file. Throws if it cannot be read or is too long. */

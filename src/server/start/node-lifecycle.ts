@@ -259,7 +259,6 @@ export class NodeLifecycle {
     const mark = finishInterrupted(env.disk, config.dataDir);
     setForceSpent(env.disk, config.dataDir, config.forceNewCluster === true);
     try {
-      settleSeed(env, config.dataDir);
       if (config.rejoin !== undefined && mark?.stage === "unusable") throw damageOf(mark);
       const folder = openDataFolder(env, config, join !== undefined, (line) => log("warn", line), level);
       this.#state = { kind: "open", folder, mark };
@@ -291,6 +290,7 @@ export class NodeLifecycle {
     if (this.#state.kind === "lost") return this.#askPermit(this.#state.loss);
     const { folder, mark } = this.#opened;
     const { identity } = folder;
+    settleSeed(this.#options.env, config.dataDir);
     const isEmpty = identity.state === "alone" && identity.origin === undefined;
     if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity);
     else if (config.rejoin !== undefined && mark?.stage === "empty") this.#join(mark.clusterId);

@@ -75,7 +75,7 @@ export class Seed {
         if (!(error instanceof SourceError || error instanceof DecodeError)) throw error;
         const why =
           error instanceof DecodeError ? `The snapshot is damaged: ${error.message}` : error.message;
-        this.stage = `This server waits to seed a standby. ${why.replace("The standby has halted, and keeps its data: ", "It cannot, because ")}`;
+        this.stage = `This server waits to seed a standby. ${why}`;
         const kind =
           error instanceof SourceError && error.trouble.kind === "unreachable" ? "unreachable" : why;
         if (kind !== told) this.#log("warn", this.stage);
