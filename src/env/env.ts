@@ -1,6 +1,7 @@
 import type { Clock } from "./clock.ts";
 import type { Passwords } from "./crypto/passwords.ts";
 import type { Disk } from "./disk/disk.ts";
+import type { GrpcDialer } from "./net/grpc.ts";
 import type { Net } from "./net/net.ts";
 import type { ProcessUsage } from "./process-usage.ts";
 import type { Tables } from "./tables/tables.ts";
@@ -32,6 +33,8 @@ export interface Env {
   readonly collectIfGrown?: () => void;
   /** A replacement for the real password hashing (argon2id), for tests and simulations that run in virtual time. */
   readonly passwords?: Passwords;
+  /** A replacement for the real client of gRPC, with which a standby calls etcd. */
+  readonly grpc?: GrpcDialer;
   /** Returns 32 unpredictable bits. Used to generate the node's ids and secrets, and to seed its pseudo-random numbers. */
   random32(): number;
 }

@@ -12,6 +12,7 @@ function atFirstUse<Module>(name: string): () => Module {
 export const nodeCrypto = atFirstUse<typeof import("node:crypto")>("node:crypto");
 export const nodeDns = atFirstUse<typeof import("node:dns")>("node:dns");
 export const nodeFs = atFirstUse<typeof import("node:fs")>("node:fs");
+export const nodeHttp2 = atFirstUse<typeof import("node:http2")>("node:http2");
 export const nodeNet = atFirstUse<typeof import("node:net")>("node:net");
 export const nodeOs = atFirstUse<typeof import("node:os")>("node:os");
 export const nodePath = atFirstUse<typeof import("node:path")>("node:path");

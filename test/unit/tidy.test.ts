@@ -240,6 +240,7 @@ test("every file is used", () => {
     "src/backup/schedule/job-main.ts",
     "src/cli/etcd/run-etcd.ts",
     "src/etcd/metrics-port.ts",
+    "src/etcd/source/etcd-source.ts",
     "src/env/crypto/self-signed.ts",
     "src/backup/listing.ts",
     "src/env/storage/s3-storage.ts",

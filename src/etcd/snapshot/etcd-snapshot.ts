@@ -43,6 +43,9 @@ type Newest = readonly [at: number, bytes: number, dataBytes: number, lease: str
 export class EtcdSnapshot {
   /** The index of the last entry that etcd has applied. Only after `check`. */
   appliedIndex = 0;
+  /** The users and roles, and how often etcd has changed them. Only after `check` or `checkUsers`. */
+  users: readonly UserRow[] = [];
+  authRevision = 0;
   readonly #path: string;
   readonly #file: ReadableFile;
   #bolt!: BoltFile;
@@ -56,11 +59,15 @@ export class EtcdSnapshot {
   /** The rows of the newest revision. */
   #lastRows: { readonly kind: LastEvent["kind"]; readonly place: Extent }[] = [];
 
-  /** With `dataDir`, the file is the database that etcdutl has restored there, which has no SHA-256. */
-  constructor(path: string, file: ReadableFile, dataDir?: string) {
-    this.#isRestored = dataDir !== undefined;
-    this.#keys = new ScratchMap(dataDir);
-    this.#attached = new ScratchMap(dataDir);
+  /** With `isRestored`, the file is the database that etcdutl has restored, which has no SHA-256. */
+  constructor(
+    path: string,
+    file: ReadableFile,
+    { scratchFolder, isRestored = false }: { scratchFolder?: string | undefined; isRestored?: boolean } = {},
+  ) {
+    this.#isRestored = isRestored;
+    this.#keys = new ScratchMap(scratchFolder);
+    this.#attached = new ScratchMap(scratchFolder);
     this.#path = path;
     this.#file = file;
   }
@@ -68,17 +75,8 @@ export class EtcdSnapshot {
   /** Throws CORRUPTION for a damaged file, and FORMAT for content that kvraft cannot hold. */
   *check() {
     try {
-      const checksum = this.#isRestored ? "" : yield* this.#checkHash();
-      this.#bolt = new BoltFile(this.#file);
-      if (!this.#bolt.has("key")) throw new DecodeError("it has no bucket of keys");
+      const checksum = yield* this.#readUsers();
       this.#readLeases();
-      this.#users = sorted(
-        this.#userRows().map((row) => ({ storeKey: keyOfUserRow(row), value: encodeUserRow(row) })),
-      );
-      this.#need(
-        this.#users.reduce((sum, row) => sum + row.storeKey.length + row.value.length, 0) <= userBytesMax,
-        `users and roles take more than ${userBytesMax} bytes`,
-      );
       const revision = yield* this.#readKeys();
       const counts = {
         ...(yield* this.#attach()),
@@ -96,12 +94,22 @@ export class EtcdSnapshot {
         lastEvents: () => this.#lastEvents(),
       };
     } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-      throw new KvraftError(
-        "CORRUPTION",
-        `Cannot use the snapshot "${this.#path}": ${error.message}; it is damaged, use another one`,
-      );
+      throw this.#explained(error);
     }
+  }
+
+  /** Like `check`, but reads no keys and leases. */
+  *checkUsers(): Generator<ExaminationProgress, void> {
+    try {
+      yield* this.#readUsers();
+    } catch (error) {
+      throw this.#explained(error);
+    }
+  }
+
+  /** The events of the newest revision, as far as a compaction has left them. Only after `check`. */
+  lastRevision(): { readonly kind: LastEvent["kind"]; readonly kv: Message<"KeyValue"> }[] {
+    return this.#lastRows.map(({ kind, place }) => ({ kind, kv: this.#decode("KeyValue", place) }));
   }
 
   /** Throws FORMAT if a server with this `limits.keyBytes` could not read or delete every key. Only after `check`. */
@@ -140,6 +148,33 @@ export class EtcdSnapshot {
   close(): void {
     this.#keys.close();
     this.#attached.close();
+  }
+
+  /** Returns the checksum of the file. */
+  *#readUsers(): Generator<ExaminationProgress, string> {
+    const checksum = this.#isRestored ? "" : yield* this.#checkHash();
+    this.#bolt = new BoltFile(this.#file);
+    if (!this.#bolt.has("key")) throw new DecodeError("it has no bucket of keys");
+    this.users = this.#userRows();
+    this.#users = sorted(
+      this.users.map((row) => ({ storeKey: keyOfUserRow(row), value: encodeUserRow(row) })),
+    );
+    this.#need(
+      this.#users.reduce((sum, row) => sum + row.storeKey.length + row.value.length, 0) <= userBytesMax,
+      `users and roles take more than ${userBytesMax} bytes`,
+    );
+    for (const [key, { at }] of this.#bolt.entries("auth"))
+      if (key.toString() === "authRevision")
+        this.authRevision = Number(this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE());
+    return checksum;
+  }
+
+  #explained(error: unknown): unknown {
+    if (!(error instanceof DecodeError)) return error;
+    return new KvraftError(
+      "CORRUPTION",
+      `Cannot use the snapshot "${this.#path}": ${error.message}; it is damaged, use another one`,
+    );
   }
 
   *#checkHash(): Generator<ExaminationProgress, string> {

@@ -2,7 +2,7 @@
  * How far a standby has followed its source.
  *
  *     progress := lastCommand varint, parts varint, position, currentLeaseMs varint, currentWallMs varint, bridgeMs varint
- *     position := index varint, term varint, digest varint
+ *     position := index varint, term varint, digest varint, usersStamp varint
  */
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 
@@ -13,6 +13,8 @@ export interface SourcePosition {
   readonly term: number;
   /** Tells that revision from one with the same number in another history. */
   readonly digest: number;
+  /** Only etcd: which state of its users the standby has. Reading them anew would take a whole snapshot. */
+  readonly usersStamp?: number | undefined;
 }
 
 export interface FollowProgress {
@@ -39,12 +41,17 @@ export const noProgress: FollowProgress = {
   bridgeMs: 0,
 };
 
-export function encodePosition(writer: ByteWriter, { index, term, digest }: SourcePosition): void {
-  for (const number of [index, term, digest]) writer.varint(number);
+export function encodePosition(
+  writer: ByteWriter,
+  { index, term, digest, usersStamp = 0 }: SourcePosition,
+): void {
+  for (const number of [index, term, digest, usersStamp]) writer.varint(number);
 }
 
 export function decodePosition(reader: ByteReader): SourcePosition {
-  return { index: reader.varint(), term: reader.varint(), digest: reader.varint() };
+  const position = { index: reader.varint(), term: reader.varint(), digest: reader.varint() };
+  const usersStamp = reader.varint();
+  return usersStamp === 0 ? position : { ...position, usersStamp };
 }
 
 export function encodeProgress(writer: ByteWriter, progress: FollowProgress): void {

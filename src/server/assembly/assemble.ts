@@ -60,7 +60,12 @@ async function startParts(
   const etcdPort = etcd && (await import("./etcd-port.ts"));
   const metricsPort = metrics && (await import("../../etcd/metrics-port.ts"));
   const backups = backup && (await import("./backups.ts"));
-  const own = { ...options, env: bcryptCost ? { ...env, passwords: bcrypt(bcryptCost) } : env };
+  const source = config.standby?.kind === "etcd" && (await import("../../etcd/source/etcd-source.ts"));
+  const own: typeof options = {
+    ...(source && { openSource: (...given) => new source.EtcdSource(...given, config.dataDir) }),
+    ...options,
+    env: bcryptCost ? { ...env, passwords: bcrypt(bcryptCost) } : env,
+  };
   let server: KVServer;
   let isForced = false;
   try {

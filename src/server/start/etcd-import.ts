@@ -87,7 +87,10 @@ async function importDatabase(
   const progress = startProgress(env.clock, (line) => log("info", `importing "${path}": ${line}`), signal);
   using opened = new DisposableStack();
   const file = opened.adopt(env.disk.open(path, "read"), (each) => each.close());
-  const snapshot = opened.adopt(new EtcdSnapshot(path, file, newDb), (each) => each.close());
+  const snapshot = opened.adopt(
+    new EtcdSnapshot(path, file, { scratchFolder: newDb, isRestored: true }),
+    (each) => each.close(),
+  );
   const checked = await runInTurns(snapshot.check(), progress("reading"), env.clock);
   if (snapshot.appliedIndex !== wal.members.length)
     throw refusal(config, "its database and its WAL are not those of one finished restore", restoreAgain);

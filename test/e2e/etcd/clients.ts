@@ -1,5 +1,6 @@
 /** Clients of the etcd port for tests. */
 
+import { readFileSync } from "node:fs";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
 import { methodsByPath } from "../../../src/etcd/methods.ts";
@@ -50,13 +51,18 @@ export class GrpcClient {
   headers = {};
   readonly #client: Client;
 
-  constructor(address, options = {}) {
+  /** `tls` has the files of a client certificate. */
+  constructor(address, { tls = undefined, ...options } = {}) {
     const usual = {
       "grpc.max_receive_message_length": -1,
       "grpc.initial_reconnect_backoff_ms": 50,
       "grpc.max_reconnect_backoff_ms": 100,
     };
-    this.#client = new Client(address, credentials.createInsecure(), { ...direct, ...usual, ...options });
+    const files = tls && [tls.ca, tls.key, tls.cert].map((path) => readFileSync(path));
+    const security = tls ? credentials.createSsl(...files) : credentials.createInsecure();
+    // TLS names no server by its IP address.
+    const target = tls ? address.replace("127.0.0.1", "localhost") : address;
+    this.#client = new Client(target, security, { ...direct, ...usual, ...options });
   }
 
   /** Begins a call. `status` is set when it has ended. */

@@ -1,0 +1,272 @@
+import type { Clock } from "../../env/clock.ts";
+import type { StateChange } from "../../kv/history/state-change.ts";
+import type { SourcePosition } from "../../kv/standby/progress.ts";
+import { Queue } from "../../lib/queue.ts";
+import {
+  type FeedBatch,
+  type FeedReader,
+  type FeedStart,
+  SourceError,
+  type SourceFeed,
+  type SourceMoment,
+} from "../../standby/source.ts";
+import { newestRevision } from "./etcd-members.ts";
+import { KeyChanges } from "./key-changes.ts";
+import { type Survey, type SurveyOwner, Surveys, type UsersNews, type UsersSink } from "./surveys.ts";
+
+/** How often the feed asks for etcd's revision. Only that tells a quiet source from a silent link. */
+const beatMs = 250;
+/** The pause between two surveys. After a long one, it is longer. */
+const [surveyPauseMsMin, surveyPauseMsMax] = [1_000, 10_000];
+const batchMsMax = 400;
+/** A watch may be silent for this long after its member has failed a call. */
+const suspectMsMax = 500;
+
+export interface FeedOwner extends SurveyOwner {
+  /** How long a watch may be silent while it is behind. */
+  readonly patienceMs: number;
+  watchWas(outcome: "current" | "silent"): void;
+  closed(feed: EtcdFeed): void;
+}
+
+/** The changes of etcd: keys from a watch, and all else from surveys. A watch that has worked is replaced when it fails. */
+export class EtcdFeed implements SourceFeed, UsersSink {
+  readonly #owner: FeedOwner;
+  readonly #clock: Clock;
+  readonly #opened: Promise<void>;
+  #keys: KeyChanges | undefined;
+  #surveys: Surveys | undefined;
+  #failure: unknown;
+  #isClosed = false;
+  #isReplacing = false;
+  /** Whether the present watch has caught up once. */
+  #wasCurrent = false;
+  /** When the watch last showed that it works. */
+  #heard = { bytes: 0, atMs: 0 };
+  /** etcd's revision at moments that the feed has not reached yet. */
+  readonly #beats = new Queue<{ readonly atMs: number; readonly revision: number }>();
+  /** What waits to be told. */
+  #survey: Survey | undefined;
+  #users: UsersNews | undefined;
+  #usersStamp: number | undefined;
+  #lastSurvey: Survey | undefined;
+  #holdsKeys = true;
+  #wantsSurvey = false;
+  readonly #reader: Sleeper;
+  readonly #beater: Sleeper;
+  readonly #surveyor: Sleeper;
+
+  constructor(owner: FeedOwner, from: FeedStart | undefined, reader: FeedReader) {
+    const { clock } = owner.members;
+    this.#owner = owner;
+    this.#clock = clock;
+    this.#usersStamp = from?.position.usersStamp;
+    [this.#reader, this.#beater, this.#surveyor] = [
+      new Sleeper(clock),
+      new Sleeper(clock),
+      new Sleeper(clock),
+    ];
+    this.#opened = this.#watchFrom(from).then(() => {
+      if (this.#keys === undefined) return;
+      const start = this.#startAfter(this.#keys);
+      this.#surveys = new Surveys(owner, start, reader, this);
+      for (const loop of [this.#keepBeating(start.clusterId), this.#keepSurveying(this.#surveys)])
+        loop.catch((error: unknown) => this.#fail(error));
+    });
+  }
+
+  async next(): Promise<FeedBatch> {
+    await this.#opened;
+    for (const untilMs = this.#clock.monotonicMs() + batchMsMax; ; ) {
+      const keys = this.#keys;
+      if (keys === undefined || this.#isClosed) throw this.#failure;
+      const isHeld = this.#holdsKeys || this.#users !== undefined;
+      const changes = await keys.take(isHeld, untilMs).catch((error: unknown) => {
+        this.close();
+        throw error;
+      });
+      const batch = this.#batchOf(keys, changes);
+      if (batch.changes.length > 0 || batch.current !== undefined) return batch;
+      this.#checkWatch(keys);
+      this.checkOpen();
+      const leftMs = untilMs - this.#clock.monotonicMs();
+      if (leftMs <= 0) return batch;
+      await this.#reader.sleep(keys.hasMore && !isHeld ? 0 : leftMs);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#fail(new SourceError("unreachable", "The feed of etcd's changes is closed"));
+  }
+
+  /** The fences have changed. */
+  surveySoon(): void {
+    this.#wantsSurvey = true;
+    this.#surveyor.wake();
+  }
+
+  holdKeys(): void {
+    this.#holdsKeys = true;
+  }
+
+  usersChecked(news: UsersNews | undefined): void {
+    this.#users = news;
+    this.#holdsKeys = false;
+    this.#reader.wake();
+  }
+
+  checkOpen(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  async #watchFrom(from: FeedStart | undefined): Promise<void> {
+    try {
+      const keys = await KeyChanges.open(this.#owner.members, from, () => this.#reader.wake());
+      if (this.#failure !== undefined) return keys.watch.close();
+      this.#keys = keys;
+      this.#isReplacing = this.#wasCurrent = false;
+      this.#heard = { bytes: 0, atMs: this.#clock.monotonicMs() };
+      this.#reader.wake();
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  async #keepBeating(clusterId: string): Promise<void> {
+    for (; this.#failure === undefined; await this.#beater.sleep(beatMs)) {
+      const had = this.#keys!.revision;
+      const beat = await this.#owner.members.askCluster(clusterId, async (link) => ({
+        atMs: this.#clock.monotonicMs(),
+        revision: await newestRevision(link),
+      }));
+      // The next watch finds out why it has fallen.
+      if (beat.revision >= had) this.#beats.push(beat);
+      else this.#keys!.watch.link.retire();
+      this.#reader.wake();
+    }
+  }
+
+  async #keepSurveying(surveys: Surveys): Promise<void> {
+    while (this.#failure === undefined) {
+      const beganMs = this.#clock.monotonicMs();
+      this.#wantsSurvey = false;
+      this.#survey = await surveys.take();
+      this.#reader.wake();
+      const nowMs = this.#clock.monotonicMs();
+      const dueMs = nowMs + Math.max(surveyPauseMsMin, Math.min(4 * (nowMs - beganMs), surveyPauseMsMax));
+      while (this.#failure === undefined) {
+        const leftMs = this.#wantsSurvey ? 0 : dueMs - this.#clock.monotonicMs();
+        if (leftMs <= 0 && this.#survey === undefined) break;
+        await this.#surveyor.sleep(leftMs > 0 ? leftMs : surveyPauseMsMin);
+      }
+    }
+  }
+
+  #batchOf(keys: KeyChanges, changes: StateChange[]): FeedBatch {
+    const { clusterId } = keys.watch.link;
+    for (const change of changes)
+      if (change.kind === "put" && change.record.lease !== undefined)
+        this.#surveys!.leases.use(change.record.lease);
+    if (keys.isWithinRevision) return { clusterId, changes, mark: keys.revision + 1, reachesMark: false };
+    const { revision: mark } = keys;
+    if (!keys.isProven || this.#isReplacing)
+      return { clusterId, changes, mark, position: this.#positionOf(keys), reachesMark: false };
+    const survey = this.#survey !== undefined && this.#survey.revision <= mark ? this.#survey : undefined;
+    const all = changes.concat(survey?.changes ?? [], this.#users?.change ?? []);
+    this.#usersStamp = this.#users?.stamp ?? this.#usersStamp;
+    this.#users = undefined;
+    if (survey !== undefined) {
+      [this.#lastSurvey, this.#survey] = [survey, undefined];
+      this.#surveyor.wake();
+    }
+    const current = this.#momentAt(mark, survey);
+    return { clusterId, changes: all, mark, position: this.#positionOf(keys), reachesMark: true, current };
+  }
+
+  /** While etcd is fenced, only a survey knows that the fence still stands. */
+  #momentAt(revision: number, survey: Survey | undefined): SourceMoment | undefined {
+    let atMs = survey?.atMs;
+    while (this.#beats.length > 0 && this.#beats.first!.revision <= revision)
+      atMs = Math.max(atMs ?? -Infinity, this.#beats.shift().atMs);
+    if (atMs === undefined) return undefined;
+    this.#heard.atMs = Math.max(this.#heard.atMs, atMs);
+    this.#wasCurrent = true;
+    this.#owner.watchWas("current");
+    if (this.#lastSurvey === undefined) return undefined;
+    const { fences, compactRevision, isComplete } = this.#lastSurvey;
+    if (fences.length === 0) return { atMs, role: "primary", fences, compactRevision };
+    if (survey?.revision !== revision) return undefined;
+    return { atMs, role: "fenced", fences: isComplete ? fences : [], compactRevision };
+  }
+
+  #positionOf({ state, digest }: KeyChanges): SourcePosition {
+    const { index, term } = (this.#lastSurvey?.index ?? 0) > state.index ? this.#lastSurvey! : state;
+    return { index, term, digest, usersStamp: this.#usersStamp };
+  }
+
+  #checkWatch(keys: KeyChanges): void {
+    const { watch } = keys;
+    const nowMs = this.#clock.monotonicMs();
+    if (keys.hasMore || watch.receivedBytes > this.#heard.bytes)
+      this.#heard = { bytes: watch.receivedBytes, atMs: nowMs };
+    if (keys.hasMore || this.#isReplacing || this.#failure !== undefined) return;
+    const silentMs = nowMs - this.#heard.atMs;
+    const isSilent = (this.#beats.length > 0 || !keys.isProven) && silentMs > this.#owner.patienceMs;
+    const isSuspect =
+      this.#wasCurrent && watch.link.isRetired && silentMs > (this.#beats.length > 0 ? suspectMsMax : -1);
+    if (watch.failure === undefined && !isSilent && !isSuspect) return;
+    if (isSilent) this.#owner.watchWas("silent");
+    const text = `The watch of etcd at ${watch.link.name} is behind, and has brought nothing for ${Math.round(silentMs)} ms`;
+    const failure = watch.failure ?? new SourceError("unreachable", text);
+    watch.link.retire();
+    watch.close();
+    if (!this.#wasCurrent || failure.trouble.kind !== "unreachable") return this.#fail(failure);
+    this.#isReplacing = true;
+    void this.#watchFrom(this.#startAfter(keys));
+  }
+
+  #startAfter(keys: KeyChanges): FeedStart {
+    return {
+      clusterId: keys.watch.link.clusterId,
+      revision: keys.revision,
+      position: this.#positionOf(keys),
+    };
+  }
+
+  /** What has already arrived is still given out. */
+  #fail(error: unknown): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = error;
+    this.#keys?.watch.close();
+    this.#owner.closed(this);
+    for (const sleeper of [this.#reader, this.#beater, this.#surveyor]) sleeper.wake();
+  }
+}
+
+/** A pause that can be cut short. A `wake` without one cuts the next one short. */
+class Sleeper {
+  readonly #clock: Clock;
+  #end: (() => void) | undefined;
+  #isWoken = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async sleep(ms: number): Promise<void> {
+    if (!this.#isWoken) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const timer = this.#clock.after(ms, resolve);
+      this.#end = resolve;
+      await promise;
+      timer.cancel();
+    }
+    this.#isWoken = false;
+  }
+
+  wake(): void {
+    this.#isWoken = true;
+    this.#end?.();
+  }
+}

@@ -1,0 +1,164 @@
+import type { StandbySettings } from "../../config/standby-settings.ts";
+import type { Clock } from "../../env/clock.ts";
+import { TlsFiles } from "../../env/crypto/tls-files.ts";
+import type { GrpcDialer } from "../../env/net/grpc.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { otherIdentity, SourceError } from "../../standby/source.ts";
+import { errors } from "../errors.ts";
+import type { Message } from "../wire/messages.ts";
+import { answerMsMax, MemberLink, RemoteError } from "./member-link.ts";
+
+/** The pause between two rounds over all members. An election takes about a second. */
+const roundPauseMs = 100;
+/** The lowest key. Counting it is the cheapest read. */
+export const firstKey = Uint8Array.of(0);
+
+/** The members of etcd. All calls go to one of them, until it fails. */
+export class EtcdMembers {
+  readonly clock: Clock;
+  readonly settings: StandbySettings;
+  isClosed = false;
+  readonly #dialer: GrpcDialer;
+  readonly #password: () => string;
+  #files: TlsFiles | undefined;
+  /** The newest link, also while it is being opened. */
+  #link: MemberLink | undefined;
+  #opening: Promise<MemberLink> | undefined;
+  #greeted: MemberLink | undefined;
+  #place = -1;
+
+  constructor(settings: StandbySettings, clock: Clock, dialer: GrpcDialer, password: () => string) {
+    this.settings = settings;
+    this.clock = clock;
+    this.#dialer = dialer;
+    this.#password = password;
+  }
+
+  /** The link to which calls go now, if it is open. */
+  get link(): MemberLink | undefined {
+    return this.#greeted?.isRetired === false ? this.#greeted : undefined;
+  }
+
+  /**
+   * Runs `work` on a member that has answered a linearizable read. While members are away, it runs again on the next
+   * one, for a whole round and at least `patienceMs`. Rejects with a SourceError, or with what `work` throws itself.
+   */
+  async ask<Answer>(work: (link: MemberLink) => Promise<Answer>, patienceMs = answerMsMax): Promise<Answer> {
+    const untilMs = this.clock.monotonicMs() + patienceMs;
+    const { length } = this.settings.servers;
+    const problems = new Map<string, string>();
+    for (let tries = 1; !this.isClosed; tries++) {
+      const opening = this.#open();
+      const link = this.#link;
+      try {
+        return await work(await opening);
+      } catch (error) {
+        if (!(error instanceof RemoteError)) throw error;
+        if (!error.isAway) throw this.failureOf(link!, error);
+        link!.retire();
+        problems.set(link!.name, error.message);
+      }
+      if (tries % length !== 0) continue;
+      if (this.clock.monotonicMs() >= untilMs) break;
+      await new Promise<void>((resume) => this.clock.after(roundPauseMs, resume));
+    }
+    const alike = [...Map.groupBy(problems.keys(), (name) => problems.get(name))];
+    const why = this.isClosed
+      ? "the server stops"
+      : alike.map(([text, names]) => `${names.join(", ")}: ${text}`).join(". ");
+    throw new SourceError(
+      "unreachable",
+      `Cannot reach etcd (${why}). Check etcd, the network, and standby.of`,
+    );
+  }
+
+  /** Like `ask`, but halts at a member of another cluster. */
+  askCluster<Answer>(
+    clusterId: string | undefined,
+    work: (link: MemberLink) => Promise<Answer>,
+    patienceMs?: number,
+  ): Promise<Answer> {
+    return this.ask((link) => {
+      if (clusterId === undefined || link.clusterId === clusterId) return work(link);
+      link.retire();
+      throw otherIdentity(link.name, link.clusterId, clusterId);
+    }, patienceMs);
+  }
+
+  failureOf({ name }: MemberLink, { isForbidden, message }: RemoteError): SourceError {
+    const isCompacted = message === errors.compacted.message;
+    if (!isForbidden)
+      return new SourceError("unreachable", `A call of etcd at ${name} has failed: ${message}`, isCompacted);
+    return new SourceError(
+      "halted",
+      `etcd at ${name} refuses the standby: ${message}. The standby needs a user with the role root: set ` +
+        "standby.user and standby.passwordFile, or a standby.cert with that user's name",
+    );
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.#link?.close();
+  }
+
+  #open(): Promise<MemberLink> {
+    if (this.#opening !== undefined && !this.#link!.isRetired) return this.#opening;
+    const { servers, user } = this.settings;
+    const login =
+      user === undefined ? undefined : () => ({ name: user, password: this.#read(this.#password) });
+    const options = { clock: this.clock, dialer: this.#dialer, tls: this.#read(() => this.#tls()), login };
+    this.#place = (this.#place + 1) % servers.length;
+    const link = new MemberLink(servers[this.#place]!, options);
+    this.#link = link;
+    this.#opening = greet(link).then(
+      () => (this.#greeted = link),
+      (error: unknown) => {
+        link.retire();
+        throw error;
+      },
+    );
+    return this.#opening;
+  }
+
+  /** Each connection takes the newest files. Files that are being replaced do not end the use of the old ones. */
+  #tls(): TlsFiles["context"] | undefined {
+    if (this.settings.tls === undefined) return undefined;
+    try {
+      if (this.#files === undefined) this.#files = new TlsFiles(this.settings.tls);
+      else this.#files.reload();
+    } catch (error) {
+      if (this.#files === undefined) throw error;
+    }
+    return this.#files.context;
+  }
+
+  #read<Content>(read: () => Content): Content {
+    try {
+      return read();
+    } catch (error) {
+      throw error instanceof KvraftError ? new SourceError("halted", error.message) : error;
+    }
+  }
+}
+
+async function greet(link: MemberLink): Promise<void> {
+  await link.logIn();
+  const { header, version, isLearner } = await link.call("Status", {});
+  if (isLearner) throw new RemoteError({ kind: "unsent", text: "it is a learner" });
+  link.clusterId = hexOf(header?.clusterId ?? 0n);
+  link.version = version;
+  await newestRevision(link);
+}
+
+export function hexOf(id: bigint): string {
+  return id.toString(16).padStart(16, "0");
+}
+
+export function revisionOf({ header }: Message<"Done">): number {
+  return Number(header?.revision ?? 0);
+}
+
+/** Linearizable. Afterwards the member has applied all that etcd had acknowledged before the call. */
+export async function newestRevision(link: MemberLink): Promise<number> {
+  return revisionOf(await link.call("Range", { key: firstKey, countOnly: true }));
+}

@@ -1,0 +1,66 @@
+/** Questions about etcd as a whole. */
+
+import type { Clock } from "../../env/clock.ts";
+import { code, errors } from "../errors.ts";
+import { firstKey, hexOf, newestRevision } from "./etcd-members.ts";
+import { answerMsMax, type MemberLink, RemoteError, responseOf } from "./member-link.ts";
+
+export const alarmAction = { get: 0, activate: 1, deactivate: 2 } as const;
+/** Under this alarm etcd refuses all writes, and ends no lease. Its member id is free, and names the promotion. */
+export const corruptAlarm = 2;
+
+export interface EtcdState {
+  readonly revision: number;
+  /** Of the last entry that the member has applied. */
+  readonly index: number;
+  readonly term: number;
+  readonly fences: readonly string[];
+}
+
+/** Linearizable. */
+export async function stateOf(link: MemberLink): Promise<EtcdState> {
+  const revision = await newestRevision(link);
+  const { raftAppliedIndex, raftTerm, errors: problems } = await link.call("Status", {});
+  // The list of alarms costs etcd an entry in its log. The status has them too, but only as text.
+  const { alarms } =
+    problems.length === 0 ? { alarms: [] } : await link.call("Alarm", { action: alarmAction.get });
+  const fences = alarms.filter(({ alarm }) => alarm === corruptAlarm).map(({ memberID }) => hexOf(memberID));
+  return { revision, index: Number(raftAppliedIndex), term: Number(raftTerm), fences: fences.sort() };
+}
+
+/** Whether a revision is too old to be read. */
+export async function isCompacted(link: MemberLink, revision: number): Promise<boolean> {
+  try {
+    await link.call("Range", { key: firstKey, countOnly: true, revision });
+    return false;
+  } catch (error) {
+    if (error instanceof RemoteError && error.code === code.outOfRange)
+      return error.message === errors.compacted.message;
+    throw error;
+  }
+}
+
+/** Returns the oldest revision that can be read. It was `known` before. */
+export async function compactRevisionOf(link: MemberLink, known: number, clock: Clock): Promise<number> {
+  // Only a watch tells the number. If its start were not compacted, etcd would load its whole history for it.
+  if (!(await isCompacted(link, known))) return known;
+  const { promise, resolve, reject } = Promise.withResolvers<number>();
+  const told = (bytes: Uint8Array): void => {
+    try {
+      const { canceled, compactRevision } = responseOf("Watch", bytes);
+      if (compactRevision > 0n) resolve(Number(compactRevision));
+      else if (canceled) silent();
+    } catch (error) {
+      reject(error);
+    }
+  };
+  const silent = (): void =>
+    reject(new RemoteError({ kind: "broken", text: "it does not tell its compacted revision" }));
+  const request = { createRequest: { key: firstKey, startRevision: known } };
+  const stream = link.stream("Watch", request, told, (error) => (error ? reject(error) : silent()));
+  const timer = clock.after(answerMsMax, silent);
+  return promise.finally(() => {
+    timer.cancel();
+    stream.close();
+  });
+}

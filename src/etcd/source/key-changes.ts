@@ -1,0 +1,144 @@
+import type { StateChange } from "../../kv/history/state-change.ts";
+import { divergence, type FeedStart } from "../../standby/source.ts";
+import type { EtcdMembers } from "./etcd-members.ts";
+import { type EtcdState, isCompacted, stateOf } from "./etcd-state.ts";
+import { KeyWatch } from "./key-watch.ts";
+import type { MemberLink } from "./member-link.ts";
+import { digestOf, type KeyChange, putsOfDigest, type WholeRevision } from "./revisions.ts";
+
+const batchBytesMax = 2 * 1024 * 1024;
+/** What a change counts besides its key and value. */
+const changeBytes = 256;
+/** The event loop runs after this many steps of a long revision. */
+const stepsPerTurn = 8;
+
+/** The revisions of one watch, without a gap, and only if they continue the history that the standby has. */
+export class KeyChanges {
+  readonly watch: KeyWatch;
+  /** etcd, just before the watch began. */
+  readonly state: EtcdState;
+  /** The last revision that was taken whole, and its digest. */
+  revision: number;
+  digest: number;
+  /** Whether etcd is known to have the standby's history. */
+  isProven: boolean;
+  readonly #members: EtcdMembers;
+  /** The watch begins with the standby's last revision, so that the two can be compared. */
+  #awaitsRepetition: boolean;
+  /** The revision that comes next, and how many of its changes were taken. */
+  #next: WholeRevision | undefined;
+  #taken = 0;
+
+  /** Rejects with a SourceError. Calls `wake` when there is something to take, or the watch has failed. */
+  static open(members: EtcdMembers, from: FeedStart | undefined, wake: () => void): Promise<KeyChanges> {
+    return members.askCluster(from?.clusterId, async (link) => {
+      const state = await stateOf(link);
+      if (from !== undefined) checkNotRestored(from, state);
+      const changes = new KeyChanges(members, link, state, from, wake);
+      // Then the repetition may be empty, and an empty one never comes.
+      if (!changes.isProven && putsOfDigest(changes.digest) === 0)
+        changes.isProven = await changes.#isAtCompaction().catch((error: unknown) => {
+          changes.watch.close();
+          throw error;
+        });
+      return changes;
+    });
+  }
+
+  private constructor(
+    members: EtcdMembers,
+    link: MemberLink,
+    state: EtcdState,
+    from: FeedStart | undefined,
+    wake: () => void,
+  ) {
+    this.#members = members;
+    this.state = state;
+    this.revision = from?.revision ?? state.revision;
+    this.digest = from?.position.digest ?? 0;
+    this.isProven = this.digest === 0;
+    this.#awaitsRepetition = from !== undefined;
+    this.watch = new KeyWatch(members, link, from?.revision ?? state.revision + 1, wake);
+  }
+
+  /** Whether only a part of the next revision was taken. */
+  get isWithinRevision(): boolean {
+    return this.#taken > 0;
+  }
+
+  get hasMore(): boolean {
+    return this.#next !== undefined || this.watch.hasMore;
+  }
+
+  /**
+   * Returns a batch of changes. With `isHeld`, it begins no revision. The end of a divided revision is a batch of its own,
+   * so that a seed can drop all batches of one revision. Rejects with a SourceError.
+   */
+  async take(isHeld: boolean, untilMs: number): Promise<StateChange[]> {
+    const { clock } = this.#members;
+    const changes: StateChange[] = [];
+    const isRest = this.isWithinRevision;
+    let last: WholeRevision | undefined;
+    for (let bytes = 0, steps = 0; bytes < batchBytesMax && this.hasMore; ) {
+      const next = this.#next;
+      if (next === undefined) {
+        const whole = this.watch.take();
+        if (whole === undefined && this.watch.isInResponse && ++steps % stepsPerTurn === 0) {
+          if (changes.length > 0 || clock.monotonicMs() >= untilMs) break;
+          await new Promise<void>((resume) => clock.soon(resume));
+        }
+        if (whole === undefined) continue;
+        if (this.#awaitsRepetition && (await this.#isRepetition(whole))) continue;
+        if (whole.revision !== this.revision + 1)
+          throw divergence(`etcd's history goes from revision ${this.revision} to ${whole.revision}`);
+        this.#next = whole;
+        continue;
+      }
+      if (isHeld && !isRest) break;
+      if (this.#taken === 0)
+        changes.push({ kind: "revision", revision: next.revision, wallMs: clock.wallMs() });
+      do {
+        const change = next.changes[this.#taken++]!;
+        changes.push(change);
+        bytes += changeBytes + change.key.length + (change.kind === "put" ? change.record.value.length : 0);
+      } while (this.#taken < next.changes.length && bytes < batchBytesMax);
+      if (this.#taken < next.changes.length) break;
+      [last, this.revision, this.#next, this.#taken] = [next, next.revision, undefined, 0];
+      if (isRest) break;
+    }
+    if (last !== undefined) this.digest = digestOf(last.changes);
+    return changes;
+  }
+
+  async #isRepetition({ revision, changes }: WholeRevision): Promise<boolean> {
+    const isRepetition = revision === this.revision;
+    if (this.digest !== 0 && !(await this.#isSame(isRepetition ? changes : [])))
+      throw divergence(`etcd's revision ${this.revision} differs from the standby's, so etcd was restored`);
+    this.isProven = true;
+    this.#awaitsRepetition = false;
+    return isRepetition;
+  }
+
+  async #isSame(changes: readonly KeyChange[]): Promise<boolean> {
+    const digest = digestOf(changes);
+    if (digest === this.digest) return true;
+    return putsOfDigest(digest) === putsOfDigest(this.digest) && this.#isAtCompaction();
+  }
+
+  #isAtCompaction(): Promise<boolean> {
+    return this.#members.askCluster(this.watch.link.clusterId, (link) =>
+      isCompacted(link, this.revision - 1),
+    );
+  }
+}
+
+/** A restored etcd keeps its ids, and a watch would silently go on with its new history. */
+function checkNotRestored({ revision, position }: FeedStart, state: EtcdState): void {
+  const numbers = [
+    ["revision", revision, state.revision],
+    ["Raft term", position.term, state.term],
+    ["Raft index", position.index, state.index],
+  ] as const;
+  for (const [name, had, has] of numbers)
+    if (has < had) throw divergence(`etcd's ${name} has fallen from ${had} to ${has}, so etcd was restored`);
+}

@@ -1,0 +1,71 @@
+import type { StateChange } from "../../kv/history/state-change.ts";
+import { ttlMsMax } from "../../kv/state-limits.ts";
+import { SourceError } from "../../standby/source.ts";
+import { idOf, leaseOf } from "../kv/translation.ts";
+import type { MemberLink } from "./member-link.ts";
+
+/** So many leases are asked for their times to live at once. */
+const askedAtOnce = 64;
+
+/** Finds the changes of etcd's leases, which make no events. */
+export class LeaseList {
+  /** The leases of the last list. Undefined before the first one. */
+  #listed: ReadonlySet<string> | undefined;
+  /** Those that keys have named since. The standby has made them, perhaps as placeholders. */
+  readonly #used = new Set<string>();
+
+  use(lease: string): void {
+    this.#used.add(lease);
+  }
+
+  /**
+   * Returns the changes since the last list that was kept, or with `isWhole` all leases. The member must have just answered
+   * a linearizable read. An id can be granted again with another time to live, which only a whole list shows.
+   */
+  async read(link: MemberLink, isWhole: boolean, used: readonly string[]): Promise<ListedLeases> {
+    const before = isWhole ? undefined : this.#listed;
+    const { leases } = await link.call("LeaseLeases", {});
+    const listed = new Set(leases.map(({ ID }) => leaseOf(ID)));
+    const changes: StateChange[] = before === undefined ? [{ kind: "forget leases" }] : [];
+    const unknown = [...listed].filter((id) => !before?.has(id));
+    for (let at = 0; at < unknown.length; at += askedAtOnce)
+      await Promise.all(
+        unknown.slice(at, at + askedAtOnce).map(async (id) => {
+          const ttlMs = await ttlOf(link, id);
+          if (ttlMs === 0) listed.delete(id);
+          else changes.push({ kind: "lease", id, ttlMs });
+        }),
+      );
+    if (before !== undefined)
+      for (const id of new Set([...before, ...used]))
+        if (!listed.has(id)) changes.push({ kind: "lease", id, ttlMs: 0 });
+    const keep = (): void => {
+      this.#listed = listed;
+    };
+    return { changes, keep };
+  }
+
+  /** Call it before the linearizable read. A lease that a key names later may be missing from the list, and yet be alive. */
+  takeUsed(): string[] {
+    const used = [...this.#used];
+    this.#used.clear();
+    return used;
+  }
+}
+
+export interface ListedLeases {
+  readonly changes: readonly StateChange[];
+  /** Notes that the standby gets them. */
+  keep(): void;
+}
+
+/** Returns 0 if the lease has ended. */
+async function ttlOf(link: MemberLink, id: string): Promise<number> {
+  const ttlMs = Number((await link.call("LeaseTimeToLive", { ID: idOf(id) })).grantedTTL) * 1000;
+  if (ttlMs <= ttlMsMax) return ttlMs;
+  throw new SourceError(
+    "halted",
+    `The standby has halted: the lease ${id} of etcd lives for over 10 years, which is more than kvraft allows. Give its ` +
+      "keys another lease or none, and revoke it",
+  );
+}

@@ -1,0 +1,254 @@
+import type { Clock } from "../../env/clock.ts";
+import type { TlsContext } from "../../env/crypto/tls.ts";
+import type { GrpcChannel, GrpcDialer, GrpcEnd, GrpcExchange, GrpcMetadata } from "../../env/net/grpc.ts";
+import { type Address, formatAddress } from "../../lib/address.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { code, errors } from "../errors.ts";
+import { decode } from "../wire/decode.ts";
+import { encode } from "../wire/encode.ts";
+import type { Draft, Message, MessageName } from "../wire/messages.ts";
+
+/** The methods that a standby calls, each with its service, its request and its response. */
+const remoteMethods = {
+  Range: ["KV", "RangeRequest", "RangeResponse"],
+  Put: ["KV", "PutRequest", "PutResponse"],
+  DeleteRange: ["KV", "DeleteRangeRequest", "DeleteRangeResponse"],
+  Txn: ["KV", "TxnRequest", "TxnResponse"],
+  Compact: ["KV", "CompactionRequest", "Done"],
+  Watch: ["Watch", "WatchRequest", "WatchResponse"],
+  LeaseGrant: ["Lease", "LeaseGrantRequest", "LeaseGrantResponse"],
+  LeaseRevoke: ["Lease", "LeaseRevokeRequest", "Done"],
+  LeaseKeepAlive: ["Lease", "LeaseKeepAliveRequest", "LeaseKeepAliveResponse"],
+  LeaseTimeToLive: ["Lease", "LeaseTimeToLiveRequest", "LeaseTimeToLiveResponse"],
+  LeaseLeases: ["Lease", "Nothing", "LeaseLeasesResponse"],
+  Authenticate: ["Auth", "AuthenticateRequest", "AuthenticateResponse"],
+  AuthStatus: ["Auth", "Nothing", "AuthStatusResponse"],
+  Status: ["Maintenance", "Nothing", "StatusResponse"],
+  Alarm: ["Maintenance", "AlarmRequest", "AlarmResponse"],
+  Snapshot: ["Maintenance", "Nothing", "SnapshotResponse"],
+} as const satisfies Record<string, readonly [string, MessageName, MessageName]>;
+
+export type RemoteMethod = keyof typeof remoteMethods;
+export type RemoteRequest<Method extends RemoteMethod> = Draft<(typeof remoteMethods)[Method][1]>;
+export type RemoteResponse<Method extends RemoteMethod> = Message<(typeof remoteMethods)[Method][2]>;
+
+/** A member that needs longer for a small call is taken to be away. */
+export const answerMsMax = 3_000;
+/** etcd's newer versions say this when a token is older than a change of the users. */
+const oldTokenText = "etcdserver: revision of auth store is old";
+/** A member without a leader then refuses a call at once, and ends its streams. */
+const needsLeader = { hasleader: "true" };
+
+/** A call of etcd that has failed. */
+export class RemoteError extends Error {
+  readonly end: GrpcEnd;
+
+  constructor(end: GrpcEnd) {
+    super(end.text);
+    this.end = end;
+  }
+
+  /** Undefined if etcd has not answered. */
+  get code(): number | undefined {
+    return this.end.kind === "status" ? this.end.code : undefined;
+  }
+
+  /** Whether another member may do better. */
+  get isAway(): boolean {
+    // A member that stops cancels its calls, and Raft's own errors have no code.
+    const codes: unknown[] = [
+      undefined,
+      code.unavailable,
+      code.canceled,
+      code.deadlineExceeded,
+      code.unknown,
+    ];
+    return codes.includes(this.code);
+  }
+
+  /** Whether the member was away before the call could have an effect. */
+  get isUnsent(): boolean {
+    return this.end.kind === "unsent" || this.message === errors.noLeader.message;
+  }
+
+  /** Whether etcd has users on, and does not accept the caller. */
+  get isForbidden(): boolean {
+    return (
+      this.code === code.unauthenticated ||
+      this.code === code.permissionDenied ||
+      [errors.userEmpty.message, errors.authFailed.message, oldTokenText].includes(this.message)
+    );
+  }
+}
+
+export interface MemberOptions {
+  readonly clock: Clock;
+  readonly dialer: GrpcDialer;
+  readonly tls: TlsContext | undefined;
+  readonly login: (() => { readonly name: string; readonly password: string }) | undefined;
+}
+
+/** A connection to one member of etcd. Its calls reject with a RemoteError. */
+export class MemberLink {
+  readonly name: string;
+  /** Both are known after the first calls. */
+  clusterId = "";
+  version = "";
+  /** Whether new calls should go to another link. */
+  isRetired = false;
+  readonly #address: Address;
+  readonly #options: MemberOptions;
+  readonly #channel: GrpcChannel;
+  #metadata: GrpcMetadata = needsLeader;
+  #login: Promise<void> | undefined;
+  #openCalls = 0;
+
+  constructor(address: Address, options: MemberOptions) {
+    this.name = formatAddress(address);
+    this.#address = address;
+    this.#options = options;
+    this.#channel = options.dialer.connect(address, options.tls, () => this.retire());
+  }
+
+  /** The user as whom etcd may take the standby by its certificate. */
+  get certificateName(): string | undefined {
+    return this.#options.tls?.own?.name;
+  }
+
+  /** Calls as the standby's user, and logs in again if the token has expired. */
+  async call<Method extends RemoteMethod>(
+    method: Method,
+    request: RemoteRequest<Method>,
+    timeoutMs = answerMsMax,
+  ): Promise<RemoteResponse<Method>> {
+    const metadata = this.#metadata;
+    try {
+      return await this.send(method, request, metadata, timeoutMs);
+    } catch (error) {
+      if (!(error instanceof RemoteError && error.isForbidden) || this.#options.login === undefined)
+        throw error;
+      if (metadata === this.#metadata) await this.logIn();
+      return this.send(method, request, this.#metadata, timeoutMs);
+    }
+  }
+
+  /** Calls without the standby's token. */
+  send<Method extends RemoteMethod>(
+    method: Method,
+    request: RemoteRequest<Method>,
+    metadata: GrpcMetadata,
+    timeoutMs: number,
+  ): Promise<RemoteResponse<Method>> {
+    const { promise, resolve, reject } = Promise.withResolvers<RemoteResponse<Method>>();
+    let response: Bytes | undefined;
+    const ended = (end: GrpcEnd): void => {
+      timer.cancel();
+      if (--this.#openCalls === 0 && this.isRetired) this.#channel.close();
+      if (end.kind !== "status" || end.code !== code.ok) return reject(new RemoteError(end));
+      try {
+        resolve(responseOf(method, response));
+      } catch (error) {
+        reject(error);
+      }
+    };
+    const message = (bytes: Bytes): void => {
+      response = bytes;
+    };
+    this.#openCalls++;
+    const exchange = start(
+      this.#channel,
+      method,
+      request,
+      { ...needsLeader, ...metadata },
+      { message, ended },
+    );
+    const timer = this.#options.clock.after(timeoutMs, () => {
+      exchange.cancel();
+      ended({ kind: "broken", text: `it has not answered within ${Math.round(timeoutMs)} ms` });
+    });
+    return promise;
+  }
+
+  /** Uses a connection of its own, so that much data delays no call. */
+  stream<Method extends RemoteMethod>(
+    method: Method,
+    request: RemoteRequest<Method>,
+    message: (bytes: Bytes) => void,
+    ended: (error: RemoteError | undefined) => void,
+  ): MemberStream {
+    const channel = this.#options.dialer.connect(this.#address, this.#options.tls, () => {});
+    const exchange = start(channel, method, request, this.#metadata, {
+      message,
+      ended: (end) => ended(end.kind === "status" && end.code === code.ok ? undefined : new RemoteError(end)),
+    });
+    const close = (): void => {
+      exchange.cancel();
+      channel.close();
+    };
+    return { exchange, close };
+  }
+
+  logIn(): Promise<void> {
+    this.#login ??= this.#authenticate().finally(() => {
+      this.#login = undefined;
+    });
+    return this.#login;
+  }
+
+  /** The calls under way still get their answers. */
+  retire(): void {
+    this.isRetired = true;
+    if (this.#openCalls === 0) this.#channel.close();
+  }
+
+  close(): void {
+    this.isRetired = true;
+    this.#channel.close();
+  }
+
+  async #authenticate(): Promise<void> {
+    const login = this.#options.login?.();
+    if (login === undefined) return;
+    try {
+      const { token } = await this.send("Authenticate", login, {}, answerMsMax);
+      this.#metadata = { ...needsLeader, token };
+    } catch (error) {
+      if (!(error instanceof RemoteError) || error.message !== errors.authNotEnabled.message) throw error;
+      this.#metadata = needsLeader;
+    }
+  }
+}
+
+export interface MemberStream {
+  readonly exchange: GrpcExchange;
+  close(): void;
+}
+
+function start<Method extends RemoteMethod>(
+  channel: GrpcChannel,
+  method: Method,
+  request: RemoteRequest<Method>,
+  metadata: GrpcMetadata,
+  handler: Parameters<GrpcChannel["call"]>[3],
+): GrpcExchange {
+  const [service, input] = remoteMethods[method];
+  const bytes = input === "Nothing" ? emptyBytes : encode(input, request as Draft<typeof input>);
+  return channel.call(`/etcdserverpb.${service}/${method}`, metadata, bytes, handler);
+}
+
+export function responseOf<Method extends RemoteMethod>(
+  method: Method,
+  bytes: Bytes | undefined,
+): RemoteResponse<Method> {
+  try {
+    if (bytes === undefined) throw new DecodeError("there is none");
+    return decode(remoteMethods[method][2], bytes) as RemoteResponse<Method>;
+  } catch (error) {
+    throw error instanceof DecodeError ? unreadable(error) : error;
+  }
+}
+
+export function unreadable({ message }: DecodeError): RemoteError {
+  return new RemoteError({ kind: "broken", text: `its answer cannot be read: ${message}` });
+}

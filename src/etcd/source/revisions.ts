@@ -1,0 +1,125 @@
+/** Turns the events of etcd into changes of a standby. */
+import type { StateChange } from "../../kv/history/state-change.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
+import { keyAsMapKey } from "../../kv/lease/lease-table.ts";
+import { type Bytes, compareBytes, toUtf8 } from "../../lib/bytes.ts";
+import { crc32 } from "../../lib/checksum.ts";
+import { ByteReader, DecodeError } from "../../lib/codec.ts";
+import { leaseOf } from "../kv/translation.ts";
+import { decode } from "../wire/decode.ts";
+import { wireType } from "../wire/layouts.ts";
+import type { Message } from "../wire/messages.ts";
+import { messages } from "../wire/schema.ts";
+
+export type KeyChange = Extract<StateChange, { readonly kind: "put" | "delete" }>;
+
+/** Has each key once. */
+export interface WholeRevision {
+  readonly revision: number;
+  readonly changes: readonly KeyChange[];
+}
+
+const eventsTag = messages.WatchResponse.events[0] * 8 + wireType.delimited;
+/** A long revision lets the event loop run after this many events. */
+const eventsPerStep = 1024;
+/** A digest has this range for the deletions, and above it 32 bits for the puts. */
+const deletionsRange = 2 ** 20;
+const digestedDeletionsMax = 1024;
+
+export function recordOf({
+  value,
+  createRevision,
+  modRevision,
+  version,
+  lease,
+}: Message<"KeyValue">): KeyRecord {
+  const record = {
+    value,
+    created: Number(createRevision),
+    modified: Number(modRevision),
+    count: Number(version),
+  };
+  return lease === 0n ? record : { ...record, lease: leaseOf(lease) };
+}
+
+/** An event does not tell the time to live of its lease. The list of leases brings that. */
+export function changeOfEvent(isDeletion: boolean, kv: Message<"KeyValue">): KeyChange {
+  const { key } = kv;
+  return isDeletion
+    ? { kind: "delete", key }
+    : { kind: "put", key, record: recordOf(kv), ttlMs: 0, isPinned: false };
+}
+
+/** Splits a WatchResponse before its events, which come last. One may have millions, so they are decoded in steps. */
+export function splitResponse(bytes: Bytes): {
+  readonly head: Message<"WatchResponse">;
+  readonly events: Bytes;
+} {
+  let at = 0;
+  const skipNumber = (): number => {
+    let number = 0;
+    for (let scale = 1; at < bytes.length; scale *= 128) {
+      number += (bytes[at]! & 0x7f) * scale;
+      if (bytes[at++]! < 0x80) break;
+    }
+    return number;
+  };
+  while (at < bytes.length && bytes[at] !== eventsTag) {
+    const isDelimited = skipNumber() % 8 === wireType.delimited;
+    const length = skipNumber();
+    if (isDelimited) at += length;
+  }
+  return { head: decode("WatchResponse", bytes.subarray(0, at)), events: bytes.subarray(at) };
+}
+
+/** Yields the revisions in the events of one response, and undefined between the steps of a long one. Throws DecodeError. */
+export function* revisionsIn(events: Bytes): Generator<WholeRevision | undefined, void> {
+  const reader = new ByteReader(events);
+  let revision = 0;
+  let changes: KeyChange[] = [];
+  let isAscending = true;
+  while (reader.remaining > 0) {
+    if (reader.u8() !== eventsTag) throw new DecodeError("a field follows the events");
+    const { type, kv } = decode("Event", reader.bytes());
+    if (kv === undefined) throw new DecodeError("an event has no key");
+    if (Number(kv.modRevision) !== revision && changes.length > 0) {
+      yield { revision, changes: isAscending ? changes : yield* lastOfEachKey(changes) };
+      changes = [];
+      isAscending = true;
+    }
+    revision = Number(kv.modRevision);
+    isAscending &&= changes.length === 0 || compareBytes(changes.at(-1)!.key, kv.key) < 0;
+    if (changes.push(changeOfEvent(type !== 0, kv)) % eventsPerStep === 0) yield undefined;
+  }
+  if (changes.length > 0) yield { revision, changes: isAscending ? changes : yield* lastOfEachKey(changes) };
+}
+
+/** A transaction of etcd can put a key and delete it. A key of kvraft has one version in a revision. */
+export function* lastOfEachKey(changes: readonly KeyChange[]): Generator<undefined, KeyChange[]> {
+  const seen = new Set<string>();
+  const kept: KeyChange[] = [];
+  for (let at = changes.length - 1; at >= 0; at--) {
+    const change = changes[at]!;
+    if (seen.size < seen.add(keyAsMapKey(change.key)).size) kept.push(change);
+    if (at % eventsPerStep === eventsPerStep - 1) yield undefined;
+  }
+  return kept.reverse();
+}
+
+/** Is 0 for no changes, which means unknown. */
+export function digestOf(changes: readonly KeyChange[]): number {
+  let [puts, deletions, deletionCount] = [0, 0, 0];
+  for (const change of changes) {
+    if (change.kind === "put") {
+      const { value, created, count, lease } = change.record;
+      const life = toUtf8(`${change.key.length} ${created} ${count} ${lease}`);
+      puts = crc32(value, crc32(change.key, crc32(life, puts)));
+    } else if (++deletionCount <= digestedDeletionsMax) deletions = crc32(change.key, deletions);
+  }
+  return puts * deletionsRange + ((deletions + deletionCount) % deletionsRange);
+}
+
+/** The part of a digest that survives a compaction at its revision. Older versions of etcd then drop the deletions. */
+export function putsOfDigest(digest: number): number {
+  return Math.floor(digest / deletionsRange);
+}

@@ -1,0 +1,342 @@
+import { afterAll, expect, test } from "bun:test";
+import { NodeGrpc } from "../../../../src/env/net/node-grpc.ts";
+import { realEnv } from "../../../../src/env/real-env.ts";
+import { EtcdSource } from "../../../../src/etcd/source/etcd-source.ts";
+import { decodeUserRow } from "../../../../src/kv/users/user-rows.ts";
+import { TestCa } from "../../../cluster/tls/certificates.ts";
+import { prefix, textOf } from "../../etcd/clients.ts";
+import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { until } from "../../wait.ts";
+import { newPath, olderReleases } from "../etcd-snapshots.ts";
+import { RealEtcd } from "./real-etcd.ts";
+import { quick } from "./standbys.ts";
+
+// Goal: the source of a standby tells all of a real etcd and nothing else, whatever happens to that etcd.
+
+afterAll(cleanUp);
+
+const attempt = "f000000000000001";
+
+/** Keeps what a feed tells, as a standby would. */
+class Copy {
+  keys = new Map();
+  leases = new Map();
+  users = [{ kind: "meta", isEnabled: false, revision: 0, lastPrincipal: 0, resets: [] }];
+  batches = [];
+  start;
+  current;
+  failure;
+  /** A path for which all messages of etcd are dropped. */
+  muted;
+  calls = [];
+  #feed;
+
+  constructor(etcd, settings = {}) {
+    const env = realEnv();
+    const real = new NodeGrpc(env.clock);
+    const connect = (...words) => {
+      const channel = real.connect(...words);
+      const call = (path, metadata, request, handler) => {
+        const name = path.split("/").at(-1);
+        this.calls.push(name);
+        const exchange = channel.call(path, metadata, request, {
+          message: (bytes) => {
+            if (this.muted === name) return;
+            seen.receivedBytes += bytes.length;
+            handler.message(bytes);
+          },
+          ended: handler.ended,
+        });
+        const seen = { receivedBytes: 0 };
+        for (const method of ["pause", "resume", "cancel"]) seen[method] = () => exchange[method]();
+        return seen;
+      };
+      return { call, close: () => channel.close() };
+    };
+    const all = { of: `${etcd.urls}`, kind: "etcd", servers: etcd.servers, tls: etcd.tls, ...settings };
+    this.source = new EtcdSource(all, { ...env, grpc: { connect } }, () => "pw-root", temporaryFolder());
+  }
+
+  async seed() {
+    using snapshot = await this.source.snapshot(temporaryFolder(), () => {});
+    this.start = { clusterId: snapshot.clusterId, revision: snapshot.revision, position: snapshot.position };
+    this.keys = await this.keysAt(snapshot.revision);
+    this.follow();
+    await this.caughtUp();
+  }
+
+  follow() {
+    const users = () => ({
+      meta: this.users.find(({ kind }) => kind === "meta"),
+      byName: new Map(this.users.filter(({ kind }) => kind === "user").map((user) => [user.name, user])),
+    });
+    const feed = this.source.openFeed(this.start, { users });
+    [this.#feed, this.failure] = [feed, undefined];
+    void (async () => {
+      for (;;) this.#apply(await feed.next());
+    })().catch((error) => {
+      if (this.#feed === feed) this.failure = error;
+    });
+  }
+
+  stop() {
+    this.#feed.close();
+    this.#feed = undefined;
+  }
+
+  /** Waits until the copy has what etcd had at this call. A feed that cannot reach etcd is opened again. */
+  async caughtUp() {
+    const sinceMs = performance.now();
+    await until("the copy is current", () => {
+      if (this.failure?.trouble?.kind === "unreachable") this.follow();
+      if (this.failure !== undefined) throw this.failure;
+      return this.current?.atMs > sinceMs;
+    });
+  }
+
+  async isEqual() {
+    await this.caughtUp();
+    expect(this.keys).toEqual(await this.keysAt((await this.source.describe()).mark));
+  }
+
+  async keysAt(revision) {
+    const keys = new Map();
+    for (let start = new Uint8Array(); start !== undefined; ) {
+      const { rows, next } = await this.source.page(revision, start);
+      for (const { key, record } of rows) keys.set(textOf(key), record);
+      start = next;
+    }
+    return keys;
+  }
+
+  user(name) {
+    return this.users.find((row) => row.kind === "user" && row.name === name);
+  }
+
+  #apply(batch) {
+    this.batches.push({ ...batch, changes: batch.changes.length });
+    for (const change of batch.changes) {
+      if (change.kind === "revision") expect(change.revision).toBe(++this.start.revision);
+      else if (change.kind === "put") this.keys.set(textOf(change.key), change.record);
+      else if (change.kind === "delete") this.keys.delete(textOf(change.key));
+      else if (change.kind === "forget leases") this.leases.clear();
+      else if (change.kind === "users")
+        this.users = change.rows.map(({ key, value }) => decodeUserRow(key, value));
+      else if (change.ttlMs === 0) this.leases.delete(change.id);
+      else this.leases.set(change.id, change.ttlMs);
+    }
+    this.start.position = batch.position ?? this.start.position;
+    this.current = batch.current ?? this.current;
+  }
+
+  [Symbol.dispose]() {
+    this.source.close();
+  }
+}
+
+const put = (key, value = "v") => ({ requestPut: { key, value } });
+const remove = (key, rangeEnd = "") => ({ requestDeleteRange: { key, rangeEnd } });
+
+for (const version of [undefined, "debian", ...olderReleases]) {
+  const name = `etcd ${version ?? "3.7"}`;
+
+  test(`${name}: keys, leases and compactions arrive, and a fence completes them`, async () => {
+    await using etcd = await RealEtcd.start({ version, flags: quick });
+    const client = etcd.client();
+    await client.call("Txn", { success: [put("b"), put("a")] });
+    using copy = new Copy(etcd);
+    await copy.seed();
+    await client.call("LeaseGrant", { ID: 1, TTL: 100 });
+    await client.call("LeaseGrant", { ID: -2n, TTL: 200 });
+    await client.call("LeaseGrant", { ID: 3, TTL: 300 });
+    await client.call("Put", { key: "leased", value: Buffer.alloc(1_000_000), lease: 3 });
+    await client.call("Txn", { success: [put("twice"), remove("tw", "\0")] });
+    await client.call("Txn", { success: [remove("b", "\0"), put("b", "again")] });
+    const { header } = await client.call("Put", { key: "leased", lease: 3 });
+    await copy.isEqual();
+    await client.call("LeaseRevoke", { ID: 3 });
+    await client.call("Compact", { revision: header.revision });
+    await until("the compaction is known", () => copy.current.compactRevision === Number(header.revision));
+    const leases = { "0000000000000001": 100_000, fffffffffffffffe: 200_000 };
+    await until("the leases are known", () => Bun.deepEquals(Object.fromEntries(copy.leases), leases));
+    const reads = ["Range", "Status", "Snapshot", "Watch", "AuthStatus", "LeaseLeases", "LeaseTimeToLive"];
+    expect(new Set(copy.calls)).toEqual(new Set(reads));
+
+    await client.call("LeaseRevoke", { ID: 1 });
+    await client.call("LeaseGrant", { ID: 1, TTL: 111 });
+    await client.call("UserAdd", { name: "late", password: "pw" });
+    await client.call("Put", { key: "last" });
+    await copy.source.fence(attempt, undefined, copy.start.clusterId);
+    await until("the fence is named", () => copy.current.fences.length > 0);
+    expect(copy.current).toMatchObject({ role: "fenced", fences: [attempt] });
+    expect(Object.fromEntries(copy.leases)).toEqual({ ...leases, "0000000000000001": 111_000 });
+    expect([copy.keys.has("last"), copy.user("late")?.hash]).toEqual([true, expect.stringMatching(/^\$2/)]);
+    await expect(client.call("Put", { key: "refused" })).rejects.toThrow("corrupt cluster");
+    expect(await copy.source.present()).toMatchObject({ role: "fenced", fences: [attempt] });
+
+    await copy.source.lift("0000000000000007");
+    expect((await copy.source.describe()).fences).toEqual([attempt]);
+    await copy.source.lift(attempt);
+    await client.call("Put", { key: "taken" });
+    await copy.isEqual();
+    expect(copy.current).toMatchObject({ role: "primary", fences: [] });
+  });
+
+  test(`${name}: a feed resumes at the compacted revision, and halts behind it`, async () => {
+    await using etcd = await RealEtcd.start({ version, flags: quick });
+    const client = etcd.client();
+    using copy = new Copy(etcd);
+    await copy.seed();
+    const compact = ({ header }) => client.call("Compact", { revision: header.revision, physical: true });
+    for (const success of [[put("a"), put("b")], [remove("a")], [remove("b"), put("c")]]) {
+      const last = await client.call("Txn", { success });
+      await copy.caughtUp();
+      copy.stop();
+      await compact(last);
+      copy.follow();
+      await copy.isEqual();
+    }
+    copy.stop();
+    await compact(await client.call("DeleteRange", { key: "c" }));
+    copy.follow();
+    await expect(copy.caughtUp()).rejects.toMatchObject({
+      trouble: { kind: "diverged", text: expect.stringContaining("compacted its history up to revision 5") },
+    });
+  });
+
+  test(`${name}: users arrive by name, and an expired token is replaced`, async () => {
+    await using etcd = await RealEtcd.start({ version, flags: [...quick, "--auth-token-ttl=1"] });
+    const client = etcd.client();
+    using stranger = new Copy(etcd);
+    using copy = new Copy(etcd, { user: "root" });
+    await copy.seed();
+    await client.enableUsers("mia");
+    await until("users are on", () => copy.users.some(({ isEnabled }) => isEnabled));
+    await expect(stranger.source.describe()).rejects.toMatchObject({
+      trouble: { kind: "halted", text: expect.stringContaining("set standby.user") },
+    });
+    const [mia, root] = [copy.user("mia"), copy.user("root")];
+    copy.stop();
+    await Bun.sleep(2_500);
+    client.headers = {};
+    await client.logIn("root");
+    await client.call("UserChangePassword", { name: "mia", password: "another" });
+    await client.call("UserAdd", { name: "ada", password: "pw" });
+    copy.follow();
+    await copy.source.fence(attempt, undefined, copy.start.clusterId);
+    await until("the fence is named", () => copy.current.fences.length > 0);
+    expect([copy.user("ada"), copy.user("mia"), copy.user("root")]).toMatchObject([
+      { principal: 3 },
+      { principal: mia.principal, generation: mia.generation + 1, roles: ["app"] },
+      root,
+    ]);
+  });
+}
+
+test("a feed goes on through an election, a cut, a pause, a defragmentation and a restart, with mutual TLS", async () => {
+  const ca = await TestCa.make(temporaryFolder());
+  await using etcd = await RealEtcd.start({
+    size: 3,
+    tls: await ca.server(["root", "localhost", "127.0.0.1"]),
+  });
+  using copy = new Copy(etcd);
+  await copy.seed();
+  let count = 0;
+  const write = async (index) => {
+    const client = etcd.client(index);
+    // etcd waits for seconds before it fails a write that it has passed to a lost leader.
+    const attempt = () =>
+      Promise.race([client.call("Put", { key: `k${count++}` }).catch(() => {}), Bun.sleep(500)]);
+    for (let done = 0; done < 20; done++) await until("a write is taken", attempt);
+    await copy.isEqual();
+  };
+  const faults = [
+    [(index) => etcd.cutOff(index), () => etcd.cutOff()],
+    [(index) => etcd.signal(index, "SIGSTOP"), (index) => etcd.signal(index, "SIGCONT")],
+    [(index) => etcd.kill(index), (index) => etcd.restart(index)],
+    [(index) => etcd.kill(index, "SIGTERM"), (index) => etcd.restart(index)],
+    [() => etcd.ctl("defrag"), () => {}],
+  ];
+  for (const [begin, end] of faults) {
+    const index = await copy.source.members.ask(async ({ name }) => etcd.addresses.indexOf(name));
+    await begin(index);
+    await write((index + 1) % 3);
+    end(index);
+    await etcd.awaitHealthy();
+  }
+
+  using forged = new Copy(etcd, {
+    tls: { ...(await (await TestCa.make(temporaryFolder())).client("root")), ca: ca.ca },
+  });
+  using plain = new Copy(etcd, { tls: undefined });
+  using trusting = new Copy(etcd, { tls: { ...etcd.tls, ca: (await TestCa.make(temporaryFolder())).ca } });
+  const failures = [forged, plain, trusting].map(({ source }) =>
+    source.describe().catch(({ message }) => message),
+  );
+  expect(await Promise.all(failures)).toEqual(
+    ["accepts the certificate", "a port for clients without TLS", "not signed by a trusted CA"].map((text) =>
+      expect.stringContaining(text),
+    ),
+  );
+});
+
+test("a silent watch is not called current, and is replaced", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  using copy = new Copy(etcd);
+  await copy.seed();
+  copy.muted = "Watch";
+  await etcd.client().call("Put", { key: "unseen" });
+  const [writtenMs, watches] = [
+    performance.now(),
+    () => copy.calls.filter((name) => name === "Watch").length,
+  ];
+  const before = watches();
+  await until("another watch begins", () => watches() > before);
+  expect(copy.current.atMs).toBeLessThan(writtenMs);
+  copy.muted = undefined;
+  await copy.isEqual();
+});
+
+test("a long deletion comes in parts, and only the last has a position", async () => {
+  await using etcd = await RealEtcd.start({ flags: [...quick, "--max-txn-ops=1000"] });
+  const client = etcd.client();
+  for (let group = 0; group < 30; group++)
+    await client.call("Txn", { success: Array.from({ length: 1000 }, (_, at) => put(`k/${group}/${at}`)) });
+  using copy = new Copy(etcd);
+  await copy.seed();
+  expect(copy.keys.size).toBe(30_000);
+  await client.call("DeleteRange", prefix("k"));
+  await copy.isEqual();
+  const parts = copy.batches.filter(({ changes }) => changes > 100);
+  expect(parts.map(({ position }) => position !== undefined)).toEqual([false, false, false, true]);
+});
+
+test("a restored etcd halts the feed, also when it has passed the standby", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  const [client, snapshot] = [etcd.client(), newPath()];
+  await client.call("Put", { key: "k", value: "saved" });
+  await etcd.ctl(`snapshot save ${snapshot}`);
+  using copy = new Copy(etcd);
+  await copy.seed();
+  await client.call("Put", { key: "k", value: "lost" });
+  await copy.caughtUp();
+  await etcd.restore(snapshot);
+  const halts = (why) =>
+    expect(copy.caughtUp()).rejects.toMatchObject({
+      trouble: { kind: "diverged", text: expect.stringContaining(why) },
+    });
+  await halts("revision has fallen from 3 to 2");
+  await client.call("Put", { key: "k", value: "other" });
+  copy.follow();
+  await halts("Raft index has fallen");
+  for (let count = 0; count < copy.start.position.index; count++) await client.call("Put", { key: "k" });
+  copy.follow();
+  await halts("revision 3 differs");
+  expect(textOf(copy.keys.get("k").value)).toBe("lost");
+
+  await using other = await RealEtcd.start({ flags: quick });
+  using misled = new Copy(other);
+  misled.start = copy.start;
+  misled.follow();
+  await expect(misled.caughtUp()).rejects.toThrow(`and the source was ${copy.start.clusterId}`);
+});

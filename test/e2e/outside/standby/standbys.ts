@@ -1,0 +1,59 @@
+import { expect } from "bun:test";
+import { Cluster } from "../../cluster.ts";
+import { GrpcClient } from "../../etcd/clients.ts";
+
+/** For an etcd of one member that no test crashes. */
+export const quick = ["--unsafe-no-fsync", "--heartbeat-interval=50", "--election-timeout=500"];
+/** An election would end a forwarded write with an unknown outcome, so a busy machine must not cause one. */
+export const patient = { heartbeat: "100ms", electionMin: "1s", electionMax: "1500ms" };
+
+/** A standby of an etcd, with its port for etcd's API. It has the certificate of that etcd. */
+export class EtcdStandby extends Cluster {
+  readonly #clients = [];
+
+  /** `standby` has further settings of that section. */
+  constructor({ urls, tls }, { standby = {}, ...options } = {}) {
+    const settings = { standby: { of: `${urls}`, ...tls, ...standby } };
+    super({ nodes: 1, etcd: {}, history: { automatic: false }, tls, settings, ...options });
+  }
+
+  static async of(etcd, options = {}) {
+    const standby = new EtcdStandby(etcd, options);
+    for (const server of standby.servers) server.start();
+    await standby.awaitLeader();
+    const areVoters = (nodes) => nodes.every(({ role }) => role === "leader" || role === "follower");
+    await standby.awaitStatus("all members vote", areVoters);
+    return standby;
+  }
+
+  grpc(index = 0, tls = this.tls) {
+    this.#clients.push(new GrpcClient(this.etcdAddress(index), { tls }));
+    return this.#clients.at(-1);
+  }
+
+  /** Runs `kvraft standby WORDS`, which must succeed, and returns all that it prints. */
+  async standby(words) {
+    const { code, stdout, stderr } = await this.cli(["standby", ...words.split(" ")]);
+    expect(code, stdout + stderr).toBe(0);
+    return stdout + stderr;
+  }
+
+  /** Waits until the standby has trouble of this kind, or with undefined none, and returns its text. */
+  async awaitTrouble(kind) {
+    const nodes = await this.awaitStatus(`the trouble is ${kind}`, (nodes) =>
+      nodes.some(({ standby }) => standby !== undefined && standby.trouble?.kind === kind),
+    );
+    return nodes.map(({ standby }) => standby?.trouble?.text).find(Boolean);
+  }
+
+  override async [Symbol.asyncDispose]() {
+    for (const client of this.#clients) client[Symbol.dispose]();
+    await super[Symbol.asyncDispose]();
+    for (const index of this.ports.keys()) expect(this.logOf(index)).not.toContain("Cannot answer a call");
+  }
+}
+
+/** Returns the key's record, as etcd's API shows it. */
+export async function recordAt(client, key, fields = {}) {
+  return (await client.call("Range", { key, ...fields })).kvs[0];
+}
