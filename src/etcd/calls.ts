@@ -114,8 +114,12 @@ export class Calls implements CallOwner {
     this.#isStopping = true;
     this.readiness.stop();
     this.budget.stop();
-    for (const call of this.#open) if (isLongLived(call.method)) call.fail(errors.stopped);
+    this.endLongLived();
     this.#timer?.cancel();
+  }
+
+  endLongLived(): void {
+    for (const call of this.#open) if (isLongLived(call.method)) call.fail(errors.stopped);
   }
 
   /** A member that has just started has not applied the cluster's feature level yet. */

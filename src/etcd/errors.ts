@@ -130,6 +130,7 @@ const codesByStatus: Partial<Record<string, number>> = {
   NoKeyValue: code.invalidArgument,
   ErrLevelDB: code.unavailable,
   ErrLevel: code.unavailable,
+  ErrFenced: code.unavailable,
 } satisfies Partial<Record<Status, number>>;
 
 /** Translates a failure of the service. Returns undefined for any other error, which is a bug. */

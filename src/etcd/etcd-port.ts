@@ -27,6 +27,10 @@ export class EtcdPort {
     services.atChange(() => this.#goAway());
     const calls = new Calls(host);
     this.#calls = calls;
+    calls.readiness.atFence(() => {
+      this.#goAway();
+      calls.endLongLived();
+    });
     const refused = new RefusedConnections(env.clock);
     this.#listener = new HttpListener({
       env,

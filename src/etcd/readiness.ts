@@ -1,4 +1,5 @@
 import type { Timer } from "../env/clock.ts";
+import { roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { EtcdHost, PortMonitor } from "../service/port-host.ts";
 
 const checkEveryMs = 20;
@@ -7,10 +8,12 @@ const publishMsMax = 3_000;
 
 /**
  * Whether the present node has been ready once. etcd's clients send calls to every member that completes a handshake, so
- * the port completes none before. A member that loses its quorum later keeps serving what needs none.
+ * the port completes none before, and none while the cluster is fenced. A member that loses its quorum later keeps
+ * serving what needs none.
  */
 export class Readiness {
   readonly #host: EtcdHost;
+  readonly #atFence: (() => void)[] = [];
   readonly #waiting = new Set<() => void>();
   #hasBeenReady = false;
   #isStopped = false;
@@ -30,6 +33,17 @@ export class Readiness {
     this.#checkLater();
   }
 
+  /** Calls `run` when a cluster that was ready is fenced. */
+  atFence(run: () => void): void {
+    this.#atFence.push(run);
+  }
+
+  /** The answer to all calls while the cluster is fenced. */
+  get fence(): string | undefined {
+    const record = this.#host.services.member?.standby.record;
+    return record?.role === "fenced" ? roleRefusalOf(record).text : undefined;
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -37,6 +51,7 @@ export class Readiness {
   }
 
   get isReady(): boolean {
+    if (this.fence !== undefined) return false;
     this.#hasBeenReady ||= !this.#isStopped && this.#isReadyNow();
     return this.#hasBeenReady;
   }
@@ -45,6 +60,8 @@ export class Readiness {
   checks(kind: "live" | "ready"): ReturnType<PortMonitor["checks"]> {
     const checks = this.#host.monitor.checks(kind);
     if (kind === "live" || this.isReady || checks.some(({ isOk }) => !isOk)) return checks;
+    if (this.fence !== undefined)
+      return [...checks, { name: "role", isOk: false, reason: "This cluster is fenced" }];
     return [
       ...checks,
       { name: "published", isOk: false, reason: "The list of members does not name this port yet" },
@@ -64,7 +81,7 @@ export class Readiness {
       this.#waiting.delete(wake);
       timer?.cancel();
     }
-    return this.#hasBeenReady;
+    return this.#hasBeenReady && this.fence === undefined;
   }
 
   #isReadyNow(): boolean {
@@ -78,12 +95,22 @@ export class Readiness {
     return own?.etcdUrl === address.etcdUrl || nowMs - this.#healthyAtMs >= publishMsMax;
   }
 
+  #awaitFence(): void {
+    const forget = this.#host.services.parts.standby.atChange(() => {
+      if (this.fence === undefined) return;
+      forget();
+      for (const run of this.#atFence) run();
+      this.#checkLater();
+    });
+  }
+
   #checkLater(): void {
     this.#timer?.cancel();
     if (this.#isStopped) return;
     this.#timer = this.#host.env.clock.after(checkEveryMs, () => {
       if (!this.isReady) return this.#checkLater();
       this.#host.log("info", "ready to serve client requests");
+      this.#awaitFence();
       for (const wake of this.#waiting) wake();
     });
   }

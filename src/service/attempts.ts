@@ -90,6 +90,12 @@ export class IndexAttempt extends ReadAttempt<{ readonly revision: number }> imp
   readonly type = "index";
   readonly isLocal = true;
   readonly waitingBytes = readBytes;
+  readonly skipsSource: boolean;
+
+  constructor(caller: AsyncCaller, remainingMs: number, skipsSource: boolean) {
+    super(caller, remainingMs);
+    this.skipsSource = skipsSource;
+  }
 
   index(_: number, revision: number): void {
     this.resolve({ revision });

@@ -126,9 +126,14 @@ export class KeyValues {
     return this.#raft.leader !== undefined;
   }
 
-  /** Resolves once this member has applied every write that was acknowledged before the call. */
-  catchUp(caller: AsyncCaller): Promise<Answer> {
-    return this.#repeat(caller, (remainingMs) => this.#read(new IndexAttempt(caller, remainingMs, false)));
+  /**
+   * Resolves once this member has applied every write that was acknowledged before the call. With "own cluster", a standby
+   * does not ask its source, and a fenced cluster answers too.
+   */
+  catchUp(caller: AsyncCaller, writesOf: "all" | "own cluster" = "all"): Promise<Answer> {
+    return this.#repeat(caller, (remainingMs) =>
+      this.#read(new IndexAttempt(caller, remainingMs, writesOf !== "all")),
+    );
   }
 
   get(

@@ -9,7 +9,7 @@ import type { GrpcCall } from "../call.ts";
 /** Rejects unless the caller may make this request, according to this member's copy of the users. */
 export async function permit(call: GrpcCall, request: Request): Promise<void> {
   const { authorizer } = call.host.services.parts;
-  if (authorizer.isJoining) await call.db.catchUp(call);
+  if (authorizer.isJoining) await call.db.catchUp(call, "own cluster");
   const problem = authorizer.refusalOf(call, request);
   if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
 }
@@ -32,7 +32,7 @@ export function asServer(call: GrpcCall): AsyncCaller {
  */
 export async function awaitApplied(call: GrpcCall): Promise<void> {
   const caller = { ...asServer(call), timeoutMs: Math.min(call.timeoutMs / 2, appliedMsMax) };
-  await call.db.catchUp(caller).catch((error: unknown) => {
+  await call.db.catchUp(caller, "own cluster").catch((error: unknown) => {
     if (!(error instanceof ServiceError)) throw error;
   });
 }

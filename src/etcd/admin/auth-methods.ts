@@ -72,7 +72,7 @@ async function authenticate(
   { name, password }: Message<"AuthenticateRequest">,
 ): Promise<Draft<"AuthenticateResponse">> {
   const users = usersOf(call);
-  if (!users.meta.isEnabled) await call.db.catchUp(asServer(call));
+  if (!users.meta.isEnabled) await call.db.catchUp(asServer(call), "own cluster");
   if (!users.meta.isEnabled) throw errors.authNotEnabled;
   if (Buffer.byteLength(name) > nameBytesMax || Buffer.byteLength(password) > passwordBytesMax)
     throw errors.authFailed;

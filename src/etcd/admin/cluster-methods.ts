@@ -16,7 +16,7 @@ export const clusterMethods: readonly GrpcMethod[] = [
     input: "MemberListRequest",
     output: "MemberListResponse",
     async answer(call, { linearizable }) {
-      if (linearizable) await call.db.catchUp(call);
+      if (linearizable) await call.db.catchUp(call, "own cluster");
       await permit(call, { type: "members" });
       return listOf(call, listedMembers(call));
     },
@@ -110,7 +110,7 @@ function peerUrlsOf(given: readonly string[]): string[] {
 }
 
 async function permitChange(call: GrpcCall): Promise<void> {
-  await call.db.catchUp(call);
+  await call.db.catchUp(call, "own cluster");
   await permit(call, { type: "change-members" });
 }
 

@@ -5,7 +5,7 @@ import { messageOf } from "../../lib/error.ts";
 import type { HttpResponse } from "../../port/response.ts";
 import type { GrpcMethod } from "../call.ts";
 import type { Calls } from "../calls.ts";
-import { code, EtcdError, errors } from "../errors.ts";
+import { code, EtcdError, errors, ownError } from "../errors.ts";
 import { timeoutMsMax } from "../running-call.ts";
 import { decodeJson } from "../wire/json.ts";
 import type { Message, MessageName } from "../wire/messages.ts";
@@ -34,6 +34,8 @@ export async function answerJson(
   } catch (error) {
     return errorResponse(new EtcdError(code.invalidArgument, messageOf(error).slice(0, 500)));
   }
+  const { fence } = calls.readiness;
+  if (fence !== undefined) return errorResponse(ownError(code.unavailable, fence));
   if (!(await calls.readiness.wait(request.signal, timeoutMsMax))) return errorResponse(errors.timedOut);
   const transport = new JsonTransport(calls, method, request);
   const { call } = transport;

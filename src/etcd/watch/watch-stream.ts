@@ -91,7 +91,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     if (status === "ErrWrongLeader" && !watch.hasBegun) return this.#creation!.answered(false);
     // The client opens the stream again, perhaps on another member, and resumes its watches.
     if (status === "ErrWrongLeader") return call.fail(errors.stopped);
-    if (status === "ErrLevelDB") return call.fail(new ServiceError(status, text));
+    if (status === "ErrLevelDB" || status === "ErrFenced") return call.fail(new ServiceError(status, text));
     const cancelReason = this.#reasonOf(status, text);
     if (watch.hasBegun)
       return call.send({ header: this.#header(), watchId: watch.id, canceled: true, cancelReason });
