@@ -20,7 +20,7 @@ import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
-import { openSourceOf, readStandbyPassword } from "./node-standby.ts";
+import { checkStandbyFiles, openSourceOf } from "./node-standby.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
 import { ServerSecurity } from "./security/server-security.ts";
 import { describePorts, type ServerPorts } from "./server-ports.ts";
@@ -91,8 +91,7 @@ export class KVServer {
     const env = options.env ?? realEnv();
     const log = options.log ?? (() => {});
     checkDescriptors(descriptorsOf(env.descriptorsMax, config));
-    if (config.standby?.passwordFile !== undefined)
-      readStandbyPassword(config.standby.passwordFile, options.readFile);
+    checkStandbyFiles(config, options.readFile);
     const security = new ServerSecurity(env, config, log, options.readFile);
     return new KVServer(config, { ...options, env: security.env, log }, security);
   }

@@ -1,5 +1,6 @@
 /** Connects the room `standby` to a server. */
 import type { ServerConfig } from "../config/config.ts";
+import { TlsFiles } from "../env/crypto/tls-files.ts";
 import { readGivenFile } from "../env/disk/read-given-file.ts";
 import type { Env } from "../env/env.ts";
 import { clusterLogin } from "../kv/users/login.ts";
@@ -70,8 +71,20 @@ export function openSourceOf(
   });
 }
 
+/** Throws CONFIG if a file of the setting `standby` cannot be used. Later, a standby would only halt. */
+export function checkStandbyFiles({ standby }: ServerConfig, readFile?: ReadFile): void {
+  if (standby?.passwordFile !== undefined) readStandbyPassword(standby.passwordFile, readFile);
+  try {
+    if (standby?.tls !== undefined) new TlsFiles({ ...standby.tls });
+  } catch (error) {
+    throw error instanceof KvraftError
+      ? new KvraftError("CONFIG", `${error.message} (the setting standby)`)
+      : error;
+  }
+}
+
 /** Throws CONFIG. */
-export function readStandbyPassword(path: string, readFile: ReadFile = readGivenFile): string {
+function readStandbyPassword(path: string, readFile: ReadFile = readGivenFile): string {
   const unusable = (why: string): KvraftError =>
     new KvraftError(
       "CONFIG",

@@ -8,10 +8,11 @@ import type { ListenUrl } from "../../lib/listen-url.ts";
 import { isPeerless } from "../../lib/member-url.ts";
 import { checkDescriptors, descriptorsOf } from "../descriptors.ts";
 import type { KVServerOptions } from "../kv-server.ts";
+import { checkStandbyFiles } from "../node-standby.ts";
 import { ServerSecurity } from "../security/server-security.ts";
 import { sidePortsOf } from "../side-ports.ts";
 
-/** Throws a KvraftError if a certificate or key cannot be used. Those that the server signs itself may not exist yet. */
+/** Throws a KvraftError if a certificate, key or password cannot be used. A self-signed one may not exist yet. */
 export function checkSecurity(
   env: Env,
   config: ServerConfig,
@@ -21,6 +22,7 @@ export function checkSecurity(
   for (const key of ["tls", "peerTls"] as const)
     if (config[key]?.selfSignedMs !== undefined) delete checked[key];
   new ServerSecurity(env, checked, log, readFile).stop();
+  checkStandbyFiles(config, readFile);
 }
 
 /**
