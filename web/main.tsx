@@ -4,6 +4,7 @@ import { ActivityPage } from "./activity/activity-page.tsx";
 import { hasToken, read, sendJson, setToken, unreadable } from "./api.ts";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { healthOf } from "./cluster/health.ts";
+import { refusalOf } from "./cluster/role.tsx";
 import { useCluster } from "./cluster/use-cluster.ts";
 import { KeysPage } from "./keys/keys-page.tsx";
 import { LocksPage } from "./locks-page.tsx";
@@ -106,6 +107,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
   const shown = titles.find((title) => title.toLowerCase() === page) ?? "Cluster";
   const cluster = useCluster(shown === "Cluster");
   const health = healthOf(cluster.data?.status, cluster.error);
+  const refusal = refusalOf(cluster.data?.status);
   useEffect(() => {
     document.title = `${shown} · ${health.text} · kvraft`;
     return () => {
@@ -113,7 +115,7 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
     };
   }, [shown, health.text]);
   return (
-    <MayWrite.Provider value={writesAllowed}>
+    <MayWrite.Provider value={writesAllowed && refusal === undefined}>
       <Header>
         <nav>
           {titles.map((title, at) => (
@@ -140,7 +142,8 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
           ))}
       </Header>
       <main>
-        {!writesAllowed && (
+        {refusal && <p class="note plain">{refusal}</p>}
+        {!writesAllowed && !refusal && (
           <p class="note plain">
             This console is read-only. To make changes, turn users on or set http.allowWrites.
           </p>

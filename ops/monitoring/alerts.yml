@@ -268,6 +268,51 @@ groups:
           description: "kvraft status says why the store refuses."
           runbook: "docs/backup.md#rotation"
 
+      - alert: KvraftStandbyLagging
+        expr: min by (job) (kvraft_standby_lag_seconds) > 30
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind its source."
+          description: "kvraft status says why, and how long a cut the source's history bridges."
+          runbook: "docs/standby.md#check"
+
+      - alert: KvraftStandbyMissing
+        expr: min by (job, standby) (kvraft_standby_seen_lag_seconds) > 30
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.standby }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
+          description: "Check the other site, and the link to it."
+          runbook: "docs/standby.md#check"
+
+      - alert: KvraftStandbyHalted
+        expr: max by (job) (kvraft_standby_trouble{kind=~"halted|diverged"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The standby {{ $labels.job }} has stopped following its source."
+          description: "kvraft status names the cause and the way out."
+          runbook: "docs/standby.md#after-a-halt"
+
+      - alert: KvraftTwoPrimaries
+        expr: max by (job) (kvraft_standby_trouble{kind="two primaries"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} was promoted, and the old primary takes writes too."
+          description: "Stop one of the two clusters at once."
+          runbook: "docs/standby.md#fail-over"
+
+      - alert: KvraftFenced
+        expr: min by (job) (kvraft_standby_role{role="fenced"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} takes no writes, and does not follow its successor."
+          description: "Finish or abort the promotion, or give this cluster the setting standby.of."
+          runbook: "docs/standby.md#go-back"
+
       - alert: KvraftRevocationListExpires
         expr: kvraft_crl_expiry_timestamp_seconds - time() < 2 * 86400
         for: 10m

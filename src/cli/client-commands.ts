@@ -28,6 +28,9 @@ import { memberPromoteCommand } from "./member/promote.ts";
 import { memberRemoveCommand } from "./member/remove.ts";
 import { memberReplaceCommand } from "./member/replace.ts";
 import { roleCommands } from "./role/role-commands.ts";
+import { standbyDetachCommand } from "./standby/detach.ts";
+import { standbyPromoteCommand } from "./standby/promote.ts";
+import { standbyVerifyCommand } from "./standby/verify.ts";
 import { duCommand } from "./status/du.ts";
 import { healthCommand } from "./status/health.ts";
 import { scrubCommand } from "./status/scrub.ts";
@@ -82,6 +85,9 @@ export const clusterCommands: readonly Command[] = [
   memberRemoveCommand,
   memberReplaceCommand,
   leaderTransferCommand,
+  standbyVerifyCommand,
+  standbyPromoteCommand,
+  standbyDetachCommand,
 ];
 
 /** The commands for users, roles and their permissions. */

@@ -106,6 +106,7 @@ export type Client = Pick<
   | "users"
   | "roles"
   | "auth"
+  | "standby"
   | "lock"
   | "elect"
   | "observe"

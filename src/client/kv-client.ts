@@ -32,6 +32,7 @@ import { statusOfAll } from "./cluster/cluster-status.ts";
 import { MemberCalls, type MemberChange, type MemberReference } from "./cluster/member-calls.ts";
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
 import type { NodeStatus } from "./cluster/node-status.ts";
+import { StandbyControl } from "./cluster/standby-control.ts";
 import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
 import { getClientEnds } from "./configured-ends.ts";
 import { KeyClient } from "./key-client.ts";
@@ -84,8 +85,18 @@ export type { Access } from "../kv/users/user-change.ts";
 export type { Address } from "../lib/address.ts";
 export type { BackupStatus } from "../lib/backup-status.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
+export type {
+  ClusterRole,
+  DifferingKey,
+  OtherCluster,
+  PromotionPlan,
+  SeenStandby,
+  StandbyStatus,
+  Trouble,
+} from "../lib/standby-status.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
 export type { GivenServers } from "./arguments/given-options.ts";
+export type { PromoteOptions, Verification, VerifyOptions } from "./cluster/standby-control.ts";
 export type { KVErrorCode, Outcome } from "./kv-error.ts";
 export type { ChangedKey, ChangesOptions, RevisionChanges } from "./reads/changes.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
@@ -149,6 +160,7 @@ export type {
   Space,
   Stale,
   StaleOptions,
+  StandbyControl,
   ThenResult,
   TlsOptions,
   Token,
@@ -223,6 +235,8 @@ export class KVClient extends KeyClient {
   readonly roles: Roles;
   /** Enables and disables authentication, and requests login tokens. */
   readonly auth: Auth;
+  /** Verifies and promotes a standby cluster. */
+  readonly standby: StandbyControl;
   readonly #core: ClientCore;
   readonly #options: KVClientOptions;
   readonly #ownLeases: OwnLeases;
@@ -243,6 +257,7 @@ export class KVClient extends KeyClient {
     this.users = new Users(core);
     this.roles = new Roles(core);
     this.auth = new Auth(core);
+    this.standby = new StandbyControl(core);
     this.#ownLeases = new OwnLeases(core, this.leases);
     this.#watches = new ClientWatches(core);
     const ranges = new RangeReads(core.reads, core.timeoutMs);
@@ -278,6 +293,7 @@ export class KVClient extends KeyClient {
    * - `ErrCompacted`: the next events are not kept any more. `oldestRevision` is the lowest possible `from`.
    * - `ErrBusy`: the client has 20,000 watches already, or the server has 100,000.
    * - `ErrPermission`, `ErrUnauthenticated`: the user may not read the keys any more, or cannot log in any more.
+   * - `ErrFenced`: a standby has taken the place of this cluster. Go on there, with `from`.
    * - `Deadline`: the watch did not start within its time limit.
    * - `Unreachable`: all known servers belong to another cluster now.
    * - `Aborted`, `Closed`: the signal was aborted, or the client was closed.

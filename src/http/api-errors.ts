@@ -21,6 +21,8 @@ const statusByCode = new Map<string, number>([
   ["ErrCompacted", 410],
   ["ErrTooLarge", 413],
   ["ErrTooMuch", 413],
+  ["ErrStandby", 421],
+  ["ErrFenced", 421],
   ["ErrBusy", 503],
   ["ErrLevelDB", 503],
   ["ErrSnapshot", 503],

@@ -96,11 +96,7 @@ export class Promotion {
       return { wasPromoting: wasPromoting || fences.length > 0 };
     } catch (error) {
       if (!(error instanceof SourceError)) throw error;
-      throw new StandbyRefusal(
-        "ErrStandby",
-        `No promotion is under way any more, but the source may still be fenced. ` +
-          `The standby lifts its fence as soon as it can. ${error.message}`,
-      );
+      return { wasPromoting, liftProblem: error.message };
     }
   }
 

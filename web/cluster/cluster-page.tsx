@@ -15,6 +15,7 @@ import {
   restoreTestOf,
   type Status,
 } from "./health.ts";
+import { RoleCard } from "./role.tsx";
 import type { Cluster, Size } from "./use-cluster.ts";
 
 export function ClusterPage({ data, error }: Cluster) {
@@ -31,6 +32,7 @@ export function ClusterPage({ data, error }: Cluster) {
       {data && !error && (
         <>
           <Summary status={data.status} held={data.held} />
+          <RoleCard status={data.status} />
           <div class="charts">
             <Chart
               title="Throughput"
@@ -118,7 +120,9 @@ function Members({ status }: { status: Status }) {
         {node.findings?.map((finding) => (
           <small key={finding}>{finding}</small>
         ))}
-        <small>{node.error ?? node.problems?.join("; ")}</small>
+        <small>
+          {node.error ?? node.problems?.filter((text) => text !== node.standby?.trouble?.text).join("; ")}
+        </small>
         {node.backup?.problem && <small>The backup failed: {node.backup.problem}</small>}
         {node.backup?.rotationProblem && <small>Old backups stay: {node.backup.rotationProblem}</small>}
       </>

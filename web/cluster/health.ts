@@ -1,3 +1,4 @@
+import type { StandbyStatus } from "../../src/lib/standby-status.ts";
 import { duration } from "../quantities.ts";
 
 /** The fields of /v1/status that the console shows. */
@@ -49,6 +50,7 @@ export interface Node {
     testFailure?: string;
     testSkipped?: string;
   };
+  readonly standby?: StandbyStatus;
   readonly reserved?: readonly { nodeId: string; address: string; role: string }[];
   readonly followers?: readonly { address?: string; role?: string; state?: string; lag?: number }[];
 }

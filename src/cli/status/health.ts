@@ -1,3 +1,4 @@
+import { clusterRoleOf } from "../../client/cluster/cluster-role.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command } from "../context.ts";
@@ -5,6 +6,7 @@ import { exitStatus } from "../exit-status.ts";
 import { durationWithUnit } from "../kv/lifetime-flags.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
+import { troubleLines } from "./standby-lines.ts";
 import { leaderOf, problemsOf, slowPartsOf } from "./status.ts";
 
 /** With --wait, the pause between two checks. */
@@ -40,7 +42,8 @@ export const healthCommand: Command = {
     "",
     "Exit status:",
     "  0  healthy: every member answers, has caught up with the leader, and reports no problem",
-    "  1  degraded: there is a leader, but a member is missing, is catching up, or has a problem",
+    "  1  degraded: there is a leader, but a member is missing, is catching up, or has a problem; or the cluster is",
+    "     fenced, or is a standby that does not follow its source",
     "  1  unavailable: servers answer, but no leader has a majority",
     "  3  unreachable: no server answers",
   ].join("\n"),
@@ -101,15 +104,18 @@ export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
     ...(node.reachable && !follows ? [`${node.address}: does not follow the leader`] : []),
     ...(follows && node.behind ? [`${node.address}: ${node.behind}`] : []),
   ]);
+  const standby = clusterRoleOf(nodes);
+  problems.push(...troubleLines(standby));
   const voters = members.filter(({ isVoter }) => isVoter);
   const hasMajority = 2 * voters.filter(({ follows }) => follows).length > voters.length;
   const answered = members.filter(({ node }) => node.reachable).length;
   const reserved =
     leader.reserved === undefined ? "" : `, ${leader.reserved.length} reserved and not started`;
+  const source = standby?.role === "following" ? `; standby of ${standby.other?.address}` : "";
   return {
     health: !hasMajority ? "unavailable" : problems.length > 0 ? "degraded" : "healthy",
     leader: leader.address,
-    summary: `${answered} of ${members.length} members answer, ${leader.address} leads${reserved}`,
+    summary: `${answered} of ${members.length} members answer, ${leader.address} leads${reserved}${source}`,
     problems,
     ...slow,
   };

@@ -1,3 +1,4 @@
+import { clusterRoleOf } from "../../client/cluster/cluster-role.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
@@ -8,6 +9,7 @@ import { jsonLine, roundedSize } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { backupLines } from "./backup-lines.ts";
 import { counterTable } from "./counter-table.ts";
+import { standbyLines } from "./standby-lines.ts";
 
 const watchEveryMs = 1000;
 const clearScreen = "\x1b[H\x1b[J";
@@ -50,6 +52,7 @@ export const statusCommand: Command = {
     "",
     "SYNC, RTT and LOOP are the recent delays of disk, network and event loop. A line names one that stands out.",
     "With the setting backup, a line tells the age of the last good backup.",
+    "On a standby and on its source, a line tells the role and the lag.",
     "",
     "Scripts should use -o json. It also has revisions, the bounds of each log, and the leader's view of each follower.",
     "",
@@ -69,7 +72,8 @@ export const statusCommand: Command = {
 };
 
 function textOf(nodes: readonly NodeStatus[], call: Call): string {
-  if (call.settings.format === "json") return jsonLine({ leader: leaderOf(nodes)?.address ?? null, nodes });
+  if (call.settings.format === "json")
+    return jsonLine({ leader: leaderOf(nodes)?.address ?? null, standby: clusterRoleOf(nodes), nodes });
   return call.flags.has("debug") ? counterTable(nodes) : statusTable(nodes);
 }
 
@@ -149,6 +153,7 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
       ({ address, role, nodeId }) => `${address}: is reserved for a ${role} (${nodeId}), and has not started`,
     ),
     ...backupLines(nodes),
+    ...standbyLines(clusterRoleOf(nodes)),
   ]);
 }
 
@@ -169,5 +174,7 @@ export function problemsOf(node: NodeStatus): string[] {
     node.role === "waiting" && node.problems === undefined
       ? ["is in no cluster yet; its log names the servers that it waits for"]
       : [];
-  return [...problems, ...(node.problems ?? [])].map((problem) => `${address}: ${problem}`);
+  // All members report the trouble between the sites, and `standbyLines` tells it once.
+  const own = (node.problems ?? []).filter((problem) => problem !== node.standby?.trouble?.text);
+  return [...problems, ...own].map((problem) => `${address}: ${problem}`);
 }

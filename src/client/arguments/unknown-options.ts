@@ -94,6 +94,12 @@ export const optionsOf = {
   client: knows([...login, "timeoutMs", "clusterId", "pinned", "failFast", "tls", "env"]),
   call: knows(call),
   usage: knows([...call, "prefix", "depth", "onProgress"]),
+  verify: knows([...call, "onProgress"]),
+  promote: knows(
+    [...call, "force", "epoch"],
+    trap(/^(isforced|forced)$/, ["force"], "use force"),
+    trap(/^(abort|dryrun)$/, [], "call standby.abort or standby.plan"),
+  ),
   get: knows(read, revision, oneKey),
   getStale: knows(
     [...call, "maxAgeMs"],

@@ -1,4 +1,5 @@
 import type { BackupStatus } from "../../lib/backup-status.ts";
+import type { OtherCluster, SeenStandby, StandbyStatus, Trouble } from "../../lib/standby-status.ts";
 import { printable } from "../../rpc/printable.ts";
 import { type ReservedMember, reservedOf } from "./member-list.ts";
 
@@ -125,6 +126,8 @@ export interface NodeStatus {
   readonly behind?: string;
   /** Absent if the server does not have the setting `backup`. */
   readonly backup?: BackupStatus;
+  /** Absent if the cluster has never had to do with a standby. */
+  readonly standby?: StandbyStatus;
   /** The address of the leader (`host:port`), or empty when the node does not know a leader. */
   readonly leader?: string;
 }
@@ -195,6 +198,7 @@ export function nodeStatusOf(address: string, json: string): NodeStatus {
     ...(Array.isArray(problems) && { problems: sentencesOf(problems) }),
     ...(Array.isArray(warnings) && { warnings: sentencesOf(warnings) }),
     ...(fields.has("backup") && { backup: backupOf(fieldsOf(fields.get("backup"))) }),
+    ...(fields.has("standby") && { standby: standbyOf(fieldsOf(fields.get("standby"))) }),
     ...(fields.get("isOverQuota") === true && { isOverQuota: true }),
     ...(fields.get("isDamaged") === true && { isDamaged: true }),
     address,
@@ -238,6 +242,30 @@ function backupOf(fields: Fields): BackupStatus {
     ...numbersOf(fields, ["everyMs", "ageMs", "failures", "continuousMs", "lagMs", "savedRevision"]),
     ...numbersOf(fields, ["gaps", "gapAgeMs", "forkAgeMs", "testEveryMs", "testAgeMs", "testDurationMs"]),
     isRunning: fields.get("isRunning") === true,
+  };
+}
+
+function standbyOf(fields: Fields): StandbyStatus {
+  const partOf = <Key extends string>(json: unknown, keys: readonly Key[]) => ({
+    ...Object.fromEntries(keys.map((key) => [key, ""])),
+    ...textsOf(fieldsOf(json), keys),
+  });
+  const seenOf = (json: unknown) =>
+    ({
+      lagMs: 0,
+      silentMs: 0,
+      ...partOf(json, ["clusterId", "address"]),
+      ...numbersOf(fieldsOf(json), ["lagMs", "silentMs"]),
+    }) as SeenStandby;
+  const [other, trouble, standbys] = ["other", "trouble", "standbys"].map((key) => fields.get(key));
+  return {
+    role: (textsOf(fields, ["role"]).role ?? "primary") as StandbyStatus["role"],
+    epoch: 0,
+    ...numbersOf(fields, ["epoch", "lagMs", "bridgeMs"]),
+    ...(other !== undefined && { other: partOf(other, ["kind", "clusterId", "address"]) as OtherCluster }),
+    ...(trouble !== undefined && { trouble: partOf(trouble, ["kind", "text"]) as Trouble }),
+    ...(fields.get("isPromoting") === true && { isPromoting: true }),
+    ...(Array.isArray(standbys) && { standbys: standbys.map(seenOf) }),
   };
 }
 

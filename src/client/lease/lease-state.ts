@@ -18,6 +18,8 @@ export class LeaseState {
    * from this moment. The servers start counting later, so the client never overestimates the time left.
    */
   sentMs: number;
+  /** Why the servers have refused the last renewal, if they have. */
+  refusal: string | undefined;
   /** Whether a renewal waits for its answer. */
   isRenewing = false;
   /**
@@ -46,7 +48,8 @@ export class LeaseState {
     if (!signal.aborted && this.#leftMs() <= 0)
       this.end(
         "LeaseLost",
-        `the servers have confirmed no renewal in time; its time to live is ${this.ttlMs} ms`,
+        `the servers have confirmed no renewal in time; its time to live is ${this.ttlMs} ms` +
+          (this.refusal === undefined ? "" : `. ${this.refusal}`),
       );
     return signal;
   }

@@ -83,13 +83,16 @@ export class Renewals {
       );
       for (const [at, lease] of leases.entries()) {
         if (lease.lost.aborted) continue;
+        lease.refusal = undefined;
         if (ttlsMs[at] === lease.ttlMs) lease.sentMs = sentMs;
         else if (ttlsMs[at] === undecidedTtlMs) undecided.push(lease);
         else lease.end("LeaseLost", "it was revoked or has expired");
       }
     } catch (error) {
       // The timer retries a failed renewal. If none succeeds within the time to live, `LeaseState` marks the lease as lost.
+      // That holds for a fence, too: it may be lifted, and the successor counts the time to live anew.
       if (!(error instanceof KVError)) throw error;
+      if (error.outcome === "refused") for (const lease of leases) lease.refusal = error.message;
     } finally {
       for (const lease of leases) lease.isRenewing = false;
     }

@@ -42,6 +42,7 @@ const failures = {
   412: "The condition is false. Nothing was changed.",
   413: "A key, a value, the body or the result is too large.",
   414: "The URL is too long.",
+  421: "This cluster is a standby or fenced. The message names the one to use. Nothing was changed.",
   431: "The path and the headers are too large.",
   503: "Nothing was done. The request can be sent again.",
   504: "The write may have been applied, or may still be applied.",

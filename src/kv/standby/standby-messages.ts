@@ -54,7 +54,8 @@ export interface RecordPage {
 export interface StandbyAnswers {
   readonly plan: PromotionPlan;
   readonly promote: PromotionPlan;
-  readonly abort: { readonly wasPromoting: boolean };
+  /** `liftProblem` says why the source may still be fenced. */
+  readonly abort: { readonly wasPromoting: boolean; readonly liftProblem?: string };
   /** How many inherited leases have begun to run out. */
   readonly detach: { readonly leases: number };
   readonly compare: ComparedRange;

@@ -12,6 +12,7 @@ import { writeEtcdMetrics } from "./etcd-metrics.ts";
 import { by, Exposition } from "./exposition.ts";
 import { type HealthCheck, liveChecks, readyChecks } from "./health-checks.ts";
 import { writeNodeMetrics } from "./node-metrics.ts";
+import { writeStandbyMetrics } from "./standby-metrics.ts";
 
 export interface MonitorOptions {
   readonly env: Env;
@@ -70,6 +71,7 @@ export class Monitor {
     const serving = node?.replica.driver.isRetired === true ? undefined : node;
     if (serving !== undefined) writeNodeMetrics(out, serving);
     writeBackupMetrics(out, this.backups?.status);
+    writeStandbyMetrics(out, serving?.services.standby.status());
     this.#writeMemory(out, serving, usage);
     this.#writeProcess(out, usage);
     if (withEtcdNames)

@@ -70,7 +70,7 @@ test("the dashboard and the alert rules can be read, and each panel and rule is 
   expect(charts.length).toBeGreaterThan(10);
   for (const { title, targets } of charts) expect(targets[0].expr, title).toMatch(/kvraft/);
   const [{ rules }] = parse(await Bun.file("ops/monitoring/alerts.yml").text()).groups;
-  expect(rules).toHaveLength(35);
+  expect(rules).toHaveLength(40);
   const text = expect.any(String);
   for (const rule of rules)
     expect(rule).toMatchObject({

@@ -79,6 +79,7 @@ function library(): string[] {
   for (const file of [
     ...files,
     "dist/library/kv/key-record.d.ts",
+    "dist/library/lib/standby-status.d.ts",
     "dist/library/kv/reports/activity-report.d.ts",
   ])
     for (const [text, name] of read(file).matchAll(pattern))

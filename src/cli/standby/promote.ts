@@ -1,0 +1,142 @@
+import type { PromotionPlan } from "../../client/kv-client.ts";
+import { KVError } from "../../client/kv-error.ts";
+import { roundedAge } from "../../lib/text.ts";
+import { usageError } from "../args.ts";
+import type { Call, Client, Command, Context } from "../context.ts";
+import { exitStatus, failedOutcomeOf, Interruption } from "../exit-status.ts";
+import { untilInterrupted } from "../interruption.ts";
+import { isYes } from "../kv/delete.ts";
+import { jsonLine, printDone } from "../output/output.ts";
+import { ProgressLine } from "../output/progress-line.ts";
+import { withClient } from "../with-client.ts";
+import { doneText, planText } from "./promotion-text.ts";
+import { limitOf } from "./time-limit.ts";
+import { verificationText, verify } from "./verify.ts";
+
+const progressEveryMs = 1_000;
+
+export const standbyPromoteCommand: Command = {
+  name: "standby promote",
+  foreignNames: ["failover", "switchover"],
+  summary: "Make a standby the primary",
+  usage: "",
+  argumentsMin: 0,
+  argumentsMax: 0,
+  flags: [
+    { name: "yes", summary: "do not ask" },
+    { name: "force", summary: "the source is gone: lose the writes that have not arrived" },
+    { name: "abort", summary: "end a promotion that is under way, and lift its fence" },
+  ],
+  details: [
+    "Run it on the standby. It says what it will do, and asks. Then the standby fences its source, takes the last writes,",
+    "and becomes the primary. No acknowledged write is lost. A source that is etcd is verified first.",
+    "",
+    "--force is refused while such a planned promotion is possible. It fences nothing, and locks may have two holders.",
+    "",
+    "The command waits for a minute, or for --timeout. The servers go on without it, also after Ctrl-C.",
+    "",
+    "Exit status:",
+    "  0  the cluster is the primary now; with --abort, no promotion is under way any more",
+    "  1  the answer was no, or the data differs from etcd's",
+    "  4  the promotion was refused",
+    "  5  it may still be under way, or the source may still be fenced; repeat the command, or use --abort",
+  ].join("\n"),
+  examples: ["kvraft standby promote", "kvraft standby promote --force", "kvraft standby promote --abort"],
+  run: async (context, call) => {
+    const { flags, settings } = call;
+    if (flags.has("abort") && flags.has("force"))
+      throw usageError("--abort and --force exclude each other", standbyPromoteCommand);
+    if (!flags.has("abort") && !flags.has("yes") && !context.stdin.isTerminal)
+      throw usageError("standby promote cannot ask without a terminal; add --yes", standbyPromoteCommand);
+    return withClient(context, settings, (client) =>
+      (flags.has("abort") ? abort : promote)(context, call, client),
+    );
+  },
+};
+
+async function abort(context: Context, { settings }: Call, client: Client): Promise<number> {
+  const aborted = await client.standby.abort(limitOf(settings));
+  const text = aborted
+    ? "aborted: this cluster stays a standby, and the source is not fenced by it"
+    : "no promotion is under way; nothing was changed";
+  printDone(context, settings, text, { aborted });
+  return exitStatus.done;
+}
+
+async function promote(context: Context, call: Call, client: Client): Promise<number> {
+  const { flags, settings } = call;
+  const [isForced, isJson] = [flags.has("force"), settings.format === "json"];
+  const plan = await client.standby.plan(limitOf(settings));
+  if (plan.role === "primary" && plan.epoch > 0) {
+    const text = "this cluster is the primary already; nothing was changed";
+    printDone(context, settings, text, { promoted: false, revision: plan.revision });
+    return exitStatus.done;
+  }
+  checkPossible(plan, isForced);
+  if (!isForced && !plan.isPromoting && plan.other?.kind === "etcd") {
+    const found = await verify(context, settings, client);
+    if (!isJson || found.differingCount > 0) context.stdout.write(verificationText(found, settings));
+    if (found.differingCount > 0) {
+      context.stderr.write("nothing was changed; empty the standby's data folders to seed it again\n");
+      return exitStatus.negative;
+    }
+  }
+  (isJson ? context.stderr : context.stdout).write(planText(plan, isForced));
+  if (
+    !flags.has("yes") &&
+    !isYes(await context.ask(`Promote this cluster${isForced ? " by force" : ""}? [y/N] `))
+  ) {
+    context.stderr.write("nothing was changed\n");
+    return exitStatus.negative;
+  }
+  const after = await carryOut(context, call, client, plan);
+  const forced = isForced && { lastRevision: plan.revision, lagMs: plan.lagMs };
+  context.stdout.write(
+    isJson
+      ? jsonLine({ promoted: true, forced: isForced, revision: after.revision, ...forced })
+      : doneText(plan, after, isForced),
+  );
+  return exitStatus.done;
+}
+
+/** The servers check the same. This spares the operator a question whose answer changes nothing. */
+function checkPossible({ role, obstacle }: PromotionPlan, isForced: boolean): void {
+  const refusal = (why: string) => new KVError("refused", "ErrStandby", `Cannot promote the standby: ${why}`);
+  if (role === "primary")
+    throw refusal("this cluster is no standby; name the standby's servers with --endpoints");
+  if (isForced && obstacle === undefined)
+    throw refusal("the source answers, so no write needs to be lost; leave out --force");
+  if (!isForced && obstacle !== undefined)
+    throw refusal(
+      obstacle.includes("--force") ? obstacle : `${obstacle}. If it is gone for good, add --force`,
+    );
+}
+
+async function carryOut(
+  context: Context,
+  { flags, settings }: Call,
+  client: Client,
+  { epoch }: PromotionPlan,
+): Promise<PromotionPlan> {
+  const [line, beganMs] = [new ProgressLine(context.stderr), performance.now()];
+  const show = () => line.show(() => `promoting for ${roundedAge(performance.now() - beganMs)}`);
+  const timer = setInterval(show, progressEveryMs);
+  const options = { epoch, force: flags.has("force"), ...limitOf(settings) };
+  try {
+    return await untilInterrupted(context, (signal) => client.standby.promote({ ...options, signal }));
+  } catch (error) {
+    const wayOn =
+      "The servers may go on with the promotion, and the source may be fenced. " +
+      'Repeat the command to wait for it, or run "kvraft standby promote --abort"';
+    if (error instanceof Interruption) error.message += `. ${wayOn}`;
+    if (!(error instanceof KVError) || failedOutcomeOf(error) === "refused") throw error;
+    throw new KVError(
+      "unknown",
+      error.code,
+      error.message.includes("--abort") ? error.message : `${error.message}. ${wayOn}`,
+    );
+  } finally {
+    clearInterval(timer);
+    line.clear();
+  }
+}

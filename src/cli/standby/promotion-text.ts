@@ -1,0 +1,58 @@
+/** What `standby promote` says before it asks, and when it is done. */
+import type { PromotionPlan } from "../../client/kv-client.ts";
+import { clusterTitle, lagText } from "../status/standby-lines.ts";
+
+export function planText(plan: PromotionPlan, isForced: boolean): string {
+  return linesOf([
+    ...(isForced ? forcedLines(plan) : plannedLines(plan)),
+    ...plan.warnings.map((warning) => `Warning: ${warning}`),
+  ]);
+}
+
+function plannedLines({ other, revision, lagMs, isPromoting }: PromotionPlan): string[] {
+  const lag = lagMs === undefined ? "" : `, with a lag of ${lagText(lagMs)}`;
+  const state = `This cluster follows ${clusterTitle(other!)}. It is at revision ${revision}${lag}.`;
+  const begun = isPromoting ? ["A promotion is under way already."] : [];
+  if (other!.kind === "kvraft")
+    return [
+      state,
+      ...begun,
+      "The source will be fenced, so that it takes no more writes. This cluster then becomes the primary.",
+    ];
+  return [
+    state,
+    ...begun,
+    "etcd will be fenced with the alarm CORRUPT, so that it takes no more writes. This cluster then becomes the primary.",
+    'Until then, "kvraft standby promote --abort" lifts the fence. Afterwards "etcdctl alarm disarm" does, but stop',
+    "this cluster first: etcd will not get its writes.",
+  ];
+}
+
+function forcedLines({ role, other, revision, lagMs, obstacle }: PromotionPlan): string[] {
+  const age = lagMs === undefined ? "unknown" : `at most ${lagText(lagMs)}`;
+  const name = role === "fenced" ? "successor" : "source";
+  return [
+    `No planned promotion is possible: ${obstacle}`,
+    role === "fenced"
+      ? `The last revision here is ${revision}. Whatever the successor has written since is lost.`
+      : `The last revision here is ${revision}, and its age is ${age}. Later writes of the source are lost.`,
+    `The ${name}${other === undefined ? "" : ` ${clusterTitle(other)}`} is not fenced. Make sure that it stays stopped.`,
+    "Locks may have two holders. The revision will jump, and the history will be gone, so watches must start again.",
+  ];
+}
+
+/** `before` is the plan that was carried out. */
+export function doneText(before: PromotionPlan, after: PromotionPlan, isForced: boolean): string {
+  const next =
+    isForced || before.other?.kind === "etcd"
+      ? 'When the old primary is stopped for good, run "kvraft standby detach".'
+      : "The old primary follows this cluster if it has the setting standby.of.";
+  return linesOf([
+    `promoted: this cluster is the primary, at revision ${after.revision}`,
+    `Lead all clients here. ${next}`,
+  ]);
+}
+
+function linesOf(lines: readonly string[]): string {
+  return `${lines.join("\n")}\n`;
+}

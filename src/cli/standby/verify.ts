@@ -1,0 +1,68 @@
+import type { Verification } from "../../client/kv-client.ts";
+import type { Client, Command, Context, Settings } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { untilInterrupted } from "../interruption.ts";
+import { encodeText, jsonField, jsonLine, keysText, roundedSize } from "../output/output.ts";
+import { ProgressLine } from "../output/progress-line.ts";
+import { quoteWord } from "../prompt/quoting.ts";
+import { withClient } from "../with-client.ts";
+import { limitOf } from "./time-limit.ts";
+
+export const standbyVerifyCommand: Command = {
+  name: "standby verify",
+  summary: "Compare all records of a standby with those of its source",
+  usage: "",
+  argumentsMin: 0,
+  argumentsMax: 0,
+  flags: [],
+  details: [
+    "Run it on the standby. It reads all keys of both clusters at one revision, while writes go on, and names up to 1,000",
+    "keys that differ: missing or extra at the standby, or with another value, revisions, lease or expiry.",
+    "",
+    "Exit status:",
+    "  0  the clusters are equal",
+    "  1  some keys differ",
+    "  3  the standby or its source does not answer",
+    "  4  the cluster is no standby, or has halted",
+  ].join("\n"),
+  examples: ["kvraft standby verify", "kvraft standby verify -o json"],
+  run: (context, { settings }) =>
+    withClient(context, settings, async (client) => {
+      const found = await verify(context, settings, client);
+      context.stdout.write(verificationText(found, settings));
+      return found.differingCount === 0 ? exitStatus.done : exitStatus.negative;
+    }),
+};
+
+export async function verify(context: Context, settings: Settings, client: Client): Promise<Verification> {
+  const line = new ProgressLine(context.stderr);
+  const onProgress = ({ keys, bytes }: Verification) =>
+    line.show(() => `comparing: ${keysText(keys)}, ${roundedSize(bytes)}`);
+  try {
+    return await untilInterrupted(context, (signal) =>
+      client.standby.verify({ ...limitOf(settings), signal, onProgress }),
+    );
+  } finally {
+    line.clear();
+  }
+}
+
+export function verificationText(found: Verification, { format, encoding }: Settings): string {
+  const { revision, keys, bytes, differingCount, differing } = found;
+  if (format === "json")
+    return jsonLine({
+      equal: differingCount === 0,
+      ...found,
+      differing: differing.map(({ key, difference }) => ({ ...jsonField("key", key, encoding), difference })),
+    });
+  const all = `${keysText(keys)} (${roundedSize(bytes)}) at revision ${revision}`;
+  const lines = differing.map(
+    ({ key, difference }) =>
+      `${difference.padEnd(9)} ${encoding === "bytes" ? quoteWord(key) : encodeText(key, encoding)}`,
+  );
+  if (differingCount > differing.length) lines.push(`... and ${differingCount - differing.length} more`);
+  lines.push(
+    differingCount === 0 ? `equal: ${all}` : `different: ${keysText(differingCount)}; the source has ${all}`,
+  );
+  return `${lines.join("\n")}\n`;
+}

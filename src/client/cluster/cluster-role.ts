@@ -1,0 +1,24 @@
+import type { SeenStandby, StandbyStatus } from "../../lib/standby-status.ts";
+
+interface Reporter {
+  readonly role?: string | undefined;
+  readonly term?: number | undefined;
+  readonly standby?: StandbyStatus | undefined;
+}
+
+/**
+ * Merges what the members report into the status of the cluster. The leader's report counts, because the leader talks to the
+ * other cluster. A standby may have asked several members, and the least lag is that of its last request.
+ */
+export function clusterRoleOf(nodes: readonly Reporter[]): StandbyStatus | undefined {
+  const termOf = ({ role, term = 0 }: Reporter) => (role === "leader" ? term : -1);
+  const reports = [...nodes]
+    .sort((a, b) => termOf(b) - termOf(a))
+    .flatMap(({ standby }) => standby ?? [])
+    .sort((a, b) => b.epoch - a.epoch);
+  if (reports.length === 0) return undefined;
+  const standbys = new Map<string, SeenStandby>();
+  for (const seen of reports.flatMap((each) => each.standbys ?? []).sort((a, b) => a.lagMs - b.lagMs))
+    if (!standbys.has(seen.clusterId)) standbys.set(seen.clusterId, seen);
+  return { ...reports[0]!, standbys: [...standbys.values()] };
+}

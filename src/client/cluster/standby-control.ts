@@ -1,0 +1,134 @@
+import type { ComparedRange, DifferingKey, PromotionPlan } from "../../lib/standby-status.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
+import { type CallOptions, timeoutOf } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
+import { hasCode, KVError } from "../kv-error.ts";
+import { askStandby } from "./standby-calls.ts";
+
+export interface PromoteOptions extends CallOptions {
+  /** Promotes without the source, which loses the writes that have not arrived. Default: false. */
+  readonly force?: boolean | undefined;
+  /** That of a plan. If the role has changed since, the call is refused. Default: the present one. */
+  readonly epoch?: number | undefined;
+}
+
+export interface VerifyOptions extends CallOptions {
+  /** Called after about each megabyte, with what has been compared so far. */
+  readonly onProgress?: ((soFar: Verification) => void) | undefined;
+}
+
+/** The comparison of a standby with its source, at one revision. */
+export interface Verification {
+  readonly revision: number;
+  /** How many keys the source has, and their size with the values. */
+  readonly keys: number;
+  readonly bytes: number;
+  /** How many keys differ. `differing` names at most 1,000 of them. */
+  readonly differingCount: number;
+  readonly differing: readonly DifferingKey[];
+}
+
+const differingMax = 1_000;
+/** The leader waits some seconds for a source that is silent, and a promotion may have to catch up first. */
+const [requestMs, promotionMs] = [20_000, 60_000];
+const verifyAttemptsMax = 3;
+
+/**
+ * Implements `client.standby`. The client must be one of the standby, and all calls need the role `admin`. Their default
+ * time limit is at least 20 seconds.
+ */
+export class StandbyControl {
+  readonly #core: ClientCore;
+
+  constructor(core: ClientCore) {
+    this.#core = core;
+  }
+
+  /** Tells what a promotion would do now, and changes nothing. */
+  async plan(options: CallOptions = {}): Promise<PromotionPlan> {
+    checkOptions("plan the promotion", options, optionsOf.call);
+    return askStandby(this.#core.calls, { type: "plan" }, this.#timeoutOf(options), options.signal);
+  }
+
+  /**
+   * Makes the standby the primary. Without `force` it fences the source first, and loses no acknowledged write. The default
+   * time limit is a minute. Rejects with `ErrStandby` if the promotion is refused. After any other failure the servers may
+   * go on with it: repeat the call, or call `abort`.
+   */
+  async promote(options: PromoteOptions = {}): Promise<PromotionPlan> {
+    checkOptions("promote the standby", options, optionsOf.promote);
+    const { force = false, epoch: given, ...call } = options;
+    if (typeof force !== "boolean" || (given !== undefined && !(Number.isSafeInteger(given) && given >= 0)))
+      throw new TypeError("Cannot promote the standby: wanted a boolean as force, and the epoch of a plan");
+    const epoch = given ?? (await this.plan(call)).epoch;
+    const timeoutMs = this.#timeoutOf(call, promotionMs);
+    return askStandby(this.#core.calls, { type: "promote", epoch, isForced: force }, timeoutMs, call.signal);
+  }
+
+  /**
+   * Ends a planned promotion that is under way, and lifts its fence. Returns whether there was one. Rejects with the outcome
+   * `unknown` if the source may still be fenced.
+   */
+  async abort(options: CallOptions = {}): Promise<boolean> {
+    checkOptions("abort the promotion", options, optionsOf.call);
+    const { wasPromoting, liftProblem } = await askStandby(
+      this.#core.calls,
+      { type: "abort" },
+      this.#timeoutOf(options),
+      options.signal,
+    );
+    if (liftProblem === undefined) return wasPromoting;
+    const text =
+      "No promotion is under way any more, but the source may still be fenced. " +
+      "The standby lifts its fence as soon as it can";
+    throw new KVError("unknown", "Unreachable", `${text}. ${liftProblem}`);
+  }
+
+  /** Says that the old primary is stopped for good. `leases` counts those of etcd whose time to live begins now. */
+  async detach(options: CallOptions = {}): Promise<{ readonly leases: number }> {
+    checkOptions("detach the old primary", options, optionsOf.call);
+    return askStandby(this.#core.calls, { type: "detach" }, this.#timeoutOf(options), options.signal);
+  }
+
+  /**
+   * Compares all records with the source's, at one revision, while writes go on. The time limit applies to each of its many
+   * requests. If a compaction overtakes it three times, it rejects with `ErrCompacted`.
+   */
+  async verify(options: VerifyOptions = {}): Promise<Verification> {
+    checkOptions("verify the standby", options, optionsOf.verify);
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#compareAll(options);
+      } catch (error) {
+        if (attempt === verifyAttemptsMax || !hasCode(error, "ErrCompacted")) throw error;
+      }
+    }
+  }
+
+  async #compareAll(options: VerifyOptions): Promise<Verification> {
+    let soFar: Verification = { revision: 0, keys: 0, bytes: 0, differingCount: 0, differing: [] };
+    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
+      const request = { type: "compare", revision: soFar.revision, start } as const;
+      const range: ComparedRange = await askStandby(
+        this.#core.calls,
+        request,
+        this.#timeoutOf(options),
+        options.signal,
+      );
+      soFar = {
+        revision: range.revision,
+        keys: soFar.keys + range.keys,
+        bytes: soFar.bytes + range.bytes,
+        differingCount: soFar.differingCount + range.differingCount,
+        differing: [...soFar.differing, ...range.differing].slice(0, differingMax),
+      };
+      options.onProgress?.(soFar);
+      start = range.next;
+    }
+    return soFar;
+  }
+
+  #timeoutOf(options: CallOptions, leastMs = requestMs): number {
+    return timeoutOf(options, Math.max(leastMs, this.#core.timeoutMs));
+  }
+}

@@ -1,0 +1,54 @@
+// Goal: the alerts of a standby fire when they should, and only then. Method: promtool evaluates them on given series.
+import { afterAll, expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { installDebianPackages } from "./install.ts";
+
+afterAll(cleanUp);
+
+/** Each series keeps its value for 20 minutes. Two series with the same labels are two members. */
+const cases = [
+  [
+    undefined,
+    ["lag_seconds{}", 0.5],
+    ["lag_seconds{}", 900],
+    ['role{role="following"}', 1],
+    ['role{role="fenced"}', 0],
+  ],
+  [undefined, ['seen_lag_seconds{standby="a"}', 0.5], ['seen_lag_seconds{standby="a"}', 900]],
+  [
+    undefined,
+    ['trouble{kind="unreachable"}', 1],
+    ['trouble{kind="halted"}', 0],
+    ['trouble{kind="two primaries"}', 0],
+  ],
+  ["KvraftStandbyLagging", ["lag_seconds{}", 40], ["lag_seconds{}", 41]],
+  ["KvraftStandbyMissing", ['seen_lag_seconds{standby="a"}', 0.5], ['seen_lag_seconds{standby="b"}', 40]],
+  ["KvraftStandbyHalted", ['trouble{kind="halted"}', 1], ['trouble{kind="halted"}', 0]],
+  ["KvraftStandbyHalted", ['trouble{kind="diverged"}', 1]],
+  ["KvraftTwoPrimaries", ['trouble{kind="two primaries"}', 1]],
+  ["KvraftFenced", ['role{role="fenced"}', 1]],
+];
+
+test("each trouble of a standby fires its own alert, and one late member fires none", async () => {
+  const { root } = await installDebianPackages("prometheus");
+  const tests = cases.map(([alert, ...series]) => ({
+    interval: "1m",
+    input_series: series.map(([name, value], at) => ({
+      series: `kvraft_standby_${name.replace("{", `{job="kvraft",instance="${at}",`)}`,
+      values: `${value}+0x20`,
+    })),
+    promql_expr_test: [
+      {
+        expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: "20m",
+        exp_samples: alert === undefined ? [] : [{ labels: `{alertname="${alert}"}`, value: 1 }],
+      },
+    ],
+  }));
+  const path = join(temporaryFolder(), "tests.yml");
+  writeFileSync(path, JSON.stringify({ rule_files: [resolve("ops/monitoring/alerts.yml")], tests }));
+  const { stdout, stderr, exitCode } = Bun.spawnSync([join(root, "usr/bin/promtool"), "test", "rules", path]);
+  expect(exitCode, `${stdout}${stderr}`).toBe(0);
+}, 600_000);
