@@ -182,11 +182,16 @@ export class ByteWriter {
 
   /** Appends `count` zeros and returns their offset. `setU32` can fill them in later. */
   skip(count: number): number {
-    this.#grow(count);
-    const offset = this.#length;
+    const offset = this.claim(count);
     this.#bytes.fill(0, offset, offset + count);
-    this.#length += count;
     return offset;
+  }
+
+  /** Like `skip`, for a caller that writes every one of these bytes. */
+  claim(count: number): number {
+    this.#grow(count);
+    this.#length += count;
+    return this.#length - count;
   }
 
   setU32(offset: number, value: number): void {

@@ -20,6 +20,8 @@ const [anyAlarm, noSpace] = [0, 1];
 const [getAlarms, deactivate] = [0, 2];
 /** etcd's hash of an empty store. An answer would leave out a 0. */
 const emptyHash = 1_084_519_789;
+/** A call of the checksum costs as much as several rows. */
+const hashedBytesMin = 16 * 1024;
 
 export const maintenanceMethods: readonly GrpcMethod[] = [
   grpcMethod({
@@ -165,19 +167,27 @@ async function hashKeys(call: GrpcCall, wanted: number): Promise<Draft<"HashKVRe
   const revision = wanted || call.db.appliedRevision;
   const bytes = new ByteWriter();
   let hash = 0;
+  const addToHash = (): void => {
+    hash = crc32(bytes.view(), hash);
+    bytes.clear();
+  };
   const reader = openQuery(call, queryOf(allKeys, { revision }), true);
   await reader.read({
     isFull: false,
     needsValues: true,
     add(row) {
-      bytes.clear();
       bytes.bytesBetween(row.bytes, row.keyStart + 1, row.keyEnd);
       bytes.bytesBetween(row.bytes, row.valueStart, row.valueEnd);
-      for (const number of [row.created, row.modified, row.count]) bytes.varint(number);
-      bytes.text(row.lease ?? "");
-      hash = crc32(bytes.view(), hash);
+      bytes.varint(row.created);
+      bytes.varint(row.modified);
+      bytes.varint(row.count);
+      const { lease } = row;
+      if (lease === undefined) bytes.u8(0);
+      else bytes.text(lease);
+      if (bytes.length >= hashedBytesMin) addToHash();
     },
   });
+  addToHash();
   const { compactRevision } = call.host.services.parts.status;
   return {
     header: call.header(call.db.appliedRevision),

@@ -51,7 +51,7 @@ export class RowEncoder implements RowSink {
     this.totalBytes += rowBytes;
     if (!this.needsValues) return;
     const chunk = this.#roomFor(rowBytes);
-    let at = chunk.skip(rowBytes);
+    let at = chunk.claim(rowBytes);
     const output = chunk.memory;
     at = writeField(output, at, tag.row, length);
     at = writeField(output, at, tag.key, keyBytes);

@@ -23,7 +23,7 @@ export function encodePooled<Name extends MessageName>(name: Name, draft: Draft<
   const layout = layoutOf(name);
   const length = -new Encoder(emptyBytes).message(layout, draft);
   const chunk = takeChunk(length);
-  chunk.skip(length);
+  chunk.claim(length);
   new Encoder(chunk.view()).message(layout, draft);
   return sealChunk(chunk);
 }

@@ -61,7 +61,7 @@ export function writePutRow(writer: ByteWriter, key: Bytes, record: StoreRecord)
   writer.varint(key.length);
   writer.varint(headerBytes + record.value.length);
   writer.raw(key);
-  const headerAt = writer.skip(headerBytes);
+  const headerAt = writer.claim(headerBytes);
   writePutHeader(writer.memory, headerAt, life, record);
   writer.raw(record.value);
 }
