@@ -52,19 +52,22 @@ export const leaseMethods: readonly GrpcMethod[] = [
     output: "LeaseTimeToLiveResponse",
     async answer(call, { ID, keys }) {
       call.host.services.counter?.called(call, false);
+      // Both reads share one round to the leader. A failure of the second counts only if the lease exists.
+      const found = call.db.leases(asServer(call), leaseOf(ID));
+      const firstKeys = keys ? call.db.range(call, leaseKeysRead(leaseOf(ID))) : undefined;
+      firstKeys?.catch(() => {});
       const {
         revision,
         leases: [lease],
-      } = await call.db.leases(asServer(call), leaseOf(ID));
+      } = await found;
       // In etcd, only the keys need a permission.
       await permit(call, { type: "status" });
       const header = call.header(revision);
       if (lease === undefined) return { header, ID, TTL: -1n };
       const parts: Bytes[] = [];
-      for (let read = keys ? leaseKeysRead(lease.id) : undefined; read !== undefined && !call.isGone; ) {
-        const { rows, next } = await call.db.range(call, read);
-        parts.push(call.encode({ keys: rows.map(({ key }) => key) }));
-        read = next;
+      for (let page = await firstKeys; page !== undefined && !call.isGone; ) {
+        parts.push(call.encode({ keys: page.rows.map(({ key }) => key) }));
+        page = page.next && (await call.db.range(call, page.next));
       }
       const TTL = Math.floor(lease.remainingMs / 1000);
       return void call.send({ header, ID, TTL, grantedTTL: secondsOf(lease.ttlMs) }, parts);

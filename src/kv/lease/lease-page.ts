@@ -21,10 +21,22 @@ export function writeLeasePage(
   leaseMs: number,
 ): void {
   const { start, end } = read.keys as KeyRange;
-  const only = read.reads === "lease-keys" ? onlyLeaseIn({ start, end }) : undefined;
-  if (only !== undefined) {
+  const only = onlyLeaseIn({ start, end });
+  if (only !== undefined && read.reads === "lease-keys") {
     output.varint(revision);
     return writeKeysOfLease(output, leases.keysOf(only), read, limits);
+  }
+  if (
+    only !== undefined &&
+    start.length === leaseIdBytes &&
+    (end === undefined || compareBytes(start, end) < 0)
+  ) {
+    const lease = leases.get(only);
+    output.varint(revision);
+    if (lease === undefined) return endPage(output, 0, undefined);
+    output.u8(recordRow);
+    encodeListedLease(output, lease, leaseMs);
+    return endPage(output, 1, undefined);
   }
   const prefix = read.reads === "leases" ? leasePrefix : attachedPrefix;
   const last = end === undefined ? Uint8Array.of(prefix + 1) : concatBytes([Uint8Array.of(prefix), end]);
