@@ -10,6 +10,8 @@ export const pauseMsMax = 4;
  * memtables.
  */
 export const filesPerMemtable = 64;
+/** Above this average size, writing a row costs more than all else, so a small store takes larger memtables and merges less. */
+export const hugeWriteBytes = 16 * 1024;
 
 /**
  * Returns the backpressure, from 0 (write at full speed) to 1 (stop writing). It is the higher of two values:

@@ -21,7 +21,14 @@ import { ColdRead } from "../lib/cold-read.ts";
 import { isDamage } from "../lib/damage.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
-import { filesPerMemtable, pauseEveryBytes, pauseMsMax, pressureOf, sealedMax } from "./backpressure.ts";
+import {
+  filesPerMemtable,
+  hugeWriteBytes,
+  pauseEveryBytes,
+  pauseMsMax,
+  pressureOf,
+  sealedMax,
+} from "./backpressure.ts";
 import { scrubTable } from "./check/scrub-table.ts";
 import { CompactorThread } from "./compaction/compactor-thread.ts";
 import { HiddenRows } from "./compaction/hidden-rows.ts";
@@ -183,8 +190,12 @@ export class Store {
    * writes.
    */
   get isFull(): boolean {
-    const { bytes, isNearLimit } = this.#memtable;
-    const usualBytes = Math.max(this.#memtableBytesMin, this.#compactor.runs.fileBytes / filesPerMemtable);
+    const { bytes, isNearLimit, writes } = this.#memtable;
+    const usualBytes = Math.max(
+      this.#memtableBytesMin,
+      this.#compactor.runs.fileBytes / filesPerMemtable,
+      bytes > writes * hugeWriteBytes ? this.#memtableBytesMax / 2 : 0,
+    );
     const isDue = bytes >= usualBytes || this.#hiddenRows?.wanted !== undefined;
     return isNearLimit || bytes >= this.#memtableBytesMax || (isDue && !this.isSealed);
   }
@@ -484,6 +495,12 @@ export class Store {
     this.#checkOpen();
     if (begin !== undefined && end !== undefined && compareBytes(begin, end) > 0) return;
     this.#compactor.beginCompaction({ begin: begin && copyBytes(begin), end: end && copyBytes(end) });
+  }
+
+  /** Drops all garbage, as `beginCompactRange` does for all keys, but leaves the files that have none as they are. */
+  beginDefragment(): void {
+    this.#checkOpen();
+    this.#compactor.beginCompaction({ begin: undefined, end: undefined, sparesCleanFiles: true });
   }
 
   /** Whether a compaction started by `beginCompactRange` is still pending. False if the worker has failed. */

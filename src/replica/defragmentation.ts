@@ -49,7 +49,7 @@ export class Defragmentation {
     // The flush saves the history floor, which tells the compaction what it may drop.
     for (; this.#store.applied.index < index; yield) this.#driver.sealUpTo(index);
     this.index = index;
-    this.#store.beginCompactRange();
+    this.#store.beginDefragment();
     while (this.#store.isCompacting) yield;
     for (let [quiet, least] = [0, this.#log.bytes]; quiet < quietChecksMin; quiet++) {
       yield;

@@ -18,6 +18,8 @@ import type { RunWriter } from "../run/run-writer.ts";
 export interface CompactedRange {
   readonly begin: Bytes | undefined;
   readonly end: Bytes | undefined;
+  /** Whether files that would not change count as outside of the range (clean-files.ts). */
+  readonly sparesCleanFiles?: boolean;
 }
 
 /** The worker's progress on one `compactRange` request. */
@@ -30,6 +32,9 @@ export interface Compaction {
   runs?: number;
   /** Whether the merge of the files inside `range` has been started. */
   hasMerge?: boolean;
+  search?: Generator<undefined, ReadonlySet<number>, undefined> | undefined;
+  /** The id of the run with the clean files. */
+  spared?: number | undefined;
 }
 
 /** Whether any file of these runs may contain a key in `range`. */
@@ -70,21 +75,27 @@ export function cutRows(source: RunSource, range: CompactedRange, writer: RunWri
 export function divideRuns(
   runs: readonly RunState[],
   range: CompactedRange,
+  spared: ReadonlySet<number>,
   nextNumber: () => number,
 ): { outside: RunState[]; inside: RunState[] } {
   const outside: RunState[] = [];
   const inside: RunState[] = [];
+  const isInside = ({ file }: RunPart): boolean =>
+    sideOf(range, file.smallest) === 0 && !spared.has(file.number);
   for (const { id, parts } of runs) {
-    const within = parts.filter(({ file }) => sideOf(range, file.smallest) === 0);
-    const others = parts.filter(({ file }) => sideOf(range, file.smallest) !== 0);
+    const within = parts.filter(isInside);
+    const others = parts.filter((part) => !isInside(part));
     if (within.length > 0) inside.push({ id, parts: within });
     if (others.length > 0) outside.push({ id: nextNumber(), parts: others });
   }
   return { outside, inside };
 }
 
-/** Concatenates the two oldest runs into one, if their files do not overlap. Requires that no merge is under way. */
-export function joinOldest(runs: readonly RunState[]): readonly RunState[] {
+/**
+ * Concatenates the two oldest runs into one, if their files do not overlap. Otherwise the run `spared`, which shares no key
+ * with the merged one, becomes the oldest again. Requires that no merge is under way.
+ */
+export function joinOldest(runs: readonly RunState[], spared: number | undefined): readonly RunState[] {
   const [newer, older] = runs.slice(-2);
   if (newer === undefined || older === undefined) return runs;
   const parts = [...newer.parts, ...older.parts].sort((a, b) =>
@@ -93,7 +104,8 @@ export function joinOldest(runs: readonly RunState[]): readonly RunState[] {
   const overlaps = parts.some(
     ({ file }, at) => at > 0 && compareBytes(parts[at - 1]!.file.largest, file.smallest) >= 0,
   );
-  return overlaps ? runs : [...runs.slice(0, -2), { id: older.id, parts }];
+  if (!overlaps) return [...runs.slice(0, -2), { id: older.id, parts }];
+  return newer.id === spared ? [...runs.slice(0, -2), older, newer] : runs;
 }
 
 /** Returns -1 for a key before the range, 0 for a key in the range, and 1 for a key after the range. */

@@ -25,6 +25,7 @@ import { type BuiltFile, RunWriter, type RunWriterOptions } from "../run/run-wri
 import { Table } from "../run/table.ts";
 import { defaultLayout } from "../run/table-layout.ts";
 import { checkedEnv, checkOwnFolder } from "./checked-env.ts";
+import { findCleanFiles } from "./clean-files.ts";
 import {
   type CompactedRange,
   type Compaction,
@@ -158,6 +159,7 @@ export class Compactor implements WorkerService {
     this.#flush?.build.abandon();
     this.#flush = undefined;
     this.#abandonStep();
+    this.#compaction?.search?.return(new Set());
     this.#incoming?.abandon();
     this.#incoming = undefined;
   }
@@ -292,7 +294,7 @@ export class Compactor implements WorkerService {
   #continueCompaction(compaction: Compaction): void {
     const { runs } = this.#known;
     if (compaction.hasMerge === true) {
-      const joined = joinOldest(runs);
+      const joined = joinOldest(runs, compaction.spared);
       if (joined !== runs) this.#install({ ...this.#known, runs: joined }, { outputs: [] }, false);
       this.#compaction = undefined;
       return this.#send({ kind: "compacted" });
@@ -302,7 +304,17 @@ export class Compactor implements WorkerService {
     const older = runs.slice(runs.length - compaction.runs);
     const crossing = crossingPart(older, range);
     if (crossing !== undefined) return this.#cut(crossing, range);
-    const { outside, inside } = divideRuns(older, range, () => this.#nextNumber++);
+    if (range.sparesCleanFiles === true)
+      compaction.search ??= findCleanFiles(older, this.#known.historyFloor, (file) => this.#open(file));
+    const search = compaction.search?.next();
+    if (search?.done === false) return;
+    const { outside, inside } = divideRuns(
+      older,
+      range,
+      search?.value ?? new Set(),
+      () => this.#nextNumber++,
+    );
+    if (search !== undefined) compaction.spared = outside[0]?.id;
     const divided = [...runs.slice(0, runs.length - older.length), ...outside, ...inside];
     this.#manifest = { ...this.#known, runs: divided };
     compaction.hasMerge = true;

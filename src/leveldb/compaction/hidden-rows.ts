@@ -2,8 +2,11 @@ import type { Run } from "../run/run.ts";
 
 /** Handling a row costs about as much as reading this many more bytes. */
 export const rowCostBytes = 256;
-/** A byte that the event loop has read in vain buys this many bytes of the worker's merges. */
-const mergedPerHiddenByte = 2;
+/** Merging a byte costs as much as passing this many. */
+const hiddenPerMergedByte = 8;
+/** Up to this size, a merge is risked long before scans have paid for it, because little is lost if they end. */
+const riskedBytesMax = 64 * 1024 * 1024;
+const hiddenPerRiskedByte = 1 / 2;
 /** Writes soon outdate a merge. So each byte that was written meanwhile takes back this many. */
 const mergedPerWrittenByte = 32;
 
@@ -31,12 +34,17 @@ export class HiddenRows {
     if (this.#hasAsked) return;
     this.#tombstones += tombstones;
     this.#firstMemoryBytes ??= memoryBytes;
-    let balance = -this.#costBytesMin - mergedPerWrittenByte * (memoryBytes - this.#firstMemoryBytes);
+    const writtenBytes = mergedPerWrittenByte * (memoryBytes - this.#firstMemoryBytes);
+    let [mergedBytes, passedBytes] = [this.#costBytesMin, 0];
     for (const run of this.runs) {
       // Only a merge with the oldest run puts tombstones out of the way.
       const hiddenBytes = run.hiddenBytes + (run === this.runs.at(-1) ? this.#tombstones * rowCostBytes : 0);
-      balance += mergedPerHiddenByte * hiddenBytes - run.bytes - run.rows * rowCostBytes;
-      if (balance >= 0 && hiddenBytes > 0) this.wanted = run;
+      passedBytes += hiddenBytes;
+      mergedBytes += run.bytes + run.rows * rowCostBytes;
+      const risked = Math.min(mergedBytes, riskedBytesMax);
+      const price =
+        hiddenPerRiskedByte * (risked + writtenBytes) + hiddenPerMergedByte * (mergedBytes - risked);
+      if (passedBytes >= price && hiddenBytes > 0) this.wanted = run;
     }
     this.#hasAsked = this.wanted !== undefined;
   }

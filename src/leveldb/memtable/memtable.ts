@@ -102,6 +102,10 @@ export class Memtable {
     return this.#arena.bytes + this.#entries * indexBytesPerEntry;
   }
 
+  get writes(): number {
+    return this.#stamp;
+  }
+
   get isEmpty(): boolean {
     return this.index.isEmpty;
   }

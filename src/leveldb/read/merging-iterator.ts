@@ -399,8 +399,10 @@ export class MergingIterator {
   /** Moves every cursor that is on the current key one key further in `direction`. */
   #leave(direction: 1 | -1): void {
     const holders = this.#holders;
+    // A merge would move the wanted version of a key that has changed since among the older ones, where it costs more.
+    const mayGain = this.#holderCount > 1 && !(direction === 1 && holders[0]!.hasNewer);
     for (let at = 0; at < this.#holderCount; at++) {
-      const isBelowRun = at > 0 && holders[at - 1]!.noteHidden !== undefined;
+      const isBelowRun = mayGain && at > 0 && holders[at - 1]!.noteHidden !== undefined;
       if (isBelowRun) holders[at]!.noteHidden?.();
       this.#advance(holders[at]!, direction);
     }

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { checkStore } from "../../../src/leveldb/check/check-store.ts";
+import { HiddenRows } from "../../../src/leveldb/compaction/hidden-rows.ts";
 import { repairStore } from "../../../src/leveldb/repair/repair-store.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { failureOf, folder, TextStore } from "./text-store.ts";
@@ -147,4 +148,37 @@ test("a lazy iterator finds an older version after a file that has none", () => 
     expect(db.store.state.runs.runs[0].parts.length).toBeGreaterThan(2);
     expect(db.all(db.store.newIterator({ sequence: 1, isLazy: true }))).toContain(`k${early}`);
   }
+});
+
+test("lists of the past cause no merge for keys that have changed since, and lists of the present do", () => {
+  const db = new TextStore({ versioned, memtableBytesMax: 100_000 });
+  db.store.splitFiles();
+  for (let at = 0; at < 400; at++) {
+    db.put(`k${at % 100}`, "".padEnd(300));
+    if (at % 100 === 99) db.flush();
+  }
+  const wantsMergeAfter = (options) => {
+    for (let scans = 0; scans < 50; scans++) db.all(db.store.newIterator(options));
+    return db.store.isFull;
+  };
+  expect([wantsMergeAfter({ sequence: 200 }), wantsMergeAfter({})]).toEqual([false, true]);
+});
+
+test("a large merge waits until scans have wasted several times its size", () => {
+  const wantedAfter = (bytes, hiddenBytes) => {
+    const hidden = new HiddenRows([{ bytes, rows: 0, hiddenBytes }], 0);
+    hidden.afterScan(0, 0);
+    return hidden.wanted !== undefined;
+  };
+  expect([wantedAfter(2e7, 2e7), wantedAfter(1e9, 4e9), wantedAfter(1e9, 8e9)]).toEqual([true, false, true]);
+});
+
+test("huge values fill half of the memtable's limit before a flush is due", () => {
+  const bytesAtFull = (valueBytes) => {
+    const db = new TextStore({ memtableBytesMin: 1e5, memtableBytesMax: 2e6 });
+    let bytes = 0;
+    for (; !db.store.isFull; bytes += valueBytes) db.put(`k${bytes}`, "".padEnd(valueBytes));
+    return Math.round(bytes / 1e5);
+  };
+  expect([bytesAtFull(2000), bytesAtFull(20_000)]).toEqual([1, 10]);
 });

@@ -313,6 +313,7 @@ export class StoreWalk {
   }
 
   #compact(): void {
+    if (this.#prng.chance(1, 3)) return this.#store.beginDefragment();
     const [begin, end] = [this.#key(), this.#key()].sort(compareBytes);
     this.#store[this.#prng.pick(["compactRange", "beginCompactRange"] as const)](
       this.#prng.pick([begin, begin, undefined]),
