@@ -10,7 +10,7 @@ export const pauseMsMax = 4;
  * memtables.
  */
 export const filesPerMemtable = 64;
-/** Above this average size, writing a row costs more than all else, so a small store takes larger memtables and merges less. */
+/** Writes above this average size cost little but their flushes and merges, so they get larger memtables. */
 export const hugeWriteBytes = 16 * 1024;
 
 /**
