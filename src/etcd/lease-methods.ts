@@ -7,6 +7,8 @@ import { ServiceError } from "../service/service-error.ts";
 import { asServer, permit } from "./admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "./call.ts";
 import { errors } from "./errors.ts";
+import { forwards } from "./forward/forwarded-call.ts";
+import { forwardQuestion, forwardWrite } from "./forward/forwarding.ts";
 import { idOf, leaseOf } from "./kv/translation.ts";
 import { always } from "./kv/txn-request.ts";
 import type { Draft } from "./wire/messages.ts";
@@ -34,6 +36,8 @@ export const leaseMethods: readonly GrpcMethod[] = [
     kind: "transaction",
     async answer(call, { ID }) {
       call.isWrite = true;
+      const forwarded = forwards(call) && (await forwardWrite(call, "LeaseRevoke", { ID }));
+      if (forwarded) return forwarded;
       const { revision } = await call.db.transact(call, always({ type: "revoke", lease: leaseOf(ID) }));
       return { header: call.header(revision) };
     },
@@ -52,6 +56,8 @@ export const leaseMethods: readonly GrpcMethod[] = [
     output: "LeaseTimeToLiveResponse",
     async answer(call, { ID, keys }) {
       call.host.services.counter?.called(call, false);
+      const forwarded = forwards(call) && (await forwardQuestion(call, "LeaseTimeToLive", { ID, keys }));
+      if (forwarded) return forwarded;
       // Both reads share one round to the leader. A failure of the second counts only if the lease exists.
       const found = call.db.leases(asServer(call), leaseOf(ID));
       const firstKeys = keys ? call.db.range(call, leaseKeysRead(leaseOf(ID))) : undefined;
@@ -80,6 +86,8 @@ export const leaseMethods: readonly GrpcMethod[] = [
     output: "LeaseLeasesResponse",
     async answer(call) {
       call.host.services.counter?.called(call, false);
+      const forwarded = forwards(call) && (await forwardQuestion(call, "LeaseLeases", {}));
+      if (forwarded) return forwarded;
       await call.db.catchUp(call);
       const { revision, leases } = await call.db.leases(asServer(call));
       const parts: Bytes[] = [];
@@ -108,6 +116,9 @@ export async function grant(
   const TTL = wantedTtl < ttlMin ? ttlMin : wantedTtl;
   const ttlMs = Number(TTL) * 1000;
   if (ttlMs > ttlMsMax) throw errors.ttlTooLarge;
+  const forwarded =
+    forwards(call) && (await forwardWrite(call, "LeaseGrant", { ID: wantedId, TTL: wantedTtl }));
+  if (forwarded) return forwarded;
   const ID = wantedId === 0n ? newId(call) : wantedId;
   const { revision } = await call.db.transact(call, always({ type: "grant", lease: leaseOf(ID), ttlMs }));
   return { header: call.header(revision), ID, TTL };
@@ -143,6 +154,11 @@ function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"Le
         return decide(ID);
       throw error;
     });
+  const renewAtSource = async (ID: bigint): Promise<Renewed> => {
+    const forwarded = await forwardQuestion(call, "LeaseKeepAlive", { ID });
+    if (forwarded === undefined) return call.db.renew(call, leaseOf(ID), true);
+    return { revision: Number(forwarded.header!.revision), ttlMs: Math.max(0, Number(forwarded.TTL)) * 1000 };
+  };
   const answer = (ID: bigint, renewed: Renewed): void => {
     const isUndecided = renewed.ttlMs === undecidedTtlMs;
     if (!isUndecided && !behind.has(ID)) return send(ID, renewed);
@@ -160,7 +176,7 @@ function keepAlive(call: GrpcCall<"LeaseKeepAliveResponse">): StreamReceiver<"Le
   return {
     receive({ ID }) {
       call.host.services.counter?.called(call, true);
-      const renewal = call.db.renew(call, leaseOf(ID), true);
+      const renewal = forwards(call) ? renewAtSource(ID) : call.db.renew(call, leaseOf(ID), true);
       count++;
       inOrder = Promise.all([renewal, inOrder]).then(([renewed]) => answer(ID, renewed), fail);
       return count < renewalsMax && !call.source.isBacklogged()

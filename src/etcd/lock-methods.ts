@@ -10,10 +10,13 @@ import { copyOfRow, type QueryRow } from "../kv/query-sink.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import { clusterLogin } from "../kv/users/login.ts";
 import { type Bytes, concatBytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
+import type { AsyncCaller } from "../service/attempts.ts";
 import { ownSource } from "../service/caller.ts";
 import { ServiceError } from "../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "./call.ts";
 import { code, EtcdError, errors, isTransient } from "./errors.ts";
+import { forwards } from "./forward/forwarded-call.ts";
+import { forwardQueueWrite, type QueueWrite } from "./forward/forwarding.ts";
 import { keyValueOf, leaseOf, numberOf } from "./kv/translation.ts";
 import { always } from "./kv/txn-request.ts";
 import { grant } from "./lease-methods.ts";
@@ -44,10 +47,7 @@ export const lockMethods: readonly GrpcMethod[] = [
     async answer(call, { key }) {
       if (key.length === 0) throw errors.emptyKey;
       call.host.services.counter?.called(call, true, key);
-      const { revision } = await call.db.transact(
-        call,
-        always({ type: "delete", key, returnsPrevious: false }),
-      );
+      const { revision } = await write(call, always({ type: "delete", key, returnsPrevious: false }));
       return { header: call.header(revision) };
     },
   }),
@@ -77,7 +77,7 @@ export const lockMethods: readonly GrpcMethod[] = [
         returnsPrevious: false,
         lease: lease === 0n ? "keep" : leaseOf(lease),
       } as const;
-      const { revision, isTrue } = await call.db.transact(call, ifCreated(key, numberOf(rev), always(put)));
+      const { revision, isTrue } = await write(call, ifCreated(key, numberOf(rev), always(put)));
       if (!isTrue) throw new EtcdError(code.unknown, "election: not leader");
       return { header: call.header(revision) };
     },
@@ -118,7 +118,7 @@ export const lockMethods: readonly GrpcMethod[] = [
     async answer(call, { leader }) {
       const { key, rev } = givenLeader(leader);
       call.host.services.counter?.called(call, true, key);
-      return { header: call.header((await call.db.transact(call, leave(key, numberOf(rev)))).revision) };
+      return { header: call.header((await write(call, leave(key, numberOf(rev)))).revision) };
     },
   }),
 ];
@@ -139,6 +139,17 @@ function ifCreated(keys: Bytes, operand: number, transaction: Transaction): Tran
 
 function leave(key: Bytes, created: number): Transaction {
   return ifCreated(key, created, always({ type: "delete", key, returnsPrevious: false }));
+}
+
+async function write(
+  call: GrpcCall,
+  transaction: Transaction,
+  caller: AsyncCaller = call,
+): Promise<QueueWrite> {
+  const forwarded = forwards(call) && (await forwardQueueWrite(call, caller, transaction));
+  if (forwarded) return forwarded;
+  const { revision, isTrue, results } = await call.db.transact(caller, transaction);
+  return { revision, isTrue, created: results.at(-1)?.record?.created };
 }
 
 interface Held {
@@ -165,7 +176,7 @@ async function acquire(call: GrpcCall, name: Bytes, wanted: bigint, value: Bytes
   } as const;
   const get = { type: "get", key } as const;
   const join = { ...ifCreated(key, 0, always(put, get)), ifFalse: value === undefined ? [get] : [put, get] };
-  const joined = call.db.transact(call, join).then(({ results }) => results.at(-1)!.record!.created);
+  const joined = write(call, join).then(({ created }) => created!);
   const stay = call.atEnd(async () => {
     // The caller may have lost its login or its time. If this fails too, the key ends with its lease.
     const server = { source: ownSource, login: clusterLogin, timeoutMs: timeoutMsMax, isGone: false };
@@ -173,13 +184,8 @@ async function acquire(call: GrpcCall, name: Bytes, wanted: bigint, value: Bytes
     const undoUnknown = (error: unknown): unknown =>
       error instanceof ServiceError &&
       error.status === "CommitTimeout" &&
-      call.db.transact(
-        { ...server, login: call.login },
-        always({ type: "delete", key, returnsPrevious: false }),
-      );
-    await joined
-      .then((created) => call.db.transact(server, leave(key, created)), undoUnknown)
-      .catch(() => {});
+      write(call, always({ type: "delete", key, returnsPrevious: false }), { ...server, login: call.login });
+    await joined.then((created) => write(call, leave(key, created), server), undoUnknown).catch(() => {});
   });
   const created = await joined;
   const before = { reads: "heads", isDescending: true, createdMax: created - 1 } as const;

@@ -14,6 +14,7 @@ import { Following } from "./following.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
 import { Probing } from "./probing.ts";
 import { Promotion } from "./promotion.ts";
+import { RevisionWaits } from "./revision-waits.ts";
 import type { StandbySource } from "./source.ts";
 import { SourceSide } from "./source-side.ts";
 import type { SpooledFeed } from "./spooled-feed.ts";
@@ -22,6 +23,7 @@ import type { SpooledFeed } from "./spooled-feed.ts";
 export class Standby {
   /** This member's way to the other cluster. Undefined without the setting. */
   readonly source: StandbySource | undefined;
+  readonly revisions: RevisionWaits;
   readonly #host: StandbyHost;
   readonly #sourceSide: SourceSide;
   readonly #promotion: Promotion;
@@ -34,6 +36,7 @@ export class Standby {
   /** `spooled` has the changes that came while this process seeded the cluster. */
   constructor(host: StandbyHost, source: StandbySource | undefined, spooled: SpooledFeed | undefined) {
     this.source = source;
+    this.revisions = new RevisionWaits(host.env.clock);
     this.#host = host;
     this.#spooled = spooled;
     this.#seen = this.record;
@@ -184,6 +187,7 @@ export class Standby {
   }
 
   turnEnds(): void {
+    this.revisions.applied(this.#host.replica.machine.revision);
     if (this.record !== this.#seen) this.#review();
     this.#sourceSide.turnEnds();
   }

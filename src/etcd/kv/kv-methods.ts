@@ -1,10 +1,11 @@
 import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import type { KeyValues } from "../../service/key-values.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { awaitApplied } from "../admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";
+import { forwards } from "../forward/forwarded-call.ts";
+import { forwardCompaction, forwardWrite, refuseCompacted } from "../forward/forwarding.ts";
 import { answerRange, streamRange } from "./range.ts";
 import { numberOf, queryOfRange } from "./translation.ts";
 import {
@@ -27,7 +28,9 @@ export const kvMethods: readonly GrpcMethod[] = [
     kind: "range",
     answer(call, request) {
       noteRead(call, request);
-      return answerRange(call, queryOfRange(request), request.serializable);
+      const query = queryOfRange(request);
+      if (query.revision === 0 || !forwards(call)) return answerRange(call, query, request.serializable);
+      return refuseCompacted(call, request).then(() => answerRange(call, query, request.serializable));
     },
   }),
   grpcMethod({
@@ -50,6 +53,7 @@ export const kvMethods: readonly GrpcMethod[] = [
         0n
       )
         throw new EtcdError(code.unimplemented, "RangeStream does not support revision filters");
+      if (query.revision !== 0 && forwards(call)) await refuseCompacted(call, request);
       await streamRange(call, query, request.serializable);
     },
   }),
@@ -65,6 +69,8 @@ export const kvMethods: readonly GrpcMethod[] = [
       call.isWrite = true;
       const operations = operationsOfPut(request);
       checkSize(call);
+      const forwarded = forwards(call) && (await forwardWrite(call, "Put", request, always(...operations)));
+      if (forwarded) return forwarded;
       if (lease === 0n && !prevKv && !ignoreLease && !ignoreValue)
         return { header: call.header((await call.db.put(call, key, value)).revision) };
       const { revision, results } = await call.db.transact(call, always(...operations));
@@ -78,7 +84,10 @@ export const kvMethods: readonly GrpcMethod[] = [
     output: "DeleteRangeResponse",
     kind: "delete",
     async answer(call, request) {
-      const { revision, results } = await write(call, always(operationOfDelete(request)));
+      const transaction = admitted(call, always(operationOfDelete(request)));
+      const forwarded = forwards(call) && (await forwardWrite(call, "DeleteRange", request, transaction));
+      if (forwarded) return forwarded;
+      const { revision, results } = await call.db.transact(call, transaction);
       return { header: call.header(revision), ...deleteResponseOf(request.key, results[0]!) };
     },
   }),
@@ -95,8 +104,12 @@ export const kvMethods: readonly GrpcMethod[] = [
         call.db.compactRevision > 1,
       );
       const isStale = isSerializable(request);
+      admitted(call, transaction);
+      const forwarded =
+        forwards(call) && !isReadOnly(transaction) && (await forwardWrite(call, "Txn", request, transaction));
+      if (forwarded) return forwarded;
       try {
-        const result = await write(call, transaction, isStale);
+        const result = await call.db.transact(call, transaction, isStale);
         return {
           header: call.header(result.revision),
           ...txnResponseOf(request, transaction, result, result.revision),
@@ -115,6 +128,8 @@ export const kvMethods: readonly GrpcMethod[] = [
     output: "Done",
     async answer(call, request) {
       if (request.revision <= 0n) throw errors.compacted;
+      const forwarded = forwards(call) && (await forwardCompaction(call, request));
+      if (forwarded) return forwarded;
       const { revision, isRepeated } = await call.db.compact(call, numberOf(request.revision));
       // The history of a new database begins at revision 1, although nobody has compacted it.
       if (isRepeated && request.revision > 1n) throw errors.compacted;
@@ -140,8 +155,9 @@ function checkSize(call: GrpcCall): void {
   if (call.requestBytes > call.settings.requestBytes) throw errors.tooLarge;
 }
 
-function write(call: GrpcCall, transaction: Transaction, isStale = false): ReturnType<KeyValues["transact"]> {
+/** Counts the transaction as load, and checks the size of its request. */
+function admitted(call: GrpcCall, transaction: Transaction): Transaction {
   call.host.services.counter?.touchAll(call, transaction);
   checkSize(call);
-  return call.db.transact(call, transaction, isStale);
+  return transaction;
 }

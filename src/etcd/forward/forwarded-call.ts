@@ -1,0 +1,234 @@
+import type { RoleRecord } from "../../kv/standby/role-record.ts";
+import { clusterLogin } from "../../kv/users/login.ts";
+import type { AsyncCaller } from "../../service/attempts.ts";
+import { ownSource } from "../../service/caller.ts";
+import { ServiceError } from "../../service/service-error.ts";
+import type { MemberServices } from "../../service/services.ts";
+import { SourceError } from "../../standby/source.ts";
+import type { GrpcCall } from "../call.ts";
+import { code, EtcdError, errors, ownError } from "../errors.ts";
+import { revisionOf } from "../source/etcd-members.ts";
+import type { EtcdSource } from "../source/etcd-source.ts";
+import {
+  answerMsMax,
+  type MemberLink,
+  RemoteError,
+  type RemoteMethod,
+  type RemoteRequest,
+  type RemoteResponse,
+} from "../source/member-link.ts";
+
+const retryMs = 50;
+/** etcd's own gateway marks its calls like this. etcd then takes no user from the certificate, and logs a warning. */
+const withoutCertificateUser = { "grpcgateway-accept": "application/grpc" };
+
+const moveAtPromotion = "Let the clients use etcd until the promotion";
+const usersAreOn = ownError(
+  code.failedPrecondition,
+  `This standby forwards nothing while etcd has users on, because etcd would not know the caller. ${moveAtPromotion}`,
+);
+const tooOld = ownError(
+  code.failedPrecondition,
+  `This standby forwards nothing to etcd 3.4, which does not tell whether it has users on. ${moveAtPromotion}`,
+);
+
+/** Whether the standby of this call passes writes to etcd now. */
+export function forwards({ host }: GrpcCall): boolean {
+  const standby = host.services.member?.standby;
+  return standby?.settings?.forward === true && followsEtcd(standby.record);
+}
+
+function followsEtcd({ role, other }: RoleRecord): boolean {
+  return role === "following" && other!.kind === "etcd";
+}
+
+/**
+ * One request on its way to etcd. Its methods resolve with undefined if this cluster has become the primary, and etcd
+ * has certainly not done the request. An unknown outcome is a ServiceError with the status CommitTimeout.
+ */
+export class ForwardedCall {
+  readonly #call: GrpcCall;
+  readonly #caller: AsyncCaller;
+  readonly #member: MemberServices;
+  readonly #source: EtcdSource;
+  readonly #deadlineMs: number;
+  /** What the caller is told if the time ends before the request has left. */
+  #obstacle: Error = errors.timedOut;
+
+  /** Only if `forwards(call)`. */
+  constructor(call: GrpcCall, caller: AsyncCaller = call) {
+    this.#call = call;
+    this.#caller = caller;
+    this.#member = call.host.services.parts;
+    this.#source = this.#member.standby.source as EtcdSource;
+    this.#deadlineMs = call.clock.monotonicMs() + caller.timeoutMs;
+  }
+
+  /** Resolves when this member has the revision of the answer. The request reaches etcd's state at most once. */
+  async write<Method extends RemoteMethod>(
+    method: Method,
+    request: RemoteRequest<Method>,
+  ): Promise<RemoteResponse<Method> | undefined> {
+    for (let link = await this.#link(); link !== undefined; link = await this.#link()) {
+      const had = this.#member.db.appliedRevision;
+      try {
+        const response = await link.send(method, request, this.#metadataFor(link), this.#leftMs);
+        await this.#reach(revisionOf(response), had);
+        return response;
+      } catch (error) {
+        if (!(error instanceof RemoteError)) throw error;
+        if (error.code === code.dataLoss) await this.#outlastFence(error);
+        else if (error.isUnsent) this.#leave(link, error);
+        else if (error.isAway) throw this.#unknown(error);
+        else throw refusalOf(error);
+      }
+    }
+    return undefined;
+  }
+
+  /** For a request that is harmless twice, and that a fenced etcd still answers. */
+  async ask<Method extends RemoteMethod>(
+    method: Method,
+    request: RemoteRequest<Method>,
+  ): Promise<RemoteResponse<Method> | undefined> {
+    for (let link = await this.#link(); link !== undefined; link = await this.#link()) {
+      try {
+        // A fenced etcd never answers for a lease whose time has run out.
+        const response = await this.#untilChange(
+          link.send(method, request, this.#metadataFor(link), Math.min(this.#leftMs, answerMsMax)),
+        );
+        if (response === undefined) continue;
+        // After a promotion that this member has missed, etcd would renew a lease that ends here.
+        await this.#catchUp();
+        return this.#isFollowing ? response : undefined;
+      } catch (error) {
+        if (!(error instanceof RemoteError)) throw error;
+        if (!error.isAway) throw refusalOf(error);
+        // A caller with little time says nothing about the member.
+        if (this.#leftMs > 0) this.#leave(link, error);
+        else this.#checkMember();
+      }
+    }
+    return undefined;
+  }
+
+  get #isFollowing(): boolean {
+    return followsEtcd(this.#member.standby.record);
+  }
+
+  get #leftMs(): number {
+    return this.#deadlineMs - this.#call.clock.monotonicMs();
+  }
+
+  /** Returns a link to the source on which the request may leave now, or undefined after a promotion. */
+  async #link(): Promise<MemberLink | undefined> {
+    const { standby, users, db } = this.#member;
+    const { members } = this.#source;
+    for (let tries = 0; this.#isFollowing; tries++) {
+      const { other, trouble } = standby.record;
+      if (this.#caller.isGone) throw errors.canceled;
+      if (users.meta.isEnabled) throw usersAreOn;
+      if (trouble !== undefined && trouble.kind !== "unreachable")
+        throw ownError(code.failedPrecondition, trouble.text);
+      if (this.#leftMs <= 0) throw this.#obstacle;
+      const { link } = members;
+      if (link?.clusterId === other!.clusterId && db.knowsLeader) {
+        if (link.version.startsWith("3.4.")) throw tooOld;
+        return link;
+      }
+      if (tries > 0) await this.#untilChange(undefined, retryMs);
+      // Without a leader here, etcd would do a write whose answer cannot be given.
+      if (!db.knowsLeader) this.#obstacle = new ServiceError("ErrWrongLeader", "This member knows no leader");
+      else
+        await this.#untilChange(
+          members
+            .askCluster(other!.clusterId, async () => {}, 0)
+            .catch((error: unknown) => this.#note(error)),
+        );
+    }
+    return undefined;
+  }
+
+  #note(error: unknown): void {
+    if (!(error instanceof SourceError)) throw error;
+    if (error.trouble.kind !== "unreachable") throw ownError(code.failedPrecondition, error.message);
+    this.#obstacle = ownError(code.unavailable, error.message);
+  }
+
+  /** If etcd turns users on, it must not take a caller for the standby's user, not even until the standby knows of it. */
+  #metadataFor({ certificateName: name }: MemberLink): Record<string, string> {
+    const mayBeUser = name === "root" || this.#member.users.byName.has(name ?? "");
+    return mayBeUser ? withoutCertificateUser : {};
+  }
+
+  #leave(link: MemberLink, { message }: RemoteError): void {
+    link.retire();
+    this.#obstacle = ownError(code.unavailable, `Cannot reach etcd (${link.name}: ${message})`);
+  }
+
+  #unknown({ message }: RemoteError): ServiceError {
+    this.#checkMember();
+    return new ServiceError("CommitTimeout", `etcd may have done the write: ${message}`);
+  }
+
+  /** Moves later calls to another member if this one is away. */
+  #checkMember(): void {
+    this.#source.present().catch(() => {});
+  }
+
+  /** `had` is this member's revision before the request left. */
+  async #reach(revision: number, had: number): Promise<void> {
+    const { db, standby } = this.#member;
+    const isReached = revision >= had && (await standby.revisions.wait(revision, this.#leftMs));
+    // A forced promotion jumps over the revisions that it has lost, and a restored etcd gives old numbers again.
+    if (isReached && (this.#isFollowing || db.compactRevision <= revision)) return;
+    throw new ServiceError(
+      "CommitTimeout",
+      `etcd has done the write at revision ${revision}, which this member lacks`,
+    );
+  }
+
+  /** Returns when the write should be tried again, here or there. Throws if the alarm is not a fence of this standby. */
+  async #outlastFence(refusal: RemoteError): Promise<void> {
+    const { standby } = this.#member;
+    await this.#catchUp();
+    this.#obstacle = ownError(
+      code.unavailable,
+      'etcd is fenced, and the promotion has not ended; see "kvraft status"',
+    );
+    const { attempt } = standby.record;
+    const isWaiting = (): boolean => this.#isFollowing && standby.record.attempt === attempt;
+    if (attempt !== undefined) {
+      while (isWaiting() && this.#leftMs > 0) await this.#untilChange(undefined);
+      return;
+    }
+    const state = await this.#untilChange(
+      this.#source.describe().catch((error: unknown) => this.#note(error)),
+    );
+    if (!isWaiting()) return;
+    if (state?.fences.some((fence) => !standby.record.withdrawn.includes(fence))) throw refusalOf(refusal);
+    await this.#untilChange(undefined, retryMs);
+  }
+
+  /** Afterwards this member knows the present role. */
+  async #catchUp(): Promise<void> {
+    const timeoutMs = Math.max(1, this.#leftMs);
+    await this.#member.db.catchUp({ source: ownSource, login: clusterLogin, timeoutMs, isGone: false });
+  }
+
+  /** Resolves with undefined if the record of the role changes first, or the time ends. */
+  #untilChange<Result>(work: Promise<Result> | undefined, ms = Infinity): Promise<Result | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<Result | undefined>();
+    const timer = this.#call.clock.after(Math.max(0, Math.min(ms, this.#leftMs)), () => resolve(undefined));
+    const forget = this.#member.standby.atChange(() => resolve(undefined));
+    work?.then(resolve, reject);
+    return promise.finally(() => {
+      timer.cancel();
+      forget();
+    });
+  }
+}
+
+function refusalOf(error: RemoteError): EtcdError {
+  return error.isForbidden ? usersAreOn : new EtcdError(error.code!, error.message);
+}
