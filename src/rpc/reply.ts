@@ -154,12 +154,9 @@ export function decodeRefusal(reader: ByteReader): Refusal {
   };
   const timeMs = reader.varint();
   if (timeMs > timeMsMax) throw new DecodeError("a refusal has a time that no clock shows");
-  return {
-    ...refusal,
-    ...(timeMs === 0 ? {} : { timeMs }),
-    ...((flags & 4) === 0 ? {} : { oldestRevision: reader.varint() }),
-    ...((flags & 8) === 0 ? {} : { reason: reasons[reader.u8()] }),
-  };
+  const oldest = (flags & 4) === 0 ? {} : { oldestRevision: reader.varint() };
+  const reason = (flags & 8) === 0 ? undefined : reasons[reader.u8()];
+  return { ...refusal, ...(timeMs === 0 ? {} : { timeMs }), ...oldest, ...(reason && { reason }) };
 }
 
 /** The maximum size in bytes of each text in a refusal: the error text, and the leader's address. */

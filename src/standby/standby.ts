@@ -12,6 +12,7 @@ import { compareRecords, readRecordPage } from "./comparison.ts";
 import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { Following } from "./following.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import { LagClock } from "./lag-clock.ts";
 import { Probing } from "./probing.ts";
 import { Promotion } from "./promotion.ts";
 import { RevisionWaits } from "./revision-waits.ts";
@@ -27,6 +28,7 @@ export class Standby {
   readonly #host: StandbyHost;
   readonly #sourceSide: SourceSide;
   readonly #promotion: Promotion;
+  readonly #lagClock: LagClock;
   readonly #listeners = new Set<() => void>();
   #duty: Following | Probing | undefined;
   #spooled: SpooledFeed | undefined;
@@ -40,6 +42,7 @@ export class Standby {
     this.#host = host;
     this.#spooled = spooled;
     this.#seen = this.record;
+    this.#lagClock = new LagClock(host.env.clock, host.replica);
     this.#sourceSide = new SourceSide(host);
     this.#promotion = new Promotion(host, {
       source,
@@ -60,16 +63,11 @@ export class Standby {
 
   /** See `StandbyStatus.lagMs`. For a fenced cluster it is the time since the fence. Undefined for a primary. */
   get lagMs(): number | undefined {
-    const { env, replica } = this.#host;
     if (this.record.role === "primary") return undefined;
     const atMs = this.#following?.currentAtMs;
-    if (atMs !== undefined) return Math.max(0, Math.ceil(env.clock.monotonicMs() - atMs));
-    // The lease clock stands still in a downtime, and the wall clock can be set back. Both stop without a leader.
-    const [{ currentLeaseMs, currentWallMs }, { time }] = [replica.machine.progress, replica];
-    const { ageMs } = replica.freshness;
-    const wallMs = ageMs === "unknown" ? env.clock.wallMs() : time.wallMs + ageMs;
-    const leaseMs = time.leaseMs + (ageMs === "unknown" ? 0 : ageMs);
-    return Math.ceil(Math.max(0, leaseMs - currentLeaseMs, wallMs - currentWallMs));
+    return Math.ceil(
+      atMs === undefined ? this.#lagClock.lagMs : Math.max(0, this.#host.env.clock.monotonicMs() - atMs),
+    );
   }
 
   /** How far a stale read may be out of date. */
@@ -195,6 +193,7 @@ export class Standby {
   tick(): void {
     this.#review();
     this.#sourceSide.tick();
+    if (this.record.role !== "primary") this.#lagClock.tick();
   }
 
   lostLeadership(): void {

@@ -97,7 +97,7 @@ export class FollowExecution implements Execution {
   *#findDifference(): Steps<string | undefined> {
     const { store, waits, leases } = this.#state;
     /** The keys that these changes have put. Deleted ones are not listed, because there may be millions. */
-    const lives = new Map<string, Life | undefined>();
+    const lives = new Map<string, (Life & Pick<KeyRecord, "modified">) | undefined>();
     let { revision } = this.#state;
     let keys: number | undefined;
     for (const change of this.#changes()) {
@@ -112,17 +112,19 @@ export class FollowExecution implements Execution {
         if (keys === undefined) return "a key came without its revision";
         keys++;
         const name = change.kind === "put" || lives.size > 0 ? keyAsMapKey(change.key) : "";
+        if (lives.get(name)?.modified === revision)
+          return `revision ${revision} has the key ${shown(change.key)} twice`;
         if (change.kind === "delete") {
           if (lives.has(name)) lives.set(name, undefined);
           continue;
         }
         const { created, count, modified } = change.record;
-        let before = count === 1 ? { created: revision, count: 0 } : lives.get(name);
+        let before: Life | undefined = count === 1 ? { created: revision, count: 0 } : lives.get(name);
         if (count > 1 && !lives.has(name))
           while (!waits.attempt((key) => (before = store.getWholeHead(key)), userKey(change.key))) yield;
         if (modified !== revision || before?.created !== created || before.count + 1 !== count)
           return versionDiffers(change.key, revision, count, before);
-        lives.set(name, { created, count });
+        lives.set(name, { created, count, modified });
       }
     }
     return keys === 0 ? `revision ${revision} has changed no key` : undefined;
@@ -145,6 +147,9 @@ function versionDiffers(key: Bytes, revision: number, count: number, before: Lif
     before === undefined
       ? "lacks that key"
       : `has version ${before.count} of it, created at ${before.created}`;
-  const shown = JSON.stringify(abridged(fromUtf8(key)));
-  return `revision ${revision} of the source makes version ${count} of ${shown}, and the standby ${had}`;
+  return `revision ${revision} of the source makes version ${count} of ${shown(key)}, and the standby ${had}`;
+}
+
+function shown(key: Bytes): string {
+  return JSON.stringify(abridged(fromUtf8(key)));
 }

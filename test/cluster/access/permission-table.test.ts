@@ -92,7 +92,8 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   "transfer-leader": "transfer the leadership",
   scrub: "start a check of all files",
   activity: "see the busiest keys and clients",
-  snapshot: "save a backup",
+  snapshot: "save a backup, or feed a standby",
+  standby: "verify, promote or detach a standby; fence its source",
   compact: "compact the history",
   "list-users": "list all users and roles",
   "hash-password": "hash a new password",
@@ -107,6 +108,8 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   level: "raise the level",
   expire: "remove expired keys and leases",
   sweep: "tidy the index of expiry times",
+  role: "change the cluster's role",
+  follow: "apply the changes of a source",
 };
 
 function needsOf(request: Request): string {

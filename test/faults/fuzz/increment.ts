@@ -1,5 +1,5 @@
 /** Increments of a continuous backup. A damaged one must be refused, and a forged one must not crash the reader. */
-import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
+
 import {
   changesOfIncrement,
   decodeIncrement,
@@ -7,36 +7,15 @@ import {
   packBlock,
 } from "../../../src/backup/chain/increment.ts";
 import type { Prng } from "../../../src/env/prng.ts";
+import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import type { StateChange } from "../../../src/kv/history/state-change.ts";
-import { encodeUserRow, keyOfUserRow } from "../../../src/kv/users/user-rows.ts";
-import { type Bytes, concatBytes, equalBytes, toUtf8 } from "../../../src/lib/bytes.ts";
+import { type Bytes, concatBytes, equalBytes } from "../../../src/lib/bytes.ts";
 import { DecodeError } from "../../../src/lib/codec.ts";
 import { KvraftError } from "../../../src/lib/error.ts";
 import { ensure, type FuzzTarget } from "./fuzzer.ts";
+import { randomChanges } from "./increment-values.ts";
 import { mutate, randomOrMutated } from "./mutate.ts";
 import { encoded } from "./values.ts";
-
-function randomChanges(prng: Prng, after: number, last: number): StateChange[] {
-  const [text, id] = [() => toUtf8(`${prng.u32()}`.repeat(prng.int(0, 3))), "00000000000000a1"];
-  const changes: StateChange[] = [];
-  for (let revision = after + 1; revision <= last; revision++) {
-    const lifetime = { lease: prng.pick([id, undefined]), expires: prng.pick([prng.u32(), undefined]) };
-    const record = { value: text(), created: after, modified: revision, count: 2, ...lifetime };
-    changes.push(
-      { kind: "revision", revision, wallMs: prng.u32() },
-      { kind: "put", key: text(), record, ttlMs: prng.pick([0, 5_000]), isPinned: prng.chance(1, 2) },
-      { kind: "delete", key: text() },
-    );
-  }
-  const user = { kind: "user", name: "anna", principal: 1, generation: 1, hash: "", roles: ["r"] } as const;
-  const rows = [{ key: keyOfUserRow(user), value: encodeUserRow(user) }];
-  return [
-    ...changes,
-    { kind: "forget leases" },
-    { kind: "lease", id, ttlMs: 5_000 },
-    { kind: "users", rows },
-  ];
-}
 
 function bytesOf(changes: Iterable<StateChange>): Bytes {
   return encoded((writer) => {

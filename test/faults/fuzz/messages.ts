@@ -22,6 +22,12 @@ import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts
 import { writePage } from "../../../src/kv/page-writer.ts";
 import { decodePage, decodeRangeRead, encodeRangeRead } from "../../../src/kv/range-read.ts";
 import { isDecided, statuses, statusOf } from "../../../src/kv/result-status.ts";
+import {
+  decodeStandbyAnswer,
+  decodeStandbyRequest,
+  encodeStandbyAnswer,
+  encodeStandbyRequest,
+} from "../../../src/kv/standby/standby-messages.ts";
 import { emptyState } from "../../../src/kv/state.ts";
 import { decodeUserChange } from "../../../src/kv/users/user-change.ts";
 import {
@@ -79,9 +85,22 @@ import {
   encodeFormReply,
   encodeFormRequest,
 } from "../../../src/server/start/formation-messages.ts";
+import {
+  decodeFeedAnswer,
+  decodeFeedRequest,
+  encodeFeedAnswer,
+  encodeFeedRequest,
+} from "../../../src/standby/feed-messages.ts";
 import { MapStore } from "../../unit/kv/map-store.ts";
 import { bytesTarget, ensure, ensureEqual, withinMemory } from "./fuzzer.ts";
 import { randomBytes, randomId, randomNumber, randomOrMutated, randomText } from "./mutate.ts";
+import {
+  randomDescription,
+  randomFeedAnswer,
+  randomFeedRequest,
+  randomRecordPage,
+  randomStandbyRequest,
+} from "./standby-values.ts";
 import { encodeRows, randomRows, randomSnapshotHead } from "./transfer-values.ts";
 import { randomCredential, randomGrant, randomUserChange, randomUserRow } from "./user-values.ts";
 import {
@@ -286,6 +305,16 @@ const storedRecord: Decoder = {
   again: undefined,
 };
 
+/** For an encoder that takes a writer, and a decoder that takes a reader. */
+function written(name: string, draw, encode, decode): Decoder {
+  return pair(
+    name,
+    draw,
+    (value) => encoded((writer) => encode(writer, value)),
+    (bytes) => decode(new ByteReader(bytes)),
+  );
+}
+
 const decoders: readonly Decoder[] = [
   raftMessage,
   pair(
@@ -318,6 +347,15 @@ const decoders: readonly Decoder[] = [
   lastIndexes,
   requestHead,
   clientReply,
+  written("request about a standby", randomStandbyRequest, encodeStandbyRequest, decodeStandbyRequest),
+  written("description of a source", randomDescription, encodeStandbyAnswer, (reader) =>
+    decodeStandbyAnswer(reader, "describe"),
+  ),
+  written("page of a source", randomRecordPage, encodeStandbyAnswer, (reader) =>
+    decodeStandbyAnswer(reader, "page"),
+  ),
+  written("request for a feed", randomFeedRequest, encodeFeedRequest, decodeFeedRequest),
+  written("answer of a feed", randomFeedAnswer, encodeFeedAnswer, (reader) => decodeFeedAnswer(reader, 8)),
   batchPayload,
   storedRecord,
   pair(

@@ -4,6 +4,7 @@ import { argumentsTarget, historyTarget, promptTarget, quotingTarget, wordsTarge
 import { configTarget } from "./config.ts";
 import { connectionTarget } from "./connection.ts";
 import { etcdSnapshotTarget } from "./etcd-snapshot.ts";
+import { followTarget } from "./follow.ts";
 import { framesTarget } from "./frames.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { httpHeadTarget } from "./http-head.ts";
@@ -36,6 +37,7 @@ export const targets: readonly FuzzTarget[] = [
   tableBlocksTarget,
   etcdSnapshotTarget,
   incrementTarget,
+  followTarget,
   http2Target,
   kubernetesTarget,
   configTarget,

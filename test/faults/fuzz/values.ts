@@ -1,4 +1,5 @@
 /** Random valid values of all types that have an encoding. */
+
 import type { Prng } from "../../../src/env/prng.ts";
 import type { LogCommand } from "../../../src/kv/command.ts";
 import type { SessionStamp } from "../../../src/kv/command-head.ts";
@@ -24,6 +25,7 @@ import type { Refusal } from "../../../src/rpc/reply.ts";
 import type { FormReply, FormRequest } from "../../../src/server/start/formation-messages.ts";
 import { randomTransaction, randomWideOperation } from "../../unit/kv/random-transaction.ts";
 import { randomBytes, randomId, randomNumber, randomText } from "./mutate.ts";
+import { randomFollow, randomRoleRecord } from "./standby-values.ts";
 
 /** Returns a copy of the written bytes. */
 export function encoded(write: (writer: ByteWriter) => void): Bytes {
@@ -91,6 +93,8 @@ export function randomCommand(prng: Prng): LogCommand {
     "clock",
     "boots",
     "backups",
+    "role",
+    "follow",
     "transaction",
     "level",
     "renew",
@@ -106,6 +110,10 @@ export function randomCommand(prng: Prng): LogCommand {
       return { type, ...head, wallMs: Math.min(randomNumber(prng), commandTimeMsMax) };
     case "boots":
       return { type, ...head, boots: value() };
+    case "role":
+      return { type, ...head, record: randomRoleRecord(prng), isForced: prng.chance(1, 2) };
+    case "follow":
+      return { type, ...head, follow: randomFollow(prng) };
     case "backups":
       return {
         type,

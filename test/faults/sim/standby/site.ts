@@ -68,8 +68,9 @@ export class Machine {
       site.world.fail(`${name} ends: ${error?.stack}`);
     };
     tell(`${name} starts`);
-    process.soon(() => {
+    process.soon(async () => {
       try {
+        await site.prepare?.(config, options);
         this.server = site.startServer(config, options, this);
         void this.server.stopped.then(ended);
       } catch (error) {
@@ -105,6 +106,7 @@ export class Site {
   /** Whether a server may end with an error. The messages are then in `failures`. */
   mayFail = false;
   readonly failures: string[] = [];
+  prepare: ((config, options) => Promise<unknown>) | undefined;
   startServer = (config, options, _machine: Machine) => KVServer.start(config, options);
 
   constructor(world: Sites, name: string, size: number, settings) {

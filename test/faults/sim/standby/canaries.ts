@@ -1,0 +1,91 @@
+/** Deliberate faults that the worlds with a standby must notice. `bun canaries.ts NAME...` looks for them in one process. */
+import { addSwitches } from "../canary-switch.ts";
+
+const edit = (file: string, from: string, to: string) => ({ edits: [{ file: `src/${file}.ts`, from, to }] });
+
+/** The search begins with `seed`, which has found the fault the last time. */
+export const canaries = {
+  "apply takes a write that was proposed before the fence": {
+    ...edit("kv/state-machine", 'state.role.role !== "primary" && needsPrimary(command, principal)', "false"),
+    seed: 1,
+    noticed: /^each state is one of the primary|^a promotion loses nothing/,
+  },
+  "a standby is promoted without its source's last changes": {
+    ...edit(
+      "standby/promotion",
+      "const untilMs = env.clock.monotonicMs() + drainMsMax;",
+      'const untilMs = Infinity; await changeRole(this.#host, (record) => record.epoch === epoch ? { role: "primary" } : undefined);',
+    ),
+    seed: 1,
+    noticed: /^a promotion loses nothing/,
+  },
+  "an abort lifts the fence before it commits its epoch": {
+    ...edit(
+      "standby/promotion",
+      "let wasPromoting = false;",
+      "let wasPromoting = false; if (this.#record.attempt) await this.#parts.source.lift(this.#record.attempt).catch(() => {});",
+    ),
+    seed: 1,
+    noticed: /^only one cluster takes writes/,
+  },
+  "a second standby's fence replaces the first": {
+    ...edit("standby/source-side", 'if (record.role !== "primary")', "if (false)"),
+    seed: 1,
+    noticed: /^only one cluster takes writes|^a promotion loses nothing/,
+  },
+  "a linearizable read does not ask the source": {
+    ...edit("standby/source-barrier", "if (this.#closedText !== undefined) return", "if (true) return"),
+    seed: 1,
+    noticed: /^the history is linearizable/,
+  },
+  "a fenced cluster answers reads": {
+    ...edit(
+      "service/request-processor",
+      '(role.role === "following" && hasSource)',
+      'role.role === "fenced" || hasSource',
+    ),
+    seed: 1,
+    noticed: /^the history is linearizable/,
+  },
+  "a fenced cluster renews leases": {
+    ...edit("kv/standby/refusal", 'case "renew":', ""),
+    seed: 1,
+    noticed: /^a lock has one holder/,
+  },
+  "a part of a revision is applied as a whole one": {
+    ...edit("standby/served-feed", "return batch(isBetween);", "return batch(true);"),
+    seed: 1,
+    noticed: /^each state is one of the primary/,
+  },
+  "a lease that has ended stays on the standby": {
+    ...edit("kv/standby/mirror-writer", "if (leases.get(id)?.keyCount === 0)", "if (false)"),
+    seed: 1,
+    noticed: /^a promotion loses nothing/,
+  },
+  "the lag counts from the arrival of a batch": {
+    ...edit("standby/kvraft-source", "this.#readAtMs ?? sentMs + heldMs", "this.#env.clock.monotonicMs()"),
+    seed: 1,
+    noticed: /^the lag is true/,
+  },
+};
+
+if (import.meta.main) {
+  const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(canaries);
+  addSwitches(new Map(names.map((name) => [name, canaries[name]])));
+  const { runStandbyWorld } = await import("./standby-world.ts");
+  for (const name of names) {
+    const { seed: first, noticed, run = runStandbyWorld } = canaries[name];
+    globalThis.activeCanary = name;
+    for (let seed = first; seed < first + 300; seed++) {
+      const found = await run(seed).then(
+        () => "",
+        ({ message }) => message.split("\n")[0],
+      );
+      if (process.env.TRACE === "canaries" && found) console.error(seed, found);
+      if (!noticed.test(found)) continue;
+      console.log(JSON.stringify({ name, seed, found }));
+      break;
+    }
+  }
+  process.exit();
+}

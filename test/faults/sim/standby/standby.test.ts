@@ -1,0 +1,28 @@
+// Goal: two clusters keep one history through any faults, and the checkers would notice if they did not.
+import { expect, test } from "bun:test";
+import { seeds } from "../../../unit/leveldb/seed.ts";
+import { repetitions } from "../../repetitions.ts";
+import { editedTexts } from "../canary.ts";
+import { canaries } from "./canaries.ts";
+import { runStandbyWorld } from "./standby-world.ts";
+
+/** Seeds that have found a fault. */
+const found = [6, 110, 168];
+
+test.each([...found, ...seeds(repetitions(30, 500))])(
+  "a standby is switched over and back, SEED=%d",
+  async (seed) => {
+    await runStandbyWorld(seed);
+  },
+);
+
+test("a seed gives the same world again", async () => {
+  expect(await runStandbyWorld(3)).toEqual(await runStandbyWorld(3));
+});
+
+test("each canary is found", async () => {
+  for (const canary of Object.values(canaries)) editedTexts(canary);
+  const child = Bun.spawn([process.execPath, `${import.meta.dir}/canaries.ts`], { stderr: "inherit" });
+  const lines = (await child.stdout.text()).trim().split("\n");
+  expect(lines.map((line) => JSON.parse(line).name)).toEqual(Object.keys(canaries));
+});

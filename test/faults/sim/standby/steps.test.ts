@@ -1,0 +1,277 @@
+// Goal: each step of seeding and promotion survives a fault, and each mistake is met with its cause.
+import { expect, test } from "bun:test";
+import { defaultHistory, defaultLimits } from "../../../../src/config/config.ts";
+import { emptyBytes } from "../../../../src/lib/bytes.ts";
+import { forceNewCluster } from "../../../../src/server/start/force.ts";
+import { expected, Sites } from "./sites.ts";
+
+/** Runs `story` with a primary `a` that has two keys, and the empty servers of `b`, which are to follow it. */
+async function withSites([primarySize, standbySize], story, settings = {}) {
+  const world = new Sites(1);
+  const [a, b] = [world.add("a", primarySize, settings), world.add("b", standbySize)];
+  b.follow(a);
+  await world.run(async () => {
+    a.start();
+    const client = a.client({ timeoutMs: 20_000 });
+    await client.put("leased", "1", { lease: await client.leases.grant({ ttlMs: 3_600_000 }) });
+    await client.put("plain", "1");
+    const isLevel = () =>
+      b.isWhole &&
+      b.machines.every(({ member }) => member.status.revision === a.leader?.member.status.revision);
+    const caughtUp = () =>
+      world.until("the standby has caught up", () => isLevel() && b.record.trouble === undefined);
+    const halts = async (site = b) => {
+      await world.until("it halts", () => (site.record.trouble?.kind ?? "unreachable") !== "unreachable");
+      return site.record.trouble;
+    };
+    const cut = (mode) => world.between(a.machines, b.machines, (from, to) => world.net.cut(from, to, mode));
+    await story({ world, a, b, client, caughtUp, halts, cut });
+  });
+}
+
+const statusOf = (site) => site.leader.member.standby.status();
+
+test.each(["kill", "lost", "kept", "torn"])(
+  "a seed survives a crash (%s) at each operation of the disk",
+  (fate) =>
+    withSites([1, 1], async ({ world, b, client, caughtUp }) => {
+      const [first] = b.machines;
+      let step = 0;
+      for (let hasCrashed = true; hasCrashed; step++) {
+        b.wipe();
+        hasCrashed = false;
+        first.disk.stopAt("", step, () => {
+          if (first.server?.isLeader) return;
+          hasCrashed = true;
+          first.crash(fate);
+        });
+        b.start();
+        await world.until("it leads or has crashed", () => hasCrashed || first.server?.isLeader);
+        first.disk.stopAt("never", 0, () => {});
+        await client.put("step", `${step}`);
+        b.start();
+        await caughtUp();
+        expect(first.disk.exists("data/seeding")).toBe(false);
+      }
+      expect(step).toBeGreaterThan(40);
+    }),
+);
+
+const faults = {
+  "a crash of the standby's leader": ({ b }) => (b.leader ?? b.machines[0]).crash(),
+  "a crash of the source's leader": ({ a }) => (a.leader ?? a.machines[0]).crash(),
+  "a crash of all": ({ a, b }) => [a.crash(), b.crash()],
+  "a cut link": ({ cut }) => cut("drop"),
+  "an abort": ({ world, b }) => world.ask(b, { type: "abort" }),
+};
+
+test.each(Object.keys(faults))("a promotion survives %s at any moment", async (name) => {
+  const rolesAtFault = new Set();
+  for (let afterMs = 0; !rolesAtFault.has("fenced primary"); afterMs += 3)
+    await withSites([3, 3], async (parts) => {
+      const { world, a, b, client, caughtUp } = parts;
+      b.start();
+      await caughtUp();
+      const promoted = world.promote(b);
+      const written = client.put("last", "1", { timeoutMs: 1000 }).catch(expected);
+      await world.sleep(afterMs);
+      rolesAtFault.add(
+        `${a.record.role} ${b.record.role}${b.record.attempt && b.record.role !== "primary" ? " promoting" : ""}`,
+      );
+      await faults[name](parts);
+      await world.sleep(1500);
+      world.net.healAll();
+      for (const site of [a, b]) site.start();
+      await promoted;
+      if (name === "an abort")
+        await world.until("one takes writes", () => [a, b].some(({ record }) => record.role === "primary"));
+      await world.until(
+        "it is promoted",
+        async () => (await world.promote(b)) && b.record.role === "primary",
+      );
+      const found = await b.client({ timeoutMs: 10_000 }).get("last");
+      if (typeof (await written) === "number") expect(found).toBe("1");
+      else if ((await written).outcome !== "unknown") expect(found).toBeUndefined();
+    });
+  expect([...rolesAtFault]).toEqual([
+    "primary following",
+    "primary following promoting",
+    "fenced following promoting",
+    "fenced primary",
+  ]);
+});
+
+test("a fence that arrives after its abort is lifted", () =>
+  withSites([1, 1], async ({ world, a, b, client, caughtUp, cut }) => {
+    b.start();
+    await caughtUp();
+    world.lineage.changed = (_, step) => step === "attempt" && cut("hold");
+    const promoted = world.promote(b);
+    await world.until("an attempt", () => b.record.attempt);
+    const { attempt } = b.record;
+    expect((await world.ask(b, { type: "abort" })).message).toContain("lifts its fence as soon as it can");
+    await promoted;
+    const successor = { kind: "kvraft", clusterId: attempt, address: "b1:5001" };
+    const fence = { type: "fence", attempt, clusterId: client.clusterId, successor };
+    expect((await world.ask(a, fence)).record.role).toBe("fenced");
+    world.net.healAll();
+    await world.until("the fence is lifted", () => a.record.role === "primary");
+    expect((await world.ask(a, fence)).message).toContain("that promotion is over");
+    expect(
+      (await world.ask(a, { ...fence, attempt: client.clusterId, clusterId: attempt })).message,
+    ).toContain("it is the cluster");
+    expect([a.record.role, b.record.role]).toEqual(["primary", "following"]);
+  }));
+
+test("no compaction overtakes a slow seed", () =>
+  withSites(
+    [1, 1],
+    async ({ world, b, client, caughtUp }) => {
+      for (let at = 0; at < 12; at++) await client.put(`large ${at}`, "v".repeat(200_000));
+      b.start();
+      let writes = 0;
+      for (; b.record === undefined; writes++) {
+        await client.put("busy", `${writes}`, { lease: await client.leases.grant({ ttlMs: 300 }) });
+        await client.compact();
+        await world.sleep(100);
+      }
+      expect(writes).toBeGreaterThan(15);
+      await caughtUp();
+      expect(b.machines[0].disk.list("data/standby-seed")).toEqual([]);
+    },
+    { limits: { ...defaultLimits, transferBytesPerSecond: 1024 * 1024 } },
+  ));
+
+test("a standby is seeded only when all its servers answer, and have the setting", () =>
+  withSites([1, 3], async ({ world, b, caughtUp }) => {
+    const { standby, ...without } = b.settings;
+    for (const lacking of [[0], [2]]) {
+      for (const [place, machine] of b.machines.entries()) {
+        b.settings = lacking.includes(place) ? without : { ...without, standby };
+        machine.start();
+      }
+      await world.sleep(3000);
+      expect(b.machines.map(({ member }) => member)).toEqual([undefined, undefined, undefined]);
+      b.crash();
+    }
+    b.settings = { ...without, standby, rejoin: { perDay: 5 } };
+    b.start();
+    await world.sleep(3000);
+    expect(b.record).toBeUndefined();
+    await world.until("kvraft form seeds it", async () => {
+      for (const { server } of b.machines) server.allowFormation();
+      return b.record;
+    });
+    await caughtUp();
+  }));
+
+test.each([
+  ["goes on with other writes", 20],
+  ["stays idle", 0],
+])("a source that was set back to a copy of its disk, and %s, halts the standby for good", (_, writes) =>
+  withSites([1, 1], async ({ world, a, b, client, caughtUp, halts, cut }) => {
+    const [{ disk }] = a.machines;
+    a.crash();
+    const copy = new Map(Array.from(disk.files(), ([path, bytes]) => [path, bytes.slice()]));
+    a.start();
+    b.start();
+    await client.put("lost", "1");
+    await caughtUp();
+    cut("drop");
+    a.crash();
+    disk.wipe();
+    disk.load(copy);
+    // Its revisions are no longer the primary's.
+    world.sites.shift();
+    await world.sleep(2000);
+    a.start();
+    for (let at = 0; at < writes; at++) await a.client({ timeoutMs: 20_000 }).put("other", `${at}`);
+    world.net.healAll();
+    expect(await halts()).toEqual({ kind: "diverged", text: expect.stringContaining("was set back") });
+    const reader = b.client();
+    expect((await reader.get("lost").catch(expected)).code).toBe("ErrStandby");
+    expect((await reader.getStale("lost")).value).toBeDefined();
+    expect((await world.promote(b, true)).role).toBe("primary");
+    expect(await reader.get("lost")).toBe("1");
+  }),
+);
+
+test("a cut that the history does not bridge halts the standby, and the status had told how long one may be", () =>
+  withSites(
+    [1, 1],
+    async ({ world, b, client, caughtUp, halts, cut }) => {
+      b.start();
+      const write = async (ms) => {
+        for (const untilMs = world.nowMs + ms; world.nowMs < untilMs; await world.sleep(100))
+          await client.put("k", "v");
+      };
+      await write(20_000);
+      const { bridgeMs } = statusOf(b);
+      expect(bridgeMs).toBeWithin(9000, 12_000);
+      cut("silent");
+      await write(0.8 * bridgeMs);
+      expect(statusOf(b).lagMs).toBeWithin(0.8 * bridgeMs - 200, 0.8 * bridgeMs + 1000);
+      world.net.healAll();
+      await caughtUp();
+      cut("drop");
+      await write(bridgeMs + 35_000);
+      world.net.healAll();
+      expect((await halts()).text).toContain("compacted");
+    },
+    { history: { ...defaultHistory, revisions: 100, leastMs: 1000 } },
+  ));
+
+test("with clocks that are hours apart, keys keep their time to live, and the promotion waits for the clocks", () =>
+  withSites([1, 1], async ({ world, b, client, caughtUp }) => {
+    b.machines[0].skewMs = 5 * 3_600_000;
+    b.start();
+    await client.put("brief", "1", { ttlMs: 3_600_000 });
+    await caughtUp();
+    await world.sleep(3000);
+    expect(await b.client().get("brief")).toBe("1");
+    expect(statusOf(b).lagMs).toBeLessThan(1000);
+    expect((await world.promote(b)).message).toContain("clocks are 5h apart");
+    b.machines[0].process.skewMs = 0;
+    await world.sleep(3000);
+    expect((await world.promote(b)).role).toBe("primary");
+    expect(await b.client().get("brief")).toBe("1");
+  }));
+
+test("a fenced cluster whose successor is lost is promoted only by force", () =>
+  withSites([1, 1], async ({ world, a, b, client, caughtUp }) => {
+    b.start();
+    await caughtUp();
+    const watched = Array.fromAsync(client.watch({ prefix: "" })).catch(expected);
+    await world.sleep(100);
+    await world.promote(b);
+    const refusal = { code: "ErrFenced", message: expect.stringContaining("b1:5001") };
+    for (const call of [watched, client.put("k", "v"), client.get("k")])
+      expect(await call.catch(expected)).toMatchObject(refusal);
+    b.crash();
+    expect((await world.promote(a)).message).toContain("this cluster is fenced");
+    expect((await world.promote(a, true)).role).toBe("primary");
+    expect(await client.put("k", "v")).toBeGreaterThan(2 ** 32);
+  }));
+
+test.each([true, false])(
+  "a new cluster that is forced from a standby goes on following (hard links: %p)",
+  (hasLinks) =>
+    withSites([1, 3], async ({ world, b, client, caughtUp }) => {
+      b.start();
+      await caughtUp();
+      await world.sleep(1000);
+      b.crash();
+      await client.put("meanwhile", "1");
+      const [survivor] = b.machines.splice(0);
+      b.machines.push(survivor);
+      survivor.disk.hasLinks = hasLinks;
+      b.prepare = (config, options) => forceNewCluster(config, options);
+      b.start();
+      await caughtUp();
+      expect(await world.ask(b, { type: "compare", revision: 0, start: emptyBytes })).toMatchObject({
+        keys: 3,
+        differingCount: 0,
+      });
+      expect((await world.promote(b)).role).toBe("primary");
+    }),
+);
