@@ -7,7 +7,7 @@ const edit = (file: string, from: string, to: string) => ({ edits: [{ file: `src
 export const canaries = {
   "apply takes a write that was proposed before the fence": {
     ...edit("kv/state-machine", 'state.role.role !== "primary" && needsPrimary(command, principal)', "false"),
-    seed: 1,
+    seed: 4,
     noticed: /^each state is one of the primary|^a promotion loses nothing/,
   },
   "a standby is promoted without its source's last changes": {
@@ -25,12 +25,12 @@ export const canaries = {
       "let wasPromoting = false;",
       "let wasPromoting = false; if (this.#record.attempt) await this.#parts.source.lift(this.#record.attempt).catch(() => {});",
     ),
-    seed: 1,
+    seed: 2,
     noticed: /^only one cluster takes writes/,
   },
   "a second standby's fence replaces the first": {
     ...edit("standby/source-side", 'if (record.role !== "primary")', "if (false)"),
-    seed: 1,
+    seed: 21,
     noticed: /^only one cluster takes writes|^a promotion loses nothing/,
   },
   "a linearizable read does not ask the source": {
@@ -44,17 +44,17 @@ export const canaries = {
       '(role.role === "following" && hasSource)',
       'role.role === "fenced" || hasSource',
     ),
-    seed: 1,
+    seed: 2,
     noticed: /^the history is linearizable/,
   },
   "a fenced cluster renews leases": {
     ...edit("kv/standby/refusal", 'case "renew":', ""),
-    seed: 1,
+    seed: 11,
     noticed: /^a lock has one holder/,
   },
   "a part of a revision is applied as a whole one": {
     ...edit("standby/served-feed", "return batch(isBetween);", "return batch(true);"),
-    seed: 1,
+    seed: 6,
     noticed: /^each state is one of the primary/,
   },
   "a lease that has ended stays on the standby": {
@@ -64,7 +64,7 @@ export const canaries = {
   },
   "the lag counts from the arrival of a batch": {
     ...edit("standby/kvraft-source", "this.#readAtMs ?? sentMs + heldMs", "this.#env.clock.monotonicMs()"),
-    seed: 1,
+    seed: 2,
     noticed: /^the lag is true/,
   },
 };
@@ -81,7 +81,6 @@ if (import.meta.main) {
         () => "",
         ({ message }) => message.split("\n")[0],
       );
-      if (process.env.TRACE === "canaries" && found) console.error(seed, found);
       if (!noticed.test(found)) continue;
       console.log(JSON.stringify({ name, seed, found }));
       break;

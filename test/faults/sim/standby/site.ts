@@ -68,7 +68,7 @@ export class Machine {
       site.world.fail(`${name} ends: ${error?.stack}`);
     };
     tell(`${name} starts`);
-    process.soon(async () => {
+    const run = async () => {
       try {
         await site.prepare?.(config, options);
         this.server = site.startServer(config, options, this);
@@ -76,7 +76,8 @@ export class Machine {
       } catch (error) {
         ended(error);
       }
-    });
+    };
+    process.soon(() => void run());
   }
 
   crash(how = this.site.world.prng.pick(["kill", "lost", "kept", "torn"])): void {
