@@ -3,11 +3,12 @@ import { standbyLevel } from "../kv/feature-level.ts";
 import { roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { StandbyAnswer, StandbyRequest } from "../kv/standby/standby-messages.ts";
-import { formatAddress } from "../lib/address.ts";
+import { formatAddresses } from "../lib/address.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { OtherCluster, StandbyStatus } from "../lib/standby-status.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Age } from "../replica/freshness.ts";
+import { ownServer } from "../replica/members/profile.ts";
 import { compareRecords, readRecordPage } from "./comparison.ts";
 import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { Following } from "./following.ts";
@@ -258,11 +259,8 @@ export class Standby {
 }
 
 /** How a cluster names itself to the other one. */
-export function ownCluster(clusterId: string, { servers, etcd }: StandbyHost["config"]): OtherCluster {
+export function ownCluster(clusterId: string, config: StandbyHost["config"]): OtherCluster {
   // With etcd's flags, a server knows only the others' addresses for peers.
-  const listed =
-    etcd?.nativeClients && etcd.advertise
-      ? etcd.advertise
-      : `kvraft://${servers.map(formatAddress).join(",")}`;
+  const listed = `kvraft://${ownServer(config).clientAddress ?? formatAddresses(config.servers)}`;
   return { kind: "kvraft", clusterId, address: startOfText(listed, 2000) };
 }
