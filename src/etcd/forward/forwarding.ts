@@ -8,6 +8,7 @@ import { assert } from "../../lib/assert.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import { sizeProblemOf } from "../../service/command-limits.ts";
 import { ServiceError } from "../../service/service-error.ts";
+import { asServer, awaitApplied } from "../admin/access.ts";
 import type { GrpcCall } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";
 import { idOf } from "../kv/translation.ts";
@@ -17,9 +18,6 @@ import type { Draft, Message } from "../wire/messages.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 
 type Forwarded<Method extends RemoteMethod> = Omit<RemoteResponse<Method>, "header"> & Draft<"Done">;
-
-/** The standby learns of a compaction within about a second. */
-const [compactionMsMax, compactionCheckMs] = [2_500, 20];
 
 /** `transaction` is the request in kvraft's form. A key or value beyond the limits would halt the standby. */
 export async function forwardWrite<Method extends RemoteMethod>(
@@ -45,10 +43,15 @@ export async function forwardCompaction(
   call: GrpcCall,
   request: Message<"CompactionRequest">,
 ): Promise<Draft<"Done"> | undefined> {
+  // etcd must not drop a revision that the standby still needs.
+  if (request.revision > call.db.appliedRevision) await call.db.catchUp(call);
   const response = await forwardWrite(call, "Compact", request);
-  const untilMs = call.clock.monotonicMs() + Math.min(compactionMsMax, call.timeoutMs / 2);
-  while (response && call.db.compactRevision < request.revision && call.clock.monotonicMs() < untilMs)
-    await call.pause(compactionCheckMs);
+  if (response === undefined) return undefined;
+  // If this fails, the standby compacts a second later by itself.
+  await call.db.compact(asServer(call), Number(request.revision)).catch((error: unknown) => {
+    if (!(error instanceof ServiceError)) throw error;
+  });
+  await awaitApplied(call);
   return response;
 }
 
