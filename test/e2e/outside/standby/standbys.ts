@@ -1,4 +1,3 @@
-import { expect } from "bun:test";
 import { Cluster } from "../../cluster.ts";
 import { GrpcClient } from "../../etcd/clients.ts";
 
@@ -21,8 +20,9 @@ export class EtcdStandby extends Cluster {
     const standby = new EtcdStandby(etcd, options);
     for (const server of standby.servers) server.start();
     await standby.awaitLeader();
-    const areVoters = (nodes) => nodes.every(({ role }) => role === "leader" || role === "follower");
-    await standby.awaitStatus("all members vote", areVoters);
+    const votersOf = ({ followers = [] }) => 1 + followers.filter(({ role }) => role !== "learner").length;
+    const isComplete = (node) => node.role === "leader" && votersOf(node) === standby.ports.length;
+    await standby.awaitStatus("all members vote", (nodes) => nodes.some(isComplete));
     return standby;
   }
 
@@ -34,7 +34,7 @@ export class EtcdStandby extends Cluster {
   /** Runs `kvraft standby WORDS`, which must succeed, and returns all that it prints. */
   async standby(words) {
     const { code, stdout, stderr } = await this.cli(["standby", ...words.split(" ")]);
-    expect(code, stdout + stderr).toBe(0);
+    if (code !== 0) throw new Error(`kvraft standby ${words} ended with ${code}\n${stdout}${stderr}`);
     return stdout + stderr;
   }
 
@@ -49,7 +49,8 @@ export class EtcdStandby extends Cluster {
   override async [Symbol.asyncDispose]() {
     for (const client of this.#clients) client[Symbol.dispose]();
     await super[Symbol.asyncDispose]();
-    for (const index of this.ports.keys()) expect(this.logOf(index)).not.toContain("Cannot answer a call");
+    const bug = this.servers.map(({ log }) => log.match(/Cannot answer a call[\s\S]{0,2000}/)).find(Boolean);
+    if (bug) throw new Error(bug[0]);
   }
 }
 

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"flag"
 	"fmt"
@@ -29,13 +30,14 @@ var kinds = map[string]traffic.Traffic{"etcd": traffic.EtcdPutDeleteLease, "kube
 func main() {
 	endpoints := flag.String("endpoints", "", "")
 	name := flag.String("traffic", "etcd", "etcd or kubernetes")
+	old := flag.String("old", "", "endpoints of the etcd that the cluster follows, until a line on stdin announces the promotion")
 	seed := flag.Int64("seed", 1, "of the sizes of values")
 	flag.Parse()
 	fmt.Println("seed", *seed)
 	// Writes should outlast an election, so that few outcomes are unknown.
 	traffic.RequestTimeout = 2 * time.Second
 	kind := kinds[*name]
-	reports := run(strings.Split(*endpoints, ","), kind, *seed)
+	reports := run(strings.Split(*endpoints, ","), *old, kind, *seed)
 	config := validate.Config{ExpectRevisionUnique: kind.ExpectUniqueRevision()}
 	logger := zap.NewNop()
 	linearization := validate.ValidateAndReturnVisualize(logger, config, settled(reports), nil, 5*time.Minute)
@@ -58,7 +60,7 @@ func main() {
 	fmt.Printf("valid: %d operations, %d of them failed, %d revisions, %d events\n", operations, failed, len(history), events)
 }
 
-func run(endpoints []string, kind traffic.Traffic, seed int64) []report.ClientReport {
+func run(endpoints []string, old string, kind traffic.Traffic, seed int64) []report.ClientReport {
 	ctx, logger := context.Background(), zap.NewNop()
 	ids, began := identity.NewIDProvider(), time.Now()
 	clients, watchers := client.NewSet(ids, began), client.NewSet(ids, began)
@@ -74,10 +76,15 @@ func run(endpoints []string, kind traffic.Traffic, seed int64) []report.ClientRe
 	profile, watch := traffic.KeyValueMedium, traffic.WatchDefault
 	limiter := rate.NewLimiter(rate.Limit(profile.MaximalQPS), profile.BurstableQPS)
 	keys, storage := traffic.NewKeyStore(10, "key"), traffic.NewKubernetesStorage()
-	must(traffic.SimulateKeyValueTraffic(ctx, &running, &profile, endpoints, clients, kind, traffic.RunTrafficLoopParam{
+	loop := traffic.RunTrafficLoopParam{
 		QPSLimiter: limiter, IDs: ids, LeaseIDStorage: identity.NewLeaseIDStorage(), KeyStore: keys, Storage: storage, Finish: finish,
 		NonUniqueRequestConcurrencyLimiter: traffic.NewConcurrencyLimiter(profile.MaxNonUniqueRequestConcurrency),
-	}))
+	}
+	must(traffic.SimulateKeyValueTraffic(ctx, &running, &profile, endpoints, clients, kind, loop))
+	oldClients := client.NewSet(ids, began)
+	if old != "" {
+		must(traffic.SimulateKeyValueTraffic(ctx, &running, &profile, strings.Split(old, ","), oldClients, kind, loop))
+	}
 	must(traffic.SimulateWatchTraffic(ctx, &running, &watch, endpoints, clients, kind, traffic.RunWatchLoopParam{
 		Config: watch, QPSLimiter: limiter, KeyStore: keys, Storage: storage, Finish: finish, Logger: logger,
 	}))
@@ -91,7 +98,11 @@ func run(endpoints []string, kind traffic.Traffic, seed int64) []report.ClientRe
 		reading.Go(func() { readBesideStalledWatch(endpoint, finish) })
 	}
 	fmt.Println("running")
-	io.Copy(io.Discard, os.Stdin)
+	input := bufio.NewReader(os.Stdin)
+	input.ReadString('\n')
+	promotion := time.Since(began)
+	fmt.Println("noted")
+	io.Copy(io.Discard, input)
 	close(finish)
 	running.Wait()
 	last, err := clients.NewClient(endpoints)
@@ -103,7 +114,7 @@ func run(endpoints []string, kind traffic.Traffic, seed int64) []report.ClientRe
 	reports := clients.Reports()
 	lastRevision <- report.OperationsMaxRevision(reports)
 	must(<-watched)
-	return slices.Concat(reports, watchers.Reports())
+	return slices.Concat(reports, watchers.Reports(), untilFenced(oldClients.Reports(), promotion))
 }
 
 // The checks of watches and old reads want etcd's log. The watches of all keys, one on each member, stand in for it:
