@@ -150,7 +150,7 @@ searches: $(STAMP) ## The simulator with its canaries, and crashes at every step
 e2e: build dist/bytecode/kvraft ## Tests of the built binary and the package: kill -9, damage, the README's commands
 	$(E2E)
 
-sim-standby: $(STAMP) ## Two clusters in the simulator, which switch over and back. RUNS, FROM, SEED and TRACE as for sim
+sim-standby: $(STAMP) ## A standby in the simulator, of kvraft or with SOURCE=etcd. RUNS, FROM, SEED and TRACE as for sim
 	@$(BUN) test/faults/sim/standby/main.ts
 
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1

@@ -67,17 +67,51 @@ export const canaries = {
     seed: 2,
     noticed: /^the lag is true/,
   },
+  "a forwarded write is repeated after an unknown outcome": {
+    ...edit("etcd/forward/forwarded-call", "throw this.#unknown(error);", "this.#leave(link, error);"),
+    source: "etcd",
+    seed: 37,
+    noticed: /^a write is applied once|^the history is linearizable/,
+  },
+  "a forwarded write is answered before the member has it": {
+    ...edit("etcd/forward/forwarded-call", "await this.#reach(revisionOf(response), had);", ""),
+    source: "etcd",
+    seed: 1,
+    noticed: /^a member has the writes that it has acknowledged/,
+  },
+  "a write that meets the fence fails": {
+    ...edit("etcd/forward/forwarded-call", "error.code === code.dataLoss", "false"),
+    source: "etcd",
+    seed: 4,
+    noticed: /^a client of the standby sees no error/,
+  },
+  "the leases of etcd's clients run out after the promotion": {
+    ...edit("kv/commands/role", ' || after.other?.kind === "etcd") return "none";', ') return "none";'),
+    source: "etcd",
+    seed: 4,
+    noticed: /^a lock has one holder/,
+  },
+  "a promotion does not wait for etcd's last leases": {
+    ...edit(
+      "etcd/source/surveys",
+      "table && this.leases.read(link, hasNewFence, used)",
+      "hasNewFence ? undefined : table && this.leases.read(link, false, used)",
+    ),
+    source: "etcd",
+    seed: 1,
+    noticed: /^a promotion loses nothing/,
+  },
 };
 
 if (import.meta.main) {
   const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(canaries);
   addSwitches(new Map(names.map((name) => [name, canaries[name]])));
-  const { runStandbyWorld } = await import("./standby-world.ts");
+  const { worlds } = await import("./worlds.ts");
   for (const name of names) {
-    const { seed: first, noticed, run = runStandbyWorld } = canaries[name];
+    const { seed: first, noticed, source = "kvraft" } = canaries[name];
     globalThis.activeCanary = name;
     for (let seed = first; seed < first + 300; seed++) {
-      const found = await run(seed).then(
+      const found = await worlds[source](seed).then(
         () => "",
         ({ message }) => message.split("\n")[0],
       );

@@ -11,10 +11,10 @@ export class Faults {
   readonly #distanceMs: number;
   #running = 0;
 
-  /** `others` are the hosts of a source that is no site. */
+  /** `others` are the servers of a source that is no site. */
   constructor(
     world: Sites,
-    readonly others: readonly { name: string }[] = [],
+    readonly others: readonly Pick<Machine, "name" | "process" | "start" | "crash">[] = [],
   ) {
     const { prng } = world;
     this.#world = world;
@@ -67,7 +67,8 @@ export class Faults {
     const { prng, net } = world;
     if (!this.isOn) return;
     const kind = prng.pick(this.#kinds);
-    const machine = (prng.chance(2, 3) && site.leader) || prng.pick(site.machines);
+    const other = this.others.find(() => prng.chance(1, 3));
+    const machine = other ?? ((prng.chance(2, 3) && site.leader) || prng.pick(site.machines));
     const ms = (prng.pick([30, 300, 1500, 5000]) * prng.int(50, 100)) / 100;
     const mode = prng.pick(["hold", "drop", "silent"]);
     world.tell(`fault: ${kind} of ${machine.name} for ${ms} ms (${mode})`);

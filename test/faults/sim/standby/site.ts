@@ -1,7 +1,6 @@
 import { clientEndsOf } from "../../../../src/client/client-ends.ts";
 import { KVClient } from "../../../../src/client/kv-client.ts";
 import { defaultLimits, shortTimings } from "../../../../src/config/config.ts";
-import { KvraftError } from "../../../../src/lib/error.ts";
 import { KVServer } from "../../../../src/server/kv-server.ts";
 import { quickPasswords } from "../../../cluster/server/quick-passwords.ts";
 import { MemoryTables } from "../../../unit/leveldb/memory-tables.ts";
@@ -64,7 +63,6 @@ export class Machine {
     };
     const ended = (error) => {
       if (!process.isAlive || error instanceof PowerCut) return;
-      if (error instanceof KvraftError && site.mayFail) return void site.failures.push(error.message);
       site.world.fail(`${name} ends: ${error?.stack}`);
     };
     tell(`${name} starts`);
@@ -104,9 +102,6 @@ export class Site {
   readonly machines: Machine[];
   /** For the next start of a server. */
   settings;
-  /** Whether a server may end with an error. The messages are then in `failures`. */
-  mayFail = false;
-  readonly failures: string[] = [];
   prepare: ((config, options) => Promise<unknown>) | undefined;
   startServer = (config, options, _machine: Machine) => KVServer.start(config, options);
 

@@ -132,6 +132,13 @@ export class Sites {
     return plan instanceof KVError ? plan : this.ask(site, { type: "promote", epoch: plan.epoch, isForced });
   }
 
+  async abortSoon(site: Site): Promise<void> {
+    await this.until("an attempt", () => site.record?.attempt, 3000).catch(() => {});
+    await this.sleep((this.prng.pick([1, 10, 60]) * this.prng.int(0, 100)) / 100);
+    const answer = await this.ask(site, { type: "abort" });
+    if (answer.wasPromoting) this.count("aborts that came in time");
+  }
+
   /** Runs `change` for the link between each machine of one group and each of the other, in both directions. */
   between(one, other, change: (from: string, to: string) => void): void {
     for (const { name: a } of one)

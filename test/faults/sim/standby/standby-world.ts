@@ -75,13 +75,7 @@ async function switchOver(world: Sites, faults: Faults): Promise<void> {
   await world.sleep(prng.int(0, 1500));
   const standby = sites.find(({ record }) => record?.role === "following") ?? prng.pick(sites);
   if (await reseedAfterGap(world, faults, standby)) return;
-  const abort = async () => {
-    await world.until("an attempt", () => standby.record?.attempt, 3000).catch(() => {});
-    await world.sleep((prng.pick([1, 10, 60]) * prng.int(0, 100)) / 100);
-    const answer = await world.ask(standby, { type: "abort" });
-    if (answer.wasPromoting) world.count("aborts that came in time");
-  };
-  const [answer] = await Promise.all([world.promote(standby), prng.chance(1, 2) && abort()]);
+  const [answer] = await Promise.all([world.promote(standby), prng.chance(1, 2) && world.abortSoon(standby)]);
   if (!(answer instanceof Error))
     assert(answer.role === "primary", "a promotion that succeeds makes a primary");
 }

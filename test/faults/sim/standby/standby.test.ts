@@ -4,7 +4,7 @@ import { seeds } from "../../../unit/leveldb/seed.ts";
 import { repetitions } from "../../repetitions.ts";
 import { editedTexts } from "../canary.ts";
 import { canaries } from "./canaries.ts";
-import { runStandbyWorld } from "./standby-world.ts";
+import { worlds } from "./worlds.ts";
 
 /** Seeds that have found a fault. */
 const found = [6, 110, 168];
@@ -12,12 +12,19 @@ const found = [6, 110, 168];
 test.each([...found, ...seeds(repetitions(30, 500))])(
   "a standby is switched over and back, SEED=%d",
   async (seed) => {
-    await runStandbyWorld(seed);
+    await worlds.kvraft(seed);
   },
 );
 
-test("a seed gives the same world again", async () => {
-  expect(await runStandbyWorld(3)).toEqual(await runStandbyWorld(3));
+test.each(seeds(repetitions(20, 300)))(
+  "a standby forwards to etcd and is promoted, SEED=%d",
+  async (seed) => {
+    await worlds.etcd(seed);
+  },
+);
+
+test.each(Object.keys(worlds))("a seed gives the same world again, with %s", async (source) => {
+  expect(await worlds[source](3)).toEqual(await worlds[source](3));
 });
 
 test("each canary is found", async () => {

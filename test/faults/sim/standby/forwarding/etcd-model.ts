@@ -1,0 +1,251 @@
+/** etcd as one server that loses nothing in a crash. test/e2e/outside/standby checks the same behaviour with the real one. */
+import { code, EtcdError, errors } from "../../../../../src/etcd/errors.ts";
+import { leaseOf } from "../../../../../src/etcd/kv/translation.ts";
+import { methodsByPath } from "../../../../../src/etcd/methods.ts";
+import { BoltWriter } from "../../../../../src/etcd/snapshot/bolt-writer.ts";
+import { recordOf } from "../../../../../src/etcd/source/revisions.ts";
+import { decode } from "../../../../../src/etcd/wire/decode.ts";
+import { encode } from "../../../../../src/etcd/wire/encode.ts";
+import { compareBytes, fromUtf8 } from "../../../../../src/lib/bytes.ts";
+import { SimProcess } from "../../sim-process.ts";
+import type { Sites } from "../sites.ts";
+import { type Responder, serveGrpc } from "./sim-grpc.ts";
+
+const methods = new Map(
+  [...methodsByPath]
+    .filter(([path]) => path.startsWith("/etcdserverpb."))
+    .map(([path, method]) => [path.split("/").at(-1), method]),
+);
+const writes = ["Put", "DeleteRange", "Txn", "Compact", "LeaseGrant", "LeaseRevoke"];
+
+export class EtcdModel {
+  readonly name = "etcd";
+  readonly address = { host: this.name, port: 2379 };
+  readonly fences = new Set<bigint>();
+  revision = 1;
+  /** For so long, a call may wait before it has its effect, and an event before it is sent. */
+  delayMsMax = 1;
+  process: SimProcess | undefined;
+  readonly #world: Sites;
+  readonly #keys = new Map();
+  readonly #events = [];
+  readonly #leases = new Map<bigint, { TTL: number; deadlineMs: number }>();
+  #watches = [];
+  /** The events of the call that is being applied. */
+  #made = [];
+  #compacted = 0;
+  #index = 1;
+  #term = 0;
+
+  constructor(world: Sites) {
+    this.#world = world;
+  }
+
+  start(): void {
+    if (this.process !== undefined) return;
+    const { timeline, net } = this.#world;
+    const process = new SimProcess(timeline, { name: this.name });
+    [this.process, this.#watches] = [process, []];
+    this.#term++;
+    for (const id of this.#leases.keys()) this.#renew(id);
+    serveGrpc(net.of(process, this.name), this.address, (...call) => this.#later(() => this.#serve(...call)));
+    const expire = () => {
+      for (const [ID, { deadlineMs }] of this.#leases)
+        if (deadlineMs <= timeline.nowMs && this.fences.size === 0) this.#apply("LeaseRevoke", { ID });
+      process.after(100, expire);
+    };
+    process.soon(expire);
+  }
+
+  crash(): void {
+    this.process.die();
+    this.#world.net.died(this.process, this.name, this.#world.prng.pick(["reset", "silent"]));
+    this.process = undefined;
+  }
+
+  #later(run: () => void): void {
+    const { prng } = this.#world;
+    this.process.after(((prng.chance(1, 10) ? this.delayMsMax : 1) * prng.int(0, 100)) / 100, run);
+  }
+
+  #serve(method: string, bytes: Buffer, to: Responder): void {
+    const { input, output } = methods.get(method);
+    const send = (response) =>
+      to.send(encode(output, { header: { clusterId: 7, revision: this.revision }, ...response }));
+    try {
+      const request = decode(input, bytes);
+      if (method === "Watch") return this.#watch(Number(request.createRequest.startRevision), send, to);
+      const response = this.#apply(method, request);
+      if (response === undefined) return;
+      send(response);
+      to.end(code.ok, "");
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      to.end(error.code, error.message);
+    }
+  }
+
+  #apply(method: string, request) {
+    if (!writes.includes(method)) return this[method](request);
+    const { lineage, sites } = this.#world;
+    if (this.fences.size > 0) throw new EtcdError(code.dataLoss, "etcdserver: corrupt cluster");
+    if (sites[0].record?.role === "primary") this.#world.fail("only one cluster takes writes, not also etcd");
+    this.#index++;
+    const response = this[method](request);
+    const made = this.#made.splice(0);
+    if (made.length === 0) return response;
+    this.#events.push(...made);
+    lineage.made(
+      ++this.revision,
+      made.map(({ type, kv }) => [fromUtf8(kv.key), type === 0 ? recordOf(kv) : undefined]),
+    );
+    this.#later(() => this.#tellWatches());
+    return response;
+  }
+
+  #watch(from: number, send, to: Responder): void {
+    send({ created: true });
+    this.#watches.push({ from, send, to });
+    this.#later(() => this.#tellWatches());
+  }
+
+  #tellWatches(): void {
+    this.#watches = this.#watches.filter((watch) => {
+      if (watch.from < this.#compacted)
+        return void watch.send({ canceled: true, compactRevision: this.#compacted });
+      const events = this.#events.slice(
+        this.#events.findLastIndex(({ kv }) => kv.modRevision < watch.from) + 1,
+      );
+      if (events.length > 0) watch.send({ events });
+      watch.from = Math.max(watch.from, this.revision + 1);
+      return watch.to.isOpen;
+    });
+  }
+
+  #renew(id: bigint): void {
+    const lease = this.#leases.get(id);
+    lease.deadlineMs = this.#world.nowMs + 1000 * lease.TTL;
+  }
+
+  #keysAt(revision: number) {
+    const keys = new Map();
+    for (const { type, kv } of this.#events.filter((event) => event.kv.modRevision <= revision))
+      if (type === 0) keys.set(fromUtf8(kv.key), kv);
+      else keys.delete(fromUtf8(kv.key));
+    return keys;
+  }
+
+  // ---- etcd's methods. A range is one key, or all from one on. A comparison asks whether a key is absent. ----
+
+  Range({ key, rangeEnd, revision, limit, countOnly }) {
+    if (revision > this.revision) throw errors.futureRevision;
+    if (revision > 0 && revision < this.#compacted) throw errors.compacted;
+    if (countOnly) return {};
+    const all = [...(revision > 0 ? this.#keysAt(Number(revision)) : this.#keys).values()]
+      .filter((kv) =>
+        rangeEnd.length > 0 ? compareBytes(kv.key, key) >= 0 : compareBytes(kv.key, key) === 0,
+      )
+      .sort((a, b) => compareBytes(a.key, b.key));
+    const kvs = all.slice(0, Number(limit) || undefined);
+    return { kvs, more: kvs.length < all.length, count: all.length };
+  }
+
+  Put({ key, value, lease }) {
+    if (lease !== 0n && !this.#leases.has(lease)) throw errors.leaseNotFound;
+    const modRevision = this.revision + 1;
+    const { createRevision = modRevision, version = 0 } = this.#keys.get(fromUtf8(key)) ?? {};
+    const kv = { key, value, lease, createRevision, modRevision, version: version + 1 };
+    this.#keys.set(fromUtf8(key), kv);
+    this.#made.push({ type: 0, kv });
+    return {};
+  }
+
+  DeleteRange({ key }) {
+    if (!this.#keys.delete(fromUtf8(key))) return {};
+    this.#made.push({ type: 1, kv: { key, modRevision: this.revision + 1 } });
+    return { deleted: 1 };
+  }
+
+  Txn({ compare, success }) {
+    if (compare.some(({ key }) => this.#keys.has(fromUtf8(key)))) return {};
+    return {
+      succeeded: true,
+      responses: success.map(({ requestPut }) => ({ responsePut: this.Put(requestPut) })),
+    };
+  }
+
+  Compact({ revision }) {
+    this.#compacted = Math.max(this.#compacted, Number(revision));
+    return {};
+  }
+
+  LeaseGrant({ ID, TTL }) {
+    this.#leases.set(ID, { TTL: Number(TTL), deadlineMs: 0 });
+    this.#renew(ID);
+    return { ID, TTL };
+  }
+
+  LeaseRevoke({ ID }) {
+    if (!this.#leases.delete(ID)) throw errors.leaseNotFound;
+    for (const kv of [...this.#keys.values()]) if (kv.lease === ID) this.DeleteRange(kv);
+    return {};
+  }
+
+  /** For a lease whose time has run out, etcd waits for the revocation, which a fence prevents. */
+  LeaseKeepAlive({ ID }) {
+    const lease = this.#leases.get(ID);
+    if (lease === undefined) return { ID };
+    if (lease.deadlineMs <= this.#world.nowMs) return this.fences.size > 0 ? undefined : { ID };
+    this.#renew(ID);
+    return { ID, TTL: lease.TTL };
+  }
+
+  LeaseTimeToLive({ ID }) {
+    return { ID, grantedTTL: this.#leases.get(ID)?.TTL ?? 0 };
+  }
+
+  LeaseLeases() {
+    return { leases: Array.from(this.#leases.keys(), (ID) => ({ ID })) };
+  }
+
+  AuthStatus() {
+    return { authRevision: 0 };
+  }
+
+  Status() {
+    const problems = Array.from(this.fences, (id) => `memberID:${id} alarm:CORRUPT`);
+    return { version: "3.6.0", raftAppliedIndex: this.#index, raftTerm: this.#term, errors: problems };
+  }
+
+  Alarm({ action, memberID }) {
+    this.#index++;
+    if (action === 2) this.fences.delete(memberID);
+    if (action === 1 && !this.fences.has(memberID)) {
+      this.fences.add(memberID);
+      const leases = Array.from(this.#leases, ([id, { TTL }]) => ({ id: leaseOf(id), ttlMs: 1000 * TTL }));
+      this.#world.lineage.fenced(leaseOf(memberID), this.revision, leases);
+    }
+    return { alarms: Array.from(this.fences, (id) => ({ memberID: id, alarm: 2 })) };
+  }
+
+  Snapshot() {
+    let file = Buffer.alloc(0);
+    const write = (at, bytes) => {
+      file = Buffer.concat([file], Math.max(file.length, at + bytes.length));
+      file.set(bytes, at);
+    };
+    const bolt = new BoltWriter({ write });
+    const hex = (number) => Buffer.from(leaseOf(BigInt(number)), "hex");
+    for (const [at, { type, kv }] of this.#events.entries())
+      bolt.add(
+        Buffer.concat([hex(kv.modRevision), Buffer.from("_"), hex(at), Buffer.from(type === 0 ? "" : "t")]),
+        encode("KeyValue", type === 0 ? kv : { key: kv.key }),
+      );
+    bolt.endBucket("key");
+    for (const [ID, { TTL }] of [...this.#leases].sort(([a], [b]) => Number(a - b)))
+      bolt.add(hex(ID), encode("StoredLease", { ID, TTL }));
+    for (const name of ["lease", "meta"]) bolt.endBucket(name);
+    bolt.finish();
+    return { blob: Buffer.concat([file, Bun.SHA256.hash(file)]) };
+  }
+}
