@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/etcd/lease-methods.ts",
-      from: "call.db.renew(call, leaseOf(ID), true);",
-      to: "Promise.race([call.db.renew(call, leaseOf(ID), true), { revision: 1, ttlMs: 2000 }]);",
+      from: ": call.db.renew(call, leaseOf(ID), true);",
+      to: ": Promise.race([call.db.renew(call, leaseOf(ID), true), { revision: 1, ttlMs: 2000 }]);",
     },
   ],
   hasEtcdClients: true,

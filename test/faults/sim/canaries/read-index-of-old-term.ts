@@ -6,12 +6,12 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/native/forwarder.ts",
-      from: "this.#send(leader, new IndexCall(this, onResult));",
+      from: "this.#send(leader, new IndexCall(this, onResult, skipsSource));",
       to: `if (this.old !== undefined && this.old.leader !== leader) return onResult(this.old.index, "");
     this.#send(leader, new IndexCall(this, (index, text) => {
       if (index !== undefined) this.old = { leader, index };
       onResult(index, text);
-    }));`,
+    }, skipsSource));`,
     },
   ],
   kinds: ["client-narrow", "transfer"],

@@ -5,9 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/request-processor.ts",
-      from: `      if (waiter.term === id.term) waiter.reply.done(result);
-      else waiter.reply.unknown("An entry of another leader has replaced the command in the log");`,
-      to: "      waiter.reply.done(result);",
+      from: "if (waiter.term !== id.term)",
+      to: "if (false)",
     },
     {
       file: "src/service/request-processor.ts",
