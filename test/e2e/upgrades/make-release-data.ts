@@ -1,5 +1,5 @@
 /**
- * `bun test/e2e/upgrades/make-release-data.ts` lets dist/kvraft write the data folder, the backup and the chain of the
+ * `bun test/e2e/upgrades/make-release-data.ts` lets dist/kvraft write the data folders, the backup and the chains of the
  * present version into `releases`. releases.test.ts says what they hold. Run it only until that version is released.
  */
 import { cpSync, mkdirSync, rmSync } from "node:fs";
@@ -20,6 +20,18 @@ try {
   });
   const client = cluster.client({ timeoutMs: 60_000 });
   await awaitSaved(client, 1);
+  const keyFile = join(made, "backup.key");
+  await cluster.cli(["snapshot", "keygen", keyFile]);
+  await using standby = await Cluster.start({
+    nodes: 1,
+    backup: { to: join(made, "encrypted-chain"), continuous: "1s", keyFile },
+    settings: { standby: { of: `kvraft://127.0.0.1:${cluster.ports[0]}` } },
+  });
+  const saver = standby.client({ timeoutMs: 60_000 });
+  await awaitSaved(saver, 1);
+  const awaitBoth = (revision) => Promise.all([client, saver].map((each) => awaitSaved(each, revision)));
+  const keep = (of: Cluster, name: string) =>
+    cpSync(of.dataDir(0), join(made, name), { recursive: true, filter: (path) => !path.endsWith("/LOCK") });
   await client.batch([1, 2, 3, 4, 5].map((n) => ({ type: "put", key: `key${n}`, value: `value${n}` })));
   for (const value of ["hello", "hello, world"]) await client.put("greeting", value);
   await client.put("bytes", Uint8Array.of(0, 1, 254, 255, 10));
@@ -29,22 +41,30 @@ try {
   await client.users.add("anna", null);
   await client.put("expiring", "1", { ttlMs: tenYearsMs });
   const lease = await client.leases.grant({ id: "00000000000000ab", ttlMs: tenYearsMs });
-  await awaitSaved(client, await client.put("leased", "1", { lease }));
+  await awaitBoth(await client.put("leased", "1", { lease }));
   const saved = await cluster.cli(["snapshot", "save", join(made, "backup.kvraft")]);
   if (saved.code !== 0) throw new Error(saved.stderr);
 
+  await standby.kill9(0);
+  keep(standby, "standby-folder");
+  standby.restart(0);
   await cluster.stop(0);
   cluster.restart(0);
   await client.delete("key5");
-  await awaitSaved(client, await client.put("later", "only in the log"));
+  await awaitBoth(await client.put("later", "only in the log"));
   await cluster.kill9(0);
-  cpSync(cluster.dataDir(0), join(made, "folder"), {
-    recursive: true,
-    filter: (path) => !path.endsWith("/LOCK"),
-  });
+  keep(cluster, "folder");
+  await standby.stop(0);
 
   mkdirSync(join(releases, version), { recursive: true });
-  for (const name of ["folder", "backup.kvraft", "chain"]) {
+  for (const name of [
+    "folder",
+    "standby-folder",
+    "backup.kvraft",
+    "chain",
+    "encrypted-chain",
+    "backup.key",
+  ]) {
     rmSync(join(releases, version, name), { recursive: true, force: true });
     cpSync(join(made, name), join(releases, version, name), { recursive: true });
   }

@@ -15,7 +15,8 @@ afterAll(cleanUp);
 // never change or delete an older one.
 //
 // The data folder belonged to a server that was killed with -9. Its last two writes are only in the log. The backup was
-// made before these two writes. From 0.8.0 on, a chain has all writes. make-release-data.ts makes the three.
+// made before these two writes. From 0.8.0 on, a chain has all writes. From 0.9.0 on, a standby was killed at the
+// moment of the backup, and its encrypted chain has all writes. make-release-data.ts makes all of them.
 
 /** The value and the number of versions of each key. */
 const inBackup = {
@@ -47,9 +48,9 @@ async function expectLease(port: number, version: string): Promise<void> {
   expect(shown).toMatchObject({ code: 0, stdout: expect.stringContaining("leased") });
 }
 
-function serverWith(folder: string, port: number, dataDir: string): ServerProcess {
+function serverWith(folder: string, port: number, dataDir: string, more = {}): ServerProcess {
   const path = join(folder, `${port}.yml`);
-  writeFileSync(path, JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir }));
+  writeFileSync(path, JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir, ...more }));
   return new ServerProcess(path, join(folder, `${port}.txt`));
 }
 
@@ -77,14 +78,52 @@ for (const version of upgradableReleases)
     expect(await restored.stop()).toBe(0);
   });
 
-for (const version of upgradableReleases.filter((each) => Bun.semver.order(each, "0.8.0") >= 0))
-  test(`a chain of version ${version} is restored to the revision of its backup, and to its end`, async () => {
-    const [backup, chain] = ["backup.kvraft", "chain"].map((name) => join(releases, version, name));
+const releasesFrom = (first: string) =>
+  upgradableReleases.filter((each) => Bun.semver.order(each, first) >= 0);
+
+for (const version of releasesFrom("0.9.0"))
+  test(`a standby of version ${version} goes on following its source, and is promoted`, async () => {
+    const [folder, ports] = [temporaryFolder(), freePorts(2)];
+    const settings = [{}, { standby: { of: `kvraft://127.0.0.1:${ports[0]}` } }];
+    const [source, standby] = ["folder", "standby-folder"].map((name, at) => {
+      cpSync(join(releases, version, name), join(folder, name), { recursive: true });
+      return serverWith(folder, ports[at], join(folder, name), settings[at]);
+    });
+    const ask = (...command) => kvraft(["-e", `127.0.0.1:${ports[1]}`, "--timeout", "60s", ...command]);
+    expect(await kvraft(["doctor", join(folder, "standby-folder")])).toMatchObject({ code: 0, stderr: "" });
+    standby.start();
+    expect(await ask("get", "--stale", "key5")).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining("value5"),
+    });
+    source.start();
+    await expectContent(ports[1], inFolder);
+    expect(await ask("standby", "verify")).toMatchObject({ code: 0 });
+    expect(await ask("standby", "promote", "--yes")).toMatchObject({ code: 0 });
+    expect(await ask("put", "promoted", "1")).toMatchObject({ code: 0 });
+    await expectLease(ports[1], version);
+    expect(await Promise.all([source.stop(), standby.stop()])).toEqual([0, 0]);
+  });
+
+const chains = [
+  ...releasesFrom("0.8.0").map((version) => [version, "chain", []]),
+  ...releasesFrom("0.9.0").map((version) => [
+    version,
+    "encrypted-chain",
+    ["--backup-key", join(releases, version, "backup.key")],
+  ]),
+];
+
+for (const [version, chainName, flags] of chains)
+  test(`the ${chainName} of version ${version} is restored to the revision of its backup, and to its end`, async () => {
+    const [backup, chain] = ["backup.kvraft", chainName].map((name) => join(releases, version, name));
     const { revision } = JSON.parse((await kvraft(["snapshot", "inspect", backup, "-o", "json"])).stdout);
     for (const [to, content] of Object.entries({ [revision]: inBackup, latest: inFolder })) {
       const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
       const server = serverWith(folder, port, join(folder, "restored"));
-      expect((await kvraft(["snapshot", "restore", chain, server.configPath, "--to", to])).code).toBe(0);
+      expect(
+        (await kvraft(["snapshot", "restore", chain, server.configPath, "--to", to, ...flags])).code,
+      ).toBe(0);
       server.start();
       await expectContent(port, content);
       await expectLease(port, version);
