@@ -16,16 +16,6 @@ const openFlags = {
   read: fs.constants.O_RDONLY,
 } as const;
 
-const linkRefusals: ReadonlySet<string | undefined> = new Set([
-  "EPERM",
-  "EACCES",
-  "EXDEV",
-  "EMLINK",
-  "ENOTSUP",
-  "EOPNOTSUPP",
-  "ENOSYS",
-]);
-
 /** The disk of this machine, through node:fs. */
 export class BunDisk implements Disk {
   createFolder(path: string, access?: "private"): void {
@@ -116,15 +106,13 @@ export class BunDisk implements Disk {
   }
 
   link(from: string, to: string): boolean {
-    return attempt(`link to "${to}"`, from, () => {
-      try {
-        fs.linkSync(from, to);
-        return true;
-      } catch (error) {
-        if (linkRefusals.has(codeOf(error))) return false;
-        throw error;
-      }
-    });
+    try {
+      fs.linkSync(from, to);
+      return true;
+    } catch {
+      // File systems refuse links with many different codes. A real fault shows again when the caller copies.
+      return false;
+    }
   }
 
   remove(path: string, freeing: "now" | "soon" = "now"): void {

@@ -37,8 +37,8 @@ export interface Disk {
   /** Renames a file or a folder. The new name is durable only after `syncFolder`. */
   rename(from: string, to: string): void;
   /**
-   * Gives a file a second name, which is durable only after `syncFolder`. Returns false if the file system has no hard
-   * links, or allows none here.
+   * Gives a file a second name, which is durable only after `syncFolder`. Returns false if that fails, as it does where
+   * the file system has no hard links.
    */
   link?(from: string, to: string): boolean;
   /**
