@@ -6,7 +6,7 @@ import { fileBytesOf } from "../leveldb/properties.ts";
 import type { Store } from "../leveldb/store.ts";
 import { advice, type Dialect, worded } from "../lib/advice.ts";
 import type { Persister } from "../raftlog/persister.ts";
-import { Defragmentation } from "./defragmentation.ts";
+import { Defragmentation, type Done, type MeasureFreeBytes } from "./defragmentation.ts";
 import type { Driver } from "./driver.ts";
 import type { RetiredLogs } from "./retired-logs.ts";
 
@@ -20,6 +20,7 @@ export interface QuotaOptions {
   readonly persister: Pick<Persister, "bytes" | "firstIndex">;
   readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling" | "endSegment">;
   readonly retiredLogs: Pick<RetiredLogs, "problem">;
+  readonly measureFreeBytes: MeasureFreeBytes;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
 
@@ -71,7 +72,12 @@ export class Quota {
 
   constructor(options: QuotaOptions) {
     this.#options = options;
-    this.defragmentation = new Defragmentation(options.store, options.persister, options.driver);
+    this.defragmentation = new Defragmentation(
+      options.store,
+      options.persister,
+      options.driver,
+      options.measureFreeBytes,
+    );
   }
 
   get isExceeded(): boolean {
@@ -103,7 +109,7 @@ export class Quota {
   }
 
   /** Frees all space that can be freed. Calls `done` when `isExceeded` shows the effect. */
-  reclaim(done: () => void): void {
+  reclaim(done: Done): void {
     this.defragmentation.request(done);
   }
 

@@ -47,7 +47,7 @@ import { MemberAddresses } from "./members/member-addresses.ts";
 import { ownProfile, ownServer, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
-import { Quota } from "./quota.ts";
+import { Quota, type QuotaOptions } from "./quota.ts";
 import { RecentDelays } from "./recent-delays.ts";
 import { firstMemtableBytes } from "./replica-limits.ts";
 import { logFullLevel, RetiredLogs } from "./retired-logs.ts";
@@ -429,7 +429,10 @@ export class Replica {
     const { env, config, log } = this.#options;
     const { store, driver, machine } = this;
     const parts = { store, driver, machine, persister: this.log, retiredLogs: this.#retiredLogs };
-    return new Quota({ ...parts, clock: env.clock, limits: config.limits, dialect: config.dialect, log });
+    const { limits, dialect, dataDir } = config;
+    const measureFreeBytes: QuotaOptions["measureFreeBytes"] = (done) =>
+      env.measureFreeDiskBytes === undefined ? done(undefined) : env.measureFreeDiskBytes(dataDir, done);
+    return new Quota({ ...parts, clock: env.clock, limits, dialect, measureFreeBytes, log });
   }
 
   #makeHistory(): HistoryCompaction {

@@ -47,7 +47,10 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     async answer(call) {
       await permit(call, { type: "compact" });
       if (call.db.knowsLeader) await awaitApplied(call);
-      await new Promise<void>((done) => call.host.services.parts.quota.reclaim(done));
+      const problem = await new Promise<string | undefined>((done) =>
+        call.host.services.parts.quota.reclaim(done),
+      );
+      if (problem !== undefined) throw ownError(code.resourceExhausted, problem);
       return {};
     },
   }),
