@@ -6,7 +6,7 @@ import { KvraftError } from "../../lib/error.ts";
 import { otherIdentity, SourceError } from "../../standby/source.ts";
 import { errors } from "../errors.ts";
 import type { Message } from "../wire/messages.ts";
-import { answerMsMax, MemberLink, RemoteError } from "./member-link.ts";
+import { answerMsMax, counted, MemberLink, RemoteError } from "./member-link.ts";
 
 /** The pause between two rounds over all members. An election takes about a second. */
 const roundPauseMs = 100;
@@ -155,7 +155,7 @@ export function hexOf(id: bigint): string {
 }
 
 export function revisionOf({ header }: Message<"Done">): number {
-  return Number(header?.revision ?? 0);
+  return counted(header?.revision ?? 0n);
 }
 
 /** Linearizable. Afterwards the member has applied all that etcd had acknowledged before the call. */

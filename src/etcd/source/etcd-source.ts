@@ -2,20 +2,22 @@ import type { StandbySettings } from "../../config/standby-settings.ts";
 import type { Env } from "../../env/env.ts";
 import { NodeGrpc } from "../../env/net/node-grpc.ts";
 import { type Bytes, successorOf } from "../../lib/bytes.ts";
-import type {
-  FeedReader,
-  FeedStart,
-  SourceFeed,
-  SourcePage,
-  SourceSnapshot,
-  SourceState,
-  StandbySource,
+import {
+  type FeedReader,
+  type FeedStart,
+  SourceError,
+  type SourceFeed,
+  type SourcePage,
+  type SourceSnapshot,
+  type SourceState,
+  type StandbySource,
 } from "../../standby/source.ts";
+import { code } from "../errors.ts";
 import { EtcdFeed, type FeedOwner } from "./etcd-feed.ts";
 import { EtcdMembers, firstKey, newestRevision } from "./etcd-members.ts";
 import { alarmAction, corruptAlarm, stateOf } from "./etcd-state.ts";
 import { type SnapshotUsers, usersStateOf } from "./etcd-users.ts";
-import { answerMsMax } from "./member-link.ts";
+import { answerMsMax, RemoteError } from "./member-link.ts";
 import { recordOf } from "./revisions.ts";
 import { seedFrom, usersFrom } from "./snapshots.ts";
 
@@ -86,11 +88,13 @@ export class EtcdSource implements StandbySource, FeedOwner {
   async page(revision: number, start: Bytes): Promise<SourcePage> {
     const limit = start.length === 0 ? pageKeysMin : this.#pageKeys;
     const request = { key: start.length === 0 ? firstKey : start, rangeEnd: firstKey, revision, limit };
-    const { kvs, more } = await this.members.ask((link) => link.call("Range", request, pageMsMax));
-    const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 1);
-    const fitting = Math.min(Math.floor((kvs.length * pageBytes) / bytes), 4 * limit);
+    const { rows, more } = await this.members.ask(async (link) => {
+      const { kvs, more } = await link.call("Range", request, pageMsMax);
+      return { rows: kvs.map((kv) => ({ key: kv.key, record: recordOf(kv) })), more };
+    });
+    const bytes = rows.reduce((sum, { key, record }) => sum + key.length + record.value.length, 1);
+    const fitting = Math.min(Math.floor((rows.length * pageBytes) / bytes), 4 * limit);
     this.#pageKeys = Math.max(1, Math.min(fitting, pageKeysMax));
-    const rows = kvs.map((kv) => ({ key: kv.key, record: recordOf(kv) }));
     return { rows, next: more && rows.length > 0 ? successorOf(rows.at(-1)!.key) : undefined };
   }
 
@@ -133,7 +137,13 @@ export class EtcdSource implements StandbySource, FeedOwner {
 
   async #alarm(action: number, attempt: string, clusterId?: string): Promise<void> {
     const request = { action, memberID: BigInt(`0x${attempt}`), alarm: corruptAlarm };
-    await this.members.askCluster(clusterId, (link) => link.call("Alarm", request));
+    await this.members.askCluster(clusterId, (link) =>
+      link.call("Alarm", request).catch((error: unknown) => {
+        if (!(error instanceof RemoteError) || error.code !== code.unimplemented) throw error;
+        const wayOut = "If it is kvraft, name it by kvraft:// in standby.of, and seed the standby again";
+        throw new SourceError("halted", `${link.name} takes no alarm, so it cannot be fenced. ${wayOut}`);
+      }),
+    );
     this.#described = undefined;
     for (const feed of this.#feeds) feed.surveySoon();
   }

@@ -3,7 +3,7 @@
 import type { Clock } from "../../env/clock.ts";
 import { code, errors } from "../errors.ts";
 import { firstKey, hexOf, newestRevision } from "./etcd-members.ts";
-import { answerMsMax, type MemberLink, RemoteError, responseOf } from "./member-link.ts";
+import { answerMsMax, counted, type MemberLink, RemoteError, responseOf } from "./member-link.ts";
 
 export const alarmAction = { get: 0, activate: 1, deactivate: 2 } as const;
 /** Under this alarm etcd refuses all writes, and ends no lease. Its member id is free, and names the promotion. */
@@ -25,7 +25,7 @@ export async function stateOf(link: MemberLink): Promise<EtcdState> {
   const { alarms } =
     problems.length === 0 ? { alarms: [] } : await link.call("Alarm", { action: alarmAction.get });
   const fences = alarms.filter(({ alarm }) => alarm === corruptAlarm).map(({ memberID }) => hexOf(memberID));
-  return { revision, index: Number(raftAppliedIndex), term: Number(raftTerm), fences: fences.sort() };
+  return { revision, index: counted(raftAppliedIndex), term: counted(raftTerm), fences: fences.sort() };
 }
 
 /** Whether a revision is too old to be read. */
@@ -48,7 +48,7 @@ export async function compactRevisionOf(link: MemberLink, known: number, clock: 
   const told = (bytes: Uint8Array): void => {
     try {
       const { canceled, compactRevision } = responseOf("Watch", bytes);
-      if (compactRevision > 0n) resolve(Number(compactRevision));
+      if (compactRevision > 0n) resolve(counted(compactRevision));
       else if (canceled) silent();
     } catch (error) {
       reject(error);

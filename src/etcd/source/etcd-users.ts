@@ -21,7 +21,7 @@ export interface SnapshotUsers {
 
 /** Differs for each state of the users. etcd counts every change but that of turning them on. */
 export function usersStamp(authRevision: number, isEnabled: boolean): number {
-  return 2 * authRevision + Number(isEnabled);
+  return 2 * (authRevision % 2 ** 50) + Number(isEnabled);
 }
 
 export async function usersStateOf(link: MemberLink): Promise<UsersState> {

@@ -69,7 +69,8 @@ export class KeyWatch {
       this.#reading = undefined;
       return undefined;
     } catch (error) {
-      throw error instanceof DecodeError ? this.#members.failureOf(this.link, unreadable(error)) : error;
+      const known = error instanceof DecodeError ? unreadable(error) : error;
+      throw known instanceof RemoteError ? this.#members.failureOf(this.link, known) : known;
     }
   }
 

@@ -2,7 +2,7 @@ import type { StateChange } from "../../kv/history/state-change.ts";
 import { ttlMsMax } from "../../kv/state-limits.ts";
 import { SourceError } from "../../standby/source.ts";
 import { idOf, leaseOf } from "../kv/translation.ts";
-import type { MemberLink } from "./member-link.ts";
+import { counted, type MemberLink } from "./member-link.ts";
 
 /** So many leases are asked for their times to live at once. */
 const askedAtOnce = 64;
@@ -61,7 +61,7 @@ export interface ListedLeases {
 
 /** Returns 0 if the lease has ended. */
 async function ttlOf(link: MemberLink, id: string): Promise<number> {
-  const ttlMs = Number((await link.call("LeaseTimeToLive", { ID: idOf(id) })).grantedTTL) * 1000;
+  const ttlMs = counted((await link.call("LeaseTimeToLive", { ID: idOf(id) })).grantedTTL) * 1000;
   if (ttlMs <= ttlMsMax) return ttlMs;
   throw new SourceError(
     "halted",

@@ -252,3 +252,9 @@ export function responseOf<Method extends RemoteMethod>(
 export function unreadable({ message }: DecodeError): RemoteError {
   return new RemoteError({ kind: "broken", text: `its answer cannot be read: ${message}` });
 }
+
+/** Returns a revision, an index or the like. Throws a RemoteError if no etcd can have it. */
+export function counted(value: bigint): number {
+  if (value >= 0n && value < 2n ** 50n) return Number(value);
+  throw unreadable(new DecodeError(`it has the number ${value}`));
+}

@@ -10,6 +10,7 @@ import { decode } from "../wire/decode.ts";
 import { wireType } from "../wire/layouts.ts";
 import type { Message } from "../wire/messages.ts";
 import { messages } from "../wire/schema.ts";
+import { counted } from "./member-link.ts";
 
 export type KeyChange = Extract<StateChange, { readonly kind: "put" | "delete" }>;
 
@@ -35,9 +36,9 @@ export function recordOf({
 }: Message<"KeyValue">): KeyRecord {
   const record = {
     value,
-    created: Number(createRevision),
-    modified: Number(modRevision),
-    count: Number(version),
+    created: counted(createRevision),
+    modified: counted(modRevision),
+    count: counted(version),
   };
   return lease === 0n ? record : { ...record, lease: leaseOf(lease) };
 }
@@ -72,7 +73,7 @@ export function splitResponse(bytes: Bytes): {
   return { head: decode("WatchResponse", bytes.subarray(0, at)), events: bytes.subarray(at) };
 }
 
-/** Yields the revisions in the events of one response, and undefined between the steps of a long one. Throws DecodeError. */
+/** Yields the revisions in the events of one response, and undefined between the steps of a long one. */
 export function* revisionsIn(events: Bytes): Generator<WholeRevision | undefined, void> {
   const reader = new ByteReader(events);
   let revision = 0;
@@ -82,12 +83,12 @@ export function* revisionsIn(events: Bytes): Generator<WholeRevision | undefined
     if (reader.u8() !== eventsTag) throw new DecodeError("a field follows the events");
     const { type, kv } = decode("Event", reader.bytes());
     if (kv === undefined) throw new DecodeError("an event has no key");
-    if (Number(kv.modRevision) !== revision && changes.length > 0) {
+    if (counted(kv.modRevision) !== revision && changes.length > 0) {
       yield { revision, changes: isAscending ? changes : yield* lastOfEachKey(changes) };
       changes = [];
       isAscending = true;
     }
-    revision = Number(kv.modRevision);
+    revision = counted(kv.modRevision);
     isAscending &&= changes.length === 0 || compareBytes(changes.at(-1)!.key, kv.key) < 0;
     if (changes.push(changeOfEvent(type !== 0, kv)) % eventsPerStep === 0) yield undefined;
   }

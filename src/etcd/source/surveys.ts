@@ -63,6 +63,8 @@ export class Surveys {
   /** The users that were told last. The standby may not have applied them yet. */
   #users: readonly UserRow[] | undefined;
   #usersStamp: number | undefined;
+  /** Asking for the stamp makes an entry in etcd's log. While that is the last one, the users cannot have changed. */
+  #askedIndex: number | undefined;
 
   constructor(owner: SurveyOwner, { clusterId, position }: FeedStart, reader: FeedReader, sink: UsersSink) {
     this.#usersStamp = position.usersStamp;
@@ -80,7 +82,12 @@ export class Surveys {
     const fences = state.fences.join();
     const hasNewFence = fences !== "" && fences !== this.#fences;
     this.#sink.usersChecked(
-      table && (await this.#checkUsers(this.#users ?? rowsOfTable(table), hasNewFence ? state.fences : [])),
+      table &&
+        (await this.#checkUsers(
+          this.#users ?? rowsOfTable(table),
+          state.index,
+          hasNewFence ? state.fences : [],
+        )),
     );
     const { leases, compactRevision, revision } = await this.#ask(async (link) => {
       // A member lists its own copy of the leases.
@@ -101,9 +108,12 @@ export class Surveys {
 
   async #checkUsers(
     before: readonly UserRow[],
+    index: number,
     newFences: readonly string[],
   ): Promise<UsersNews | undefined> {
+    if (index === this.#askedIndex) return undefined;
     const { isEnabled, stamp } = await this.#ask(usersStateOf);
+    this.#askedIndex = stamp === undefined ? undefined : index + 1;
     const isTurnedOn = isEnabled && !metaOf(before).isEnabled;
     const isDue = stamp === undefined ? isTurnedOn || newFences.length > 0 : stamp !== this.#usersStamp;
     if (!isDue) return undefined;

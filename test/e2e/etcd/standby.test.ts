@@ -84,3 +84,17 @@ test("a fenced cluster ends its streams, is not ready, and names its successor",
   using moved = new GrpcClient(west.address);
   expect((await moved.call("LeaseTimeToLive", { ID, keys: true })).keys).toEqual([key]);
 });
+
+test("a kvraft that is named as if it were etcd is followed, and its promotion is refused with the way out", async () => {
+  const [[east], [west]] = [planMembers(["east"]), planMembers(["west"])];
+  await using source = east.start();
+  await source.ready();
+  await using standby = west.start({}, { KVRAFT_STANDBY_OF: east.url, KVRAFT_STANDBY_FORWARD: "true" });
+  await standby.ready();
+  using client = new GrpcClient(west.address);
+  await client.call("Put", { key: "k", value: "forwarded" });
+  expect((await kvraft(["-e", east.address, "get", "k"])).stdout).toBe("forwarded\n");
+  const { code, stderr } = await kvraft(["-e", west.address, "standby", "promote", "--yes"]);
+  expect([code, stderr]).toEqual([4, expect.stringContaining("name it by kvraft:// in standby.of")]);
+  await client.call("Put", { key: "k" });
+});

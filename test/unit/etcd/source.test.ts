@@ -63,6 +63,7 @@ test("damaged events are refused", () => {
   const whole = eventsOf([put(2, "a")]);
   for (const bytes of [whole.subarray(0, -1), eventsOf([{}]), Uint8Array.of(...whole, 8, 1)])
     expect(() => [...revisionsIn(bytes)]).toThrow(DecodeError);
+  expect(() => revisionsOf([put(2, "a", { version: -1n })])).toThrow("it has the number -1");
 });
 
 test("a digest tells revisions apart, and keeps its puts when a compaction drops the deletions", () => {

@@ -28,6 +28,8 @@ class Copy {
   failure;
   /** A path for which all messages of etcd are dropped. */
   muted;
+  /** The end of a snapshot waits for it. */
+  snapshotsEnd;
   calls = [];
   #feed;
 
@@ -45,7 +47,10 @@ class Copy {
             seen.receivedBytes += bytes.length;
             handler.message(bytes);
           },
-          ended: handler.ended,
+          ended: async (end) => {
+            if (name === "Snapshot") await this.snapshotsEnd;
+            handler.ended(end);
+          },
         });
         const seen = { receivedBytes: 0 };
         for (const method of ["pause", "resume", "cancel"]) seen[method] = () => exchange[method]();
@@ -295,6 +300,38 @@ test("a silent watch is not called current, and is replaced", async () => {
   expect(copy.current.atMs).toBeLessThan(writtenMs);
   copy.muted = undefined;
   await copy.isEqual();
+});
+
+test("keys wait for a change of the users that has become known", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  const client = etcd.client();
+  await client.enableUsers("mia");
+  using copy = new Copy(etcd, { user: "root" });
+  await copy.seed();
+  const { promise, resolve } = Promise.withResolvers();
+  copy.snapshotsEnd = promise;
+  await client.call("UserRevokeRole", { name: "mia", role: "app" });
+  await until(
+    "another snapshot is taken",
+    () => copy.calls.filter((name) => name === "Snapshot").length === 2,
+  );
+  await client.call("Put", { key: "app/secret" });
+  const count = copy.batches.length;
+  await until("more batches have come", () => copy.batches.length > count + 2);
+  expect(copy.keys.has("app/secret")).toBe(false);
+  resolve();
+  await copy.isEqual();
+  expect(copy.user("mia").roles).toEqual([]);
+});
+
+test("following an idle etcd adds nothing to its log", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  using copy = new Copy(etcd);
+  await copy.seed();
+  const client = etcd.client();
+  const { raftIndex } = await client.call("Status");
+  await until("three more surveys", () => copy.calls.filter((name) => name === "LeaseLeases").length >= 4);
+  expect((await client.call("Status")).raftIndex).toBe(raftIndex);
 });
 
 test("a long deletion comes in parts, and only the last has a position", async () => {
