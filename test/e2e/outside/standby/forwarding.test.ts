@@ -1,7 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
+import { Prng } from "../../../../src/env/prng.ts";
 import { TestCa } from "../../../cluster/tls/certificates.ts";
 import { failureOf, prefix, textOf } from "../../etcd/clients.ts";
 import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { startProxied } from "../../proxied-cluster.ts";
 import { until } from "../../wait.ts";
 import { startGrpcProxy } from "./grpc-proxy.ts";
 import { RealEtcd } from "./real-etcd.ts";
@@ -205,4 +207,46 @@ test("a write whose answer is lost is not repeated", async () => {
   proxy.cutsAnswer = (path) => path.endsWith("/Put");
   expect(await failureOf(here.call("Put", { key: "k" }))).toBe("etcdserver: request timed out");
   expect(await recordAt(here, "k")).toMatchObject({ version: 1n });
+});
+
+test("while the standby is behind, it answers no write, and lets no compaction overtake it", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  await using proxy = await startGrpcProxy(etcd.addresses[0]);
+  await using standby = await EtcdStandby.of({ urls: [proxy.url] }, forwarding);
+  const [there, here] = [etcd.client(), standby.grpc()];
+  await here.call("Put", { key: "k" });
+  // A new watch would bring the events, too.
+  proxy.holds = (path) => path.endsWith("/Watch");
+  const release = proxy.delayWatches();
+  here.headers = { "grpc-timeout": "500m" };
+  expect(await failureOf(here.call("Put", { key: "k" }))).toBe("etcdserver: request timed out");
+  const { modRevision: revision } = await until("etcd has the write", async () => {
+    const record = await recordAt(there, "k");
+    return record.version === 2n && record;
+  });
+  expect(await failureOf(here.call("Compact", { revision }))).toBe("etcdserver: request timed out");
+  expect(proxy.paths).not.toContain("/etcdserverpb.KV/Compact");
+  proxy.holds = () => false;
+  release();
+  here.headers = {};
+  await here.call("Compact", { revision });
+});
+
+test("a member that has missed the promotion renews no lease at the fenced etcd", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  // The member still believes in its leader when it is asked.
+  const timings = { heartbeat: "100ms", electionMin: "20s", electionMax: "30s" };
+  await using standby = new EtcdStandby(etcd, { ...forwarding, nodes: 3, timings });
+  const links = await startProxied(standby, new Prng(1));
+  const leader = await standby.awaitVoters();
+  const member = standby.grpc((leader + 1) % 3);
+  const { ID } = await member.call("LeaseGrant", { TTL: 60 });
+  await member.call("LeaseKeepAlive", { ID });
+  links.setCut((leader + 1) % 3, true);
+  expect(await standby.cli(["-e", standby.address(leader), "standby", "promote", "--yes"])).toMatchObject({
+    code: 0,
+  });
+  member.headers = { "grpc-timeout": "1S" };
+  expect(await failureOf(member.call("LeaseKeepAlive", { ID }))).toMatch(/deadline|timed out/);
+  expect((await etcd.client().call("LeaseKeepAlive", { ID })).TTL).toBe(60n);
 });

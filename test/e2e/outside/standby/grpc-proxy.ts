@@ -4,7 +4,7 @@ import { freePorts } from "../../ports.ts";
 /** Passes calls of gRPC on. `holds` and `cutsAnswer` choose those that never arrive, and those whose answer is lost. */
 export async function startGrpcProxy(address) {
   const [port] = freePorts(1);
-  const sessions = new Set();
+  const [sessions, watches] = [new Set(), []];
   const server = createServer().on("session", (near) => {
     const far = connect(`http://${address}`).on("error", () => near.destroy());
     sessions.add(near);
@@ -24,6 +24,7 @@ export async function startGrpcProxy(address) {
         if (stream.destroyed) return;
         if ("grpc-status" in given) return stream.respond({ ...given }, { endStream: true });
         stream.respond({ ...given }, { waitForTrailers: true });
+        if (path.endsWith("/Watch")) watches.push([onward, stream]);
         onward.pipe(stream).on("wantTrailers", () => stream.sendTrailers(trailers ?? {}));
       });
     });
@@ -33,6 +34,11 @@ export async function startGrpcProxy(address) {
     paths: [],
     holds: (_path) => false,
     cutsAnswer: (_path) => false,
+    /** Keeps the events of the open watches back. Returns a function that lets them pass. */
+    delayWatches() {
+      for (const [onward, stream] of watches) onward.unpipe(stream);
+      return () => watches.map(([onward, stream]) => onward.pipe(stream));
+    },
     async [Symbol.asyncDispose]() {
       server.close();
       for (const session of sessions) session.destroy();

@@ -19,11 +19,18 @@ export class EtcdStandby extends Cluster {
   static async of(etcd, options = {}) {
     const standby = new EtcdStandby(etcd, options);
     for (const server of standby.servers) server.start();
-    await standby.awaitLeader();
-    const votersOf = ({ followers = [] }) => 1 + followers.filter(({ role }) => role !== "learner").length;
-    const isComplete = (node) => node.role === "leader" && votersOf(node) === standby.ports.length;
-    await standby.awaitStatus("all members vote", (nodes) => nodes.some(isComplete));
+    await standby.awaitVoters();
     return standby;
+  }
+
+  /** Returns the index of the leader. */
+  async awaitVoters() {
+    const votersOf = ({ followers = [] }) => 1 + followers.filter(({ role }) => role !== "learner").length;
+    const isComplete = (node) => node.role === "leader" && votersOf(node) === this.ports.length;
+    await this.awaitLeader();
+    return (await this.awaitStatus("all members vote", (nodes) => nodes.some(isComplete))).findIndex(
+      isComplete,
+    );
   }
 
   grpc(index = 0, tls = this.tls) {

@@ -83,6 +83,8 @@ func run(endpoints []string, old string, kind traffic.Traffic, seed int64) []rep
 	must(traffic.SimulateKeyValueTraffic(ctx, &running, &profile, endpoints, clients, kind, loop))
 	oldClients := client.NewSet(ids, began)
 	if old != "" {
+		// With one limiter, the faster side would take nearly all turns.
+		loop.QPSLimiter = rate.NewLimiter(rate.Limit(profile.MaximalQPS/4), 10)
 		must(traffic.SimulateKeyValueTraffic(ctx, &running, &profile, strings.Split(old, ","), oldClients, kind, loop))
 	}
 	must(traffic.SimulateWatchTraffic(ctx, &running, &watch, endpoints, clients, kind, traffic.RunWatchLoopParam{
