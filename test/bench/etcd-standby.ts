@@ -1,0 +1,103 @@
+/**
+ * Three members of etcd, and a standby of three servers that forwards to them. Both sync their logs. etcd's Go client
+ * writes to etcd as fast as it can while the lag is sampled, then to etcd and to the standby in turns, and then through
+ * a promotion.
+ */
+import { goProgram, outputOf } from "../e2e/outside/programs.ts";
+import { EtcdStandby, recordAt } from "../e2e/outside/standby/standbys.ts";
+import { runBenchmark } from "./benchmark.ts";
+import { startEtcdCluster } from "./etcd-cluster.ts";
+import { printTable, withSpread } from "./markdown.ts";
+import { numberOption } from "./options.ts";
+import { totalCpuMs } from "./processes.ts";
+import { median } from "./store-report.ts";
+
+const [rounds, seconds] = [numberOption("ROUNDS", 5), numberOption("SECONDS", 3)];
+const program = await goProgram("load");
+
+async function load(urls, callers, duration = seconds) {
+  const flags = [`-endpoints=${urls}`, "-workload=put", `-callers=${callers}`, `-duration=${duration}s`];
+  const [rate, count, p99Ms] = (await outputOf([program, ...flags])).split("\n")[1].split(" ").map(Number);
+  return { rate, count, p99Ms, meanMs: (1000 * callers) / rate };
+}
+
+async function timed(call) {
+  const beganMs = performance.now();
+  await call();
+  return performance.now() - beganMs;
+}
+
+/** Calls `sample` until `work` has ended, and returns the results of both. */
+async function beside(work, sample) {
+  let isOver = false;
+  const [samples, ended] = [[], work.finally(() => (isOver = true))];
+  while (!isOver) samples.push(await sample());
+  return [await ended, samples];
+}
+
+async function measureFollowing(etcd, standby) {
+  const [client, reader] = [standby.client(), standby.grpc()];
+  const pids = [etcd.pids, standby.servers.map(({ pid }) => pid)];
+  const before = pids.map(totalCpuMs);
+  const [{ rate, count }, lags] = await beside(load(etcd.urls, 64, rounds * seconds), async () => {
+    await Bun.sleep(100);
+    return (await client.status()).find(({ role }) => role === "leader").standby.lagMs;
+  });
+  const restMs = await timed(() => recordAt(reader, "k"));
+  const micros = pids.map((each, at) => (1000 * (totalCpuMs(each) - before[at])) / count);
+  printTable(
+    [
+      "puts per s at etcd",
+      "median lag ms",
+      "highest lag ms",
+      "caught up after ms",
+      "etcd's CPU µs",
+      "standby's CPU µs",
+    ],
+    [[rate, median(lags), Math.max(...lags), restMs, ...micros]],
+  );
+}
+
+async function measureForwarding(etcd, standby) {
+  const rows = [];
+  for (const callers of [1, 64]) {
+    const pairs = [];
+    for (let round = 0; round < rounds; round++)
+      pairs.push([await load(etcd.urls, callers), await load(standby.etcdUrls, callers)]);
+    const figures = ["meanMs", "p99Ms"].flatMap((name) =>
+      [0, 1].map((side) => median(pairs.map((pair) => pair[side][name]))),
+    );
+    rows.push([
+      callers,
+      ...figures,
+      withSpread(pairs.map(([direct, forwarded]) => forwarded.meanMs / direct.meanMs)),
+    ]);
+  }
+  printTable(
+    ["callers", "direct ms", "forwarded ms", "direct p99", "forwarded p99", "forwarded / direct"],
+    rows,
+  );
+}
+
+async function measurePromotion(standby) {
+  const client = standby.grpc();
+  const promotion = standby.cli(["standby", "promote", "--yes"]).then(({ code, stderr }) => {
+    if (code !== 0) throw new Error(stderr);
+    return Bun.sleep(500);
+  });
+  const [, times] = await beside(promotion, () => timed(() => client.call("Put", { key: "k" })));
+  printTable(
+    ["puts during the promotion", "median ms", "longest ms"],
+    [[times.length, median(times), Math.max(...times)]],
+  );
+}
+
+await runBenchmark(async () => {
+  const etcd = await startEtcdCluster();
+  const standby = await EtcdStandby.of(etcd, { nodes: 3, timings: {}, standby: { forward: true } });
+  await load(standby.etcdUrls, 64);
+  await measureFollowing(etcd, standby);
+  await measureForwarding(etcd, standby);
+  await measurePromotion(standby);
+});
+process.exit();
