@@ -36,7 +36,7 @@ import { StandbyControl } from "./cluster/standby-control.ts";
 import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
 import { getClientEnds } from "./configured-ends.ts";
 import { KeyClient } from "./key-client.ts";
-import { KVError } from "./kv-error.ts";
+import { hasCode, KVError } from "./kv-error.ts";
 import type { Lease } from "./lease/lease.ts";
 import { type GrantOptions, type LeaseOptions, Leases } from "./lease/leases.ts";
 import { OwnLeases } from "./lease/own-leases.ts";
@@ -560,12 +560,18 @@ export class KVClient extends KeyClient {
    * If the client cannot reach the leader, returns the address of the member that forwards the client's requests.
    */
   async #freshAddress(): Promise<Address> {
-    const { end } = await this.#core.calls.call({
-      name: snapshotAction,
-      method: method.readIndex,
-      write: () => {},
-      read: (payload) => payload.varint(),
-      attemptMs: attemptTimeoutMs,
+    const ask = (skipsSource: boolean) =>
+      this.#core.calls.call({
+        name: snapshotAction,
+        method: method.readIndex,
+        write: (body) => skipsSource && body.u8(1),
+        read: (payload) => payload.varint(),
+        attemptMs: attemptTimeoutMs,
+      });
+    // A standby is saved also when its source is gone. Servers before 0.9.0 do not understand that request.
+    const { end } = await ask(true).catch((error: unknown) => {
+      if (!hasCode(error, "NoKeyValue")) throw error;
+      return ask(false);
     });
     return end.address;
   }

@@ -15,6 +15,7 @@ import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { Dialect } from "../lib/advice.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
+import { roundedAge } from "../lib/text.ts";
 import type { EntryId } from "../raft/types.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
@@ -39,6 +40,9 @@ import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "
 import { TransactionRequest } from "./transaction-request.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 import { Watches } from "./watch/watches.ts";
+
+/** A standby that lags more refuses linearizable reads at once, and their callers try again. */
+const standbyLagMsMax = 3_000;
 
 export interface RequestProcessorOptions {
   readonly clock: Clock;
@@ -385,7 +389,14 @@ export class RequestProcessor {
       for (const read of this.#countAsReady(reads)) this.#refuseRead(read, text, "ErrStandby");
       return;
     }
-    void reachSource().then((problem) => {
+    // The caller would give up before the standby does, and never learn the cause.
+    const { ageMs } = this.#options.freshness;
+    const behind =
+      ageMs !== "unknown" &&
+      ageMs > standbyLagMsMax &&
+      (trouble?.text ??
+        `This standby is ${roundedAge(ageMs)} behind its source ${machine.role.other!.address}`);
+    void (behind ? Promise.resolve(behind) : reachSource()).then((problem) => {
       driver.schedule();
       if (problem === undefined || machine.role.role === "primary")
         return this.#confirm(reads, problem === undefined);

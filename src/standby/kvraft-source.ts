@@ -4,6 +4,7 @@ import { askStandby } from "../client/cluster/standby-calls.ts";
 import { KVError } from "../client/kv-error.ts";
 import { SnapshotStream } from "../client/reads/snapshot-stream.ts";
 import type { StandbySettings } from "../config/standby-settings.ts";
+import type { Timer } from "../env/clock.ts";
 import type { Env } from "../env/env.ts";
 import { standbyLevel, supportedLevel } from "../kv/feature-level.ts";
 import { decodeMirrored } from "../kv/standby/mirrored-changes.ts";
@@ -32,6 +33,7 @@ import {
 const callMs = 4_000;
 /** A batch or a page may have a value of many megabytes. */
 const transferMs = 15_000;
+const checkEveryMs = 1_000;
 
 /** A source that is kvraft, reached through its port for clients. */
 export class KvraftSource implements StandbySource {
@@ -235,22 +237,36 @@ class KvraftFeed implements SourceFeed {
   }
 
   async #ask(request: FeedRequest) {
-    const { payload } = await this.#link.use(({ calls }) =>
-      calls.call(
-        {
-          name: "read the changes",
-          method: method.feed,
-          attemptMs: transferMs,
-          write: (body) => encodeFeedRequest(body, request),
-          read(reader) {
-            const answer = decodeFeedAnswer(reader, supportedLevel);
-            const { batch } = answer;
-            return { ...answer, changes: typeof batch === "string" ? [] : decodeMirrored(batch.changes) };
+    const lost = new AbortController();
+    let timer: Timer | undefined;
+    // The time limit must suit a large batch. The connection tells much sooner that its server is gone or silent.
+    const watch = (core: ClientCore, wasReady = true): void => {
+      timer = this.#env.clock.after(checkEveryMs, () => {
+        const { isReady } = core.search.current;
+        if (isReady || wasReady) watch(core, isReady);
+        else lost.abort();
+      });
+    };
+    const { payload } = await this.#link
+      .use((core) => {
+        if (request.number > 0) watch(core);
+        return core.calls.call(
+          {
+            name: "read the changes",
+            method: method.feed,
+            attemptMs: transferMs,
+            write: (body) => encodeFeedRequest(body, request),
+            read(reader) {
+              const answer = decodeFeedAnswer(reader, supportedLevel);
+              const { batch } = answer;
+              return { ...answer, changes: typeof batch === "string" ? [] : decodeMirrored(batch.changes) };
+            },
           },
-        },
-        request.number === 0 ? 2 * callMs : transferMs,
-      ),
-    );
+          request.number === 0 ? 2 * callMs : transferMs,
+          lost.signal,
+        );
+      })
+      .finally(() => timer?.cancel());
     return payload;
   }
 }

@@ -1,6 +1,7 @@
 import { basename, dirname } from "node:path";
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
+import { clusterRoleOf } from "../../client/cluster/cluster-role.ts";
 import type { EntryRange, StoppedNode } from "../../directory/stopped-node.ts";
 import { runInTurns } from "../../env/in-turns.ts";
 import { programVersion } from "../../env/program-version.ts";
@@ -11,9 +12,10 @@ import { hasScheme, isKmsKey, parseS3Address, wantedKmsKey } from "../../lib/s3-
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellProblem } from "../output/messages.ts";
+import { tellProblem, tellWarning } from "../output/messages.ts";
 import { jsonLine, keysText, roundedSize } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
+import { troubleLines } from "../status/standby-lines.ts";
 import { withClient } from "../with-client.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
 import { accessOf, type StorageAccess, splitAddress, storageFlags, withStorage } from "./places.ts";
@@ -184,6 +186,8 @@ async function saveRunning(
   await withClient(context, call.settings, async (client) => {
     const open = () => client.snapshot({ fresh: true, ...(server && { from: server }) });
     backup = await saving(context, (options) => saveSnapshot(path, open, options));
+    for (const line of troubleLines(clusterRoleOf(await client.status().catch(() => []))))
+      tellWarning(context, `the backup may lack writes of the other site. ${line}`);
     return exitStatus.done;
   });
   return backup!;

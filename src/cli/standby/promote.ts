@@ -108,7 +108,7 @@ function checkPossible({ role, obstacle }: PromotionPlan, isForced: boolean): vo
     throw refusal("the source answers, so no write needs to be lost; leave out --force");
   if (!isForced && obstacle !== undefined)
     throw refusal(
-      obstacle.includes("--force") ? obstacle : `${obstacle}. If it is gone for good, add --force`,
+      obstacle.includes("--force") ? obstacle : `${obstacle}. If the source is gone for good, add --force`,
     );
 }
 

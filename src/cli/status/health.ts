@@ -43,7 +43,7 @@ export const healthCommand: Command = {
     "Exit status:",
     "  0  healthy: every member answers, has caught up with the leader, and reports no problem",
     "  1  degraded: there is a leader, but a member is missing, is catching up, or has a problem; or the cluster is",
-    "     fenced, or is a standby that does not follow its source",
+    "     fenced, or is a standby that has halted or lags more than 10 s",
     "  1  unavailable: servers answer, but no leader has a majority",
     "  3  unreachable: no server answers",
   ].join("\n"),

@@ -3,6 +3,8 @@ import { roundedAge } from "../../lib/text.ts";
 
 /** A standby that works asks its source at least twice in a second. */
 const silentMsMin = 5_000;
+/** Elections at both sites take less. */
+const lagMsMax = 10_000;
 
 export function standbyLines(status: StandbyStatus | undefined): string[] {
   if (status === undefined) return [];
@@ -10,7 +12,9 @@ export function standbyLines(status: StandbyStatus | undefined): string[] {
 }
 
 export function troubleLines(status: StandbyStatus | undefined): string[] {
-  return status?.trouble === undefined ? [] : [status.trouble.text];
+  if (status?.trouble !== undefined) return [status.trouble.text];
+  const lagMs = status?.lagMs ?? 0;
+  return lagMs > lagMsMax ? [`The standby is ${lagText(lagMs)} behind its source`] : [];
 }
 
 function roleLines({ role, other, lagMs, bridgeMs, isPromoting, trouble }: StandbyStatus): string[] {

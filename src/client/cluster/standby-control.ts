@@ -1,3 +1,4 @@
+import type { StandbyAnswers, StandbyRequest } from "../../kv/standby/standby-messages.ts";
 import type { ComparedRange, DifferingKey, PromotionPlan } from "../../lib/standby-status.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
@@ -47,7 +48,7 @@ export class StandbyControl {
   /** Tells what a promotion would do now, and changes nothing. */
   async plan(options: CallOptions = {}): Promise<PromotionPlan> {
     checkOptions("plan the promotion", options, optionsOf.call);
-    return askStandby(this.#core.calls, { type: "plan" }, this.#timeoutOf(options), options.signal);
+    return this.#ask({ type: "plan" }, this.#timeoutOf(options), options.signal);
   }
 
   /**
@@ -62,7 +63,7 @@ export class StandbyControl {
       throw new TypeError("Cannot promote the standby: wanted a boolean as force, and the epoch of a plan");
     const epoch = given ?? (await this.plan(call)).epoch;
     const timeoutMs = this.#timeoutOf(call, promotionMs);
-    return askStandby(this.#core.calls, { type: "promote", epoch, isForced: force }, timeoutMs, call.signal);
+    return this.#ask({ type: "promote", epoch, isForced: force }, timeoutMs, call.signal);
   }
 
   /**
@@ -71,8 +72,7 @@ export class StandbyControl {
    */
   async abort(options: CallOptions = {}): Promise<boolean> {
     checkOptions("abort the promotion", options, optionsOf.call);
-    const { wasPromoting, liftProblem } = await askStandby(
-      this.#core.calls,
+    const { wasPromoting, liftProblem } = await this.#ask(
       { type: "abort" },
       this.#timeoutOf(options),
       options.signal,
@@ -87,7 +87,7 @@ export class StandbyControl {
   /** Says that the old primary is stopped for good. `leases` counts those of etcd whose time to live begins now. */
   async detach(options: CallOptions = {}): Promise<{ readonly leases: number }> {
     checkOptions("detach the old primary", options, optionsOf.call);
-    return askStandby(this.#core.calls, { type: "detach" }, this.#timeoutOf(options), options.signal);
+    return this.#ask({ type: "detach" }, this.#timeoutOf(options), options.signal);
   }
 
   /**
@@ -109,12 +109,7 @@ export class StandbyControl {
     let soFar: Verification = { revision: 0, keys: 0, bytes: 0, differingCount: 0, differing: [] };
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
       const request = { type: "compare", revision: soFar.revision, start } as const;
-      const range: ComparedRange = await askStandby(
-        this.#core.calls,
-        request,
-        this.#timeoutOf(options),
-        options.signal,
-      );
+      const range: ComparedRange = await this.#ask(request, this.#timeoutOf(options), options.signal);
       soFar = {
         revision: range.revision,
         keys: soFar.keys + range.keys,
@@ -126,6 +121,21 @@ export class StandbyControl {
       start = range.next;
     }
     return soFar;
+  }
+
+  #ask<Request extends StandbyRequest>(
+    request: Request,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<StandbyAnswers[Request["type"]]> {
+    return askStandby(this.#core.calls, request, timeoutMs, signal).catch((error: unknown) => {
+      if (!hasCode(error, "NoKeyValue")) throw error;
+      throw new KVError(
+        "refused",
+        "ErrLevel",
+        "This cluster is no standby: a server is older than version 0.9.0",
+      );
+    });
   }
 
   #timeoutOf(options: CallOptions, leastMs = requestMs): number {

@@ -75,9 +75,12 @@ export class Seed {
         if (!(error instanceof SourceError || error instanceof DecodeError)) throw error;
         const why =
           error instanceof DecodeError ? `The snapshot is damaged: ${error.message}` : error.message;
-        this.stage = `This server waits to seed a standby. ${why}`;
-        const kind =
-          error instanceof SourceError && error.trouble.kind === "unreachable" ? "unreachable" : why;
+        const isUnreachable = error instanceof SourceError && error.trouble.kind === "unreachable";
+        const wayOut = isUnreachable
+          ? ". Check that standby.of names another cluster than this one, and that it runs"
+          : "";
+        this.stage = `This server waits to seed a standby. ${why}${wayOut}`;
+        const kind = isUnreachable ? "unreachable" : why;
         if (kind !== told) this.#log("warn", this.stage);
         told = kind;
         await sleep(this.#env.clock, this.#copiedBytes > costlyBytes ? costlyPauseMs : pauseMs);

@@ -7,7 +7,7 @@ const edit = (file: string, from: string, to: string) => ({ edits: [{ file: `src
 export const canaries = {
   "apply takes a write that was proposed before the fence": {
     ...edit("kv/state-machine", 'state.role.role !== "primary" && needsPrimary(command, principal)', "false"),
-    seed: 4,
+    seed: 10,
     noticed: /^each state is one of the primary|^a promotion loses nothing/,
   },
   "a standby is promoted without its source's last changes": {
@@ -16,7 +16,7 @@ export const canaries = {
       "const untilMs = env.clock.monotonicMs() + drainMsMax;",
       'const untilMs = Infinity; await changeRole(this.#host, (record) => record.epoch === epoch ? { role: "primary" } : undefined);',
     ),
-    seed: 1,
+    seed: 3,
     noticed: /^a promotion loses nothing/,
   },
   "an abort lifts the fence before it commits its epoch": {
@@ -25,7 +25,7 @@ export const canaries = {
       "let wasPromoting = false;",
       "let wasPromoting = false; if (this.#record.attempt) await this.#parts.source.lift(this.#record.attempt).catch(() => {});",
     ),
-    seed: 2,
+    seed: 4,
     noticed: /^only one cluster takes writes/,
   },
   "a second standby's fence replaces the first": {
@@ -64,13 +64,13 @@ export const canaries = {
   },
   "the lag counts from the arrival of a batch": {
     ...edit("standby/kvraft-source", "this.#readAtMs ?? sentMs + heldMs", "this.#env.clock.monotonicMs()"),
-    seed: 2,
+    seed: 22,
     noticed: /^the lag is true/,
   },
   "a forwarded write is repeated after an unknown outcome": {
     ...edit("etcd/forward/forwarded-call", "throw this.#unknown(error);", "this.#leave(link, error);"),
     source: "etcd",
-    seed: 37,
+    seed: 97,
     noticed: /^a write is applied once|^the history is linearizable/,
   },
   "a forwarded write is answered before the member has it": {
