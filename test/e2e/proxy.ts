@@ -21,6 +21,8 @@ export interface Weather {
 export class FrameProxy {
   readonly port: number;
   weather: Weather | undefined;
+  /** Sees each frame that is not kept back. */
+  onFrame: ((frame: Buffer) => void) | undefined;
   dropped = 0;
   delayed = 0;
   /** The number of pieces that arrived while the proxy was frozen. */
@@ -206,6 +208,7 @@ class Side {
   }
 
   #pass(frame: Buffer): void {
+    this.#proxy.onFrame?.(frame);
     const kind = frame[8];
     const { weather } = this.#proxy;
     const isHello = kind === frameKind.hello || kind === frameKind.helloReply;

@@ -1,0 +1,221 @@
+// Goal: an operator's mistake loses nothing, and gets its cause and the way out.
+import { afterAll, expect, test } from "bun:test";
+import { cpSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { kvraft } from "../binary.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { until } from "../wait.ts";
+import {
+  awaitFollowing,
+  awaitRole,
+  awaitTrouble,
+  killAll,
+  nameSource,
+  patient,
+  prints,
+  recordsOf,
+  restartAll,
+  Sites,
+  says,
+  setVariables,
+  startAll,
+  wipe,
+} from "./sites.ts";
+
+afterAll(cleanUp);
+
+const staleOf = async (client, key) => (await client.getStale(key)).value?.valueText;
+
+function awaitLog(cluster, pattern: RegExp) {
+  return until(
+    `${pattern} in the log`,
+    () => pattern.test(cluster.logOf(0)),
+    60_000,
+    () => cluster.logOf(0),
+  );
+}
+
+test("the setting on a cluster with data changes nothing, and the status says so", async () => {
+  await using sites = new Sites();
+  await using other = await Cluster.start({ nodes: 1 });
+  await sites.start();
+  const client = other.client(patient);
+  await client.put("own", "1");
+  nameSource(other, sites.source);
+  await restartAll(other);
+  await client.put("own", "2");
+  expect((await recordsOf(client)).map(({ keyText }) => keyText)).toEqual(["own"]);
+  expect(await other.cli(["status"])).toMatchObject(prints(0, /standby\.of[\s\S]*empty/));
+});
+
+test("a cluster that is its own source under another name says so, and forms nothing", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  const [port] = cluster.ports;
+  setVariables(cluster, {
+    KVRAFT_LISTEN: `127.0.0.1:${port}`,
+    KVRAFT_STANDBY_OF: `kvraft://localhost:${port}`,
+  });
+  const [{ configPath, environment }] = cluster.servers;
+  expect(await kvraft(["server", configPath], { env: environment })).toMatchObject(
+    says(2, "an address of this cluster"),
+  );
+  const routes = join(cluster.folder, "routes.json");
+  writeFileSync(routes, JSON.stringify({ [port + 1]: port }));
+  setVariables(cluster, { KVRAFT_TEST_ROUTES: routes, KVRAFT_STANDBY_OF: `kvraft://127.0.0.1:${port + 1}` });
+  startAll(cluster);
+  await awaitLog(cluster, /names another cluster than this one/);
+  expect(await cluster.status()).toMatchObject([{ role: "waiting" }]);
+});
+
+test("an emptied source halts it with its data, and --force works beside that source", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  const { atStandby } = await sites.start();
+  await wipe(source);
+  startAll(source);
+  await source.client(patient).put("other", "1");
+  expect(await awaitTrouble(standby, "halted")).toMatch(/emptied.*promote --force/);
+  expect(await standby.cli(["status"])).toMatchObject(prints(0, /\): halted,/));
+  expect(await standby.cli(["get", "seeded"])).toMatchObject(says(4, "halted"));
+  expect(await staleOf(atStandby, "seeded")).toBe("1");
+  expect(await standby.cli(["standby", "promote", "--yes"])).toMatchObject(says(4, "--force"));
+  expect(await standby.cli(["standby", "promote", "--yes", "--force"])).toMatchObject({ code: 0 });
+  expect((await recordsOf(atStandby)).map(({ keyText }) => keyText)).toEqual(["seeded"]);
+});
+
+test("a restored source halts it, and it is seeded again from empty folders", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  const { atSource, atStandby } = await sites.start();
+  const backup = join(temporaryFolder(), "backup");
+  await source.cli(["snapshot", "save", backup]);
+  await atSource.put("later", "1");
+  await atStandby.get("later");
+  await wipe(source);
+  expect(await kvraft(["snapshot", "restore", backup, source.servers[0].configPath])).toMatchObject({
+    code: 0,
+  });
+  startAll(source);
+  expect(await awaitTrouble(standby, "halted")).toMatch(/restored.*empty their data folders/);
+  await restartAll(standby);
+  await awaitTrouble(standby, "halted");
+  expect(await staleOf(atStandby, "later")).toBe("1");
+  await wipe(standby);
+  startAll(standby);
+  await awaitFollowing(standby);
+  expect(await recordsOf(standby.client(patient))).toEqual(await recordsOf(source.client(patient)));
+});
+
+test("a source that is set back to a copy of its disk halts it, also when the revisions have caught up", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  const { atSource, atStandby } = await sites.start();
+  const copy = join(temporaryFolder(), "copy");
+  await source.stop(0);
+  cpSync(source.dataDir(0), copy, { recursive: true });
+  startAll(source);
+  await atSource.put("k", "lost");
+  await atStandby.get("k");
+  await killAll(standby);
+  await wipe(source);
+  cpSync(copy, source.dataDir(0), { recursive: true });
+  startAll(source);
+  const again = source.client(patient);
+  for (let count = 0; count < 20; count++) await again.put("k", "other");
+  startAll(standby);
+  expect(await awaitTrouble(standby, "diverged")).toContain("empty their data folders");
+  expect(await staleOf(atStandby, "k")).toBe("lost");
+});
+
+test("a cut beyond the source's history halts it", async () => {
+  await using sites = new Sites();
+  const { atSource, atStandby } = await sites.start();
+  await killAll(sites.standby);
+  await atSource.delete("seeded");
+  await atSource.compact(await atSource.put("k", "v"));
+  startAll(sites.standby);
+  expect(await awaitTrouble(sites.standby, "diverged")).toMatch(/compacted.*empty their data folders/);
+  expect(await staleOf(atStandby, "seeded")).toBe("1");
+});
+
+test("a value beyond its limit halts it with the key and the setting, until the limit is raised", async () => {
+  await using sites = new Sites({}, { limits: { valueBytes: "1KiB" } });
+  const { standby } = sites;
+  const { atSource, atStandby } = await sites.start();
+  await atSource.put("large", "v".repeat(2_000));
+  expect(await awaitTrouble(standby, "halted")).toMatch(/large.*limits\.valueBytes/);
+  expect(await standby.cli(["standby", "promote", "--yes"])).toMatchObject({ code: 4 });
+  await atSource.put("still", "the primary");
+  standby.configure(0, undefined, {});
+  await restartAll(standby);
+  await awaitFollowing(standby);
+  expect(await recordsOf(atStandby)).toEqual(await recordsOf(atSource));
+});
+
+test("a source below level 8 seeds nothing until its level has risen", async () => {
+  await using sites = new Sites({ settings: { levelMax: 7 } }, {});
+  const { source, standby } = sites;
+  startAll(source);
+  await source.client(patient).put("k", "v");
+  startAll(standby);
+  await awaitLog(standby, /level/);
+  await standby.awaitStatus("the cause", ([{ problems }]) => /level (7|8)/.test(`${problems}`));
+  source.configure(0, undefined, {});
+  await restartAll(source);
+  await awaitFollowing(standby);
+});
+
+test("a wrong clock at the standby ends nothing early, and does not falsify the lag", async () => {
+  await using sites = new Sites();
+  const ahead = join(sites.standby.folder, "ahead");
+  writeFileSync(ahead, `${2 * 3_600_000}`);
+  setVariables(sites.standby, { KVRAFT_TEST_CLOCK: ahead });
+  const { atSource, atStandby } = await sites.start((client) =>
+    client.put("seeded", "1", { ttlMs: 3_600_000 }),
+  );
+  await atSource.put("followed", "1", { ttlMs: 3_600_000 });
+  await awaitFollowing(sites.standby);
+  expect(await recordsOf(atStandby)).toEqual(await recordsOf(atSource));
+  expect(await atStandby.count()).toBe(2);
+  expect((await atStandby.standby.plan()).obstacle).toMatch(/clocks .* apart.*correct/);
+});
+
+test.each([
+  ["PASSWORDFILE", "missing", /standby\.passwordFile/],
+  ["PASSWORDFILE", "empty", /standby\.passwordFile/],
+  ["PASSWORDFILE", "lines", /standby\.passwordFile/],
+  ["CA", "missing", /missing/],
+  ["CA", "lines", /lines/],
+])("the check and the start refuse %s when the file is %s", async (setting, name, pattern) => {
+  await using sites = new Sites();
+  const {
+    folder,
+    servers: [{ configPath, environment }],
+  } = sites.standby;
+  for (const [file, content] of Object.entries({ good: "secret", empty: "", lines: "secret\nsecret\n" }))
+    writeFileSync(join(folder, file), content);
+  const login = { KVRAFT_STANDBY_USER: "u", KVRAFT_STANDBY_PASSWORDFILE: "good" };
+  const env = { ...environment, ...login, [`KVRAFT_STANDBY_${setting}`]: name };
+  for (const flags of [["--check-config"], []]) {
+    const outcome = await kvraft(["server", configPath, ...flags], { env, cwd: folder });
+    expect(outcome).toMatchObject(says(2, pattern));
+    expect(outcome.stderr).not.toContain("secret");
+  }
+});
+
+test("a standby that is forced to a new cluster keeps its role and its position", async () => {
+  await using sites = new Sites({}, { nodes: 3 });
+  const { source, standby } = sites;
+  const { atSource, atStandby } = await sites.start();
+  await atStandby.get("seeded");
+  await standby.awaitEqual();
+  await killAll(standby);
+  const revision = await atSource.put("meanwhile", "1");
+  standby.servers[1].start(["--force-new-cluster"]);
+  const survivor = standby.client(patient, [standby.ports[1]]);
+  expect(await survivor.getRecord("meanwhile")).toMatchObject({ modified: revision });
+  await expect(survivor.put("k", "v")).rejects.toMatchObject({ code: "ErrStandby" });
+  expect(await survivor.standby.promote()).toMatchObject({ role: "primary", revision });
+  await awaitRole(source, "the fence", ({ role }) => role === "fenced");
+});
