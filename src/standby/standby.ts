@@ -3,7 +3,7 @@ import { standbyLevel } from "../kv/feature-level.ts";
 import { roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { StandbyAnswer, StandbyRequest } from "../kv/standby/standby-messages.ts";
-import { formatAddresses } from "../lib/address.ts";
+import { formatAddress } from "../lib/address.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { OtherCluster, StandbyStatus } from "../lib/standby-status.ts";
 import { startOfText } from "../lib/text.ts";
@@ -261,6 +261,6 @@ export class Standby {
 /** How a cluster names itself to the other one. */
 export function ownCluster(clusterId: string, config: StandbyHost["config"]): OtherCluster {
   // With etcd's flags, a server knows only the others' addresses for peers.
-  const listed = `kvraft://${ownServer(config).clientAddress ?? formatAddresses(config.servers)}`;
+  const listed = `kvraft://${ownServer(config).clientAddress ?? config.servers.map(formatAddress).join(",")}`;
   return { kind: "kvraft", clusterId, address: startOfText(listed, 2000) };
 }

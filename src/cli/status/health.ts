@@ -106,6 +106,9 @@ export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   ]);
   const standby = clusterRoleOf(nodes);
   problems.push(...troubleLines(standby));
+  // A standby begins with one voter, and its seed is complete when the others have the data.
+  for (const { address } of standby?.role === "following" ? (leader.reserved ?? []) : [])
+    problems.push(`${address}: has not joined the standby yet`);
   const voters = members.filter(({ isVoter }) => isVoter);
   const hasMajority = 2 * voters.filter(({ follows }) => follows).length > voters.length;
   const answered = members.filter(({ node }) => node.reachable).length;

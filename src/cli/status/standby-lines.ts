@@ -8,7 +8,11 @@ const lagMsMax = 10_000;
 
 export function standbyLines(status: StandbyStatus | undefined): string[] {
   if (status === undefined) return [];
-  return [...roleLines(status), ...troubleLines(status), ...(status.standbys ?? []).map(seenLine)];
+  return [
+    ...roleLines(status),
+    ...troubleLines(status),
+    ...(status.standbys ?? []).map((seen) => seenLine(seen, status.bridgeMs)),
+  ];
 }
 
 export function troubleLines(status: StandbyStatus | undefined): string[] {
@@ -30,9 +34,13 @@ function roleLines({ role, other, lagMs, bridgeMs, isPromoting, trouble }: Stand
   return [`standby of ${clusterTitle(other)}: ${facts.join(", ")}`];
 }
 
-function seenLine({ address, clusterId, lagMs, silentMs }: SeenStandby): string {
+function seenLine(
+  { address, clusterId, lagMs, silentMs }: SeenStandby,
+  bridgeMs: number | undefined,
+): string {
   const silence = silentMs < silentMsMin ? "" : `, silent for ${roundedAge(silentMs)}`;
-  return `followed by ${clusterTitle({ address, clusterId })}: lag ${lagText(lagMs)}${silence}`;
+  const bridge = bridgeMs === undefined ? "" : `; the history here bridges a cut of ${roundedAge(bridgeMs)}`;
+  return `followed by ${clusterTitle({ address, clusterId })}: lag ${lagText(lagMs)}${silence}${bridge}`;
 }
 
 export function clusterTitle({ address, clusterId }: Pick<OtherCluster, "address" | "clusterId">): string {

@@ -20,5 +20,7 @@ export function clusterRoleOf(nodes: readonly Reporter[]): StandbyStatus | undef
   const standbys = new Map<string, SeenStandby>();
   for (const seen of reports.flatMap((each) => each.standbys ?? []).sort((a, b) => a.lagMs - b.lagMs))
     if (!standbys.has(seen.clusterId)) standbys.set(seen.clusterId, seen);
-  return { ...reports[0]!, standbys: [...standbys.values()] };
+  // At a source, only the members that a standby has asked estimate it.
+  const bridgeMs = reports.find((each) => each.epoch === reports[0]!.epoch && each.bridgeMs)?.bridgeMs;
+  return { ...reports[0]!, ...(bridgeMs && { bridgeMs }), standbys: [...standbys.values()] };
 }

@@ -136,6 +136,12 @@ test("it goes on through elections and restarts on both sides, and a watcher the
   await using sites = new Sites({ nodes: 3 });
   const { source, standby } = sites;
   const { atSource, atStandby } = await sites.start();
+  const [
+    {
+      standby: { standbys },
+    },
+  ] = (await source.status()).filter((node) => node.standby);
+  expect(standbys[0].address, "it can be copied into standby.of").toBe(`kvraft://${standby.endpoints}`);
   using watch = atStandby.watch({ ...patient, key: "counter" });
   await watch.started;
   await using load = writeMeanwhile(() => atSource.increment("counter"));

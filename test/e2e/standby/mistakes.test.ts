@@ -126,6 +126,9 @@ test("a source that is set back to a copy of its disk halts it, also when the re
   startAll(standby);
   expect(await awaitTrouble(standby, "diverged")).toContain("empty their data folders");
   expect(await staleOf(atStandby, "k")).toBe("lost");
+  expect(await standby.cli(["standby", "verify"])).toMatchObject(prints(1, /^value +k\ndifferent: 1 key;/));
+  const { stdout } = await standby.cli(["standby", "verify", "-o", "json"]);
+  expect(JSON.parse(stdout)).toMatchObject({ equal: false, differing: [{ key: "k", difference: "value" }] });
 });
 
 test("a cut beyond the source's history halts it", async () => {

@@ -1,0 +1,49 @@
+import { expect, test } from "bun:test";
+import { verdictOn } from "../../../src/cli/status/health.ts";
+import { statusTable } from "../../../src/cli/status/status.ts";
+import { nodeStatusOf } from "../../../src/client/cluster/node-status.ts";
+
+const other = { kind: "kvraft", clusterId: "c1", address: "kvraft://a:1" };
+const following = { role: "following", epoch: 0, other, lagMs: 120, bridgeMs: 600_000 };
+const nodeOf = (address, role, fields) =>
+  nodeStatusOf(address, JSON.stringify({ nodeId: address, role, term: 2, leader: "b:1", ...fields }));
+const notesOf = (nodes) => statusTable(nodes).split("\n\n")[1].replaceAll("\n  ", " ").split("\n");
+
+test("the leader's lag counts, and a halt is told once", () => {
+  const trouble = { kind: "halted", text: "The standby has \x1b[2Jhalted" };
+  const fields = (lagMs) => ({ standby: { ...following, lagMs, trouble }, problems: [trouble.text] });
+  const nodes = [nodeOf("b:2", "follower", fields(90_000)), nodeOf("b:1", "leader", fields(120))];
+  expect(notesOf(nodes)).toEqual([
+    "standby of kvraft://a:1 (cluster c1): halted, lag 0.2s, its history bridges a cut of 10m",
+    "The standby has ?[2Jhalted",
+  ]);
+  expect(verdictOn(nodes)).toMatchObject({ health: "degraded", problems: ["The standby has ?[2Jhalted"] });
+});
+
+test("a source shows each standby once, with the least lag that a member knows", () => {
+  const seen = (clusterId, lagMs) => ({
+    clusterId,
+    address: `kvraft://${clusterId}:1`,
+    lagMs,
+    silentMs: lagMs,
+  });
+  const source = (...standbys) => ({ standby: { role: "primary", epoch: 0, standbys } });
+  const nodes = [
+    nodeOf("b:1", "leader", source(seen("x", 60_000), seen("y", 30_000))),
+    nodeOf("b:2", "follower", source(seen("x", 300))),
+    nodeOf("b:3", "follower", { standby: { role: "primary", epoch: 0, bridgeMs: 600_000 } }),
+    nodeOf("b:4", "follower", {}),
+  ];
+  expect(notesOf(nodes)).toEqual([
+    "followed by kvraft://x:1 (cluster x): lag 0.3s; the history here bridges a cut of 10m",
+    "followed by kvraft://y:1 (cluster y): lag 30s, silent for 30s; the history here bridges a cut of 10m",
+  ]);
+});
+
+test.each([
+  ["healthy", { standby: following }],
+  ["degraded", { standby: { ...following, lagMs: 11_000 } }],
+  ["degraded", { standby: following, reserved: [{ nodeId: "n", address: "b:2", role: "voter" }] }],
+])("a standby is %s with %j", (health, fields) => {
+  expect(verdictOn([nodeOf("b:1", "leader", fields)]).health).toBe(health);
+});
