@@ -11,6 +11,7 @@ import {
   type SourceMoment,
 } from "../../standby/source.ts";
 import { newestRevision } from "./etcd-members.ts";
+import type { EtcdState } from "./etcd-state.ts";
 import { KeyChanges } from "./key-changes.ts";
 import { type Survey, type SurveyOwner, Surveys, type UsersNews, type UsersSink } from "./surveys.ts";
 
@@ -34,6 +35,7 @@ export class EtcdFeed implements SourceFeed, UsersSink {
   readonly #owner: FeedOwner;
   readonly #clock: Clock;
   readonly #opened: Promise<void>;
+  readonly #openedAtMs: number;
   #keys: KeyChanges | undefined;
   #surveys: Surveys | undefined;
   #failure: unknown;
@@ -60,6 +62,7 @@ export class EtcdFeed implements SourceFeed, UsersSink {
     const { clock } = owner.members;
     this.#owner = owner;
     this.#clock = clock;
+    this.#openedAtMs = clock.monotonicMs();
     this.#usersStamp = from?.position.usersStamp;
     [this.#reader, this.#beater, this.#surveyor] = [
       new Sleeper(clock),
@@ -193,8 +196,14 @@ export class EtcdFeed implements SourceFeed, UsersSink {
     this.#heard.atMs = Math.max(this.#heard.atMs, atMs);
     this.#wasCurrent = true;
     this.#owner.watchWas("current");
-    if (this.#lastSurvey === undefined) return undefined;
-    const { fences, compactRevision, isComplete } = this.#lastSurvey;
+    // The first survey may find a reason to halt. But with many leases it takes long, and the keys are current meanwhile.
+    const isOverdue = !this.#holdsKeys && atMs - this.#openedAtMs > surveyPauseMsMin;
+    if (this.#lastSurvey === undefined && !isOverdue) return undefined;
+    const {
+      fences,
+      compactRevision = 0,
+      isComplete,
+    }: EtcdState & Partial<Survey> = this.#lastSurvey ?? this.#keys!.state;
     if (fences.length === 0) return { atMs, role: "primary", fences, compactRevision };
     if (survey?.revision !== revision) return undefined;
     return { atMs, role: "fenced", fences: isComplete ? fences : [], compactRevision };

@@ -24,6 +24,8 @@ import { seedFrom, usersFrom } from "./snapshots.ts";
 /** For so long, linearizable reads do not ask for the fences again. */
 const fencesMsMax = 1_000;
 const patienceMsMax = 60_000;
+/** A halted standby tries again and again. It fetches a snapshot with the same unusable users only this often. */
+const refusedUsersMs = 60_000;
 const pageBytes = 1024 * 1024;
 const [pageKeysMin, pageKeysMax] = [16, 8192];
 /** etcd counts all keys after the start of a page, however few it returns. */
@@ -40,6 +42,9 @@ export class EtcdSource implements StandbySource, FeedOwner {
   #described: { readonly atMs: number; readonly state: SourceState } | undefined;
   /** Those of the last snapshot. */
   #users: (SnapshotUsers & { readonly fence?: string }) | undefined;
+  #refusedUsers:
+    | { readonly stamp: number | undefined; readonly error: SourceError; readonly untilMs: number }
+    | undefined;
   #pageKeys = pageKeysMin;
 
   /** Snapshots of which only the users are needed go to `folder`, and leave nothing there. */
@@ -123,8 +128,17 @@ export class EtcdSource implements StandbySource, FeedOwner {
   ): Promise<SnapshotUsers> {
     const known = this.#users;
     if (known !== undefined && (known.stamp === stamp || fences.includes(known.fence ?? ""))) return known;
-    this.#users = await usersFrom(this.members, this.#env, this.#folder, progress);
-    return this.#users;
+    const [refused, nowMs] = [this.#refusedUsers, this.#env.clock.monotonicMs()];
+    if (refused !== undefined && refused.stamp === stamp && fences.length === 0 && nowMs < refused.untilMs)
+      throw refused.error;
+    try {
+      this.#users = await usersFrom(this.members, this.#env, this.#folder, progress);
+      return this.#users;
+    } catch (error) {
+      if (error instanceof SourceError && error.trouble.kind === "halted")
+        this.#refusedUsers = { stamp, error, untilMs: this.#env.clock.monotonicMs() + refusedUsersMs };
+      throw error;
+    }
   }
 
   watchWas(outcome: "current" | "silent"): void {

@@ -324,6 +324,23 @@ test("keys wait for a change of the users that has become known", async () => {
   expect(copy.user("mia").roles).toEqual([]);
 });
 
+test("users that kvraft cannot hold halt the feed, which fetches no more snapshots until they change", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  const client = etcd.client();
+  using copy = new Copy(etcd);
+  await copy.seed();
+  await client.call("RoleAdd", { name: "admin" });
+  for (let round = 0; round < 3; round++, copy.follow()) {
+    const { trouble } = await until("the feed halts", () => copy.failure);
+    expect(trouble).toEqual({ kind: "halted", text: expect.stringContaining("a role named admin") });
+  }
+  await until("the feed halts", () => copy.failure);
+  expect(copy.calls.filter((name) => name === "Snapshot")).toHaveLength(2);
+  await client.call("RoleDelete", { role: "admin" });
+  copy.follow();
+  await copy.caughtUp();
+});
+
 test("following an idle etcd adds nothing to its log", async () => {
   await using etcd = await RealEtcd.start({ flags: quick });
   using copy = new Copy(etcd);
