@@ -1,12 +1,13 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
+import { isThorough } from "../../../faults/repetitions.ts";
 import { kvraft } from "../../binary.ts";
 import { failureOf, prefix, textOf } from "../../etcd/clients.ts";
 import { cleanUp } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { newPath, olderReleases } from "../etcd-snapshots.ts";
 import { RealEtcd } from "./real-etcd.ts";
-import { EtcdStandby, quick, recordAt } from "./standbys.ts";
+import { EtcdStandby, patient, quick, recordAt } from "./standbys.ts";
 
 // Goal: a standby of a real etcd is a true copy that can be used, and says why when it is not.
 
@@ -122,3 +123,39 @@ test("a standby of a restored etcd halts, keeps its data, and forwards nothing",
   await client.call("Put", { key: "k" });
   expect(await etcd.ctl("alarm list")).toBe("");
 });
+
+test.if(isThorough)(
+  "a deletion of a million keys arrives as one revision, and 20,000 leases at the promotion",
+  async () => {
+    await using etcd = await RealEtcd.start({ flags: ["--unsafe-no-fsync", "--max-txn-ops=10000"] });
+    const source = etcd.client();
+    for (let group = 0; group < 200; group++)
+      await source.call("Txn", {
+        success: Array.from({ length: 5000 }, (_, at) => ({ requestPut: { key: `k/${group}/${at}` } })),
+      });
+    for (let group = 0; group < 100; group++)
+      await Promise.all(Array.from({ length: 200 }, () => source.call("LeaseGrant", { TTL: 3600 })));
+    const step = (text) => console.log(`${(performance.now() / 1000).toFixed(1)} s: ${text}`);
+    step("etcd is filled");
+    await using standby = await EtcdStandby.of(etcd, { nodes: 3, timings: patient });
+    step("seeded");
+    step(await standby.standby("verify"));
+    const [client, counts] = [standby.grpc(), new Set()];
+    // etcd may need longer than it lets a caller wait.
+    void source.call("DeleteRange", prefix("k")).catch(() => {});
+    const count = async () =>
+      (await client.call("Range", { ...prefix("k"), countOnly: true, serializable: true })).count;
+    await until(
+      "the keys are gone",
+      async () => counts.add(await count().catch(() => 1_000_000n)).has(0n),
+      300_000,
+    );
+    expect(counts).toEqual(new Set([1_000_000n, 0n]));
+    step(`deleted, in term ${await standby.term()}`);
+    await standby.awaitTrouble(undefined);
+    await standby.standby("promote --yes");
+    step("promoted");
+    expect((await client.call("LeaseLeases")).leases).toHaveLength(20_000);
+  },
+  900_000,
+);

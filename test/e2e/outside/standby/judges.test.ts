@@ -30,9 +30,14 @@ for (const traffic of ["etcd", "kubernetes"])
       await until("the traffic runs", () => judge.log().includes("running"), 60_000, judge.log);
       await Bun.sleep(2_000);
       const leader = await standby.awaitLeader();
-      await standby.kill9(leader);
-      standby.restart(leader);
-      await standby.awaitCaughtUp(leader);
+      // No watch tells the outcome of a lost call about a lease, and each one doubles the validator's work.
+      if (traffic === "etcd")
+        await standby.client().transferLeadership((await standby.status())[(leader + 1) % 3].nodeId);
+      else {
+        await standby.kill9(leader);
+        standby.restart(leader);
+        await standby.awaitCaughtUp(leader);
+      }
       await Bun.sleep(3_000);
       judge.child.stdin.write("promotion\n");
       await until("the judge knows of it", () => judge.log().includes("noted"), 60_000, judge.log);
@@ -51,7 +56,7 @@ test("random requests, sent to two etcds, leave their standbys without a differe
   await using behind = await RealEtcd.start({ flags: quick });
   await using following = await EtcdStandby.of(direct, { timings: patient });
   await using forwarding = await EtcdStandby.of(behind, { timings: patient, standby: { forward: true } });
-  const { stdout, stderr, status } = await run([
+  const twin = run([
     await goProgram("twin"),
     `-etcd=${direct.addresses}`,
     `-kvraft=${forwarding.etcdAddress(0)}`,
@@ -59,6 +64,16 @@ test("random requests, sent to two etcds, leave their standbys without a differe
     "-users=false",
     `-requests=${repetitions(2_000, 20_000)}`,
   ]);
+  // The twin has few keys, so each moment counts.
+  let [isOver, comparisons] = [false, 0];
+  void twin.finally(() => (isOver = true));
+  for (; !isOver; await Bun.sleep(200)) {
+    const { code, stdout, stderr } = await following.cli(["standby", "verify"]);
+    if (code === 0) comparisons++;
+    else expect(stdout + stderr).toContain("compact");
+  }
+  const { stdout, stderr, status } = await twin;
+  console.log(`seed ${seed}: equal at ${comparisons} moments`);
   expect([status, stdout + stderr]).toEqual([0, expect.stringContaining("Watch/events")]);
-  for (const standby of [following, forwarding]) console.log(await standby.standby("verify"));
+  for (const standby of [following, forwarding]) await standby.standby("verify");
 }, 3_600_000);

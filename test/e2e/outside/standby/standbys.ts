@@ -40,7 +40,7 @@ export class EtcdStandby extends Cluster {
 
   /** Runs `kvraft standby WORDS`, which must succeed, and returns all that it prints. */
   async standby(words) {
-    const { code, stdout, stderr } = await this.cli(["standby", ...words.split(" ")]);
+    const { code, stdout, stderr } = await this.cli(["standby", ...words.split(" ")], { timeoutMs: 300_000 });
     if (code !== 0) throw new Error(`kvraft standby ${words} ended with ${code}\n${stdout}${stderr}`);
     return stdout + stderr;
   }

@@ -85,7 +85,9 @@ func run(endpoints []string, old string, kind traffic.Traffic, seed int64) []rep
 	if old != "" {
 		// With one limiter, the faster side would take nearly all turns.
 		loop.QPSLimiter = rate.NewLimiter(rate.Limit(profile.MaximalQPS/4), 10)
-		must(traffic.SimulateKeyValueTraffic(ctx, &running, &profile, strings.Split(old, ","), oldClients, kind, loop))
+		few := profile
+		few.MemberClientCount, few.ClusterClientCount = 3, 0
+		must(traffic.SimulateKeyValueTraffic(ctx, &running, &few, strings.Split(old, ","), oldClients, kind, loop))
 	}
 	must(traffic.SimulateWatchTraffic(ctx, &running, &watch, endpoints, clients, kind, traffic.RunWatchLoopParam{
 		Config: watch, QPSLimiter: limiter, KeyStore: keys, Storage: storage, Finish: finish, Logger: logger,
