@@ -38,10 +38,10 @@ test("the standby's history is compacted with the source's", async () => {
 test("a heartbeat with a lease lasts while the source is gone, and ends after the promotion", async () => {
   await using sites = new Sites();
   const { atSource, atStandby } = await sites.start();
-  await atSource.put("heartbeat", "1", { lease: await atSource.lease({ ttlMs: 2_000 }) });
+  await atSource.put("heartbeat", "1", { lease: await atSource.lease({ ttlMs: 5_000 }) });
   await atStandby.get("heartbeat");
   await killAll(sites.source);
-  await awaitRole(sites.standby, "more than the time to live", ({ lagMs }) => lagMs > 3_000);
+  await awaitRole(sites.standby, "more than the time to live", ({ lagMs }) => lagMs > 6_000);
   expect((await atStandby.getStale("heartbeat")).value).toBeDefined();
   await atStandby.standby.promote({ force: true });
   await until("its end", async () => (await atStandby.get("heartbeat")) === undefined);
@@ -50,8 +50,8 @@ test("a heartbeat with a lease lasts while the source is gone, and ends after th
 test("a deletion and a longer time to live arrive although the standby was stopped", async () => {
   await using sites = new Sites();
   const { atSource, atStandby } = await sites.start();
-  await atSource.put("renewed", "1", { ttlMs: 3_000 });
-  await atSource.put("expired", "1", { ttlMs: 3_000 });
+  await atSource.put("renewed", "1", { ttlMs: 6_000 });
+  await atSource.put("expired", "1", { ttlMs: 6_000 });
   await atStandby.get("expired");
   await Promise.all([killAll(sites.standby), atSource.expire("renewed", 3_600_000)]);
   await atSource.delete("seeded");

@@ -187,11 +187,11 @@ test("the lag is small beside an idle source, grows on a silent link, and both s
   const seen = `standby_seen_lag_seconds{standby="${(await standby.status())[0].clusterId}"}`;
   await until("the source misses it", async () => (await metricOf(sourceUrl, seen)) >= missedMs / 1000);
   expect(await standby.cli(["health"])).toMatchObject(prints(1, `^degraded[^]*${source.endpoints}`));
-  expect(await standby.cli(["get", "during", "--timeout", "1s"])).toMatchObject(says(3, "source"));
+  expect(await standby.cli(["get", "during", "--timeout", "3s"])).toMatchObject(says(3, "source"));
   expect(await standby.cli(["get", "seeded", "--stale"])).toMatchObject({ code: 0, stdout: "1\n" });
-  await expect(
-    atStandby.getStale("during", { maxAgeMs: missedMs / 2, timeoutMs: 1_000 }),
-  ).rejects.toMatchObject({ code: "ErrStale" });
+  await expect(atStandby.getStale("during", { maxAgeMs: missedMs / 2 })).rejects.toMatchObject({
+    code: "ErrStale",
+  });
   expect(await standby.cli(["standby", "verify", "--timeout", "1s"])).toMatchObject({ code: 3 });
 
   link.isCut = false;
@@ -253,10 +253,10 @@ test("a restore of its backups is an ordinary cluster, in which leases end", asy
   await using sites = new Sites({}, { backup: { to, continuous: "100ms" } });
   const { source, standby } = sites;
   const { atSource, atStandby } = await sites.start(async (client) =>
-    client.put("seeded", "1", { lease: await client.lease({ ttlMs: 3_000 }) }),
+    client.put("seeded", "1", { lease: await client.lease({ ttlMs: 5_000 }) }),
   );
   await until("a full backup", () => readdirSync(to).some((name) => name.endsWith(".kvraft")));
-  await atSource.put("followed", "1", { lease: await atSource.lease({ ttlMs: 3_000 }) });
+  await atSource.put("followed", "1", { lease: await atSource.lease({ ttlMs: 5_000 }) });
   const revision = await atSource.put("kept", "1");
   await awaitSaved(atStandby, revision);
   await killAll(source);

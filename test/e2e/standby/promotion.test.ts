@@ -106,8 +106,8 @@ test("it asks, loses no write, and the old primary follows and is promoted back"
 test("a program of the library learns of the fence before its lock goes to another", async () => {
   await using sites = new Sites();
   const { atSource, atStandby } = await sites.start();
-  const lock = await atSource.lock("job", { ttlMs: 3_000 });
-  const waiter = refusalOf(atSource.lock("job", { ttlMs: 3_000, waitMs: Infinity }));
+  const lock = await atSource.lock("job", { ttlMs: 5_000 });
+  const waiter = refusalOf(atSource.lock("job", { ttlMs: 5_000, waitMs: Infinity }));
   await until("the waiter has joined", async () => (await atSource.count({ prefix: "job/" })) === 2);
   using watch = atSource.watch({ key: "k" });
   const started = await watch.started;

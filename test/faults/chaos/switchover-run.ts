@@ -116,7 +116,7 @@ export class SwitchoverRun {
     if (fault === "abort at the fence") this.#links[this.#clusters.indexOf(to)].cutAtFence(to.endpoints);
     const promotion = operator.standby.promote({ epoch }).catch((error) => error);
     await Bun.sleep(this.#prng.int(0, 150));
-    await this.#strike(fault, from, to, leaders, operator);
+    await this.#strike(fault, from, to, leaders, () => operator.standby.abort(), epoch);
     let outcome = await promotion;
     this.#print(`promotion ${this.counts.promotions + 1}, ${fault}: ${outcome.message ?? "done"}`);
     if (outcome instanceof Error && fault.startsWith("abort")) {
@@ -134,14 +134,14 @@ export class SwitchoverRun {
     this.counts.promotions++;
   }
 
-  async #strike(fault, from: Cluster, to: Cluster, [fromLeader, toLeader], operator): Promise<void> {
+  async #strike(fault, from: Cluster, to: Cluster, [fromLeader, toLeader], sendAbort, epoch): Promise<void> {
     const lastsMs = this.#prng.int(100, 1_500);
     const [cluster, index] = fault === "kill at the source" ? [from, fromLeader] : [to, toLeader];
     if (fault === "abort at the fence") await awaitRole(from, "the fence", ({ role }) => role === "fenced");
     if (fault.startsWith("abort")) {
       // It may come too late, or find the link cut.
-      const abort = operator.standby.abort().catch(ignoreKVError);
-      await Bun.sleep(lastsMs);
+      const abort = sendAbort().catch(ignoreKVError);
+      await awaitRole(to, "a new epoch", (status) => status.epoch > epoch);
       for (const link of this.#links) link.isCut = false;
       await abort;
     }
