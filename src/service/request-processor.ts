@@ -134,6 +134,8 @@ export class RequestProcessor {
   #renewals: RenewalBatch | undefined;
   /** The number of lease renewal requests that are not answered yet. */
   #waitingRenewals = 0;
+  /** The last entry of this leader that makes the cluster a primary. */
+  #promotionIndex = 0;
   #barrier: ReadBarrier | undefined;
 
   constructor(options: RequestProcessorOptions) {
@@ -188,12 +190,9 @@ export class RequestProcessor {
     if (session !== undefined && this.#isDecided(caller, command, session)) return;
     if (!this.#hasRoomFor(command)) return caller.refused("ErrBusy", busyText);
     if (session !== undefined && this.#waiters.join(session, caller, deadlineMs, login?.principal)) return;
-    const { role } = this.#options.machine;
     const problem =
       this.authorizer.refusalOf(caller, command) ??
-      (role.role !== "primary" && needsPrimary(command, login?.principal)
-        ? roleRefusalOf(role)
-        : undefined) ??
+      this.#roleProblemOf(command, login) ??
       this.#problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") return this.#renew(caller, command);
@@ -201,7 +200,16 @@ export class RequestProcessor {
     if (command.type === "transaction" && command.transaction.ifTrue[0]?.type === "revoke")
       this.#startRenewals();
     const index = this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
-    if (index !== undefined) this.#forecast.commandProposed(index, command);
+    if (index === undefined) return;
+    this.#forecast.commandProposed(index, command);
+    if (command.type === "role" && command.record.role === "primary") this.#promotionIndex = index;
+  }
+
+  #roleProblemOf(command: LogCommand, login: Login | undefined): Problem | undefined {
+    const { machine, driver } = this.#options;
+    if (machine.role.role === "primary" || !needsPrimary(command, login?.principal)) return undefined;
+    // A follower may have applied the promotion before this leader, and sends writes from then on.
+    return driver.applied.index < this.#promotionIndex ? roleChanged : roleRefusalOf(machine.role);
   }
 
   /** One with a session number stays in the log, or its session would have a gap. The leader refuses one with a problem. */
@@ -507,6 +515,7 @@ export class RequestProcessor {
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
     this.#renewals = undefined;
     this.#forecast.lostLeadership();
+    this.#promotionIndex = 0;
     for (const chain of this.#waiters.takeAll())
       for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next)
         waiter.reply?.unknown("This node lost the leadership before the outcome was known");

@@ -7,16 +7,16 @@ import { canaries } from "./canaries.ts";
 import { worlds } from "./worlds.ts";
 
 /** Seeds that have found a fault. */
-const found = [6, 110, 168];
+const found = { kvraft: [6, 110, 168], etcd: [8640000106, 8640000129] };
 
-test.each([...found, ...seeds(repetitions(30, 500))])(
+test.each([...found.kvraft, ...seeds(repetitions(30, 500))])(
   "a standby is switched over and back, SEED=%d",
   async (seed) => {
     await worlds.kvraft(seed);
   },
 );
 
-test.each(seeds(repetitions(20, 300)))(
+test.each([...found.etcd, ...seeds(repetitions(20, 300))])(
   "a standby forwards to etcd and is promoted, SEED=%d",
   async (seed) => {
     await worlds.etcd(seed);
