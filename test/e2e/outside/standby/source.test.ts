@@ -373,7 +373,9 @@ test("a restored etcd halts the feed, also when it has passed the standby", asyn
   using copy = new Copy(etcd);
   await copy.seed();
   await client.call("Put", { key: "k", value: "lost" });
-  await copy.caughtUp();
+  // A grant makes an entry in the log, and no revision.
+  for (let count = 0; count < 50; count++) await client.call("LeaseGrant", { TTL: 600 });
+  await until("the position has these entries", () => copy.start.position.index > 50);
   await etcd.restore(snapshot);
   const halts = (why) =>
     expect(copy.caughtUp()).rejects.toMatchObject({
