@@ -201,6 +201,7 @@ format: $(STAMP) ## Rewrite the sources in the house format
 #bench activity: What counting for top costs, and du: KEYS=1000000
 #bench cold: Keys in memory, while other clients read tables with 5 ms added to each read: KEYS=500000, ROUNDS=5, SECONDS=2
 #bench backup: What an encrypted continuous backup costs, and how fast it is restored: ROUNDS=3, SECONDS=15
+#bench standby: The lag of a standby, what it costs its source, a promotion and a seed: ONLY=follow,promote,seed, ROUNDS=3, SECONDS=15, GB=2, NODES=3
 #bench idle: Idle servers and whole short commands beside etcd and etcdctl (needs Go): ROUNDS=5, SECONDS=5, TICK=10
 #bench profile: The top functions and the counters of leader and follower (needs perf): ONLY=put,get,scan, SECONDS=5, TOP=20
 #bench store: The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
