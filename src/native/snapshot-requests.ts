@@ -1,6 +1,11 @@
-import type { ByteReader, ByteWriter } from "../lib/codec.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { method } from "../rpc/method.ts";
-import { encodeSnapshotHead, encodeSnapshotPiece, freshSnapshot } from "../rpc/snapshot-messages.ts";
+import {
+  encodeSnapshotHead,
+  encodeSnapshotPiece,
+  freshSnapshot,
+  pieceScaleMax,
+} from "../rpc/snapshot-messages.ts";
 import type { SnapshotCaller, Snapshots } from "../service/snapshots.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
@@ -18,8 +23,11 @@ export function answerSnapshot(
     snapshots.open(callerOf(replies, replyTo, encodeSnapshotHead), isFresh, remainingMs);
   } else if (replyTo.method === method.readSnapshot) {
     const [token, number] = [reader.varint(), reader.varint()];
+    const scale = reader.remaining > 0 ? reader.u8() : 1;
+    if (scale < 1 || scale > pieceScaleMax)
+      throw new DecodeError(`the scale of a piece is ${scale}, wanted 1 to ${pieceScaleMax}`);
     reader.end();
-    snapshots.read(callerOf(replies, replyTo, encodeSnapshotPiece), token, number);
+    snapshots.read(callerOf(replies, replyTo, encodeSnapshotPiece), token, number, scale);
   } else return false;
   return true;
 }

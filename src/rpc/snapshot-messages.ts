@@ -4,7 +4,8 @@
  *
  *     OpenSnapshot   = head, flags u8 (fresh 1)           answer: version u8 (1), token, index, term, revision, bytes,
  *                                                          level, [historyFloor] (all varints)
- *     ReadSnapshot   = head, token varint, number varint  answer: isLast u8, rows bytes, [rowCount varint, crc u32]
+ *     ReadSnapshot   = head, token varint, number varint, answer: isLast u8, rows bytes, [rowCount varint, crc u32]
+ *                      [scale u8]
  *
  * A snapshot is the state after the log entry (index, term). It does not change while it is read. By default, the node sends
  * the state that is already on its disk. With the flag `fresh`, it first waits until that state includes every entry that it
@@ -17,13 +18,16 @@
  * of all pieces in order.
  *
  * From level 6 on, a member may ask for four pieces at a time, and for any of the last four again. For a number past the
- * end it gets the last piece.
+ * end it gets the last piece. From level 8 on, `scale` asks for a piece of so many times the usual size.
  *
  * The node closes a snapshot that is not read for a while. The next read gets ErrSnapshot, and the reader has to open a new
  * snapshot.
  */
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+
+/** A piece of this scale takes its sender about 8 ms, in which it answers nobody else. */
+export const pieceScaleMax = 8;
 
 /**
  * The largest index, term or revision that a snapshot may have. JavaScript integers are exact only up to 2^53. The limit is

@@ -64,6 +64,7 @@ interface PieceRequest {
   readonly caller: SnapshotCaller<SnapshotPiece>;
   readonly token: number;
   readonly number: number;
+  readonly scale: number;
 }
 
 /** The log is kept for a member's snapshot until it has this many bytes plus twice the snapshot's size. */
@@ -149,12 +150,12 @@ export class Snapshots {
   }
 
   /** Answers as soon as the rate limit allows, which all transfers share. */
-  read(caller: SnapshotCaller<SnapshotPiece>, token: number, number: number): void {
+  read(caller: SnapshotCaller<SnapshotPiece>, token: number, number: number, scale = 1): void {
     if (this.#isStopped) return caller.refused("ErrSnapshot", goneText);
     const waiting = this.#queue.filter((each) => each.caller.peer === caller.peer).length;
     if (waiting >= (caller.peer === undefined ? clientPiecesMax : peerPiecesMax))
       return caller.refused("ErrBusy", busyText);
-    this.#queue.push({ caller, token, number });
+    this.#queue.push({ caller, token, number, scale });
     if (this.#timer === undefined) this.#serve();
   }
 
@@ -241,12 +242,12 @@ export class Snapshots {
     this.#timer = this.#freeAtMs <= nowMs ? undefined : this.#clock.after(waitMs, () => this.#serve());
   }
 
-  #answer({ caller, token, number }: PieceRequest, nowMs: number): void {
+  #answer({ caller, token, number, scale }: PieceRequest, nowMs: number): void {
     const reading = this.#readings.get(token);
     if (reading === undefined || reading.peer !== caller.peer) return caller.refused("ErrSnapshot", goneText);
     const beganMs = this.#clock.monotonicMs();
     try {
-      if (number === reading.next && !reading.isFinished) this.#advance(reading);
+      if (number === reading.next && !reading.isFinished) this.#advance(reading, scale);
     } catch (error) {
       // A store error fails only this transfer. The node keeps running.
       if (!(error instanceof KvraftError)) throw error;
@@ -278,9 +279,9 @@ export class Snapshots {
     );
   }
 
-  #advance(reading: Reading): void {
+  #advance(reading: Reading, scale: number): void {
     const { scan, kept, peer, olderLevel } = reading;
-    const stored = scan.read(snapshotPieceBytes);
+    const stored = scan.read(scale * snapshotPieceBytes);
     const rows = stored && olderLevel ? rowsAtLevel(stored, olderLevel) : stored;
     reading.next++;
     if (kept.length === (peer === undefined ? 1 : snapshotPiecesAheadMax)) kept.shift();

@@ -82,6 +82,7 @@ export class KvraftSource implements StandbySource {
           clock: this.#env.clock,
           end,
           timeoutMs: 2 * transferMs,
+          isFar: true,
           closed: () => link.close(),
         };
         link.alsoCloses = () => void end.close();

@@ -11,6 +11,7 @@ import {
   decodeSnapshotHead,
   decodeSnapshotPiece,
   freshSnapshot,
+  pieceScaleMax,
   type SnapshotHead,
   type SnapshotPiece,
 } from "../../rpc/snapshot-messages.ts";
@@ -20,6 +21,8 @@ import { replyOf } from "../leader/call-reply.ts";
 
 /** The pause before a failed snapshot request is retried on the same server, in ms. */
 const pauseMs = 100;
+/** Pieces grow only while they come within this time, so that none times out on a slow link. */
+const quickPieceMs = 500;
 
 export interface SnapshotStreamOptions {
   readonly clock: Clock;
@@ -30,6 +33,8 @@ export interface SnapshotStreamOptions {
   readonly end: ClientEnd;
   /** The time limit for opening the snapshot, and for fetching each chunk, in ms. */
   readonly timeoutMs: number;
+  /** Whether to ask for larger pieces, so that a long round trip does not limit the rate. The node must have level 8. */
+  readonly isFar?: boolean;
   /** The stream calls this once, when it has closed its connection. */
   readonly closed: (stream: SnapshotStream) => void;
 }
@@ -48,6 +53,7 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
   readonly #options: SnapshotStreamOptions;
   readonly #head: SnapshotHead;
   #rowCount: number | undefined;
+  #scale = 1;
   #isClosed = false;
 
   /**
@@ -139,16 +145,21 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
     this.#options.closed(this);
   }
 
-  #read(number: number): Promise<SnapshotPiece> {
+  async #read(number: number): Promise<SnapshotPiece> {
     const { token } = this.#head;
-    const { timeoutMs } = this.#options;
+    const { timeoutMs, clock, isFar } = this.#options;
     const write = (body: ByteWriter) => {
       body.varint(token);
       body.varint(number);
+      if (isFar) body.u8(this.#scale);
     };
     // Give each attempt only a part of the timeout, so that there is time to retry after a lost reply.
     const tryMs = timeoutMs / snapshotTriesMin;
-    return ask(this.#options, method.readSnapshot, write, decodeSnapshotPiece, tryMs);
+    const askedMs = clock.monotonicMs();
+    const piece = await ask(this.#options, method.readSnapshot, write, decodeSnapshotPiece, tryMs);
+    const isQuick = clock.monotonicMs() - askedMs < quickPieceMs;
+    this.#scale = isQuick ? Math.min(2 * this.#scale, pieceScaleMax) : Math.ceil(this.#scale / 2);
+    return piece;
   }
 
   #damaged(found: number, wanted: number): KVError {

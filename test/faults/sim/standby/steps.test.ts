@@ -1,8 +1,10 @@
 // Goal: each step of seeding and promotion survives a fault, and each mistake is met with its cause.
-import { expect, test } from "bun:test";
+
+import { expect, spyOn, test } from "bun:test";
 import { defaultHistory, defaultLimits } from "../../../../src/config/config.ts";
 import { emptyBytes } from "../../../../src/lib/bytes.ts";
 import { forceNewCluster } from "../../../../src/server/start/force.ts";
+import { Snapshots } from "../../../../src/service/snapshots.ts";
 import { expected, Sites } from "./sites.ts";
 
 /** Runs `story` with a primary `a` that has two keys, and the empty servers of `b`, which are to follow it. */
@@ -141,6 +143,16 @@ test("no compaction overtakes a slow seed", () =>
     },
     { limits: { ...defaultLimits, transferBytesPerSecond: 1024 * 1024 } },
   ));
+
+test("a seed takes more than a small piece in each round trip", () =>
+  withSites([1, 1], async ({ world, a, b, client, caughtUp }) => {
+    for (let at = 0; at < 80; at++) await client.put(`large ${at}`, "v".repeat(130_000));
+    world.between(a.machines, b.machines, (from, to) => world.net.clog(from, to, 50));
+    using reads = spyOn(Snapshots.prototype, "read");
+    b.start();
+    await caughtUp();
+    expect(reads.mock.calls.length).toBeWithin(5, 12);
+  }));
 
 test("a standby is seeded only when all its servers answer, and have the setting", () =>
   withSites([1, 3], async ({ world, b, caughtUp }) => {
