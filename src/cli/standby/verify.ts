@@ -1,4 +1,6 @@
+import { clusterRoleOf } from "../../client/cluster/cluster-role.ts";
 import type { Verification } from "../../client/kv-client.ts";
+import { KVError } from "../../client/kv-error.ts";
 import type { Client, Command, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
@@ -29,10 +31,19 @@ export const standbyVerifyCommand: Command = {
   run: (context, { settings }) =>
     withClient(context, settings, async (client) => {
       const found = await verify(context, settings, client);
+      if (found.differingCount === 0) await refuseHalted(client, found);
       context.stdout.write(verificationText(found, settings));
       return found.differingCount === 0 ? exitStatus.done : exitStatus.negative;
     }),
 };
+
+/** A halted standby still equals its source at the revision at which it has stopped. */
+async function refuseHalted(client: Client, { revision }: Verification): Promise<void> {
+  const trouble = clusterRoleOf(await client.status())?.trouble;
+  if (trouble === undefined || trouble.kind === "unreachable") return;
+  const text = `The keys are equal at revision ${revision}, but no later one arrives. ${trouble.text}`;
+  throw new KVError("refused", "ErrStandby", text);
+}
 
 export async function verify(context: Context, settings: Settings, client: Client): Promise<Verification> {
   const line = new ProgressLine(context.stderr);
