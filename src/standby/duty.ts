@@ -69,7 +69,7 @@ export abstract class Duty {
 }
 
 /** The text of an unreachable source differs with each server that was tried last. */
-function isSameTrouble(one: Trouble | undefined, other: Trouble | undefined): boolean {
+export function isSameTrouble(one: Trouble | undefined, other: Trouble | undefined): boolean {
   return one?.kind === other?.kind && (one?.kind === "unreachable" || one?.text === other?.text);
 }
 

@@ -1,7 +1,8 @@
+import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
-import { Duty } from "./duty.ts";
+import { Duty, isSameTrouble } from "./duty.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
-import { SourceError, type SourceState, type StandbySource } from "./source.ts";
+import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
 const probeEveryMs = 2_000;
 /** A fenced cluster should soon be a standby, so that the new primary is not alone for long. */
@@ -26,11 +27,8 @@ export class Probing extends Duty {
       this.succeeded();
       return fencedProbeEveryMs;
     }
-    const state = await this.#source.describe().catch((error: unknown) => {
-      if (!(error instanceof SourceError)) throw error;
-      return undefined;
-    });
-    await this.#watchOldPrimary(state);
+    const { version } = this.host.replica.machine.role;
+    await this.#watchOther(await stateOrFailureOf(this.#source), version);
     return probeEveryMs;
   }
 
@@ -54,45 +52,63 @@ export class Probing extends Duty {
     }));
   }
 
-  /** Silence proves nothing, so it ends no alert. */
-  async #watchOldPrimary(state: SourceState | undefined): Promise<void> {
-    const { identity, machine } = this.host.replica;
-    const follows = state?.role === "following" && state.other?.clusterId === identity.clusterId;
-    const { other } = machine.role;
-    const warning = follows || other !== undefined ? undefined : this.#idleSetting(state);
+  /** `version` is that of the record before the probe, so that a probe that was under way cannot undo a detach. */
+  async #watchOther(found: SourceState | SourceError, version: number): Promise<void> {
+    const { clusterId } = this.host.replica.identity;
+    const record = this.host.replica.machine.role;
+    const state = found instanceof SourceError ? undefined : found;
+    const follows = state?.role === "following" && state.other?.clusterId === clusterId;
+    const trouble = this.#troubleOf(found, record);
+    const isExplained = follows || record.other !== undefined || trouble !== undefined;
+    const warning = isExplained ? undefined : this.#idleSetting(state, record);
     if (warning !== undefined && this.warning === undefined && !this.isOver) this.host.log("warn", warning);
     this.warning = warning;
-    if (state === undefined || other === undefined) return;
-    if (follows && other.kind === "kvraft")
-      return this.change(() => ({ other: undefined, trouble: undefined }));
-    const takesWrites = state.role === "primary" && state.clusterId !== identity.clusterId;
-    await this.report(takesWrites ? this.#twoPrimaries : undefined);
+    await this.change((now) => {
+      if (now.version !== version) return undefined;
+      if (follows && now.other?.kind === "kvraft") return { other: undefined, trouble: undefined };
+      return isSameTrouble(now.trouble, trouble) ? undefined : { trouble };
+    });
   }
 
-  protected override report(trouble: Trouble | undefined): Promise<void> {
-    // A probe that was under way must not undo a detach.
-    return this.host.replica.machine.role.other === undefined ? Promise.resolve() : super.report(trouble);
-  }
-
-  get #twoPrimaries(): Trouble {
+  #troubleOf(found: SourceState | SourceError, { epoch, other, trouble }: RoleRecord): Trouble | undefined {
+    const { clusterId } = this.host.replica.identity;
+    if (found instanceof SourceError) {
+      // Silence proves nothing, so it ends no alert.
+      if (trouble?.kind === "two primaries") return trouble;
+      if (other === undefined || found.trouble.kind === "unreachable") return undefined;
+      const text = `The old primary may take writes too, because this cluster cannot check it. ${found.message}`;
+      return { kind: "halted", text };
+    }
+    const namesThis = found.other?.clusterId === clusterId;
+    // Two clusters that have never been a pair share only a setting.
+    const werePair = epoch > 0 || namesThis;
+    if (found.role !== "primary" || found.clusterId === clusterId || !werePair) return undefined;
+    // After several promotions, each may take the other for the old one. So only a person can choose.
+    const which = namesThis && other === undefined ? "was promoted in place of this one, and " : "";
     return {
       kind: "two primaries",
       text:
-        `The old primary ${this.#address} takes writes too, and this cluster gets none of them. Stop it and run "kvraft ` +
-        'standby detach", or empty its data folders and seed it from this cluster',
+        `The cluster ${this.#address} ${which}takes writes too, and neither gets those of the other. Stop the one that ` +
+        'was replaced. Then seed it from the other one, or run "kvraft standby detach" there',
     };
   }
 
-  #idleSetting(state: SourceState | undefined): string {
+  /** Only a cluster that has never had another role, and that names a primary, may have been meant as a new standby. */
+  #idleSetting(state: SourceState | undefined, { epoch }: RoleRecord): string {
+    const isItself = state?.clusterId === this.host.replica.identity.clusterId;
     const found =
       state === undefined
         ? "which does not answer"
-        : state.clusterId === this.host.replica.identity.clusterId
+        : isItself
           ? "which is this cluster itself"
           : "which does not follow this cluster";
+    const wayOut =
+      epoch === 0 && state?.role === "primary" && !isItself
+        ? "Remove the setting, or empty the data folders of all servers to seed a standby"
+        : "Unless the setting names its standby, remove it";
     return (
       `standby.of names ${this.#address}, ${found}. This cluster is a primary with data of its own, and the setting ` +
-      "never replaces that. Remove the setting, or empty the data folders of all servers to seed a standby"
+      `never replaces that. ${wayOut}`
     );
   }
 }

@@ -6,7 +6,7 @@ import { roundedAge } from "../lib/text.ts";
 import { newId } from "../replica/folder/ids.ts";
 import { problemOfSource } from "./following.ts";
 import { changeRole, type StandbyHost, StandbyRefusal, sleep, withoutAttempt } from "./host.ts";
-import { SourceError, type SourceState, type StandbySource } from "./source.ts";
+import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
 /** The leader waits so long for the last changes of a fenced source. It goes on also when nobody waits any more. */
 const drainMsMax = 10_000;
@@ -34,8 +34,11 @@ export class Promotion {
   async plan(): Promise<PromotionPlan> {
     await this.#host.catchUp();
     const { machine, members } = this.#host.replica;
-    const { role, epoch, other, attempt } = this.#record;
-    const obstacle = role === "primary" ? "This cluster is a primary already" : await this.#obstacle();
+    const record = this.#record;
+    const { role, epoch, other, attempt } = record;
+    const { source } = this.#parts;
+    const found = role === "primary" || source === undefined ? undefined : await stateOrFailureOf(source);
+    const obstacle = role === "primary" ? "This cluster is a primary already" : this.#obstacle(record, found);
     const lagMs = this.#parts.lagMs();
     const { reserved, list } = members.inForce;
     const missing = reserved.length + list.filter((each) => each.role === "learner" && each.wantsVote).length;
@@ -45,10 +48,14 @@ export class Promotion {
       ...(lagMs !== undefined && { lagMs }),
       ...(role === "following" && attempt !== undefined && { isPromoting: true }),
       ...(obstacle !== undefined && { obstacle }),
-      warnings:
-        missing === 0
-          ? []
-          : [`${missing} of its servers have not become voters yet, so it bears fewer failures`],
+      warnings: [
+        ...(missing > 0
+          ? [`${missing} of its servers have not become voters yet, so it bears fewer failures`]
+          : []),
+        ...(obstacle !== undefined && mayTakeWrites(found)
+          ? [`a cluster still runs at ${other!.address}. Unless you stop it first, two clusters take writes`]
+          : []),
+      ],
     };
   }
 
@@ -103,8 +110,8 @@ export class Promotion {
   async detach(): Promise<StandbyAnswers["detach"]> {
     await this.#host.catchUp();
     const leases = this.inheritedLeases;
-    await changeRole(this.#host, ({ role, other }) => {
-      if (role === "primary") return other && { other: undefined, trouble: undefined };
+    await changeRole(this.#host, ({ role, other, trouble }) => {
+      if (role === "primary") return (other ?? trouble) && { other: undefined, trouble: undefined };
       throw new StandbyRefusal(
         "ErrStandby",
         "Cannot detach the old primary: this cluster is no primary; promote it first",
@@ -127,22 +134,18 @@ export class Promotion {
     return this.#host.replica.machine.role;
   }
 
-  async #obstacle(): Promise<string | undefined> {
-    const record = this.#record;
-    const { source } = this.#parts;
+  /** `found` is undefined without the setting. */
+  #obstacle(record: RoleRecord, found: SourceState | SourceError | undefined): string | undefined {
     const fenced = `This cluster is fenced, and its successor ${record.other!.address} may be taking writes`;
-    if (source === undefined)
-      return record.role === "fenced" ? fenced : "The leader lacks the setting standby.of";
+    if (found === undefined)
+      return record.role === "fenced"
+        ? `${fenced}; set standby.of to that address, so that this cluster follows it and can be promoted back`
+        : "The leader lacks the setting standby.of";
     if (record.trouble?.kind === "diverged") return record.trouble.text;
-    try {
-      const state = await source.describe();
-      if (record.role === "fenced") return state.promotedBy === record.attempt ? undefined : fenced;
-      if (record.trouble?.kind === "halted") return record.trouble.text;
-      return problemOfSource(record, state)?.message ?? this.#clockProblemOf(state);
-    } catch (error) {
-      if (!(error instanceof SourceError)) throw error;
-      return error.message;
-    }
+    if (found instanceof SourceError) return found.message;
+    if (record.role === "fenced") return found.promotedBy === record.attempt ? undefined : fenced;
+    if (record.trouble?.kind === "halted") return record.trouble.text;
+    return problemOfSource(record, found)?.message ?? this.#clockProblemOf(found);
   }
 
   #clockProblemOf({ wallMs }: SourceState): string | undefined {
@@ -194,6 +197,11 @@ export class Promotion {
       await sleep(env.clock, 5);
     }
   }
+}
+
+/** A cluster that refuses the login runs, too. */
+function mayTakeWrites(found: SourceState | SourceError | undefined): boolean {
+  return found instanceof SourceError ? found.trouble.kind !== "unreachable" : found?.role === "primary";
 }
 
 function cannotPromote(why: string): StandbyRefusal {

@@ -132,6 +132,13 @@ export class SourceError extends Error {
   }
 }
 
+export function stateOrFailureOf(source: StandbySource): Promise<SourceState | SourceError> {
+  return source.describe().catch((error: unknown) => {
+    if (!(error instanceof SourceError)) throw error;
+    return error;
+  });
+}
+
 const seedAgain = "To seed it again, stop the standby's servers, empty their data folders, and start them";
 
 /** `why` says how the histories of the source and the standby differ. */

@@ -106,9 +106,10 @@ function checkPossible({ role, obstacle }: PromotionPlan, isForced: boolean): vo
     throw refusal("this cluster is no standby; name the standby's servers with --endpoints");
   if (isForced && obstacle === undefined)
     throw refusal("the source answers, so no write needs to be lost; leave out --force");
+  const other = role === "fenced" ? "its successor" : "the source";
   if (!isForced && obstacle !== undefined)
     throw refusal(
-      obstacle.includes("--force") ? obstacle : `${obstacle}. If the source is gone for good, add --force`,
+      obstacle.includes("--force") ? obstacle : `${obstacle}. If ${other} is gone for good, add --force`,
     );
 }
 

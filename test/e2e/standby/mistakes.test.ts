@@ -149,6 +149,8 @@ test("a value beyond its limit halts it with the key and the setting, until the 
   await atSource.put("large", "v".repeat(2_000));
   expect(await awaitTrouble(standby, "halted")).toMatch(/large.*limits\.valueBytes/);
   expect(await standby.cli(["standby", "promote", "--yes"])).toMatchObject({ code: 4 });
+  expect(await standby.cli(["standby", "verify"])).toMatchObject(says(4, /equal.*limits\.valueBytes/));
+  expect((await atStandby.standby.plan()).warnings).toEqual([expect.stringContaining("still runs")]);
   await atSource.put("still", "the primary");
   standby.configure(0, undefined, {});
   await restartAll(standby);
