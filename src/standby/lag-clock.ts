@@ -4,6 +4,8 @@ import type { Replica } from "../replica/replica.ts";
 const sampleEveryMs = 500;
 /** A new leader has corrected the wall time long before so many samples are taken. */
 const samplesKept = 6;
+/** The clocks of two members may differ by less. */
+const setBackMsMin = 5_000;
 
 /**
  * Tells the lag that the log has noted, on any member. The cluster's clocks stand still without a leader, so it carries the
@@ -28,6 +30,11 @@ export class LagClock {
     const { currentLeaseMs, currentWallMs } = machine.progress;
     const wallMs = Math.max(time.wallMs, this.#clock.monotonicMs() + Math.max(...this.#offsets));
     return Math.max(0, time.leaseMs - currentLeaseMs, wallMs - currentWallMs);
+  }
+
+  /** Whether this machine's clock is before the noted moment. Then `lagMs` lacks the time in which no server ran. */
+  get isSetBack(): boolean {
+    return this.#clock.wallMs() + setBackMsMin < this.#replica.machine.progress.currentWallMs;
   }
 
   tick(): void {

@@ -52,9 +52,7 @@ export class Promotion {
         ...(missing > 0
           ? [`${missing} of its servers have not become voters yet, so it bears fewer failures`]
           : []),
-        ...(obstacle !== undefined && mayTakeWrites(found)
-          ? [`a cluster still runs at ${other!.address}. Unless you stop it first, two clusters take writes`]
-          : []),
+        ...(obstacle === undefined || role === "primary" ? [] : this.#warningsOfForce(record, found)),
       ],
     };
   }
@@ -146,6 +144,19 @@ export class Promotion {
     if (record.role === "fenced") return found.promotedBy === record.attempt ? undefined : fenced;
     if (record.trouble?.kind === "halted") return record.trouble.text;
     return problemOfSource(record, found)?.message ?? this.#clockProblemOf(found);
+  }
+
+  *#warningsOfForce(
+    { role, other }: RoleRecord,
+    found: SourceState | SourceError | undefined,
+  ): Generator<string> {
+    const { machine, time } = this.#host.replica;
+    if (mayTakeWrites(found))
+      yield `a cluster still runs at ${other!.address}. Unless you stop it first, two clusters take writes`;
+    // Without the source, only a person can check the clock.
+    if (role !== "following" || machine.firstExpiryMs === Number.POSITIVE_INFINITY) return;
+    const now = new Date(time.wallMs).toISOString();
+    yield `keys will expire by this cluster's clock, which shows ${now}; correct it first if that is wrong`;
   }
 
   #clockProblemOf({ wallMs }: SourceState): string | undefined {

@@ -48,7 +48,7 @@ export class Standby {
     this.#promotion = new Promotion(host, {
       source,
       own: () => this.#own,
-      lagMs: () => this.lagMs,
+      lagMs: () => (this.#isLagKnown ? this.lagMs : undefined),
       reach: () => this.reach(),
     });
   }
@@ -212,6 +212,10 @@ export class Standby {
 
   get #following(): Following | undefined {
     return this.#duty instanceof Following ? this.#duty : undefined;
+  }
+
+  get #isLagKnown(): boolean {
+    return this.#following?.currentAtMs !== undefined || !this.#lagClock.isSetBack;
   }
 
   get #own(): OtherCluster {

@@ -184,6 +184,24 @@ test("a wrong clock at the standby ends nothing early, and does not falsify the 
   expect(await recordsOf(atStandby)).toEqual(await recordsOf(atSource));
   expect(await atStandby.count()).toBe(2);
   expect((await atStandby.standby.plan()).obstacle).toMatch(/clocks .* apart.*correct/);
+  await killAll(sites.source);
+  const { warnings } = await atStandby.standby.plan();
+  const [, shown] = /clock, which shows (\S+);/.exec(`${warnings}`) ?? [];
+  expect(Date.parse(shown) - Date.now()).toBeGreaterThan(3_600_000);
+});
+
+test("--force tells no age if the standby has restarted with a clock that is behind", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  await sites.start();
+  await Promise.all([killAll(standby), killAll(source)]);
+  const behind = join(standby.folder, "behind");
+  writeFileSync(behind, `${-2 * 3_600_000}`);
+  setVariables(standby, { KVRAFT_TEST_CLOCK: behind });
+  startAll(standby);
+  expect(await standby.cli(["standby", "promote", "--yes", "--force"], patient)).toMatchObject(
+    prints(0, "its age is unknown"),
+  );
 });
 
 test.each([
