@@ -24,8 +24,8 @@ export const standbyVerifyCommand: Command = {
     "Exit status:",
     "  0  the clusters are equal",
     "  1  some keys differ",
-    "  3  the standby or its source does not answer",
-    "  4  the cluster is no standby, or has halted",
+    "  3  the standby does not answer",
+    "  4  the cluster is no standby, has halted, or cannot read its source",
   ].join("\n"),
   examples: ["kvraft standby verify", "kvraft standby verify -o json"],
   run: (context, { settings }) =>
