@@ -18,6 +18,8 @@ const holdMsMax = 400;
 /** Over a short link, a busy source would otherwise answer one request for each write. */
 const readEveryMs = 5;
 const changesPerLook = 64;
+/** A reading may take as much of a turn as all other work, up to this. With a fixed time, a busy source would outrun it. */
+const turnMsMax = 20;
 
 /** One pass from the reader's position to a state. */
 interface Reading extends EntryId {
@@ -139,9 +141,11 @@ export class ServedFeed {
       }
       if (change !== undefined) encodeMirrored(writer, change);
       if (change !== undefined && (count % changesPerLook > 0 || clock.monotonicMs() < untilMs)) continue;
+      const pausedMs = clock.monotonicMs();
       await (change === undefined ? sleep(clock, 1) : new Promise<void>((resume) => clock.soon(resume)));
       this.#checkOpen();
-      untilMs = clock.monotonicMs() + shareMs.longReads;
+      const nowMs = clock.monotonicMs();
+      untilMs = nowMs + Math.max(shareMs.longReads, Math.min(nowMs - pausedMs, turnMsMax));
     }
   }
 

@@ -1,13 +1,13 @@
 import { advice } from "../../lib/advice.ts";
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
-import { patiently } from "../../lib/cold-read.ts";
+import { ColdRead, coldReadsMax, patiently } from "../../lib/cold-read.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Steps } from "../execution.ts";
 import { leasePrefix, signingKeysKey, userKey, usersPrefix } from "../keys.ts";
 import { attachedRowKey, decodeLeaseTimes, leaseIdIn, leaseRowKey } from "../lease/lease-rows.ts";
 import { Pin } from "../pinned/pin.ts";
 import type { State } from "../state.ts";
-import { type EventRow, newEventIterator, restOfRow } from "./event-reader.ts";
+import { type Event, type EventRow, newEventIterator, restOfRow } from "./event-reader.ts";
 import { type RowPlace, unknownWallMs } from "./event-row.ts";
 import type { KeyPut, PlainRow, StateChange } from "./state-change.ts";
 
@@ -16,6 +16,8 @@ export type ChangeSteps = Generator<StateChange | undefined, void, undefined>;
 
 /** One step of a scan visits this many rows and tombstones. */
 const stepRows = 1024;
+/** So many values of a row of events are asked for at once. */
+const [aheadEventsMax, aheadBytesMax] = [64, 512 * 1024];
 
 /** The state of one moment with its history, read as changes. Until `release`, no compaction takes anything from it. */
 export class HistoryView {
@@ -53,13 +55,15 @@ export class HistoryView {
     for (let place = { revision: after + 1, part: 0 }; place.revision <= this.revision; ) {
       const row = yield* this.#restOfRow(place);
       if (row === undefined) throw incomplete(place.revision);
-      for (const { revision, kind, key, isLast, principal } of row.events) {
+      const ahead = yield* this.#readAhead(row.events);
+      for (const [at, { revision, kind, key, isLast, principal }] of row.events.entries()) {
         if (stamp === undefined) {
           stamp = row.wallMs;
           const wallMs = this.#state.events.exactTimeOf(revision) ?? stamp;
           yield { kind: "revision", revision, wallMs, principal, isExpiry: kind === "expired" };
         }
-        yield kind === "put" ? yield* this.#read(() => this.#putOf(key, revision)) : { kind: "delete", key };
+        if (kind !== "put") yield { kind: "delete", key };
+        else yield ahead[at] ?? (yield* this.#read(() => this.#putOf(key, revision)));
         if (!isLast) continue;
         passed(revision, stamp);
         stamp = undefined;
@@ -86,6 +90,26 @@ export class HistoryView {
       else rows.push(row);
     }
     yield { kind: "users", rows };
+  }
+
+  /** Returns the puts of the first events. Those on the disk are fetched together: one wait for each would be too slow. */
+  *#readAhead(events: readonly Event[]): Steps<(KeyPut | undefined)[]> {
+    const puts: (KeyPut | undefined)[] = [];
+    for (let round = 0; round < coldReadsMax; round++) {
+      let [bytes, isWaiting] = [0, false];
+      for (let at = 0; at < Math.min(events.length, aheadEventsMax) && bytes < aheadBytesMax; at++) {
+        const { kind, key, revision } = events[at]!;
+        if (kind !== "put") continue;
+        const found =
+          puts[at] ?? this.#state.store.withoutBlocking(() => this.#putOf(key, revision), undefined);
+        if (found instanceof ColdRead) isWaiting = true;
+        else puts[at] = found;
+        bytes += found instanceof ColdRead ? found.bytes : found.record.value.length;
+      }
+      if (!isWaiting) break;
+      yield;
+    }
+    return puts;
   }
 
   #putOf(key: Bytes, revision: number): KeyPut {

@@ -249,3 +249,30 @@ test("after a forced promotion and a restart, new events have their own revision
   );
   expect(Array.from(standby.machine.eventsFrom(jumped + 1), (event) => event.revision)).toEqual([jumped + 1]);
 });
+
+test("a feed that reads from the disk waits once for many values", () => {
+  const source = new Replica();
+  source.apply(featureLevelCommand(standbyLevel));
+  for (let at = 0; at < 200; at++) {
+    const put = { type: "put", key: toUtf8(`${(at * 37) % 200}`), value: Buffer.alloc(700, at) };
+    const transaction = { comparisons: [], ifTrue: [put], ifFalse: [] };
+    source.apply(bytesOfCommand({ ...sessionlessTransaction(transaction), timeMs: 0 }));
+  }
+  source.flush();
+  source.workers.settle();
+  source.restart([]);
+  const feed = Object.assign(
+    source.machine.openFeed(() => {}),
+    { position: { revision: 1 } },
+  );
+  const [fetches, values] = [[], []];
+  source.tables.fetchLater = (fetch) => fetches.push(fetch) > 0;
+  let waits = 0;
+  for (const change of feed.read()) {
+    if (change === undefined) waits++;
+    if (change === undefined) for (const fetch of fetches.splice(0)) fetch();
+    if (change?.kind === "put") values.push(change.record.value[0]);
+  }
+  expect(values).toEqual(Array.from({ length: 200 }, (_, at) => at));
+  expect(waits).toBeWithin(1, 30);
+});
