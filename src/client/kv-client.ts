@@ -96,7 +96,12 @@ export type {
 } from "../lib/standby-status.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
 export type { GivenServers } from "./arguments/given-options.ts";
-export type { PromoteOptions, Verification, VerifyOptions } from "./cluster/standby-control.ts";
+export type {
+  DetachOptions,
+  PromoteOptions,
+  Verification,
+  VerifyOptions,
+} from "./cluster/standby-control.ts";
 export type { KVErrorCode, Outcome } from "./kv-error.ts";
 export type { ChangedKey, ChangesOptions, RevisionChanges } from "./reads/changes.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";

@@ -105,8 +105,9 @@ export class Promotion {
     }
   }
 
-  async detach(): Promise<StandbyAnswers["detach"]> {
+  async detach(isForced: boolean): Promise<StandbyAnswers["detach"]> {
     await this.#host.catchUp();
+    if (!isForced && this.inheritedLeases > 0) await this.#checkEtcdIsStopped();
     const leases = this.inheritedLeases;
     await changeRole(this.#host, ({ role, other, trouble }) => {
       if (role === "primary") return (other ?? trouble) && { other: undefined, trouble: undefined };
@@ -130,6 +131,22 @@ export class Promotion {
 
   get #record(): RoleRecord {
     return this.#host.replica.machine.role;
+  }
+
+  /** Without the setting nobody can ask etcd, so the operator's word counts. */
+  async #checkEtcdIsStopped(): Promise<void> {
+    const { source } = this.#parts;
+    if (source === undefined) return;
+    const { address, clusterId } = this.#record.other!;
+    const found = await stateOrFailureOf(source);
+    // This cluster may have taken over the address of etcd.
+    const runs = found instanceof SourceError ? isRefusal(found) : found.clusterId === clusterId;
+    if (!runs) return;
+    throw new StandbyRefusal(
+      "ErrStandby",
+      `Cannot detach the old primary: etcd at ${address} still answers. A forgotten client can renew its lease there ` +
+        "while it expires here, so a lock could have two holders. Stop etcd, or add --force if no client uses it",
+    );
   }
 
   /** `found` is undefined without the setting. */
@@ -210,9 +227,13 @@ export class Promotion {
   }
 }
 
-/** A cluster that refuses the login runs, too. */
 function mayTakeWrites(found: SourceState | SourceError | undefined): boolean {
-  return found instanceof SourceError ? found.trouble.kind !== "unreachable" : found?.role === "primary";
+  return found instanceof SourceError ? isRefusal(found) : found?.role === "primary";
+}
+
+/** A cluster that refuses the standby runs, too. */
+function isRefusal({ trouble }: SourceError): boolean {
+  return trouble.kind !== "unreachable";
 }
 
 function cannotPromote(why: string): StandbyRefusal {

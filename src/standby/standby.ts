@@ -166,7 +166,7 @@ export class Standby {
       case "abort":
         return this.#promotion.abort();
       case "detach":
-        return this.#promotion.detach();
+        return this.#promotion.detach(request.isForced);
       case "compare":
         if (this.record.role === "following" && this.source !== undefined)
           return compareRecords(this.#host, this.source, request.revision, request.start);

@@ -10,20 +10,22 @@ export const standbyDetachCommand: Command = {
   usage: "",
   argumentsMin: 0,
   argumentsMax: 0,
-  flags: [],
+  flags: [{ name: "force", summary: "detach although etcd still answers: locks may have two holders" }],
   details: [
-    "After a promotion, the new primary checks that the old one takes no writes, and warns about it. This command ends",
-    "both. Leases of etcd that nobody has renewed since the promotion then expire after their time to live, so their",
-    "locks go to others. Stop etcd first.",
+    "It ends the warnings about the old primary. The check for a second primary goes on while standby.of is set, so",
+    "that report comes back if the other cluster takes writes.",
+    "",
+    "Leases of etcd that nobody has renewed since the promotion then expire after their time to live, so their locks go",
+    "to others. While there are such leases, the command is refused if etcd answers at standby.of. Stop etcd first.",
     "",
     "Exit status:",
     "  0  the old primary is detached, or there is none",
-    "  4  the cluster is not a primary",
+    "  4  the cluster is not a primary, or etcd still answers",
   ].join("\n"),
   examples: ["kvraft standby detach"],
-  run: (context, { settings }) =>
+  run: (context, { flags, settings }) =>
     withClient(context, settings, async (client) => {
-      const { leases } = await client.standby.detach(limitOf(settings));
+      const { leases } = await client.standby.detach({ ...limitOf(settings), force: flags.has("force") });
       const expiry =
         leases === 0 ? "" : `; leases of etcd that now expire unless they are renewed: ${leases}`;
       printDone(context, settings, `detached${expiry}`, { detached: true, leases });

@@ -95,6 +95,7 @@ export const optionsOf = {
   call: knows(call),
   usage: knows([...call, "prefix", "depth", "onProgress"]),
   verify: knows([...call, "onProgress"]),
+  detach: knows([...call, "force"], trap(/^(isforced|forced)$/, ["force"], "use force")),
   promote: knows(
     [...call, "force", "epoch"],
     trap(/^(isforced|forced)$/, ["force"], "use force"),

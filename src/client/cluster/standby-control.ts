@@ -13,6 +13,11 @@ export interface PromoteOptions extends CallOptions {
   readonly epoch?: number | undefined;
 }
 
+export interface DetachOptions extends CallOptions {
+  /** Detaches also while etcd answers, so a lock that a client renews there may get a second holder. Default: false. */
+  readonly force?: boolean | undefined;
+}
+
 export interface VerifyOptions extends CallOptions {
   /** Called after about each megabyte, with what has been compared so far. */
   readonly onProgress?: ((soFar: Verification) => void) | undefined;
@@ -84,10 +89,16 @@ export class StandbyControl {
     throw new KVError("unknown", "Unreachable", `${text}. ${liftProblem}`);
   }
 
-  /** Says that the old primary is stopped for good. `leases` counts those of etcd whose time to live begins now. */
-  async detach(options: CallOptions = {}): Promise<{ readonly leases: number }> {
-    checkOptions("detach the old primary", options, optionsOf.call);
-    return this.#ask({ type: "detach" }, this.#timeoutOf(options), options.signal);
+  /**
+   * Says that the old primary is stopped for good. `leases` counts those of etcd whose time to live begins now. Rejects with
+   * `ErrStandby` if there are such leases, and etcd still answers.
+   */
+  async detach(options: DetachOptions = {}): Promise<{ readonly leases: number }> {
+    checkOptions("detach the old primary", options, optionsOf.detach);
+    const { force = false } = options;
+    if (typeof force !== "boolean")
+      throw new TypeError("Cannot detach the old primary: wanted a boolean as force");
+    return this.#ask({ type: "detach", isForced: force }, this.#timeoutOf(options), options.signal);
   }
 
   /**

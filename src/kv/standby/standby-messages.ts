@@ -23,7 +23,7 @@ import {
 export type StandbyRequest =
   | { readonly type: "plan" }
   | { readonly type: "abort" }
-  | { readonly type: "detach" }
+  | { readonly type: "detach"; readonly isForced: boolean }
   | { readonly type: "describe" }
   /** It can be repeated. `epoch` is that of the plan. */
   | { readonly type: "promote"; readonly epoch: number; readonly isForced: boolean }
@@ -78,10 +78,8 @@ export function changesRole({ type }: StandbyRequest): boolean {
 
 export function encodeStandbyRequest(writer: ByteWriter, request: StandbyRequest): void {
   writer.u8(types.indexOf(request.type));
-  if ("epoch" in request) {
-    writer.varint(request.epoch);
-    writer.u8(Number(request.isForced));
-  }
+  if ("epoch" in request) writer.varint(request.epoch);
+  if ("isForced" in request) writer.u8(Number(request.isForced));
   if ("start" in request) {
     writer.varint(request.revision);
     writer.bytes(request.start);
@@ -101,9 +99,10 @@ export function decodeStandbyRequest(reader: ByteReader): StandbyRequest {
       throw new DecodeError("a request about a standby is of an unknown kind");
     case "plan":
     case "abort":
-    case "detach":
     case "describe":
       return { type };
+    case "detach":
+      return { type, isForced: reader.u8() !== 0 };
     case "promote":
       return { type, epoch: reader.varint(), isForced: reader.u8() !== 0 };
     case "compare":

@@ -60,6 +60,7 @@ test("it asks, loses no write, and the old primary follows and is promoted back"
   expect(await promote(source)).toMatchObject(says(4, "is no standby"));
   expect(await promote(standby, "--abort")).toMatchObject(prints(0, "no promotion is under way"));
   expect(await standby.cli(["standby", "detach"])).toMatchObject({ code: 4 });
+  expect(await standby.cli(["standby", "detach", "--force"])).toMatchObject(says(4, "is no primary"));
 
   const acknowledged: string[] = [];
   await using load = writeAtEither([atSource, atStandby], acknowledged);

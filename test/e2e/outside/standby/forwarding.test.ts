@@ -171,6 +171,10 @@ test("clients of kvraft notice no promotion, and a forgotten client of etcd keep
   expect(await failureOf(forgotten.call("Put", { key: "late" }))).toBe("etcdserver: corrupt cluster");
   await Bun.sleep(6_000);
   expect([renewals[0].responses.at(-1).TTL, waiter.responses]).toEqual([5n, []]);
+  expect(await standby.cli(["standby", "detach"])).toMatchObject({
+    code: 4,
+    stderr: expect.stringContaining("still answers"),
+  });
   await etcd.kill(0);
   await standby.standby("detach");
   await waiter.response(0);

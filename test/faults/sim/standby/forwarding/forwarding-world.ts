@@ -44,6 +44,7 @@ export async function runForwardingWorld(seed: number): Promise<Record<string, n
     await world.sleep(prng.int(0, 4000));
     programs.usesEtcd = false;
     await programs.end();
+    etcd.crash();
     await detach(world, standby, programs);
   });
   return world.counts;
@@ -51,7 +52,7 @@ export async function runForwardingWorld(seed: number): Promise<Record<string, n
 
 const revisionOf = ({ member }) => member?.status.revision ?? 0;
 
-function addStandby(world: Sites, { address }: EtcdModel, size: number): Site {
+export function addStandby(world: Sites, { address }: EtcdModel, size: number): Site {
   const standby = {
     of: `http://${address.host}:${address.port}`,
     kind: "etcd",
@@ -91,7 +92,7 @@ async function finish(world: Sites, etcd: EtcdModel, standby: Site): Promise<voi
 async function detach(world: Sites, standby: Site, programs: EtcdPrograms): Promise<void> {
   await world.until(
     "detach works",
-    async () => !((await world.ask(standby, { type: "detach" })) instanceof Error),
+    async () => !((await world.ask(standby, { type: "detach", isForced: false })) instanceof Error),
   );
   await world.until("the lock is free again", () => programs.holdLock(() => standby.machines[0]), 15_000);
 }
