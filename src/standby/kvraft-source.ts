@@ -142,12 +142,15 @@ export class KvraftSource implements StandbySource {
   }
 }
 
-/** Connections to the source, which are made anew after a failure. */
+/** Connections to the source, which are made anew after a failure. The calls under way keep theirs. */
 class Link {
   alsoCloses: (() => void) | undefined;
   readonly #settings: StandbySettings;
   readonly #connect: () => ClientCore;
   readonly #closed: () => void;
+  /** How many calls each client has. */
+  readonly #openCalls = new Map<ClientCore, number>();
+  /** The client for new calls. */
   #core: ClientCore | undefined;
   #isClosed = false;
 
@@ -162,23 +165,30 @@ class Link {
     let core = this.#core;
     try {
       core = this.#core ??= this.#connect();
+      this.#count(core, 1);
       return await call(core);
     } catch (error) {
-      if (this.#core === core) this.#disconnect();
+      if (this.#core === core) this.#core = undefined;
       throw asSourceError(error, this.#settings);
+    } finally {
+      if (core !== undefined && !this.#isClosed) this.#count(core, -1);
     }
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#disconnect();
+    for (const core of this.#openCalls.keys()) void core.close();
+    this.#openCalls.clear();
     this.alsoCloses?.();
     this.#closed();
   }
 
-  #disconnect(): void {
-    void this.#core?.close();
-    this.#core = undefined;
+  #count(core: ClientCore, change: 1 | -1): void {
+    const count = (this.#openCalls.get(core) ?? 0) + change;
+    this.#openCalls.set(core, count);
+    if (count > 0 || core === this.#core) return;
+    this.#openCalls.delete(core);
+    void core.close();
   }
 }
 

@@ -287,3 +287,15 @@ test.each([true, false])(
       expect((await world.promote(b)).role).toBe("primary");
     }),
 );
+
+test("a call of a source that is down names that cause, also if another call fails meanwhile", () =>
+  withSites([1, 1], async ({ world, a, b, caughtUp }) => {
+    b.start();
+    await caughtUp();
+    a.crash();
+    const read = b.client().get("plain").catch(expected);
+    await world.sleep(2000);
+    const { obstacle } = await world.ask(b, { type: "plan" });
+    expect(obstacle).toMatch(/does not answer: Cannot ask the source: .*a1:5001/);
+    await read;
+  }));
