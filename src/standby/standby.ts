@@ -81,7 +81,8 @@ export class Standby {
 
   status(): StandbyStatus | undefined {
     const { role, epoch, other, attempt, trouble, version } = this.record;
-    const { standbys } = this.#sourceSide;
+    const successorId = role === "fenced" ? other!.clusterId : undefined;
+    const standbys = this.#sourceSide.standbys.filter(({ clusterId }) => clusterId !== successorId);
     if (version === 0 && standbys.length === 0) return undefined;
     const isFollowing = role === "following";
     const bridgeMs = isFollowing
@@ -244,7 +245,9 @@ export class Standby {
     }
     if (record === this.#seen) return;
     this.#logChange(this.#seen, record);
-    if (record.role === "following") this.#sourceSide.forget();
+    // A lifted fence leaves no other cluster, and a promotion by force does.
+    const wasForced = this.#seen.role === "fenced" && record.role === "primary" && record.other !== undefined;
+    if (record.role === "following" || wasForced) this.#sourceSide.forget();
     this.#seen = record;
     for (const run of [...this.#listeners]) run();
   }

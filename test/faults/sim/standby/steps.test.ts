@@ -299,3 +299,15 @@ test("a call of a source that is down names that cause, also if another call fai
     expect(obstacle).toMatch(/does not answer: Cannot ask the source: .*a1:5001/);
     await read;
   }));
+
+test("a fenced cluster does not show its successor as a standby, also after a promotion by force", () =>
+  withSites([1, 1], async ({ world, a, b, caughtUp }) => {
+    b.start();
+    await caughtUp();
+    expect(statusOf(a).standbys).toHaveLength(1);
+    await world.promote(b);
+    expect([statusOf(a).role, statusOf(a).standbys]).toEqual(["fenced", undefined]);
+    b.crash();
+    await world.promote(a, true);
+    expect([statusOf(a).role, statusOf(a).standbys]).toEqual(["primary", undefined]);
+  }));
