@@ -104,7 +104,7 @@ export class ClientEnd {
   #attempt: { cancel(): void } | undefined = undefined;
   #redial: Timer | undefined = undefined;
   #dialledAtMs = 0;
-  #lastFailure: DialFailure["kind"] | undefined = undefined;
+  #lastFailure: DialFailure | undefined = undefined;
   readonly #silence: SilenceDetector;
   /** The timer for the next check whether the peer still responds. */
   #check: Timer | undefined = undefined;
@@ -171,12 +171,19 @@ export class ClientEnd {
    * because the check of TLS or of the cluster key failed.
    */
   get isPortClosed(): boolean {
-    return this.hasWrongCredentials || (this.#lastFailure === "no-listener" && this.#reply === undefined);
+    return (
+      this.hasWrongCredentials || (this.#lastFailure?.kind === "no-listener" && this.#reply === undefined)
+    );
   }
 
   /** The second case of `isPortClosed`, which does not pass when a server has finished its start. */
   get hasWrongCredentials(): boolean {
-    return this.#lastFailure === "credentials" && this.#reply === undefined;
+    return this.credentialsProblem !== undefined && this.#reply === undefined;
+  }
+
+  /** The text of the last failure to connect, if that was in the check of TLS or of the cluster key. */
+  get credentialsProblem(): string | undefined {
+    return this.#lastFailure?.kind === "credentials" ? this.#lastFailure.text : undefined;
   }
 
   get credentials(): DialCredentials | undefined {
@@ -408,7 +415,7 @@ export class ClientEnd {
 
   #failed(outcome: DialFailure): void {
     this.#attempt = undefined;
-    this.#lastFailure = outcome.kind;
+    this.#lastFailure = outcome;
     // This dial may have tried to replace a connection that is open but does not answer. If the port is now closed, or the
     // server refused the dial, that old connection will never recover. So drop it.
     if (outcome.kind === "no-listener" || outcome.kind === "answer") this.#retire(outcome.text);

@@ -1,7 +1,7 @@
 import { ClientCore } from "../client/client-core.ts";
 import { clientEndsOf } from "../client/client-ends.ts";
 import { askStandby } from "../client/cluster/standby-calls.ts";
-import { KVError } from "../client/kv-error.ts";
+import { hasCode, KVError } from "../client/kv-error.ts";
 import { SnapshotStream } from "../client/reads/snapshot-stream.ts";
 import type { StandbySettings } from "../config/standby-settings.ts";
 import type { Timer } from "../env/clock.ts";
@@ -27,6 +27,7 @@ import {
   type SourceSnapshot,
   type SourceState,
   type StandbySource,
+  tlsFailure,
 } from "./source.ts";
 
 /** It outlasts an election at the source. */
@@ -169,7 +170,10 @@ class Link {
       return await call(core);
     } catch (error) {
       if (this.#core === core) this.#core = undefined;
-      throw asSourceError(error, this.#settings);
+      const problems = core !== undefined && hasCode(error, "Deadline") ? tlsProblemsOf(core) : [];
+      throw problems.length > 0
+        ? tlsFailure(this.#settings.of, problems)
+        : asSourceError(error, this.#settings);
     } finally {
       if (core !== undefined && !this.#isClosed) this.#count(core, -1);
     }
@@ -280,6 +284,11 @@ class KvraftFeed implements SourceFeed {
       .finally(() => timer?.cancel());
     return payload;
   }
+}
+
+/** While a server is connected, the call has failed for another reason, such as an election. */
+function tlsProblemsOf({ search: { ends } }: ClientCore): string[] {
+  return ends.some((end) => end.isConnected) ? [] : ends.flatMap((end) => end.credentialsProblem ?? []);
 }
 
 function fencesOf({ role, attempt }: RoleRecord): string[] {

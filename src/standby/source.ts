@@ -150,6 +150,15 @@ export function divergence(why: string): SourceError {
   );
 }
 
+/** A source with which TLS fails runs, so this is no silence. Of several problems it names the same one each time. */
+export function tlsFailure(address: string, problems: readonly string[]): SourceError {
+  return new SourceError(
+    "halted",
+    `The source ${address} runs, but TLS fails: ${problems.toSorted()[0]}. Check its certificate, and standby.ca, ` +
+      "standby.cert and standby.key",
+  );
+}
+
 export function otherIdentity(address: string, found: string, wanted: string): SourceError {
   return new SourceError(
     "halted",

@@ -29,7 +29,7 @@ export type GrpcEnd =
   /** The status that the server has sent. */
   | { readonly kind: "status"; readonly code: number; readonly text: string }
   /** The server has certainly not got a request that is `unsent`. One that is `broken` may have had its effect. */
-  | { readonly kind: "unsent" | "broken"; readonly text: string };
+  | { readonly kind: "unsent" | "broken"; readonly text: string; readonly isTlsRefusal?: boolean };
 
 export interface GrpcExchange {
   /** Grows also while a large message arrives. */

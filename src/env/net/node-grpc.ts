@@ -95,15 +95,17 @@ class Channel implements GrpcChannel {
       ALPNProtocols: ["h2"],
     });
     this.#socket = secured;
-    secured.on("error", (error) =>
-      this.fail(this.#session === undefined ? handshakeFailureOf(error, host).text : this.#why(error)),
-    );
+    secured.on("error", (error) => {
+      if (this.#session !== undefined) return this.#broke(error);
+      const { text, isRefusal } = handshakeFailureOf(error, host);
+      this.fail(text, isRefusal);
+    });
     secured.once("secureConnect", () => this.#speak(secured));
   }
 
-  fail(text: string): void {
+  fail(text: string, isTlsRefusal = false): void {
     this.#retire(text);
-    for (const call of this.#calls) call.end({ kind: call.isSent ? "broken" : "unsent", text });
+    for (const call of this.#calls) call.end({ kind: call.isSent ? "broken" : "unsent", text, isTlsRefusal });
     this.#session?.destroy();
     this.#socket?.destroy();
   }
@@ -113,7 +115,7 @@ class Channel implements GrpcChannel {
     const settings = { initialWindowSize: windowBytes };
     const session = nodeHttp2().connect(url, { createConnection: () => socket, settings });
     this.#session = session;
-    session.on("error", (error) => this.fail(this.#why(error)));
+    session.on("error", (error) => this.#broke(error));
     session.on("close", () => this.fail(this.#why(undefined)));
     // The socket may stay half open. Answers that have arrived come first.
     socket.on("end", () => this.#clock.soon(() => this.fail(this.#why(undefined))));
@@ -133,6 +135,11 @@ class Channel implements GrpcChannel {
     } catch (error) {
       this.#clock.soon(() => this.fail(messageOf(error)));
     }
+  }
+
+  /** With TLS 1.3, the alert about our certificate comes after the handshake. */
+  #broke(error: unknown): void {
+    this.fail(this.#why(error), !this.#hasSettings && /(TLS|SSL)V\d+_ALERT_/i.test(messageOf(error)));
   }
 
   #why(error: unknown): string {

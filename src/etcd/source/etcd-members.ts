@@ -3,7 +3,7 @@ import type { Clock } from "../../env/clock.ts";
 import { TlsFiles } from "../../env/crypto/tls-files.ts";
 import type { GrpcDialer } from "../../env/net/grpc.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { otherIdentity, SourceError } from "../../standby/source.ts";
+import { otherIdentity, SourceError, tlsFailure } from "../../standby/source.ts";
 import { errors } from "../errors.ts";
 import type { Message } from "../wire/messages.ts";
 import { answerMsMax, counted, MemberLink, RemoteError } from "./member-link.ts";
@@ -46,7 +46,7 @@ export class EtcdMembers {
   async ask<Answer>(work: (link: MemberLink) => Promise<Answer>, patienceMs = answerMsMax): Promise<Answer> {
     const untilMs = this.clock.monotonicMs() + patienceMs;
     const { length } = this.settings.servers;
-    const problems = new Map<string, string>();
+    const problems = new Map<string, RemoteError>();
     for (let tries = 1; !this.isClosed; tries++) {
       const opening = this.#open();
       const link = this.#link;
@@ -56,13 +56,19 @@ export class EtcdMembers {
         if (!(error instanceof RemoteError)) throw error;
         if (!error.isAway) throw this.failureOf(link!, error);
         link!.retire();
-        problems.set(link!.name, error.message);
+        problems.set(link!.name, error);
       }
       if (tries % length !== 0) continue;
       if (this.clock.monotonicMs() >= untilMs) break;
       await new Promise<void>((resume) => this.clock.after(roundPauseMs, resume));
     }
-    const alike = [...Map.groupBy(problems.keys(), (name) => problems.get(name))];
+    const refusals = [...problems].flatMap(([name, { end }]) =>
+      end.kind !== "status" && end.isTlsRefusal ? `${name}: ${end.text}` : [],
+    );
+    // If a member has answered, the call has failed for another reason, such as an election.
+    if (refusals.length > 0 && problems.values().every(({ code }) => code === undefined))
+      throw tlsFailure(this.settings.of, refusals);
+    const alike = [...Map.groupBy(problems.keys(), (name) => problems.get(name)!.message)];
     const why = this.isClosed
       ? "the server stops"
       : alike.map(([text, names]) => `${names.join(", ")}: ${text}`).join(". ");

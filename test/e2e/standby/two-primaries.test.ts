@@ -2,6 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { makeClusterCertificate } from "../cluster-security.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import {
   awaitFollowing,
@@ -84,6 +85,26 @@ test("--force beside a source that refuses the login warns, and the new primary 
   expect(await awaitTrouble(standby, "halted")).toContain("may take writes too");
   writeFileSync(file, password);
   await awaitTrouble(standby, "two primaries");
+});
+
+test("--force beside a source whose certificate is not trusted warns, and the new primary is not healthy", async () => {
+  const [tls, foreign] = [await makeClusterCertificate(), await makeClusterCertificate()];
+  await using sites = new Sites({ tls });
+  const { standby } = sites;
+  setVariables(standby, {
+    KVRAFT_STANDBY_CA: tls.ca,
+    KVRAFT_STANDBY_CERT: tls.cert,
+    KVRAFT_STANDBY_KEY: tls.key,
+  });
+  await sites.start();
+  await killAll(standby);
+  setVariables(standby, { KVRAFT_STANDBY_CA: foreign.ca });
+  startAll(standby);
+  await awaitRole(standby, "a trouble", ({ trouble }) => trouble !== undefined);
+  expect(await promote(standby, "--force")).toMatchObject(
+    prints(0, /certificate.*standby\.ca.*Warning: .* still runs/s),
+  );
+  expect(await awaitTrouble(standby, "halted")).toMatch(/may take writes too.*certificate/);
 });
 
 test("a fenced cluster without the setting is told to follow its successor, before --force", async () => {

@@ -276,13 +276,14 @@ test("a feed goes on through an election, a cut, a pause, a defragmentation and 
   using plain = new Copy(etcd, { tls: undefined });
   using trusting = new Copy(etcd, { tls: { ...etcd.tls, ca: (await TestCa.make(temporaryFolder())).ca } });
   const failures = [forged, plain, trusting].map(({ source }) =>
-    source.describe().catch(({ message }) => message),
+    source.describe().catch(({ trouble }) => `${trouble.kind}: ${trouble.text}`),
   );
   expect(await Promise.all(failures)).toEqual(
     ["accepts the certificate", "a port for clients without TLS", "not signed by a trusted CA"].map((text) =>
       expect.stringContaining(text),
     ),
   );
+  expect([await failures[0], await failures[2]]).toEqual(Array(2).fill(expect.stringMatching(/^halted/)));
 });
 
 test("a silent watch is not called current, and is replaced", async () => {
