@@ -4,14 +4,14 @@
  *     request := token varint, number varint, standby (kv/standby/role-record.ts), lagMs varint, [start]
  *     start   := cluster id, revision varint, position (kv/standby/progress.ts)
  *     answer  := cluster id, level varint, 0, text                  the history contradicts `start`, or has a gap
- *              | cluster id, level varint, 1, batch
+ *              | cluster id, level varint, 1, batch, wallMs varint
  *     batch   := mark varint, flags u8, heldMs varint, [position], [moment], changes bytes (kv/standby/mirrored-changes.ts)
  *     flags   := 1 it has a position | 2 it has a moment
  *     moment  := record (kv/standby/role-record.ts), compactRevision varint, bridgeMs varint
  *
  * Request 0 opens the feed that the random `token` names. The source *reads* all changes up to its present state, and
  * answers with as many batches as that takes. The last one has the moment. `heldMs` is the time from the arrival of the
- * request to the begin of a read, or 0.
+ * request to the begin of a read, or 0. `wallMs` is the source's wall time at the answer.
  */
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { decodePosition, encodePosition, type SourcePosition } from "../kv/standby/progress.ts";
@@ -55,7 +55,7 @@ export interface FeedAnswer {
   readonly clusterId: string;
   readonly level: FeatureLevel;
   /** A text says why the feed cannot go on. */
-  readonly batch: SentBatch | string;
+  readonly batch: (SentBatch & { readonly wallMs: number }) | string;
 }
 
 export function encodeFeedRequest(writer: ByteWriter, request: FeedRequest): void {
@@ -99,6 +99,7 @@ export function encodeFeedAnswer(writer: ByteWriter, { clusterId, level, batch }
     writer.varint(moment.bridgeMs);
   }
   writer.bytes(batch.changes);
+  writer.varint(batch.wallMs);
 }
 
 /** What follows a level above `levelMax` may have any form, and is not read. Throws DecodeError. */
@@ -113,5 +114,6 @@ export function decodeFeedAnswer(reader: ByteReader, levelMax: FeatureLevel): Fe
     flags === 3
       ? { record: decodeRoleRecord(reader), compactRevision: reader.varint(), bridgeMs: reader.varint() }
       : undefined;
-  return { clusterId, level, batch: { mark, heldMs, position, moment, changes: reader.bytes() } };
+  const [changes, wallMs] = [reader.bytes(), reader.varint()];
+  return { clusterId, level, batch: { mark, heldMs, position, moment, changes, wallMs } };
 }

@@ -30,6 +30,7 @@ export class Following extends Duty {
   #spooled: SpooledFeed | undefined;
   #feed: Pick<SpooledFeed, "next" | "close"> | undefined;
   #bridgeMs: number;
+  #wallOffsetMs: number | undefined;
 
   /** `spooled` has the changes that came during the seed. */
   constructor(
@@ -49,6 +50,12 @@ export class Following extends Duty {
       if (problem !== undefined) throw problem;
       return present.mark;
     });
+  }
+
+  /** The wall time of the source, if its feed has told it. */
+  get sourceWallMs(): number | undefined {
+    const offsetMs = this.#wallOffsetMs;
+    return offsetMs === undefined ? undefined : this.host.env.clock.monotonicMs() + offsetMs;
   }
 
   override stop(): void {
@@ -100,6 +107,7 @@ export class Following extends Duty {
 
   #add(mirror: Mirror, batch: FeedBatch): Promise<void> {
     const { current, clusterId } = batch;
+    this.#wallOffsetMs = batch.wallOffsetMs ?? this.#wallOffsetMs;
     // A source that has handed over to another cluster lacks the newest writes itself.
     const isCurrent =
       current !== undefined && problemOfSource(this.#record, { ...current, clusterId }) === undefined;

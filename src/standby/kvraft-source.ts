@@ -35,6 +35,8 @@ const callMs = 4_000;
 /** A batch or a page may have a value of many megabytes. */
 const transferMs = 15_000;
 const checkEveryMs = 1_000;
+/** A slower answer tells little about the source's clock. */
+const quickMsMax = 1_000;
 
 /** A source that is kvraft, reached through its port for clients. */
 export class KvraftSource implements StandbySource {
@@ -234,7 +236,9 @@ class KvraftFeed implements SourceFeed {
           "upgrade the standby's servers",
       );
     if (typeof batch === "string") throw divergence(`at the source ${this.#address}, ${batch}`);
-    const { mark, position, moment, heldMs } = batch;
+    const { mark, position, moment, heldMs, wallMs } = batch;
+    const nowMs = this.#env.clock.monotonicMs();
+    const wallOffsetMs = nowMs - sentMs <= quickMsMax ? wallMs - nowMs : undefined;
     const atMs = this.#readAtMs ?? sentMs + heldMs;
     this.#readAtMs = moment === undefined ? atMs : undefined;
     const current = moment && {
@@ -244,7 +248,7 @@ class KvraftFeed implements SourceFeed {
       compactRevision: moment.compactRevision,
       bridgeMs: moment.bridgeMs || undefined,
     };
-    return { clusterId, changes, mark, position, reachesMark: moment !== undefined, current };
+    return { clusterId, changes, mark, position, reachesMark: moment !== undefined, current, wallOffsetMs };
   }
 
   close(): void {

@@ -178,9 +178,9 @@ export class Promotion {
 
   #clockProblemOf({ wallMs }: SourceState): string | undefined {
     const { machine, time } = this.#host.replica;
-    const apartMs = wallMs === undefined ? 0 : Math.abs(time.wallMs - wallMs);
-    if (apartMs <= clocksApartMsMax || machine.firstExpiryMs === Number.POSITIVE_INFINITY) return undefined;
-    return `The two clusters' clocks are ${roundedAge(apartMs)} apart, so keys would expire at the wrong time; correct them`;
+    return machine.firstExpiryMs === Number.POSITIVE_INFINITY
+      ? undefined
+      : problemOfClocks(time.wallMs, wallMs);
   }
 
   async #force(epoch: number, obstacle: string | undefined): Promise<void> {
@@ -225,6 +225,15 @@ export class Promotion {
       await sleep(env.clock, 5);
     }
   }
+}
+
+export function problemOfClocks(ownMs: number, sourceMs: number | undefined): string | undefined {
+  const apartMs = sourceMs === undefined ? 0 : Math.abs(ownMs - sourceMs);
+  if (apartMs <= clocksApartMsMax) return undefined;
+  return (
+    `The two clusters' clocks are ${roundedAge(apartMs)} apart, so keys would expire at the wrong time after a ` +
+    "promotion; correct them"
+  );
 }
 
 function mayTakeWrites(found: SourceState | SourceError | undefined): boolean {

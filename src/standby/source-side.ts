@@ -45,8 +45,8 @@ export class SourceSide {
 
   async describe(): Promise<DescribedCluster> {
     await this.#host.catchUp();
-    const { identity, machine, driver, time } = this.#host.replica;
-    const wallMs = Math.max(0, time.wallMs);
+    const { identity, machine, driver } = this.#host.replica;
+    const wallMs = this.#wallMs;
     return { clusterId: identity.clusterId, record: machine.role, index: driver.applied.index, wallMs };
   }
 
@@ -98,7 +98,12 @@ export class SourceSide {
     try {
       const batch = await feed.next();
       feed.expected = typeof batch === "string" ? undefined : number + 1;
-      return { clusterId, level: machine.featureLevel, batch };
+      const level = machine.featureLevel;
+      return {
+        clusterId,
+        level,
+        batch: typeof batch === "string" ? batch : { ...batch, wallMs: this.#wallMs },
+      };
     } finally {
       if (feed.expected === undefined && this.#feeds.get(token) === feed) this.#close(token);
     }
@@ -123,6 +128,10 @@ export class SourceSide {
   stop(): void {
     this.#isStopped = true;
     for (const token of this.#feeds.keys()) this.#close(token);
+  }
+
+  get #wallMs(): number {
+    return Math.max(0, this.#host.replica.time.wallMs);
   }
 
   #open({ token, start }: FeedRequest): ServedFeed {

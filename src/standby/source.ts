@@ -87,6 +87,8 @@ export interface FeedBatch {
   readonly reachesMark: boolean;
   /** Present if with them the standby has all keys that the source had at some moment. It requires `reachesMark`. */
   readonly current?: SourceMoment | undefined;
+  /** Only kvraft, and only in a quick answer: its wall time, less the monotonic clock of this process. */
+  readonly wallOffsetMs?: number | undefined;
 }
 
 export interface SourceMoment {

@@ -15,7 +15,7 @@ import { Following } from "./following.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
 import { LagClock } from "./lag-clock.ts";
 import { Probing } from "./probing.ts";
-import { Promotion } from "./promotion.ts";
+import { Promotion, problemOfClocks } from "./promotion.ts";
 import { RevisionWaits } from "./revision-waits.ts";
 import type { StandbySource } from "./source.ts";
 import { SourceSide } from "./source-side.ts";
@@ -112,11 +112,11 @@ export class Standby {
     if (role === "following") {
       if (this.source === undefined)
         return [`This server lacks the setting standby.of; set it to ${other!.address}`];
-      return attempt === undefined
-        ? []
-        : [
-            'A promotion is under way, so the source may be fenced; run "kvraft standby promote" again, or with --abort',
-          ];
+      return [
+        problemOfClocks(this.#host.replica.time.wallMs, this.#following?.sourceWallMs),
+        attempt &&
+          'A promotion is under way, so the source may be fenced; run "kvraft standby promote" again, or with --abort',
+      ].filter((text) => text !== undefined);
     }
     if (role === "fenced" || other === undefined)
       return this.#duty instanceof Probing && this.#duty.warning !== undefined ? [this.#duty.warning] : [];

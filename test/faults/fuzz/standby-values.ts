@@ -99,7 +99,7 @@ export function randomFeedAnswer(prng: Prng) {
     bridgeMs: randomNumber(prng),
   };
   const batch = {
-    ...{ mark: randomNumber(prng), heldMs: randomNumber(prng), position },
+    ...{ mark: randomNumber(prng), heldMs: randomNumber(prng), wallMs: randomNumber(prng), position },
     ...{ moment: position && perhaps(prng, moment), changes: randomMirrored(prng) },
   };
   return { clusterId: randomId(prng), level: 8, batch: prng.chance(1, 5) ? randomText(prng, 40) : batch };

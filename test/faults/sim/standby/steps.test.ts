@@ -242,9 +242,11 @@ test("with clocks that are hours apart, keys keep their time to live, and the pr
     await world.sleep(3000);
     expect(await b.client().get("brief")).toBe("1");
     expect(statusOf(b).lagMs).toBeLessThan(1000);
+    expect(b.leader.member.standby.warnings).toEqual([expect.stringContaining("clocks are 5h apart")]);
     expect((await world.promote(b)).message).toContain("clocks are 5h apart");
     b.machines[0].process.skewMs = 0;
     await world.sleep(3000);
+    expect(b.leader.member.standby.warnings).toEqual([]);
     expect((await world.promote(b)).role).toBe("primary");
     expect(await b.client().get("brief")).toBe("1");
   }));
