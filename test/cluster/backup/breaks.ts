@@ -10,8 +10,8 @@ export const breaks = {
   },
   "a revision ends with its first row of events": {
     file: "src/kv/history/history-view.ts",
-    from: 'yield kind === "put"',
-    to: 'if (place.part === 0) yield kind === "put"',
+    from: 'if (kind !== "put") yield',
+    to: 'if (place.part > 0); else if (kind !== "put") yield',
     noticed: /the keys of revision \d+ differ/,
   },
   "a lease that ended before a takeover comes back": {
