@@ -9,5 +9,6 @@ export const canary: Canary = {
       to: "",
     },
   ],
+  hasPrograms: true,
   runsMax: 50,
 };
