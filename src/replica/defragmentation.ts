@@ -10,7 +10,7 @@ const mebibyte = 1024 * 1024;
 const reserveBytes = mebibyte;
 
 /** Gets the reason if the defragmentation was refused. */
-export type Done = (problem: string | undefined) => void;
+export type Done = (problem?: string) => void;
 export type MeasureFreeBytes = (done: (bytes: number | undefined) => void) => void;
 
 /** Frees the space of compacted revisions on request: a flush, a compaction of the whole store, and that of the log. */
