@@ -180,8 +180,8 @@ test("a cluster backs up by itself, through a store that refuses and hangs, and 
   expect(await namesIn("auto/")).toEqual(kept);
   released.resolve();
   await backUp("3");
+  await until("the oldest is removed", async () => !(await namesIn("auto/")).includes(kept[0]), 60_000, logs);
   for (const index of [0, 1, 2]) expect(await cluster.stop(index)).toBe(0);
-  expect(await namesIn("auto/")).not.toContain(kept[0]);
 
   await using next = new Cluster({ nodes: 1, backup });
   const { configPath } = next.servers[0]!;
