@@ -63,6 +63,9 @@ const splitLevel = 7;
 /** From this feature level on, the history keeps the user who has made each revision. */
 export const authorsLevel = 8;
 
+/** From this feature level on, a row of events ends at each correction of the wall time, and so at each restart. */
+export const correctedRowsLevel = 8;
+
 /** From this feature level on, the state has a record of the automatic backups, and their files name their writer. */
 export const backupRecordLevel = 8;
 

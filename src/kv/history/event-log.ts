@@ -2,7 +2,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { patiently } from "../../lib/cold-read.ts";
 import type { Steps } from "../execution.ts";
-import { authorsLevel, shortRowsLevel, wallRowsLevel } from "../feature-level.ts";
+import { authorsLevel, correctedRowsLevel, shortRowsLevel, wallRowsLevel } from "../feature-level.ts";
 import type { StateStore } from "../state-store.ts";
 import {
   asMissing,
@@ -314,8 +314,11 @@ export class EventLog {
 
   get #isOld(): boolean {
     const { bytesBefore, timeMs, wallMs } = this.#head;
-    const { clockMs, featureLevel } = this.#clocks;
+    const { clockMs, wallOffsetMs, featureLevel } = this.#clocks;
     if (featureLevel >= wallRowsLevel && Math.abs(this.#wallMs - wallMs) >= shortRowMsMax) return true;
+    // A copy of the disks must not continue the original's row, or their revisions would have the same stamp.
+    const isCorrected = this.sourceWallMs === undefined && wallMs - timeMs !== wallOffsetMs;
+    if (featureLevel >= correctedRowsLevel && isCorrected) return true;
     const msMax = featureLevel >= shortRowsLevel ? shortRowMsMax : rowMsMax;
     return this.#bytes - bytesBefore >= rowChangesBytesMax || clockMs - timeMs >= msMax;
   }

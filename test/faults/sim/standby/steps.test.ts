@@ -208,6 +208,27 @@ test.each([
   }),
 );
 
+test("a source that was set back within the second of its last write halts the standby", () =>
+  withSites([1, 1], async ({ world, a, b, client, caughtUp, halts, cut }) => {
+    const [{ disk }] = a.machines;
+    b.start();
+    await caughtUp();
+    await world.sleep(2000);
+    await client.put("k", "copied");
+    const copy = new Map(Array.from(disk.files(), ([path, bytes]) => [path, bytes.slice()]));
+    await client.put("k", "lost");
+    await caughtUp();
+    cut("drop");
+    a.crash();
+    disk.wipe();
+    disk.load(copy);
+    world.sites.shift();
+    a.start();
+    for (let at = 0; at < 20; at++) await a.client({ timeoutMs: 20_000 }).put("k", `${at}`);
+    world.net.healAll();
+    expect(await halts()).toEqual({ kind: "diverged", text: expect.stringContaining("was set back") });
+  }));
+
 test("a cut that the history does not bridge halts the standby, and the status had told how long one may be", () =>
   withSites(
     [1, 1],
