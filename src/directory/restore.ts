@@ -14,6 +14,7 @@ import type { ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import { allowFilesOf, checkFeatureLevel, supportedLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
+import type { InstallHooks } from "../leveldb/install/install.ts";
 import { Store } from "../leveldb/store.ts";
 import { formatAddresses } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
@@ -109,7 +110,7 @@ export async function installState(
     allowFilesOf(level, store);
     let [waiting, done] = [0, 0];
     let consumed = Promise.withResolvers<void>();
-    const install = store.beginInstall({
+    const hooks: InstallHooks = {
       consumed: (count) => {
         waiting -= count;
         done += count;
@@ -117,7 +118,8 @@ export async function installState(
       },
       installed: outcome.resolve,
       refused: outcome.reject,
-    });
+    };
+    const install = store.beginInstall(hooks, "at the end");
     for await (const chunk of chunks) {
       waiting += chunk.length;
       install.add(chunk);

@@ -14,7 +14,7 @@
  */
 
 import type { DiskLock } from "../env/disk/disk.ts";
-import type { ColdReads } from "../env/tables/tables.ts";
+import type { ColdReads, TableSyncs } from "../env/tables/tables.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
@@ -535,7 +535,7 @@ export class Store {
    * that were already open can read the old content. Only one install may run at a time. If the worker thread has failed,
    * throws its error.
    */
-  beginInstall(hooks: InstallHooks): Install {
+  beginInstall(hooks: InstallHooks, syncs: TableSyncs = "in steps"): Install {
     this.#checkOpen();
     const ownHooks: InstallHooks = {
       consumed: (bytes) => hooks.consumed(bytes),
@@ -545,7 +545,7 @@ export class Store {
         hooks.installed();
       },
     };
-    return this.#compactor.beginInstall(ownHooks, ({ sequence, applied }) => {
+    return this.#compactor.beginInstall(ownHooks, syncs, ({ sequence, applied }) => {
       const known = this.#compactor.sealed[0]?.applied ?? this.applied;
       assert(applied.index > known.index, "an installed state is newer than the store");
       assert(sequence >= this.#sequence, "sequence numbers never go back");

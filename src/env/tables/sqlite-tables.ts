@@ -28,15 +28,13 @@ import {
   sqlitePageBytes,
   type TableBuilder,
   type TableReader,
+  type TableSyncs,
   type Tables,
 } from "./tables.ts";
 
 /** The size (KiB) of SQLite's page cache while it builds a table file. A small one stays in the CPU's cache. */
 const builderCacheKib = 64;
-/**
- * A new table file is synced each time it has grown by this many bytes. This avoids one huge sync at the end, which could
- * stall the Raft log's writes.
- */
+/** A table file that is synced in steps grows by this many bytes in each. */
 const syncEveryBytes = 1024 * 1024;
 /**
  * Each time a thread has read this many bytes from table files, it requests a garbage collection. The read buffers are
@@ -60,8 +58,8 @@ export class SqliteTables implements Tables {
     this.#open = new OpenTables(openMax);
   }
 
-  begin(path: string): TableBuilder {
-    return withRoom(this.#open, () => new SqliteTableBuilder(path));
+  begin(path: string, syncs: TableSyncs = "in steps"): TableBuilder {
+    return withRoom(this.#open, () => new SqliteTableBuilder(path, syncs));
   }
 
   open(path: string): TableReader {
@@ -105,6 +103,7 @@ function createDatabase(path: string): Database {
  */
 class SqliteTableBuilder implements TableBuilder {
   readonly #path: string;
+  readonly #syncs: TableSyncs;
   /** Undefined after `finish` or `abandon`. */
   #database: Database | undefined;
   #insert: Statement | undefined;
@@ -116,8 +115,9 @@ class SqliteTableBuilder implements TableBuilder {
   #blocks = 0;
   #unsyncedBytes = 0;
 
-  constructor(path: string) {
+  constructor(path: string, syncs: TableSyncs) {
     this.#path = path;
+    this.#syncs = syncs;
     this.#attempt(() => {
       rmSync(path, { force: true });
       try {
@@ -134,7 +134,7 @@ class SqliteTableBuilder implements TableBuilder {
     try {
       this.#insert.run(this.#blocks++, block);
       this.#unsyncedBytes += block.length;
-      if (this.#unsyncedBytes < syncEveryBytes) return;
+      if (this.#syncs === "at the end" || this.#unsyncedBytes < syncEveryBytes) return;
       this.#unsyncedBytes = 0;
       fdatasyncSync(this.#descriptor!);
     } catch (error) {

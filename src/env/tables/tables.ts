@@ -7,7 +7,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 export interface Tables {
   readonly cold: ColdReads;
   /** Starts to build a new table file. An unfinished file at the same path is replaced. */
-  begin(path: string): TableBuilder;
+  begin(path: string, syncs?: TableSyncs): TableBuilder;
   open(path: string): TableReader;
   /**
    * Yields all blocks that can still be found in a damaged file, sorted by block number. Several blocks may have the same
@@ -75,3 +75,9 @@ export interface TableReader {
   blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[];
   close(): void;
 }
+
+/**
+ * When a new table file is synced. One huge sync at its end could stall the Raft log's writes, so the default is
+ * "in steps". Without a log on the disk, "at the end" is quicker.
+ */
+export type TableSyncs = "in steps" | "at the end";

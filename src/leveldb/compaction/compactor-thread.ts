@@ -1,5 +1,6 @@
 import type { Timer } from "../../env/clock.ts";
 import { lacksDescriptor } from "../../env/error-code.ts";
+import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { WorkerThread } from "../../env/workers.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import { UnreadableFile } from "../../lib/damage.ts";
@@ -132,10 +133,10 @@ export class CompactorThread {
    * Starts to replace the store's content with another store's state. No other install may be under way. On success, drops
    * all old content, including the memtables that wait for a flush, and then calls `hooks.installed`.
    */
-  beginInstall(hooks: InstallHooks, checkNewer: (state: InstallState) => void): Install {
+  beginInstall(hooks: InstallHooks, syncs: TableSyncs, checkNewer: (state: InstallState) => void): Install {
     this.#checkFailure();
     assert(this.#install === undefined || this.#install.isOver, "one state is installed at a time");
-    this.#install = new Install(++this.#installs, hooks, {
+    this.#install = new Install(++this.#installs, syncs, hooks, {
       send: (order) => this.#send({ kind: "install", ...order }),
       check: () => this.#checkFailure(),
       checkNewer,

@@ -1,3 +1,4 @@
+import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { WorkerEnv, WorkerPace, WorkerService } from "../../env/workers.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import { compareBytes } from "../../lib/bytes.ts";
@@ -475,7 +476,7 @@ export class Compactor implements WorkerService {
 
   #receiveInstall(order: InstallOrder): void {
     const { install } = order;
-    if (order.step === "begin") this.#incoming = this.#beginInstall(install);
+    if (order.step === "begin") this.#incoming = this.#beginInstall(install, order.syncs);
     // Ignore late messages for an install that was already refused or cancelled.
     if (this.#incoming?.install !== install) return;
     if (order.step === "add") this.#incoming.add(order.rows);
@@ -483,7 +484,7 @@ export class Compactor implements WorkerService {
     else if (order.step === "abandon") this.#dropIncoming();
   }
 
-  #beginInstall(install: number): InstallBuild {
+  #beginInstall(install: number, syncs: TableSyncs): InstallBuild {
     return new InstallBuild(this.#env, {
       install,
       folder: this.#folder,
@@ -491,6 +492,7 @@ export class Compactor implements WorkerService {
       nextNumber: () => this.#nextNumber++,
       dropped: this.#options.dropped,
       layout: this.#options.layout,
+      syncs,
       send: (report: InstallReport) => this.#send({ kind: "install", ...report }),
     });
   }

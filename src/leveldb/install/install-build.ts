@@ -1,3 +1,4 @@
+import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { WorkerEnv } from "../../env/workers.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -25,6 +26,7 @@ export interface InstallBuildOptions {
   readonly nextNumber: () => number;
   readonly dropped: DroppedRows | undefined;
   readonly layout: TableLayout;
+  readonly syncs: TableSyncs;
   readonly send: (report: InstallReport) => void;
 }
 
@@ -56,12 +58,13 @@ export class InstallBuild {
     this.install = options.install;
     this.#env = env;
     this.#options = options;
-    const { folder, nextNumber, dropped, layout, install, send } = options;
+    const { folder, nextNumber, dropped, layout, syncs, install, send } = options;
     this.#writer = new RunWriter(env, {
       folder,
       nextNumber,
       dropped,
       layout,
+      syncs,
       isBottom: true,
       built: (file) => {
         this.#filesBytes += file.bytes;

@@ -1,3 +1,4 @@
+import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Applied, TableFile } from "../manifest.ts";
 
@@ -22,7 +23,7 @@ export interface InstallState {
  * `install` identifies the install, so that the worker can ignore messages that arrive after it has ended.
  */
 export type InstallOrder =
-  | { readonly step: "begin"; readonly install: number }
+  | { readonly step: "begin"; readonly install: number; readonly syncs: TableSyncs }
   | { readonly step: "add"; readonly install: number; readonly rows: Bytes }
   | ({ readonly step: "finish"; readonly install: number } & InstallState)
   | { readonly step: "abandon"; readonly install: number };

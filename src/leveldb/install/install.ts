@@ -1,3 +1,4 @@
+import type { TableSyncs } from "../../env/tables/tables.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -47,11 +48,11 @@ export class Install {
   readonly #free: SharedArrayBuffer[] = [];
   #phase: "taking" | "finishing" | "over" | "closed" = "taking";
 
-  constructor(number: number, hooks: InstallHooks, store: InstallStore) {
+  constructor(number: number, syncs: TableSyncs, hooks: InstallHooks, store: InstallStore) {
     this.number = number;
     this.#hooks = hooks;
     this.#store = store;
-    store.send({ step: "begin", install: number });
+    store.send({ step: "begin", install: number, syncs });
   }
 
   get isOver(): boolean {

@@ -1,3 +1,4 @@
+import type { TableSyncs } from "../../env/tables/tables.ts";
 import type { WorkerEnv } from "../../env/workers.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { runPath } from "../folder-names.ts";
@@ -28,6 +29,7 @@ export interface RunWriterOptions {
   readonly layout: TableLayout;
   /** Whether no older run has any of the keys. */
   readonly isBottom?: boolean;
+  readonly syncs?: TableSyncs;
   /** Called for each file when it is complete. */
   readonly built: (file: TableFile) => void;
 }
@@ -82,7 +84,7 @@ export class RunWriter implements RunRowSink {
   #beginFile(): TableWriter {
     const number = this.#options.nextNumber();
     this.#path = runPath(this.#options.folder, number);
-    const { dropped, layout, isBottom } = this.#options;
-    return new TableWriter(number, this.#env.tables.begin(this.#path), dropped, layout, isBottom);
+    const { dropped, layout, isBottom, syncs } = this.#options;
+    return new TableWriter(number, this.#env.tables.begin(this.#path, syncs), dropped, layout, isBottom);
   }
 }
