@@ -2,9 +2,11 @@
 
 import { expect, spyOn, test } from "bun:test";
 import { defaultHistory, defaultLimits } from "../../../../src/config/config.ts";
+import { supportedLevel } from "../../../../src/kv/feature-level.ts";
 import { emptyBytes } from "../../../../src/lib/bytes.ts";
 import { forceNewCluster } from "../../../../src/server/start/force.ts";
 import { Snapshots } from "../../../../src/service/snapshots.ts";
+import { SourceSide } from "../../../../src/standby/source-side.ts";
 import { expected, Sites } from "./sites.ts";
 
 /** Runs `story` with a primary `a` that has two keys, and the empty servers of `b`, which are to follow it. */
@@ -227,6 +229,37 @@ test("a source that was set back within the second of its last write halts the s
     for (let at = 0; at < 20; at++) await a.client({ timeoutMs: 20_000 }).put("k", `${at}`);
     world.net.healAll();
     expect(await halts()).toEqual({ kind: "diverged", text: expect.stringContaining("was set back") });
+  }));
+
+/** No build has that level yet, so the source only claims it. */
+function claimNextLevel() {
+  const { feed } = SourceSide.prototype;
+  return spyOn(SourceSide.prototype, "feed").mockImplementation(async function (request) {
+    return { ...(await feed.call(this, request)), level: supportedLevel + 1 };
+  });
+}
+
+test("a source of a newer level seeds nothing, and halts a standby until that supports the level", () =>
+  withSites([1, 1], async ({ world, b, client, caughtUp, halts }) => {
+    {
+      using _newer = claimNextLevel();
+      b.start();
+      await world.sleep(5000);
+      expect(b.record).toBeUndefined();
+    }
+    await caughtUp();
+    {
+      using _newer = claimNextLevel();
+      expect(await halts()).toEqual({
+        kind: "halted",
+        text: expect.stringMatching(`has level ${supportedLevel + 1}.*upgrade the standby's servers`),
+      });
+      await client.put("plain", "2");
+      await world.sleep(5000);
+      expect((await b.client().getStale("plain")).value.valueText).toBe("1");
+    }
+    await caughtUp();
+    expect(await b.client().get("plain")).toBe("2");
   }));
 
 test("a cut that the history does not bridge halts the standby, and the status had told how long one may be", () =>
