@@ -22,14 +22,18 @@ async function passes(name: string, count: number, env): Promise<void> {
   expect(stderr).toContain(` ${count} pass\n`);
 }
 
+async function kubeadmPrograms() {
+  const folder = await condaPrograms("kubernetes-server=1.34", "kubernetes-client=1.34");
+  return { KUBEADM: join(folder, "kubeadm"), ETCDCTL: await goProgram("etcdctl") };
+}
+
 describe.skipIf(!canIsolate)("the binary under the name etcd", () => {
   test("runs in kubeadm's static pods, which grow, are restored, and shrink", async () => {
-    const KUBEADM = join(await condaPrograms("kubernetes-server=1.34", "kubernetes-client=1.34"), "kubeadm");
-    await passes("kubeadm.ts", 5, {
-      KUBEADM,
-      ETCDCTL: await goProgram("etcdctl"),
-      ETCDUTL: await etcdTool("etcdutl"),
-    });
+    await passes("kubeadm.ts", 5, { ...(await kubeadmPrograms()), ETCDUTL: await etcdTool("etcdutl") });
+  });
+
+  test("takes over from kubeadm's etcd as a second static pod", async () => {
+    await passes("kubeadm-move.ts", 3, { ...(await kubeadmPrograms()), ETCD: await goProgram("etcd") });
   });
 
   test("runs in Debian's unit, with Debian's etcdctl", async () => {
