@@ -93,9 +93,11 @@ for (const version of releasesFrom("0.9.0"))
     const ask = (...command) => kvraft(["-e", `127.0.0.1:${ports[1]}`, "--timeout", "60s", ...command]);
     expect(await kvraft(["doctor", join(folder, "standby-folder")])).toMatchObject({ code: 0, stderr: "" });
     standby.start();
-    await until("its own data is served", async () =>
-      (await ask("get", "--stale", "key5")).stdout.includes("value5"),
-    );
+    await until("it listens", async () => (await ask("get", "--stale", "key5")).stdout !== "");
+    expect(await ask("get", "--stale", "key5")).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining("value5"),
+    });
     source.start();
     await expectContent(ports[1], inFolder);
     expect(await ask("standby", "verify")).toMatchObject({ code: 0 });

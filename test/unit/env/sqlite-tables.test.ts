@@ -1,6 +1,7 @@
 import { Database } from "bun:sqlite";
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
 import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -25,6 +26,20 @@ function newPath(): string {
 }
 
 tablesConformance("SqliteTables", () => ({ tables, disk, path: newPath() }));
+
+test.each([
+  [undefined, 3],
+  ["at the end", 0],
+])("a file of 3 MiB with the syncs %p has %d steps, and is synced whole", (syncs, count) => {
+  const [path, sizes] = [newPath(), []];
+  using steps = spyOn(fs, "fdatasyncSync");
+  using _whole = spyOn(fs, "fsyncSync").mockImplementation((file) => sizes.push(fs.fstatSync(file).size));
+  const builder = tables.begin(path, syncs);
+  for (let at = 0; at < 3 * 1024; at++) builder.add(new Uint8Array(1024));
+  builder.finish();
+  expect(steps).toHaveBeenCalledTimes(count);
+  expect(sizes).toEqual([fs.statSync(path).size]);
+});
 
 /** Returns the open descriptors of files below a path, if the system can list them. */
 function descriptorsBelow(path: string): string[] {

@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
 import { encodeCommand, featureLevelCommand, type LogCommand } from "../../../src/kv/command.ts";
 import { nobody } from "../../../src/kv/command-head.ts";
+import { EventLog } from "../../../src/kv/history/event-log.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { MapStore } from "./map-store.ts";
 import { Replica } from "./replica.ts";
 
 function encoded(command: LogCommand): Bytes {
@@ -51,4 +53,34 @@ test("the leader finds an old revision without a look at deleted keys, of which 
   expect(revision).toBe(14);
   expect(finding).toBeLessThan(passing / 2);
   replica.db.close();
+});
+
+/** Returns the time of the row of each revision. The wall time is corrected by 1 ms before the third. */
+function rowTimes({ featureLevel = 8, restarts = false, sourceWallMs = undefined }) {
+  const [store, clocks] = [new MapStore(), { clockMs: 0, wallOffsetMs: 0, featureLevel }];
+  let log = new EventLog(store, clocks);
+  return [100, 100, 101, 101].map((wallOffsetMs, at) => {
+    Object.assign(clocks, { clockMs: 10 * at, wallOffsetMs });
+    if (restarts) {
+      log.save(at + 1);
+      log = new EventLog(store, clocks);
+      log.load(0);
+    }
+    log.sourceWallMs = sourceWallMs;
+    log.put(at + 2, toUtf8("k"), 0);
+    return log.authorOf(at + 2).wallMs;
+  });
+}
+
+test.each([false, true])(
+  "a correction of the wall time ends a row from level 8 on (restarts: %p)",
+  (restarts) => {
+    expect(rowTimes({ restarts })).toEqual([100, 100, 121, 121]);
+    // A member of 0.8.0 must write the same rows.
+    expect(rowTimes({ restarts, featureLevel: 7 })).toEqual([100, 100, 100, 100]);
+  },
+);
+
+test("a standby's own clock ends no row, which has the time of the source", () => {
+  expect(rowTimes({ sourceWallMs: 500 })).toEqual([500, 500, 500, 500]);
 });
