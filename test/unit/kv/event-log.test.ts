@@ -66,7 +66,7 @@ function rowTimes({ featureLevel = 8, restarts = false, sourceWallMs = undefined
       log = new EventLog(store, clocks);
       log.load(0);
     }
-    log.sourceWallMs = sourceWallMs;
+    log.sourceWallMs = sourceWallMs && sourceWallMs + at;
     log.put(at + 2, toUtf8("k"), 0);
     return log.authorOf(at + 2).wallMs;
   });
