@@ -102,7 +102,7 @@ spec:
       containers:
         - name: kvraft
           # Replace this with the image that you have built from ops/container/Containerfile.
-          image: registry.example.org/kvraft:0.9.0
+          image: registry.example.org/kvraft:0.10.0
           args: [server, /etc/kvraft/kvraft.yml]
           ports:
             - {name: native, containerPort: 5001}

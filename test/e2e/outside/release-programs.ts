@@ -16,6 +16,7 @@ export const released: Readonly<Record<string, { commit: string; level: number }
   "0.6.0": { commit: "3cca86a0a1a15a416b860b47dea3769474259802", level: 5 },
   "0.7.0": { commit: "6cd3750394fde9b04beddde40546b7da2946e966", level: 6 },
   "0.8.0": { commit: "be45a33442ef1d8375d580e4c1de83b4bf01fad3", level: 7 },
+  "0.9.0": { commit: "c0b360e62d7bf216629f3ff18dbcb6bfcdcf8d5d", level: 8 },
 };
 
 /** The releases whose servers work together with today's. */

@@ -77,7 +77,7 @@ const steps = [
   ["user delete root", "OK"],
 ];
 
-for (const version of process.env.SLOW === "1" ? compatibleReleases : ["0.2.0", "0.6.0", "0.8.0"])
+for (const version of process.env.SLOW === "1" ? compatibleReleases : ["0.2.0", "0.6.0", "0.8.0", "0.9.0"])
   test(`all commands of version ${version} work with today's servers`, async () => {
     await using cluster = await Cluster.start({ nodes: 1, timings: {} });
     for (const index of [cluster.add(), cluster.add()]) cluster.join(index, 0);
