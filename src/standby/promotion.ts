@@ -160,7 +160,9 @@ export class Promotion {
     if (found instanceof SourceError) return found.message;
     if (record.role === "fenced") return found.promotedBy === record.attempt ? undefined : fenced;
     if (record.trouble?.kind === "halted") return record.trouble.text;
-    return problemOfSource(record, found)?.message ?? this.#clockProblemOf(found);
+    return (
+      problemOfSource(record, found)?.message ?? this.#parts.source!.obstacle ?? this.#clockProblemOf(found)
+    );
   }
 
   *#warningsOfForce(

@@ -15,6 +15,10 @@ import type { ClusterRole, OtherCluster, Trouble, TroubleKind } from "../lib/sta
  * A *mark* is a number that rises with the source's changes: the log index of kvraft, or the revision of etcd.
  */
 export interface StandbySource {
+  /** What the operator should know about the source, although the standby follows it. Only the leader's feed finds it. */
+  readonly warnings?: readonly string[];
+  /** Why the standby must not be promoted in place of this source, although it follows. Only the leader's feed finds it. */
+  readonly obstacle?: string | undefined;
   /** Linearizable. It works also while the source is fenced. */
   describe(): Promise<SourceState>;
   /** The same for each linearizable read at the standby. If asking for `fences` is expensive, they may be a moment old. */
@@ -44,6 +48,8 @@ export interface SourceState {
   readonly role: ClusterRole;
   /** The attempts of promotion that have fenced it, 16 hexadecimal digits each. */
   readonly fences: readonly string[];
+  /** Only etcd: the member ids of its alarms NOSPACE. */
+  readonly spaceAlarms?: readonly string[] | undefined;
   readonly mark: number;
   /** Only kvraft: its own source, successor or old primary. */
   readonly other?: OtherCluster | undefined;
@@ -100,6 +106,8 @@ export interface SourceMoment {
    * to live, and all users. The standby becomes the primary after it.
    */
   readonly fences: readonly string[];
+  /** See `SourceState`. */
+  readonly spaceAlarms?: readonly string[] | undefined;
   /** The oldest revision that the source keeps. 0 if unknown. */
   readonly compactRevision: number;
   /** See `StandbyStatus.bridgeMs`. Without it, the standby notes how old a revision is when the source compacts it. */

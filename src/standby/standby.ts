@@ -113,6 +113,8 @@ export class Standby {
       if (this.source === undefined)
         return [`This server lacks the setting standby.of; set it to ${other!.address}`];
       return [
+        ...((this.#following && this.source.warnings) ?? []),
+        this.#following && this.source.obstacle,
         problemOfClocks(this.#host.replica.time.wallMs, this.#following?.sourceWallMs),
         attempt &&
           'A promotion is under way, so the source may be fenced; run "kvraft standby promote" again, or with --abort',

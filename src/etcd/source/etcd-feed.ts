@@ -201,12 +201,13 @@ export class EtcdFeed implements SourceFeed, UsersSink {
     if (this.#lastSurvey === undefined && !isOverdue) return undefined;
     const {
       fences,
+      spaceAlarms,
       compactRevision = 0,
       isComplete,
     }: EtcdState & Partial<Survey> = this.#lastSurvey ?? this.#keys!.state;
-    if (fences.length === 0) return { atMs, role: "primary", fences, compactRevision };
+    if (fences.length === 0) return { atMs, role: "primary", fences, spaceAlarms, compactRevision };
     if (survey?.revision !== revision) return undefined;
-    return { atMs, role: "fenced", fences: isComplete ? fences : [], compactRevision };
+    return { atMs, role: "fenced", fences: isComplete ? fences : [], spaceAlarms, compactRevision };
   }
 
   #positionOf({ state, digest }: KeyChanges): SourcePosition {

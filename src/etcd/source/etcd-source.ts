@@ -12,12 +12,12 @@ import {
   type SourceState,
   type StandbySource,
 } from "../../standby/source.ts";
-import { code } from "../errors.ts";
 import { EtcdFeed, type FeedOwner } from "./etcd-feed.ts";
+import { EtcdFence } from "./etcd-fence.ts";
 import { EtcdMembers, firstKey, newestRevision } from "./etcd-members.ts";
-import { alarmAction, corruptAlarm, stateOf } from "./etcd-state.ts";
+import { stateOf } from "./etcd-state.ts";
 import { type SnapshotUsers, usersStateOf } from "./etcd-users.ts";
-import { answerMsMax, RemoteError } from "./member-link.ts";
+import { answerMsMax } from "./member-link.ts";
 import { recordOf } from "./revisions.ts";
 import { seedFrom, usersFrom } from "./snapshots.ts";
 
@@ -34,6 +34,7 @@ const pageMsMax = 30_000;
 /** A cluster of etcd 3.4 to 3.7 as the source of a standby. Only `fence` and `lift` change anything there. */
 export class EtcdSource implements StandbySource, FeedOwner {
   readonly members: EtcdMembers;
+  readonly alarms: EtcdFence;
   /** It doubles with each silent watch, because etcd may need long for the first answer of one that is far behind. */
   patienceMs = answerMsMax;
   readonly #env: Env;
@@ -50,6 +51,10 @@ export class EtcdSource implements StandbySource, FeedOwner {
   /** Snapshots of which only the users are needed go to `folder`, and leave nothing there. */
   constructor(settings: StandbySettings, env: Env, password: () => string, folder: string) {
     this.members = new EtcdMembers(settings, env.clock, env.grpc ?? new NodeGrpc(env.clock), password);
+    this.alarms = new EtcdFence(this.members, () => {
+      this.#described = undefined;
+      for (const feed of this.#feeds) feed.surveySoon();
+    });
     this.#env = env;
     this.#folder = folder;
   }
@@ -57,9 +62,9 @@ export class EtcdSource implements StandbySource, FeedOwner {
   describe(): Promise<SourceState> {
     return this.members.ask(async (link) => {
       const atMs = this.#env.clock.monotonicMs();
-      const { revision: mark, fences } = await stateOf(link);
+      const { revision: mark, fences, spaceAlarms } = await stateOf(link);
       const role = fences.length > 0 ? "fenced" : "primary";
-      this.#described = { atMs, state: { clusterId: link.clusterId, role, fences, mark } };
+      this.#described = { atMs, state: { clusterId: link.clusterId, role, fences, spaceAlarms, mark } };
       return this.#described.state;
     });
   }
@@ -107,11 +112,11 @@ export class EtcdSource implements StandbySource, FeedOwner {
     // etcd 3.4 does not tell whether its users have changed. Writes go on while they are read.
     if ((await this.members.ask(usersStateOf)).stamp === undefined)
       this.#users = { ...(await this.usersFor(undefined, [attempt], () => {})), fence: attempt };
-    await this.#alarm(alarmAction.activate, attempt, clusterId);
+    await this.alarms.raise(attempt, clusterId);
   }
 
   lift(attempt: string): Promise<void> {
-    return this.#alarm(alarmAction.deactivate, attempt);
+    return this.alarms.lift(attempt);
   }
 
   close(): void {
@@ -147,18 +152,5 @@ export class EtcdSource implements StandbySource, FeedOwner {
 
   closed(feed: EtcdFeed): void {
     this.#feeds.delete(feed);
-  }
-
-  async #alarm(action: number, attempt: string, clusterId?: string): Promise<void> {
-    const request = { action, memberID: BigInt(`0x${attempt}`), alarm: corruptAlarm };
-    await this.members.askCluster(clusterId, (link) =>
-      link.call("Alarm", request).catch((error: unknown) => {
-        if (!(error instanceof RemoteError) || error.code !== code.unimplemented) throw error;
-        const wayOut = "If it is kvraft, name it by kvraft:// in standby.of, and seed the standby again";
-        throw new SourceError("halted", `${link.name} takes no alarm, so it cannot be fenced. ${wayOut}`);
-      }),
-    );
-    this.#described = undefined;
-    for (const feed of this.#feeds) feed.surveySoon();
   }
 }

@@ -8,13 +8,16 @@ import { answerMsMax, counted, type MemberLink, RemoteError, responseOf } from "
 export const alarmAction = { get: 0, activate: 1, deactivate: 2 } as const;
 /** Under this alarm etcd refuses all writes, and ends no lease. Its member id is free, and names the promotion. */
 export const corruptAlarm = 2;
+export const spaceAlarm = 1;
 
 export interface EtcdState {
   readonly revision: number;
   /** Of the last entry that the member has applied. */
   readonly index: number;
   readonly term: number;
+  /** The member ids of the alarms CORRUPT, and of the alarms NOSPACE. */
   readonly fences: readonly string[];
+  readonly spaceAlarms: readonly string[];
 }
 
 /** Linearizable. */
@@ -24,8 +27,10 @@ export async function stateOf(link: MemberLink): Promise<EtcdState> {
   // The list of alarms costs etcd an entry in its log. The status has them too, but only as text.
   const { alarms } =
     problems.length === 0 ? { alarms: [] } : await link.call("Alarm", { action: alarmAction.get });
-  const fences = alarms.filter(({ alarm }) => alarm === corruptAlarm).map(({ memberID }) => hexOf(memberID));
-  return { revision, index: counted(raftAppliedIndex), term: counted(raftTerm), fences: fences.sort() };
+  const idsOf = (kind: number): string[] =>
+    alarms.flatMap(({ alarm, memberID }) => (alarm === kind ? hexOf(memberID) : [])).sort();
+  const [fences, spaceAlarms] = [idsOf(corruptAlarm), idsOf(spaceAlarm)];
+  return { revision, index: counted(raftAppliedIndex), term: counted(raftTerm), fences, spaceAlarms };
 }
 
 /** Whether a revision is too old to be read. */
