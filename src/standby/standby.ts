@@ -100,10 +100,27 @@ export class Standby {
     };
   }
 
+  /**
+   * Why this primary must take no writes: its clients believe that they reach etcd. A restored cluster may have kept the
+   * settings of a finished migration, so it refuses only while etcd takes writes too.
+   */
+  get misconfiguration(): string | undefined {
+    const { role, epoch, trouble } = this.record;
+    if (this.settings?.forward !== true || role !== "primary" || epoch > 0) return undefined;
+    if (this.#host.replica.machine.incarnation !== undefined && trouble?.kind !== "two primaries")
+      return undefined;
+    return (
+      `This cluster has standby.forward but is no standby, so ${this.settings.of} would never get its writes. To seed ` +
+      "it, stop all its servers, empty their data directories, and start them. To keep its data, remove standby.forward"
+    );
+  }
+
   /** What makes the cluster unhealthy. */
   get problem(): string {
     return (
-      this.record.trouble?.text ?? (this.record.role === "fenced" ? roleRefusalOf(this.record).text : "")
+      this.misconfiguration ??
+      this.record.trouble?.text ??
+      (this.record.role === "fenced" ? roleRefusalOf(this.record).text : "")
     );
   }
 
