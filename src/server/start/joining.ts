@@ -51,7 +51,7 @@ export interface Joined {
 }
 
 /** The delay before an unsuccessful join request is retried, in ms. */
-const askEveryMs = 500;
+export const joinRetryMs = 500;
 /** The timeout of one join request, in ms. A change of the members needs a majority, and takes a few round trips. */
 const askTimeoutMs = 5_000;
 
@@ -126,7 +126,7 @@ export class Joining {
         this.#done.reject(error);
       }
     }
-    if (!this.#isOver) this.#timer = this.#options.env.clock.after(askEveryMs, () => void this.#ask());
+    if (!this.#isOver) this.#timer = this.#options.env.clock.after(joinRetryMs, () => void this.#ask());
   }
 
   /**

@@ -33,7 +33,7 @@ import { Formation, foundingServers } from "./formation.ts";
 import { answerFormed, formatServer, isSeeded, reservedFor } from "./formation-answers.ts";
 import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
-import { type Joined, Joining, type JoiningOptions } from "./joining.ts";
+import { type Joined, Joining, type JoiningOptions, joinRetryMs } from "./joining.ts";
 import { Obstacles } from "./obstacles.ts";
 import { Seed } from "./seed.ts";
 
@@ -514,7 +514,7 @@ export class NodeLifecycle {
   }
 
   #askPermit(loss: KvraftError): void {
-    const { config, log } = this.#options;
+    const { config, env, log } = this.#options;
     const why = withoutAdvice(loss);
     log(
       "error",
@@ -531,14 +531,18 @@ export class NodeLifecycle {
         asksPermit: true,
         clusterId,
       };
-      const ask = (): void =>
+      const askLater = (): void => {
+        this.#timer = env.clock.after(joinRetryMs, () => this.#orFail(ask));
+      };
+      const ask = (): void => {
+        const before = this.node?.replica.members.inForce;
         this.#ask(asked, ({ clusterId, flags: [wasVoter, allHold] }) => {
-          // The others may have counted on this node for the next permit, if its log has lost its own by now.
-          const own = this.node?.replica.members.inForce.list.find(({ nodeId }) => nodeId === oldId);
-          if (own !== undefined && wasVoter === 1 && own.mayLeave === undefined) return ask();
+          const now = this.node?.replica.members.inForce;
+          if (wasVoter === 1 && mayBeWithdrawn(oldId, before, now)) return askLater();
           const folder = wasVoter === 1 ? names.setAside : names.setAsideLearner;
           this.#setAside({ stage: "clearing", why, oldId, clusterId, folder, isSpare: allHold === 1 });
         });
+      };
       ask();
     });
   }
@@ -616,6 +620,18 @@ export class NodeLifecycle {
     folder?.close(false);
     this.#options.changed("this server has lost its data folder", "all");
   }
+}
+
+/**
+ * Whether the leader may have withdrawn the permit while its answer was under way, and counted on this node's log for the
+ * permit of another member. The node's configuration has then changed since its request, and lacks the permit.
+ *
+ * An unchanged configuration need not have the permit. The entry may never arrive: a node whose store has failed cannot
+ * install a snapshot.
+ */
+function mayBeWithdrawn(nodeId: string, before: Members | undefined, now: Members | undefined): boolean {
+  const own = now?.list.find((member) => member.nodeId === nodeId);
+  return now !== before && own !== undefined && own.mayLeave === undefined;
 }
 
 function stageOfLearner(members: Members, nodeId: NodeId): string | undefined {

@@ -19,8 +19,8 @@ const allReady = () => world.until(() => world.machines.every(isReady), "all are
 const [setAside, replaces, learner] = ["Setting the files", "replaces the silent member", "is a learner"];
 
 /** Returns the followers. */
-async function formed(count, own = () => settings) {
-  world = new World(count, 1, { memtableBytes: 2000 });
+async function formed(count, own = () => settings, limits = {}) {
+  world = new World(count, 1, { memtableBytes: 2000, ...limits });
   const client = world.client();
   for (const machine of world.machines) machine.start(own(machine));
   await world.wait(client.allowFormation());
@@ -92,6 +92,71 @@ test("a permit that its holder does not use goes to the next member", async () =
   await allReady();
   await retire(next);
   await says(next, setAside);
+});
+
+/**
+ * Returns the followers. The first has met damage in a merge, so its store takes no snapshot. It is cut off, and the leader
+ * has dropped the entries that it lacks.
+ */
+async function withFailedStoreBehindLog() {
+  const followers = await formed(3, undefined, { segmentBytes: 2048, logTailEntries: 3 });
+  const [damaged] = followers;
+  const client = world.client();
+  const write = (at) => world.wait(client.put(`key${at % 10}`, `${at} `.repeat(300)));
+  damaged.spoil = (_path, _number, block) => {
+    damaged.mute(true);
+    return block.map((byte) => byte ^ 1);
+  };
+  for (let at = 0; at < 500 && !said(damaged, "asks the cluster"); at++) await write(at);
+  expect(said(damaged, "asks the cluster")).toBe(true);
+  damaged.spoil = undefined;
+  world.net.cutOff(damaged.address.port);
+  for (let at = 0; at < 40; at++) await write(at);
+  await world.wait(client.close());
+  await world.run(3000);
+  return followers;
+}
+
+function reconnect(machine) {
+  world.net.heal(machine.address.port);
+  machine.mute(false);
+}
+
+test("a member whose store has failed rejoins although the leader can no longer send it the entry with its permit", async () => {
+  const [damaged] = await withFailedStoreBehindLog();
+  reconnect(damaged);
+  await says(damaged, setAside);
+  await allReady();
+});
+
+test("a second damaged member is repaired too, although the first can acknowledge no entry for its permit", async () => {
+  const [behind, second] = await withFailedStoreBehindLog();
+  await retire(second);
+  reconnect(behind);
+  await world.until(() => said(behind, setAside) && said(second, setAside), "both have a permit", 30_000);
+  await allReady();
+});
+
+test("a member does not use a permit that was withdrawn before it arrived, and pauses before it asks again", async () => {
+  const [damaged, slow] = await formed(3);
+  const request = () => world.net.dialled(world.leader.address.port).at(-1);
+  slow.isDiskHung = true;
+  await retire(damaged);
+  await says(world.leader, "may set it aside");
+  // The first request is lost. The second still waits for its answer when the unused permit is withdrawn, after 5 s.
+  await world.run(2000);
+  request().reset();
+  await world.run(2900);
+  const answers = request().peer;
+  answers.isSilent = true;
+  slow.isDiskHung = false;
+  await world.run(400);
+  const dials = () => world.addresses.flatMap(({ port }) => world.net.dialled(port)).length;
+  const count = dials();
+  answers.deliverAgain();
+  await world.run(400);
+  expect([said(damaged, setAside), dials()]).toEqual([false, count]);
+  await says(damaged, setAside);
 });
 
 test("a damaged copy gets no permit while its original answers", async () => {

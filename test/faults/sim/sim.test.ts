@@ -255,6 +255,10 @@ test("damage that a server with rejoin meets while it stops is repaired after it
   await mustPassAgain(144555119435689);
 });
 
+test("seed 36887119250515: a member with a failed store rejoins although it is behind the leader's log", async () => {
+  await mustPass(36887119250515);
+});
+
 test("a client with many dead addresses is back soon after a silence", async () => {
   await mustPassAgain(134535304332719);
 });

@@ -174,6 +174,11 @@ export class MemoryNet implements Net {
     };
   }
 
+  /** The dialling sides of the connections to the port, oldest first. Closed ones are among them. */
+  dialled(port: number): readonly MemorySocket[] {
+    return this.#dialledByPort.get(port) ?? [];
+  }
+
   #takeDialled(port: number): MemorySocket[] {
     const sockets = this.#dialledByPort.get(port) ?? [];
     this.#dialledByPort.delete(port);
