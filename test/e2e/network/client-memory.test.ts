@@ -99,7 +99,10 @@ test("a small write does not keep the memory of the large request that arrived w
     while (stranger!.received === heard && !stranger!.isClosed) await Bun.sleep(1);
   }
   const after = await live();
-  for (const index of [0, 2]) cluster.restart(index);
+  // Server 2 never campaigns, but would vote for server 0 until it has the writes. That election would drop them.
+  cluster.restart(2);
+  await cluster.awaitEqual(hangMs, [leader, 2]);
+  cluster.restart(0);
   await cluster.awaitEqual();
   process.stdout.write(`800 small writes with 160 MiB around them: ${before} MiB before, ${after} after\n`);
   expect(after - before).toBeLessThan(16);
