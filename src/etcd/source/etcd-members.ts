@@ -6,6 +6,7 @@ import { KvraftError } from "../../lib/error.ts";
 import { otherIdentity, SourceError, tlsFailure } from "../../standby/source.ts";
 import { errors } from "../errors.ts";
 import type { Message } from "../wire/messages.ts";
+import { clusterMinorOf } from "./cluster-version.ts";
 import { answerMsMax, counted, MemberLink, RemoteError } from "./member-link.ts";
 
 /** The pause between two rounds over all members. An election takes about a second. */
@@ -149,11 +150,11 @@ export class EtcdMembers {
 
 async function greet(link: MemberLink): Promise<void> {
   await link.logIn();
-  const { header, version, isLearner } = await link.call("Status", {});
+  const { header, isLearner } = await link.call("Status", {});
   if (isLearner) throw new RemoteError({ kind: "unsent", text: "it is a learner" });
   link.clusterId = hexOf(header?.clusterId ?? 0n);
-  link.version = version;
   await newestRevision(link);
+  await clusterMinorOf(link);
 }
 
 export function hexOf(id: bigint): string {

@@ -3,15 +3,17 @@ import type { PlainRow } from "../../kv/history/state-change.ts";
 import { encodeUserRow, keyOfUserRow, type UserRow, type UsersMeta } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { compareBytes } from "../../lib/bytes.ts";
-import { code } from "../errors.ts";
+import { clusterMinorOf } from "./cluster-version.ts";
 import { firstKey } from "./etcd-members.ts";
 import { answerMsMax, type MemberLink, RemoteError } from "./member-link.ts";
 
 export interface UsersState {
   /** For etcd 3.4, it is false also if users are on and one of them has the name of the standby's certificate. */
   readonly isEnabled: boolean;
-  /** Undefined for etcd 3.4, which does not tell it. */
+  /** Undefined if etcd cannot be asked for it. */
   readonly stamp: number | undefined;
+  /** How many entries the question has added to etcd's log. */
+  readonly entries: number;
 }
 
 export interface SnapshotUsers {
@@ -24,14 +26,21 @@ export function usersStamp(authRevision: number, isEnabled: boolean): number {
   return 2 * (authRevision % 2 ** 50) + Number(isEnabled);
 }
 
+/**
+ * A member of 3.4 panics at AuthStatus. A cluster of 3.5 can go back to 3.4 without notice, and a member that has been away
+ * for that would find the entry later. But etcd supports that only without users, and then authentication is disabled.
+ */
 export async function usersStateOf(link: MemberLink): Promise<UsersState> {
-  try {
-    const { enabled, authRevision } = await link.call("AuthStatus", {});
-    return { isEnabled: enabled, stamp: usersStamp(Number(authRevision), enabled) };
-  } catch (error) {
-    if (!(error instanceof RemoteError) || error.code !== code.unimplemented) throw error;
-  }
-  return { isEnabled: await refusesStrangers(link), stamp: undefined };
+  const minor = await clusterMinorOf(link);
+  if (minor < 5) return { isEnabled: await refusesStrangers(link), stamp: undefined, entries: 0 };
+  if (minor === 5 && (await link.call("UserList", {})).users.length === 0)
+    return { isEnabled: false, stamp: undefined, entries: 1 };
+  const { enabled, authRevision } = await link.call("AuthStatus", {});
+  return {
+    isEnabled: enabled,
+    stamp: usersStamp(Number(authRevision), enabled),
+    entries: minor === 5 ? 2 : 1,
+  };
 }
 
 async function refusesStrangers(link: MemberLink): Promise<boolean> {

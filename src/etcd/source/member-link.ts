@@ -7,31 +7,17 @@ import { DecodeError } from "../../lib/codec.ts";
 import { code, errors } from "../errors.ts";
 import { decode } from "../wire/decode.ts";
 import { encode } from "../wire/encode.ts";
-import type { Draft, Message, MessageName } from "../wire/messages.ts";
+import type { Draft } from "../wire/messages.ts";
+import {
+  minorOf,
+  oldestMinor,
+  type RemoteMethod,
+  type RemoteRequest,
+  type RemoteResponse,
+  remoteMethods,
+} from "./remote-methods.ts";
 
-/** The methods that a standby calls, each with its service, its request and its response. */
-const remoteMethods = {
-  Range: ["KV", "RangeRequest", "RangeResponse"],
-  Put: ["KV", "PutRequest", "PutResponse"],
-  DeleteRange: ["KV", "DeleteRangeRequest", "DeleteRangeResponse"],
-  Txn: ["KV", "TxnRequest", "TxnResponse"],
-  Compact: ["KV", "CompactionRequest", "Done"],
-  Watch: ["Watch", "WatchRequest", "WatchResponse"],
-  LeaseGrant: ["Lease", "LeaseGrantRequest", "LeaseGrantResponse"],
-  LeaseRevoke: ["Lease", "LeaseRevokeRequest", "Done"],
-  LeaseKeepAlive: ["Lease", "LeaseKeepAliveRequest", "LeaseKeepAliveResponse"],
-  LeaseTimeToLive: ["Lease", "LeaseTimeToLiveRequest", "LeaseTimeToLiveResponse"],
-  LeaseLeases: ["Lease", "Nothing", "LeaseLeasesResponse"],
-  Authenticate: ["Auth", "AuthenticateRequest", "AuthenticateResponse"],
-  AuthStatus: ["Auth", "Nothing", "AuthStatusResponse"],
-  Status: ["Maintenance", "Nothing", "StatusResponse"],
-  Alarm: ["Maintenance", "AlarmRequest", "AlarmResponse"],
-  Snapshot: ["Maintenance", "Nothing", "SnapshotResponse"],
-} as const satisfies Record<string, readonly [string, MessageName, MessageName]>;
-
-export type RemoteMethod = keyof typeof remoteMethods;
-export type RemoteRequest<Method extends RemoteMethod> = Draft<(typeof remoteMethods)[Method][1]>;
-export type RemoteResponse<Method extends RemoteMethod> = Message<(typeof remoteMethods)[Method][2]>;
+export type { RemoteMethod, RemoteRequest, RemoteResponse };
 
 /** A member that needs longer for a small call is taken to be away. */
 export const answerMsMax = 3_000;
@@ -95,6 +81,8 @@ export class MemberLink {
   /** Both are known after the first calls. */
   clusterId = "";
   version = "";
+  /** What `clusterMinorOf` has found last. */
+  clusterMinor = oldestMinor;
   /** Whether new calls should go to another link. */
   isRetired = false;
   readonly #address: Address;
@@ -140,6 +128,11 @@ export class MemberLink {
     metadata: GrpcMetadata,
     timeoutMs: number,
   ): Promise<RemoteResponse<Method>> {
+    const { since, isLogged } = remoteMethods[method];
+    if (since > (isLogged ? this.clusterMinor : minorOf(this.version))) {
+      const text = `${method} needs etcd 3.${since} on ${isLogged ? "all members" : "this member"}`;
+      return Promise.reject(new RemoteError({ kind: "status", code: code.unimplemented, text }));
+    }
     const { promise, resolve, reject } = Promise.withResolvers<RemoteResponse<Method>>();
     let response: Bytes | undefined;
     const ended = (end: GrpcEnd): void => {
@@ -171,7 +164,7 @@ export class MemberLink {
   }
 
   /** Uses a connection of its own, so that much data delays no call. */
-  stream<Method extends RemoteMethod>(
+  stream<Method extends "Watch" | "Snapshot">(
     method: Method,
     request: RemoteRequest<Method>,
     message: (bytes: Bytes) => void,
@@ -232,7 +225,7 @@ function start<Method extends RemoteMethod>(
   metadata: GrpcMetadata,
   handler: Parameters<GrpcChannel["call"]>[3],
 ): GrpcExchange {
-  const [service, input] = remoteMethods[method];
+  const { service, input } = remoteMethods[method];
   const bytes = input === "Nothing" ? emptyBytes : encode(input, request as Draft<typeof input>);
   return channel.call(`/etcdserverpb.${service}/${method}`, metadata, bytes, handler);
 }
@@ -243,7 +236,7 @@ export function responseOf<Method extends RemoteMethod>(
 ): RemoteResponse<Method> {
   try {
     if (bytes === undefined) throw new DecodeError("there is none");
-    return decode(remoteMethods[method][2], bytes) as RemoteResponse<Method>;
+    return decode(remoteMethods[method].output, bytes) as RemoteResponse<Method>;
   } catch (error) {
     throw error instanceof DecodeError ? unreadable(error) : error;
   }

@@ -63,7 +63,7 @@ export class Surveys {
   /** The users that were told last. The standby may not have applied them yet. */
   #users: readonly UserRow[] | undefined;
   #usersStamp: number | undefined;
-  /** Asking for the stamp makes an entry in etcd's log. While that is the last one, the users cannot have changed. */
+  /** Asking for the users makes entries in etcd's log. While those are the last ones, the users cannot have changed. */
   #askedIndex: number | undefined;
 
   constructor(owner: SurveyOwner, { clusterId, position }: FeedStart, reader: FeedReader, sink: UsersSink) {
@@ -111,9 +111,9 @@ export class Surveys {
     index: number,
     newFences: readonly string[],
   ): Promise<UsersNews | undefined> {
-    if (index === this.#askedIndex) return undefined;
-    const { isEnabled, stamp } = await this.#ask(usersStateOf);
-    this.#askedIndex = stamp === undefined ? undefined : index + 1;
+    if (index === this.#askedIndex && newFences.length === 0) return undefined;
+    const { isEnabled, stamp, entries } = await this.#ask(usersStateOf);
+    this.#askedIndex = index + entries;
     const isTurnedOn = isEnabled && !metaOf(before).isEnabled;
     const isDue = stamp === undefined ? isTurnedOn || newFences.length > 0 : stamp !== this.#usersStamp;
     if (!isDue) return undefined;

@@ -164,8 +164,9 @@ for (const version of [undefined, "debian", ...olderReleases]) {
     await until("the compaction is known", () => copy.current.compactRevision === Number(header.revision));
     const leases = { "0000000000000001": 100_000, fffffffffffffffe: 200_000 };
     await until("the leases are known", () => Bun.deepEquals(Object.fromEntries(copy.leases), leases));
-    const reads = ["Range", "Status", "Snapshot", "Watch", "AuthStatus", "LeaseLeases", "LeaseTimeToLive"];
-    expect(new Set(copy.calls)).toEqual(new Set(reads));
+    const reads = ["Range", "Status", "Snapshot", "Watch", "LeaseLeases", "LeaseTimeToLive"];
+    const ofUsers = { debian: [], "3.5.37": ["Downgrade", "UserList"] }[version] ?? ["AuthStatus"];
+    expect(new Set(copy.calls)).toEqual(new Set([...reads, ...ofUsers]));
 
     await client.call("LeaseRevoke", { ID: 1 });
     await client.call("LeaseGrant", { ID: 1, TTL: 111 });

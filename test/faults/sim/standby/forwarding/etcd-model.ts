@@ -23,6 +23,11 @@ export class EtcdModel {
   readonly address = { host: this.name, port: 2379 };
   readonly fences = new Set<bigint>();
   revision = 1;
+  /** The version of this member, and the minor version of its cluster. */
+  version = "3.6.0";
+  clusterMinor = 6;
+  /** What Status tells of the database. A standby chooses by them whether a backlog comes from a watch or a snapshot. */
+  sizes = { dbSize: 0, dbSizeInUse: 0 };
   /** For so long, a call may wait before it has its effect, and an event before it is sent. */
   delayMsMax = 1;
   process: SimProcess | undefined;
@@ -209,12 +214,33 @@ export class EtcdModel {
   }
 
   AuthStatus() {
+    if (this.clusterMinor < 5) this.#world.fail("no call makes a member of etcd 3.4 panic, not AuthStatus");
+    this.#index++;
     return { authRevision: 0 };
+  }
+
+  UserList() {
+    this.#index++;
+    return { users: [] };
+  }
+
+  RoleList() {
+    this.#index++;
+    return { roles: [] };
+  }
+
+  Downgrade({ action, version }) {
+    if (action !== 0) this.#world.fail("a standby only validates a downgrade");
+    if (version === `3.${this.clusterMinor - 1}.0`) return {};
+    throw new EtcdError(code.invalidArgument, "etcdserver: invalid downgrade target version");
   }
 
   Status() {
     const problems = Array.from(this.fences, (id) => `memberID:${id} alarm:CORRUPT`);
-    return { version: "3.6.0", raftAppliedIndex: this.#index, raftTerm: this.#term, errors: problems };
+    const { version, clusterMinor, sizes } = this;
+    const storageVersion = clusterMinor >= 6 ? `3.${clusterMinor}.0` : "";
+    const raft = { raftAppliedIndex: this.#index, raftTerm: this.#term };
+    return { version, storageVersion, ...sizes, ...raft, errors: problems };
   }
 
   Alarm({ action, memberID }) {
@@ -236,15 +262,21 @@ export class EtcdModel {
     };
     const bolt = new BoltWriter({ write });
     const hex = (number) => Buffer.from(leaseOf(BigInt(number)), "hex");
+    const live = new Set([...this.#keysAt(this.#compacted).values()]);
     for (const [at, { type, kv }] of this.#events.entries())
-      bolt.add(
-        Buffer.concat([hex(kv.modRevision), Buffer.from("_"), hex(at), Buffer.from(type === 0 ? "" : "t")]),
-        encode("KeyValue", type === 0 ? kv : { key: kv.key }),
-      );
+      if (kv.modRevision >= this.#compacted || live.has(kv))
+        bolt.add(
+          Buffer.concat([hex(kv.modRevision), Buffer.from("_"), hex(at), Buffer.from(type === 0 ? "" : "t")]),
+          encode("KeyValue", type === 0 ? kv : { key: kv.key }),
+        );
     bolt.endBucket("key");
     for (const [ID, { TTL }] of [...this.#leases].sort(([a], [b]) => Number(a - b)))
       bolt.add(hex(ID), encode("StoredLease", { ID, TTL }));
-    for (const name of ["lease", "meta"]) bolt.endBucket(name);
+    bolt.endBucket("lease");
+    if (this.#compacted > 0)
+      for (const name of ["finishedCompactRev", "scheduledCompactRev"])
+        bolt.add(Buffer.from(name), Buffer.concat([hex(this.#compacted), Buffer.from("_"), hex(0)]));
+    bolt.endBucket("meta");
     bolt.finish();
     return { blob: Buffer.concat([file, Bun.SHA256.hash(file)]) };
   }
