@@ -27,7 +27,7 @@ export class EtcdPort {
     services.atChange(() => this.#goAway());
     const calls = new Calls(host);
     this.#calls = calls;
-    calls.readiness.atFence(() => {
+    calls.readiness.atRefusal(() => {
       this.#goAway();
       calls.endLongLived();
     });

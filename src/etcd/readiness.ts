@@ -1,47 +1,57 @@
+import type { LogLevel } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import { roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { EtcdHost, PortMonitor } from "../service/port-host.ts";
+import { forwards } from "./forward/forwarded-call.ts";
+import { ForwardingHealth } from "./forward/forwarding-health.ts";
 
 const checkEveryMs = 20;
+const forwardingCheckEveryMs = 250;
 /** A member that is ready otherwise waits at most this many ms for the list of members to name its URL. */
 const publishMsMax = 3_000;
 
 /**
  * Whether the present node has been ready once. etcd's clients send calls to every member that completes a handshake, so
- * the port completes none before, and none while the cluster is fenced. A member that loses its quorum later keeps
+ * the port completes none before, and none while it has a `refusal`. A member that loses its quorum later keeps
  * serving what needs none.
  */
 export class Readiness {
   readonly #host: EtcdHost;
-  readonly #atFence: (() => void)[] = [];
+  readonly #forwarding: ForwardingHealth;
+  readonly #atRefusal: (() => void)[] = [];
   readonly #waiting = new Set<() => void>();
   #hasBeenReady = false;
   #isStopped = false;
   #healthyAtMs: number | undefined;
   #timer: Timer | undefined;
+  #told: string | undefined;
+  #stopWatching: (() => void) | undefined;
 
   constructor(host: EtcdHost) {
     this.#host = host;
+    this.#forwarding = new ForwardingHealth(host);
+    host.monitor.forwarding = this.#forwarding;
   }
 
   start(): void {
     this.#host.services.atChange(() => {
       this.#hasBeenReady = false;
-      this.#healthyAtMs = undefined;
-      this.#checkLater();
+      this.#stopWatching?.();
+      this.#healthyAtMs = this.#stopWatching = this.#told = undefined;
+      this.#checkLater(checkEveryMs);
     });
-    this.#checkLater();
+    this.#checkLater(checkEveryMs);
   }
 
-  /** Calls `run` when a cluster that was ready is fenced. */
-  atFence(run: () => void): void {
-    this.#atFence.push(run);
+  /** Calls `run` when a member that was ready gets a `refusal`. */
+  atRefusal(run: () => void): void {
+    this.#atRefusal.push(run);
   }
 
-  /** The answer to all calls while the cluster is fenced. */
-  get fence(): string | undefined {
+  /** The answer to all calls while the cluster is fenced, or while the member should forward and cannot. */
+  get refusal(): string | undefined {
     const record = this.#host.services.member?.standby.record;
-    return record?.role === "fenced" ? roleRefusalOf(record).text : undefined;
+    return record?.role === "fenced" ? roleRefusalOf(record).text : this.#forwarding.problem;
   }
 
   stop(): void {
@@ -51,7 +61,7 @@ export class Readiness {
   }
 
   get isReady(): boolean {
-    if (this.fence !== undefined) return false;
+    if (this.refusal !== undefined) return false;
     this.#hasBeenReady ||= !this.#isStopped && this.#isReadyNow();
     return this.#hasBeenReady;
   }
@@ -60,8 +70,6 @@ export class Readiness {
   checks(kind: "live" | "ready"): ReturnType<PortMonitor["checks"]> {
     const checks = this.#host.monitor.checks(kind);
     if (kind === "live" || this.isReady || checks.some(({ isOk }) => !isOk)) return checks;
-    if (this.fence !== undefined)
-      return [...checks, { name: "role", isOk: false, reason: "This cluster is fenced" }];
     return [
       ...checks,
       { name: "published", isOk: false, reason: "The list of members does not name this port yet" },
@@ -81,7 +89,7 @@ export class Readiness {
       this.#waiting.delete(wake);
       timer?.cancel();
     }
-    return this.#hasBeenReady && this.fence === undefined;
+    return this.#hasBeenReady && this.refusal === undefined;
   }
 
   #isReadyNow(): boolean {
@@ -95,23 +103,36 @@ export class Readiness {
     return own?.etcdUrl === address.etcdUrl || nowMs - this.#healthyAtMs >= publishMsMax;
   }
 
-  #awaitFence(): void {
-    const forget = this.#host.services.parts.standby.atChange(() => {
-      if (this.fence === undefined) return;
-      forget();
-      for (const run of this.#atFence) run();
-      this.#checkLater();
-    });
-  }
-
-  #checkLater(): void {
+  /** A change of the role counts at once. All else that ends forwarding is found by the timer. */
+  #check(): void {
     this.#timer?.cancel();
     if (this.#isStopped) return;
-    this.#timer = this.#host.env.clock.after(checkEveryMs, () => {
-      if (!this.isReady) return this.#checkLater();
-      this.#host.log("info", "ready to serve client requests");
-      this.#awaitFence();
-      for (const wake of this.#waiting) wake();
-    });
+    this.#forwarding.tick();
+    const { refusal } = this;
+    if (refusal !== undefined) this.#refuse(refusal);
+    if (!this.isReady) return this.#checkLater(checkEveryMs);
+    this.#tell("info", "ready to serve client requests");
+    this.#stopWatching ??= this.#host.services.parts.standby.atChange(() => this.#check());
+    for (const wake of this.#waiting) wake();
+    if (forwards({ host: this.#host })) this.#checkLater(forwardingCheckEveryMs);
+  }
+
+  #refuse(refusal: string): void {
+    // The refusal of a member that is still starting may be about to end.
+    if (this.#hasBeenReady || this.#host.monitor.isWorking)
+      this.#tell("warn", `takes no clients of etcd's API: ${refusal}`);
+    if (!this.#hasBeenReady) return;
+    this.#hasBeenReady = false;
+    for (const run of this.#atRefusal) run();
+  }
+
+  #tell(level: LogLevel, line: string): void {
+    if (line !== this.#told) this.#host.log(level, line);
+    this.#told = line;
+  }
+
+  #checkLater(ms: number): void {
+    this.#timer?.cancel();
+    if (!this.#isStopped) this.#timer = this.#host.env.clock.after(ms, () => this.#check());
   }
 }

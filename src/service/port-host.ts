@@ -37,8 +37,22 @@ export interface PortMonitor {
   checks(
     kind: "live" | "ready",
   ): readonly { readonly name: string; readonly isOk: boolean; readonly reason: string }[];
+  readonly isWorking: boolean;
   etcdCalls: readonly CallCounts[];
+  forwarding: ForwardingReport | undefined;
   summary(): RequestSummary;
   portOpened(name: string, port: { readonly connectionCount: number }): void;
   portAnswered(name: string, code: number): void;
+}
+
+/** What the etcd port knows about the source of a standby that forwards. */
+export interface ForwardingReport {
+  /** Why clients must go elsewhere. Probes show the text without a login, so it names no key and no file. */
+  readonly problem: string | undefined;
+  readonly alarms: readonly SourceAlarm[];
+}
+
+export interface SourceAlarm {
+  readonly memberID: bigint;
+  readonly name: "NOSPACE" | "CORRUPT";
 }

@@ -33,7 +33,7 @@ export async function notifySystemd(
     },
     () => {},
   );
-  const isReady = (): boolean => server?.monitor.checks("ready").every(({ isOk }) => isOk) === true;
+  const isReady = (): boolean => server?.monitor.isWorking === true;
   const send = senderTo(path);
   try {
     for (let waitedMs = 0; notifyWhen === "ready" && !isReady(); waitedMs += checkEveryMs) {

@@ -7,7 +7,9 @@ import { ByteWriter } from "../../lib/codec.ts";
 import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { EtcdHost } from "../../service/port-host.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
-import { code, errors, ownError } from "../errors.ts";
+import { code, type EtcdError, errors, ownError } from "../errors.ts";
+import { forwards } from "../forward/forwarded-call.ts";
+import { forwardAlarmList } from "../forward/forwarding.ts";
 import { openQuery } from "../kv/range.ts";
 import { numberOf } from "../kv/translation.ts";
 import { sendSnapshot } from "../snapshot/snapshot-method.ts";
@@ -46,6 +48,8 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     mayWait: true,
     async answer(call) {
       await permit(call, { type: "compact" });
+      // Each member of etcd must be defragmented by itself, and stops serving meanwhile.
+      if (forwards(call)) throw onlyAtEtcd(call, "defragment etcd", "defrag --cluster");
       if (call.db.knowsLeader) await awaitApplied(call);
       const problem = await new Promise<string | undefined>((done) =>
         call.host.services.parts.quota.reclaim(done),
@@ -126,6 +130,9 @@ async function status(call: GrpcCall): Promise<Draft<"StatusResponse">> {
     errors: [
       ...(leader === undefined ? [errors.noLeader.message] : []),
       ...(quota.isExceeded ? [`memberID:${id} alarm:NOSPACE`] : []),
+      ...(call.host.monitor.forwarding?.alarms ?? []).map(
+        ({ memberID, name }) => `memberID:${memberID} alarm:${name}`,
+      ),
     ],
     downgradeInfo: {},
   };
@@ -137,6 +144,9 @@ async function alarm(
   { action, memberID, alarm: kind }: Message<"AlarmRequest">,
 ): Promise<Draft<"AlarmResponse">> {
   await permit(call, { type: action === getAlarms ? "status" : "compact" });
+  // In etcd 3.4 and 3.5, a change of any alarm can lift the fence of a promotion.
+  if (action !== getAlarms && forwards(call))
+    throw onlyAtEtcd(call, "change the alarms of etcd", "alarm disarm");
   if (action !== getAlarms && action !== deactivate)
     throw ownError(
       code.unimplemented,
@@ -144,11 +154,22 @@ async function alarm(
     );
   const full = kind === anyAlarm || kind === noSpace ? await membersOverQuota(call.host) : [];
   const header = call.header(call.db.appliedRevision);
-  if (action === getAlarms) return { header, alarms: full.map((id) => ({ memberID: id, alarm: noSpace })) };
+  if (action === getAlarms) {
+    const ofEtcd = (forwards(call) && (await forwardAlarmList(call))) || [];
+    return { header, alarms: [...ofEtcd, ...full.map((id) => ({ memberID: id, alarm: noSpace }))] };
+  }
   if (kind !== noSpace || !full.includes(memberID)) return { header };
   throw ownError(
     code.failedPrecondition,
     `the alarm ends by itself when the member is within its quota; ${worded(advice.raiseQuota, call.host.dialect)}`,
+  );
+}
+
+function onlyAtEtcd({ host }: GrpcCall, action: string, command: string): EtcdError {
+  const { of } = host.services.parts.standby.settings!;
+  return ownError(
+    code.failedPrecondition,
+    `cannot ${action} through its standby; send the call to etcd itself, as in "etcdctl --endpoints ${of} ${command}"`,
   );
 }
 

@@ -1,10 +1,9 @@
-import type { RoleRecord } from "../../kv/standby/role-record.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import { ownSource } from "../../service/caller.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import type { MemberServices } from "../../service/services.ts";
-import { SourceError } from "../../standby/source.ts";
+import { SourceError, stateOrFailureOf } from "../../standby/source.ts";
 import type { GrpcCall } from "../call.ts";
 import { code, EtcdError, errors, ownError } from "../errors.ts";
 import { revisionOf } from "../source/etcd-members.ts";
@@ -17,29 +16,22 @@ import {
   type RemoteRequest,
   type RemoteResponse,
 } from "../source/member-link.ts";
+import { foreignAlarmsOf } from "./alarms.ts";
+import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./preconditions.ts";
 
 const retryMs = 50;
+/** Nobody frees space in etcd and disarms its alarm NOSPACE sooner after the write that has raised it. */
+const disarmMsMin = 1_000;
 /** etcd's own gateway marks its calls like this. etcd then takes no user from the certificate, and logs a warning. */
 const withoutCertificateUser = { "grpcgateway-accept": "application/grpc" };
 
-const moveAtPromotion = "Let the clients use etcd until the promotion";
-const usersAreOn = ownError(
-  code.failedPrecondition,
-  `This standby forwards nothing while etcd has users on, because etcd would not know the caller. ${moveAtPromotion}`,
-);
-const tooOld = ownError(
-  code.failedPrecondition,
-  `This standby forwards nothing to etcd 3.4, which does not tell whether it has users on. ${moveAtPromotion}`,
-);
+const usersAreOn = ownError(code.failedPrecondition, usersAreOnText);
+const tooOld = ownError(code.failedPrecondition, tooOldText);
 
-/** Whether the standby of this call passes writes to etcd now. */
-export function forwards({ host }: GrpcCall): boolean {
+/** Whether this member passes writes to etcd now. */
+export function forwards({ host }: Pick<GrpcCall, "host">): boolean {
   const standby = host.services.member?.standby;
   return standby?.settings?.forward === true && followsEtcd(standby.record);
-}
-
-function followsEtcd({ role, other }: RoleRecord): boolean {
-  return role === "following" && other!.kind === "etcd";
 }
 
 /**
@@ -70,14 +62,15 @@ export class ForwardedCall {
     request: RemoteRequest<Method>,
   ): Promise<RemoteResponse<Method> | undefined> {
     for (let link = await this.#link(); link !== undefined; link = await this.#link()) {
-      const had = this.#member.db.appliedRevision;
+      const [had, sentMs] = [this.#member.db.appliedRevision, this.#call.clock.monotonicMs()];
       try {
         const response = await link.send(method, request, this.#metadataFor(link), this.#leftMs);
         await this.#reach(revisionOf(response), had);
         return response;
       } catch (error) {
         if (!(error instanceof RemoteError)) throw error;
-        if (error.code === code.dataLoss) await this.#outlastFence(error);
+        if (error.code === code.dataLoss || (await this.#isSpaceAlarmOfFence(error, sentMs)))
+          await this.#outlastFence(error);
         else if (error.isUnsent) this.#leave(link, error);
         else if (error.isAway) throw this.#unknown(error);
         else throw refusalOf(error);
@@ -128,12 +121,11 @@ export class ForwardedCall {
       const { other, trouble } = standby.record;
       if (this.#caller.isGone) throw errors.canceled;
       if (users.meta.isEnabled) throw usersAreOn;
-      if (trouble !== undefined && trouble.kind !== "unreachable")
-        throw ownError(code.failedPrecondition, trouble.text);
+      if (hasHalted(standby.record)) throw ownError(code.failedPrecondition, trouble!.text);
       if (this.#leftMs <= 0) throw this.#obstacle;
       const { link } = members;
       if (link?.clusterId === other!.clusterId && db.knowsLeader) {
-        if (link.version.startsWith("3.4.")) throw tooOld;
+        if (isTooOld(link)) throw tooOld;
         return link;
       }
       if (tries > 0) await this.#untilChange(undefined, retryMs);
@@ -186,6 +178,20 @@ export class ForwardedCall {
       "CommitTimeout",
       `etcd has done the write at revision ${revision}, which this member lacks`,
     );
+  }
+
+  /**
+   * Below 3.6, a fence begins with the alarm NOSPACE. etcd gives the same error for the write that exceeds its quota,
+   * although it has applied that write. But it then raises an alarm of its own before it answers.
+   */
+  async #isSpaceAlarmOfFence({ message }: RemoteError, sentMs: number): Promise<boolean> {
+    if (message !== errors.noSpace.message) return false;
+    const { standby } = this.#member;
+    await this.#catchUp();
+    if (standby.record.attempt === undefined && standby.record.withdrawn.length === 0) return false;
+    const state = await stateOrFailureOf(this.#source);
+    if (state instanceof SourceError || this.#call.clock.monotonicMs() - sentMs > disarmMsMin) return false;
+    return foreignAlarmsOf(state, standby.record).every(({ name }) => name !== "NOSPACE");
   }
 
   /** Returns when the write should be tried again, here or there. Throws if the alarm is not a fence of this standby. */

@@ -13,8 +13,10 @@ import type { GrpcCall } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";
 import { idOf } from "../kv/translation.ts";
 import { firstKey, revisionOf } from "../source/etcd-members.ts";
+import { alarmAction } from "../source/etcd-state.ts";
 import type { RemoteMethod, RemoteRequest, RemoteResponse } from "../source/member-link.ts";
 import type { Draft, Message } from "../wire/messages.ts";
+import { isOwnAlarm } from "./alarms.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 
 type Forwarded<Method extends RemoteMethod> = Omit<RemoteResponse<Method>, "header"> & Draft<"Done">;
@@ -69,6 +71,13 @@ export async function refuseCompacted(
       (error.code === code.failedPrecondition || error.message === errors.futureRevision.message);
     if (!isLocal) throw error;
   }
+}
+
+/** Returns the alarms that etcd has now. */
+export async function forwardAlarmList(call: GrpcCall): Promise<Message<"AlarmMember">[] | undefined> {
+  const response = await new ForwardedCall(call).ask("Alarm", { action: alarmAction.get });
+  const { record } = call.host.services.parts.standby;
+  return response?.alarms.filter(({ memberID }) => !isOwnAlarm(memberID, record));
 }
 
 /** The outcome of a write to the queue of a lock. `created` belongs to its last operation, if that reads a key. */

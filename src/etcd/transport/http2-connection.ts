@@ -118,7 +118,7 @@ export class Http2Connection implements SessionHandler, GrpcConnection, Consumer
     if (!headers.get("content-type")?.startsWith("application/grpc"))
       return new PlainStream(this, stream, headers);
     if (this.calls.readiness.isReady) return new GrpcStream(this, stream, headers);
-    // The member has begun a repair, or is fenced. gRPC repeats a refused call elsewhere, also a write.
+    // The member has begun a repair, or has a refusal. gRPC repeats a refused call elsewhere, also a write.
     return void stream.reset(errorCode.refusedStream);
   }
 

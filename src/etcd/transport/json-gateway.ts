@@ -34,8 +34,8 @@ export async function answerJson(
   } catch (error) {
     return errorResponse(new EtcdError(code.invalidArgument, messageOf(error).slice(0, 500)));
   }
-  const { fence } = calls.readiness;
-  if (fence !== undefined) return errorResponse(ownError(code.unavailable, fence));
+  const { refusal } = calls.readiness;
+  if (refusal !== undefined) return errorResponse(ownError(code.unavailable, refusal));
   if (!(await calls.readiness.wait(request.signal, timeoutMsMax))) return errorResponse(errors.timedOut);
   const transport = new JsonTransport(calls, method, request);
   const { call } = transport;

@@ -47,12 +47,15 @@ async function metrics(
 }
 
 async function health({ host, readiness }: Probed, query: URLSearchParams): Promise<HttpResponse> {
-  const failed = readiness
-    .checks(query.get("serializable") === "true" ? "live" : "ready")
-    .find(({ isOk }) => !isOk);
-  const hasAlarm = !query.getAll("exclude").includes("NOSPACE") && (await isFull(host));
+  const kind = query.get("serializable") === "true" ? "live" : "ready";
+  const failed = readiness.checks(kind).find(({ isOk }) => !isOk);
+  // A restart of this member cures no alarm of its source.
+  const alarms = kind === "live" ? [] : (host.monitor.forwarding?.alarms ?? []).map(({ name }) => name);
+  const excluded = query.getAll("exclude");
+  if (!excluded.includes("NOSPACE") && (await isFull(host))) alarms.push("NOSPACE");
+  const alarm = alarms.find((name) => !excluded.includes(name));
   const lacksLeader = host.dialect !== undefined && failed?.name === "leader";
-  const reason = hasAlarm ? "ALARM NOSPACE" : lacksLeader ? "RAFT NO LEADER" : (failed?.reason ?? "");
+  const reason = alarm ? `ALARM ${alarm}` : lacksLeader ? "RAFT NO LEADER" : (failed?.reason ?? "");
   return jsonResponse({ health: `${reason === ""}`, reason }, reason === "" ? 200 : 503);
 }
 

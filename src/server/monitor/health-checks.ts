@@ -44,14 +44,17 @@ export function readyChecks(
   isStopping: boolean,
   timings: Timings,
   rejoinProblem?: string,
+  forwardingProblem?: string,
 ): HealthCheck[] {
   const unformed = "This server is no member of a cluster yet";
+  const isFenced = node?.replica.machine.role.role === "fenced";
   return [
     check("running", isStopping ? "This server is stopping" : ""),
     check("member", rejoinProblem ?? (node === undefined ? unformed : "")),
     check("leader", node === undefined ? unformed : leaderProblemOf(node.replica)),
     check("caught-up", node === undefined ? unformed : ageProblemOf(node.replica, timings)),
     ...stallParts.map((part) => check(part, node?.stalls.problemOf(part) ?? "")),
+    check("role", isFenced ? "This cluster is fenced" : (forwardingProblem ?? "")),
   ];
 }
 

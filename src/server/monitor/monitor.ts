@@ -3,6 +3,7 @@ import type { Env } from "../../env/env.ts";
 import type { ProcessUsage } from "../../env/process-usage.ts";
 import type { BackupStatus } from "../../lib/backup-status.ts";
 import type { CallCounts } from "../../service/call-counts.ts";
+import type { ForwardingReport } from "../../service/port-host.ts";
 import { type RequestSummary, summaryOf } from "../../service/request-summary.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
@@ -35,6 +36,8 @@ export class Monitor {
   backups: { readonly status: BackupStatus } | undefined;
   /** Set by the etcd port. */
   etcdCalls: readonly CallCounts[] = [];
+  /** Set by the etcd port. */
+  forwarding: ForwardingReport | undefined;
   readonly #options: MonitorOptions;
   readonly #responses: Record<SidePortName, Record<number, number>> = { http: { 200: 0 }, etcd: { 0: 0 } };
   readonly #openPorts = new Map<SidePortName, { readonly connectionCount: number }>();
@@ -85,7 +88,12 @@ export class Monitor {
     const node = this.#checkedNode();
     return kind === "live"
       ? liveChecks(node)
-      : readyChecks(node, isStopping(), config.timings, rejoinProblem());
+      : readyChecks(node, isStopping(), config.timings, rejoinProblem(), this.forwarding?.problem);
+  }
+
+  /** Whether the server has started and caught up. A fenced or halted one has, although it is not ready. */
+  get isWorking(): boolean {
+    return this.checks("ready").every(({ name, isOk }) => isOk || name === "role");
   }
 
   summary(): RequestSummary {
@@ -141,8 +149,8 @@ export class Monitor {
       scrub && Number(scrub.damage !== undefined),
     );
     // Report the clock offset only if the cluster's wall clock has been set (`wallOffsetMs` is not 0) and is running. That
-    // clock stops while there is no leader. If `isReady` is true, there is a leader.
-    const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;
+    // clock stops while there is no leader. A working member has a leader.
+    const hasTime = this.isWorking && replica !== undefined && replica.machine.wallOffsetMs !== 0;
     const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
     out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);
     const { client, peer, clientsMax } = ports.usage;

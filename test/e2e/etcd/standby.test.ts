@@ -2,6 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvraft } from "../binary.ts";
+import { freePorts } from "../ports.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { planMembers } from "./as-etcd.ts";
 import { GrpcClient, prefix } from "./clients.ts";
@@ -12,7 +13,8 @@ afterAll(cleanUp);
 
 async function startSites(names, hasUsers = false) {
   const [[east], west] = [planMembers(["east"]), planMembers(names)];
-  const source = east.start();
+  const [httpPort] = freePorts(1);
+  const source = east.start({}, { KVRAFT_HTTP_LISTEN: `127.0.0.1:${httpPort}` });
   await source.ready();
   const passwordFile = join(temporaryFolder(), "password");
   writeFileSync(passwordFile, "pw-root");
@@ -25,7 +27,7 @@ async function startSites(names, hasUsers = false) {
   );
   await Promise.all(standbys.map((server) => server.ready()));
   return {
-    ...{ east, west, source },
+    ...{ east, west, source, httpUrl: `http://127.0.0.1:${httpPort}` },
     [Symbol.asyncDispose]: () => Promise.all([source, ...standbys].map((server) => server.kill())),
   };
 }
@@ -61,7 +63,7 @@ test("a standby names its source, and answers all that needs no source while tha
 
 test("a fenced cluster ends its streams, is not ready, and names its successor", async () => {
   await using sites = await startSites(["west"]);
-  const [{ east }, [west]] = [sites, sites.west];
+  const [{ east, httpUrl }, [west]] = [sites, sites.west];
   using old = new GrpcClient(east.address);
   const { ID } = await old.call("LeaseGrant", { TTL: 60 });
   const { key } = await old.call("Lock", { name: "l", lease: ID });
@@ -74,7 +76,7 @@ test("a fenced cluster ends its streams, is not ready, and names its successor",
   expect(await kvraft(["-e", west.address, "standby", "promote", "--yes"])).toMatchObject({ code: 0 });
   for (const { ended } of streams) expect((await ended).code).toBe(14);
 
-  expect((await fetch(`${east.url}/readyz`)).status).toBe(503);
+  for (const url of [east.url, httpUrl]) expect((await fetch(`${url}/readyz`)).status).toBe(503);
   expect((await fetch(`${east.url}/livez`)).status).toBe(200);
   const answer = await fetch(`${east.url}/v3/kv/put`, { method: "POST", body: '{"key":"aw=="}' });
   expect([answer.status, await answer.json()]).toMatchObject([

@@ -1,10 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
-import { connect, createServer } from "node:net";
 import { Cluster } from "../../cluster.ts";
-import { freePorts } from "../../ports.ts";
 import { cleanUp } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { background, goProgram, outputOf, run } from "../programs.ts";
+import { startMovableName } from "./movable-name.ts";
 
 // Goal: etcd's Go client keeps its watch and its lock when a kvraft hands over to its standby.
 
@@ -18,25 +17,14 @@ test("a Go client whose address is led to the new primary keeps its watch and it
     etcd: {},
     settings: { standby: { of: `kvraft://${east.endpoints}` } },
   });
-  // Like a name in DNS, it leads only new connections elsewhere.
-  let target = east;
-  const [port] = freePorts(1);
-  const name = createServer((near) => {
-    const far = connect(Number(new URL(target.etcdUrls[0]).port), "127.0.0.1");
-    for (const [from, to] of [
-      [near, far],
-      [far, near],
-    ])
-      from.on("error", () => to.destroy()).pipe(to);
-  }).listen(port, "127.0.0.1");
-  using _ = { [Symbol.dispose]: () => name.close() };
+  using name = startMovableName(east.etcdUrls[0]);
   const at = (endpoints, words) => [etcdctl, `--endpoints=${endpoints}`, ...words.split(" ")];
-  await using watch = background(at(`127.0.0.1:${port}`, "watch k --rev=1"));
-  await using holder = background(at(`127.0.0.1:${port}`, "lock l --ttl=5"));
+  await using watch = background(at(name.address, "watch k --rev=1"));
+  await using holder = background(at(name.address, "lock l --ttl=5"));
   await outputOf(at(east.etcdUrls, "put k before"));
   await until("both run", () => watch.log().includes("before") && holder.log().includes("l/"));
 
-  target = west;
+  name.target = west.etcdUrls[0];
   expect(await west.cli(["standby", "promote", "--yes"])).toMatchObject({ code: 0 });
   // A client that has both addresses sends nothing to the fenced cluster.
   for (const value of ["a", "b", "c", "d"])

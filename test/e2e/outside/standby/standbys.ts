@@ -65,3 +65,11 @@ export class EtcdStandby extends Cluster {
 export async function recordAt(client, key, fields = {}) {
   return (await client.call("Range", { key, ...fields })).kvs[0];
 }
+
+/** Calls the JSON gateway, which answers also while the member takes no connection of gRPC. `tls` has a client's files. */
+export async function postTo(url, route, request, tls = undefined) {
+  const files = tls && { ca: Bun.file(tls.ca), cert: Bun.file(tls.cert), key: Bun.file(tls.key) };
+  return (
+    await fetch(`${url}/v3/${route}`, { method: "POST", body: JSON.stringify(request), tls: files })
+  ).json();
+}
