@@ -3,12 +3,15 @@ import { code, EtcdError, errors } from "../../../../../src/etcd/errors.ts";
 import { leaseOf } from "../../../../../src/etcd/kv/translation.ts";
 import { methodsByPath } from "../../../../../src/etcd/methods.ts";
 import { BoltWriter } from "../../../../../src/etcd/snapshot/bolt-writer.ts";
+import { alarmAction, corruptAlarm, spaceAlarm } from "../../../../../src/etcd/source/etcd-state.ts";
 import { recordOf } from "../../../../../src/etcd/source/revisions.ts";
 import { decode } from "../../../../../src/etcd/wire/decode.ts";
 import { encode } from "../../../../../src/etcd/wire/encode.ts";
 import { compareBytes, fromUtf8 } from "../../../../../src/lib/bytes.ts";
 import { SimProcess } from "../../sim-process.ts";
 import type { Sites } from "../sites.ts";
+import { EtcdAccounts } from "./etcd-accounts.ts";
+import { EtcdAlarms, etcdMemberId } from "./etcd-alarms.ts";
 import { type Responder, serveGrpc } from "./sim-grpc.ts";
 
 const methods = new Map(
@@ -21,8 +24,14 @@ const writes = ["Put", "DeleteRange", "Txn", "Compact", "LeaseGrant", "LeaseRevo
 export class EtcdModel {
   readonly name = "etcd";
   readonly address = { host: this.name, port: 2379 };
-  readonly fences = new Set<bigint>();
+  readonly alarms = new EtcdAlarms(() => this.clusterMinor < 6);
+  readonly fences = this.alarms.corrupt;
   revision = 1;
+  compacted = 0;
+  /** Whether the next put exceeds the quota. */
+  isFull = false;
+  /** Whether an operator has broken the fence, so that etcd may take writes beside the new primary. */
+  isDisarmed = false;
   /** The version of this member, and the minor version of its cluster. */
   version = "3.6.0";
   clusterMinor = 6;
@@ -32,18 +41,28 @@ export class EtcdModel {
   delayMsMax = 1;
   process: SimProcess | undefined;
   readonly #world: Sites;
+  readonly #accounts = new EtcdAccounts();
   readonly #keys = new Map();
   readonly #events = [];
   readonly #leases = new Map<bigint, { TTL: number; deadlineMs: number }>();
   #watches = [];
   /** The events of the call that is being applied. */
   #made = [];
-  #compacted = 0;
   #index = 1;
   #term = 0;
 
   constructor(world: Sites) {
     this.#world = world;
+  }
+
+  runVersion(minor: number): void {
+    [this.version, this.clusterMinor] = [`3.${minor}.0`, minor];
+  }
+
+  changeUsers(change: (accounts: EtcdAccounts) => void): void {
+    change(this.#accounts);
+    this.#accounts.revision++;
+    this.#index++;
   }
 
   start(): void {
@@ -52,11 +71,12 @@ export class EtcdModel {
     const process = new SimProcess(timeline, { name: this.name });
     [this.process, this.#watches] = [process, []];
     this.#term++;
+    this.alarms.restore();
     for (const id of this.#leases.keys()) this.#renew(id);
     serveGrpc(net.of(process, this.name), this.address, (...call) => this.#later(() => this.#serve(...call)));
     const expire = () => {
       for (const [ID, { deadlineMs }] of this.#leases)
-        if (deadlineMs <= timeline.nowMs && this.fences.size === 0) this.#apply("LeaseRevoke", { ID });
+        if (deadlineMs <= timeline.nowMs && !this.alarms.isFenced) this.apply("LeaseRevoke", { ID });
       process.after(100, expire);
     };
     process.soon(expire);
@@ -80,7 +100,7 @@ export class EtcdModel {
     try {
       const request = decode(input, bytes);
       if (method === "Watch") return this.#watch(Number(request.createRequest.startRevision), send, to);
-      const response = this.#apply(method, request);
+      const response = this.apply(method, request);
       if (response === undefined) return;
       send(response);
       to.end(code.ok, "");
@@ -90,22 +110,30 @@ export class EtcdModel {
     }
   }
 
-  #apply(method: string, request) {
+  /** Throws the error that a client would get. */
+  apply(method: string, request) {
     if (!writes.includes(method)) return this[method](request);
     const { lineage, sites } = this.#world;
-    if (this.fences.size > 0) throw new EtcdError(code.dataLoss, "etcdserver: corrupt cluster");
-    if (sites[0].record?.role === "primary") this.#world.fail("only one cluster takes writes, not also etcd");
     this.#index++;
+    this.alarms.admit(method);
     const response = this[method](request);
+    const isReplaced = sites[0].record?.role === "primary";
+    if (isReplaced && !this.isDisarmed && !lineage.wasForced)
+      this.#world.fail("only one cluster takes writes, not also etcd");
     const made = this.#made.splice(0);
     if (made.length === 0) return response;
     this.#events.push(...made);
-    lineage.made(
-      ++this.revision,
-      made.map(({ type, kv }) => [fromUtf8(kv.key), type === 0 ? recordOf(kv) : undefined]),
-    );
+    this.revision++;
+    if (!isReplaced)
+      lineage.made(
+        this.revision,
+        made.map(({ type, kv }) => [fromUtf8(kv.key), type === 0 ? recordOf(kv) : undefined]),
+      );
     this.#later(() => this.#tellWatches());
-    return response;
+    if (method !== "Put" || !this.isFull) return response;
+    // etcd applies the put that exceeds its quota, and still answers with an error.
+    this.Alarm({ action: alarmAction.activate, memberID: etcdMemberId, alarm: spaceAlarm });
+    throw errors.noSpace;
   }
 
   #watch(from: number, send, to: Responder): void {
@@ -116,8 +144,8 @@ export class EtcdModel {
 
   #tellWatches(): void {
     this.#watches = this.#watches.filter((watch) => {
-      if (watch.from < this.#compacted)
-        return void watch.send({ canceled: true, compactRevision: this.#compacted });
+      if (watch.from < this.compacted)
+        return void watch.send({ canceled: true, compactRevision: this.compacted });
       const events = this.#events.slice(
         this.#events.findLastIndex(({ kv }) => kv.modRevision < watch.from) + 1,
       );
@@ -144,7 +172,7 @@ export class EtcdModel {
 
   Range({ key, rangeEnd, revision, limit, countOnly }) {
     if (revision > this.revision) throw errors.futureRevision;
-    if (revision > 0 && revision < this.#compacted) throw errors.compacted;
+    if (revision > 0 && revision < this.compacted) throw errors.compacted;
     if (countOnly) return {};
     const all = [...(revision > 0 ? this.#keysAt(Number(revision)) : this.#keys).values()]
       .filter((kv) =>
@@ -180,7 +208,7 @@ export class EtcdModel {
   }
 
   Compact({ revision }) {
-    this.#compacted = Math.max(this.#compacted, Number(revision));
+    this.compacted = Math.max(this.compacted, Number(revision));
     return {};
   }
 
@@ -200,13 +228,20 @@ export class EtcdModel {
   LeaseKeepAlive({ ID }) {
     const lease = this.#leases.get(ID);
     if (lease === undefined) return { ID };
-    if (lease.deadlineMs <= this.#world.nowMs) return this.fences.size > 0 ? undefined : { ID };
+    if (lease.deadlineMs <= this.#world.nowMs) return this.alarms.isFenced ? undefined : { ID };
     this.#renew(ID);
     return { ID, TTL: lease.TTL };
   }
 
+  /** etcd cuts off the fraction of a second. Under a fence, the number goes on falling below 0. */
   LeaseTimeToLive({ ID }) {
-    return { ID, grantedTTL: this.#leases.get(ID)?.TTL ?? 0 };
+    const lease = this.#leases.get(ID);
+    if (lease === undefined) return { ID, TTL: -1 };
+    return {
+      ID,
+      TTL: BigInt(Math.trunc((lease.deadlineMs - this.#world.nowMs) / 1000)),
+      grantedTTL: lease.TTL,
+    };
   }
 
   LeaseLeases() {
@@ -216,17 +251,17 @@ export class EtcdModel {
   AuthStatus() {
     if (this.clusterMinor < 5) this.#world.fail("no call makes a member of etcd 3.4 panic, not AuthStatus");
     this.#index++;
-    return { authRevision: 0 };
+    return { enabled: this.#accounts.isEnabled, authRevision: this.#accounts.revision };
   }
 
   UserList() {
     this.#index++;
-    return { users: [] };
+    return { users: [...this.#accounts.users.keys()] };
   }
 
   RoleList() {
     this.#index++;
-    return { roles: [] };
+    return { roles: [...this.#accounts.roles] };
   }
 
   Downgrade({ action, version }) {
@@ -236,22 +271,23 @@ export class EtcdModel {
   }
 
   Status() {
-    const problems = Array.from(this.fences, (id) => `memberID:${id} alarm:CORRUPT`);
+    const problems = this.alarms.list.map(
+      ({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm === spaceAlarm ? "NOSPACE" : "CORRUPT"}`,
+    );
     const { version, clusterMinor, sizes } = this;
     const storageVersion = clusterMinor >= 6 ? `3.${clusterMinor}.0` : "";
     const raft = { raftAppliedIndex: this.#index, raftTerm: this.#term };
     return { version, storageVersion, ...sizes, ...raft, errors: problems };
   }
 
-  Alarm({ action, memberID }) {
+  Alarm({ action, memberID, alarm }) {
     this.#index++;
-    if (action === 2) this.fences.delete(memberID);
-    if (action === 1 && !this.fences.has(memberID)) {
-      this.fences.add(memberID);
+    if (action === alarmAction.get) return { alarms: this.alarms.list };
+    if (action === alarmAction.activate && alarm === corruptAlarm && !this.fences.has(memberID)) {
       const leases = Array.from(this.#leases, ([id, { TTL }]) => ({ id: leaseOf(id), ttlMs: 1000 * TTL }));
       this.#world.lineage.fenced(leaseOf(memberID), this.revision, leases);
     }
-    return { alarms: Array.from(this.fences, (id) => ({ memberID: id, alarm: 2 })) };
+    return { alarms: this.alarms.change(action, memberID, alarm) ? [{ memberID, alarm }] : [] };
   }
 
   Snapshot() {
@@ -262,9 +298,9 @@ export class EtcdModel {
     };
     const bolt = new BoltWriter({ write });
     const hex = (number) => Buffer.from(leaseOf(BigInt(number)), "hex");
-    const live = new Set([...this.#keysAt(this.#compacted).values()]);
+    const live = new Set([...this.#keysAt(this.compacted).values()]);
     for (const [at, { type, kv }] of this.#events.entries())
-      if (kv.modRevision >= this.#compacted || live.has(kv))
+      if (kv.modRevision >= this.compacted || live.has(kv))
         bolt.add(
           Buffer.concat([hex(kv.modRevision), Buffer.from("_"), hex(at), Buffer.from(type === 0 ? "" : "t")]),
           encode("KeyValue", type === 0 ? kv : { key: kv.key }),
@@ -273,10 +309,11 @@ export class EtcdModel {
     for (const [ID, { TTL }] of [...this.#leases].sort(([a], [b]) => Number(a - b)))
       bolt.add(hex(ID), encode("StoredLease", { ID, TTL }));
     bolt.endBucket("lease");
-    if (this.#compacted > 0)
+    if (this.compacted > 0)
       for (const name of ["finishedCompactRev", "scheduledCompactRev"])
-        bolt.add(Buffer.from(name), Buffer.concat([hex(this.#compacted), Buffer.from("_"), hex(0)]));
+        bolt.add(Buffer.from(name), Buffer.concat([hex(this.compacted), Buffer.from("_"), hex(0)]));
     bolt.endBucket("meta");
+    this.#accounts.writeTo(bolt);
     bolt.finish();
     return { blob: Buffer.concat([file, Bun.SHA256.hash(file)]) };
   }
