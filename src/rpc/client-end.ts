@@ -475,6 +475,7 @@ export class ClientEnd {
     const isWatched = misses > 0 || this.#calls.size > 0 || this.#options.keepConnected !== undefined;
     if (misses >= silentChecks) {
       connection.markSilent();
+      this.#calls.fellSilent();
       if (this.#calls.size > 0 || this.#options.keepConnected !== undefined)
         this.#dial(this.#connectTimeoutMs);
       this.onSilent();

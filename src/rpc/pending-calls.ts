@@ -44,6 +44,8 @@ export interface PendingCall {
   readonly timeoutMs: number;
   /** How long the call may wait for a connection to be established, in ms; at most `timeoutMs`. */
   readonly connectMs: number;
+  /** For a call with a long `timeoutMs`: it waits at most this many ms more once its connection has fallen silent. */
+  readonly silentMs?: number | undefined;
   /**
    * Called once with the result: the reply, or the reason why there is none. `ClientEnd.request` may call this before it
    * returns.
@@ -117,6 +119,16 @@ export class PendingCalls {
     const calls = [...this.#callById].filter(([, call]) => call.offset >= 0 === wasSent);
     for (const [id] of calls) this.#callById.delete(id);
     return calls.map(([, call]) => call);
+  }
+
+  /** Applies `PendingCall.silentMs` to the calls that were sent. */
+  fellSilent(): void {
+    const now = this.#clock.monotonicMs();
+    for (const call of this.#callById.values()) {
+      if (call.silentMs === undefined || call.offset < 0) continue;
+      call.deadlineAt = Math.min(call.deadlineAt, now + call.silentMs);
+      if (call.deadlineAt < this.#timerAt) this.#arm(call.deadlineAt);
+    }
   }
 
   /** All calls with their ids, in the order in which they were made. */

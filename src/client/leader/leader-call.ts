@@ -22,6 +22,8 @@ export interface LeaderRequest<T> {
   read(payload: ByteReader, head: AnswerHead): T;
   /** The time limit of one attempt, in ms. */
   readonly attemptMs: number;
+  /** See `PendingCall.silentMs`. */
+  readonly silentMs?: number;
   /** True if the request changes the cluster's state. If such a call fails after a lost reply, its outcome is `unknown`. */
   readonly isChange?: true;
   /**
@@ -83,6 +85,10 @@ export class LeaderCall<T> implements PendingCall {
 
   get method(): Method {
     return this.#request.method;
+  }
+
+  get silentMs(): number | undefined {
+    return this.#request.silentMs;
   }
 
   /** Makes the next attempt, or ends the call when its time is up. */
