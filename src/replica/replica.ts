@@ -152,7 +152,7 @@ export class Replica {
   readonly scrub: Scrub;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
-  readonly #retiredLogs: RetiredLogs;
+  readonly retiredLogs: RetiredLogs;
   #isRemoved = false;
   #toldDamageAtMs = Number.NEGATIVE_INFINITY;
 
@@ -165,7 +165,7 @@ export class Replica {
     const { jobs } = this;
     this.#options = options;
     this.identity = identity;
-    this.#retiredLogs = new RetiredLogs(env, config);
+    this.retiredLogs = new RetiredLogs(env, config);
     // Open the store before the Raft log. Opening the log writes to disk, and two things must happen before that:
     // - The store takes its own lock. No other process can then write here, even if the data folder's lock file was deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
@@ -279,7 +279,7 @@ export class Replica {
     if (frame.method === method.logFull) {
       frame.reader().end();
       // As with a hash: anyone can connect and claim to be a member.
-      if (side === "dialled") this.#retiredLogs.heardFrom(this.members.addressOf(from));
+      if (side === "dialled") this.retiredLogs.heardFrom(this.members.addressOf(from));
       return;
     }
     const message = decodeMessage(frame.method, frame.reader(), from, this.identity.nodeId);
@@ -357,7 +357,7 @@ export class Replica {
   #reportFullLog(): void {
     const { quota, driver, machine, log, store } = this;
     if (!driver.isRetired || machine.featureLevel < logFullLevel) return;
-    if (this.#retiredLogs.mustTell(log.bytesAfter(store.applied.index), quota.usedBytes))
+    if (this.retiredLogs.mustTell(log.bytesAfter(store.applied.index), quota.usedBytes))
       this.#options.accepted.tellBack(method.logFull, () => {});
   }
 
@@ -428,7 +428,7 @@ export class Replica {
   #makeQuota(): Quota {
     const { env, config, log } = this.#options;
     const { store, driver, machine } = this;
-    const parts = { store, driver, machine, persister: this.log, retiredLogs: this.#retiredLogs };
+    const parts = { store, driver, machine, persister: this.log, retiredLogs: this.retiredLogs };
     const { limits, dialect, dataDir } = config;
     const measureFreeBytes: QuotaOptions["measureFreeBytes"] = (done) =>
       env.measureFreeDiskBytes === undefined ? done(undefined) : env.measureFreeDiskBytes(dataDir, done);

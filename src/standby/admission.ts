@@ -32,9 +32,13 @@ export function checkSizes(key: Bytes, valueBytes: number, limits: Limits): void
   );
 }
 
-export function checkRoom({ quota, machine }: Replica): void {
-  if (quota.isExceeded)
-    throw halt("its data folder is over its quota", "raise limits.quotaBytes on its servers");
+/**
+ * The standby's own quota does not count: it would refuse the very deletions that free the space. A corrupt member that
+ * waits for its repair cannot free any, so its log holds the standby up.
+ */
+export function checkRoom({ retiredLogs, machine }: Replica): void {
+  if (retiredLogs.problem !== "")
+    throw new SourceError("halted", `The standby cannot follow. ${retiredLogs.problem}`);
   if (
     machine.areLeasesWhole &&
     (machine.leases.size > leasesMax || machine.leases.attachedBytes > attachedBytesMax)
