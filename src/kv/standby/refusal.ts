@@ -1,7 +1,7 @@
 import type { LogCommand } from "../command.ts";
 import type { Status } from "../result-status.ts";
 import { clusterLogin } from "../users/login.ts";
-import type { RoleRecord } from "./role-record.ts";
+import { isSelfFenced, type RoleRecord } from "./role-record.ts";
 
 /** Whether only a primary applies this command. `principal` is its sender's. */
 export function needsPrimary({ type }: LogCommand, principal: number | undefined): boolean {
@@ -23,10 +23,18 @@ export function needsPrimary({ type }: LogCommand, principal: number | undefined
 }
 
 /** Returns the answer of a cluster that is no primary. */
-export function roleRefusalOf({ role, other }: RoleRecord): {
+export function roleRefusalOf(record: RoleRecord): {
   readonly status: Status;
   readonly text: string;
 } {
+  const { role, other } = record;
+  if (isSelfFenced(record))
+    return {
+      status: "ErrFenced",
+      text:
+        `This cluster is fenced, because ${other!.address} was promoted in its place; use that one. "kvraft status" ` +
+        "tells how to export the last writes of this one",
+    };
   return role === "fenced"
     ? {
         status: "ErrFenced",

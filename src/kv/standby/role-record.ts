@@ -5,7 +5,8 @@
  *     other   := kind u8, cluster id, address text
  *     trouble := kind u8, text
  *
- * A byte before each part in brackets says whether it is there. Words are their places in the lists below.
+ * A byte before each part in brackets says whether it is there. Words are their places in the lists below. The
+ * withdrawn ids may begin with a note of the last promotion (promotion-note.ts).
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type {
@@ -15,6 +16,7 @@ import type {
   Trouble,
   TroubleKind,
 } from "../../lib/standby-status.ts";
+import { decodeNote, encodeNote, isSelfFenceId, noteIds, type PromotionNote } from "./promotion-note.ts";
 
 export interface RoleRecord {
   /** Rises with each change of this record. */
@@ -28,6 +30,8 @@ export interface RoleRecord {
   /** The last attempts that were aborted. None of them can succeed any more, so their fences may be lifted. */
   readonly withdrawn: readonly string[];
   readonly trouble?: Trouble | undefined;
+  /** The promotion that has last made this cluster a primary, until it follows another one. 0.9.0 notes none. */
+  readonly promotion?: PromotionNote | undefined;
 }
 
 /** The record of a cluster that has never had to do with a standby. */
@@ -40,8 +44,15 @@ const roles: readonly ClusterRole[] = ["primary", "following", "fenced"];
 const sourceKinds: readonly SourceKind[] = ["kvraft", "etcd"];
 const troubleKinds: readonly TroubleKind[] = ["unreachable", "halted", "diverged", "two primaries"];
 
+/** Whether the cluster has fenced itself, because it came back after a forced promotion of the other one. */
+export function isSelfFenced({ role, attempt, other }: RoleRecord): boolean {
+  return role === "fenced" && attempt !== undefined && isSelfFenceId(attempt, other!.clusterId);
+}
+
 export function encodeRoleRecord(writer: ByteWriter, record: RoleRecord): void {
-  const { other, attempt, withdrawn, trouble } = record;
+  const { other, attempt, trouble, promotion } = record;
+  const note = promotion === undefined ? [] : encodeNote(promotion, record.epoch);
+  const withdrawn = [...note, ...record.withdrawn.slice(note.length - withdrawnMax)];
   writer.varint(record.version);
   writer.u8(roles.indexOf(record.role));
   writer.varint(record.epoch);
@@ -64,13 +75,15 @@ export function decodeRoleRecord(reader: ByteReader): RoleRecord {
   const attempt = reader.u8() === 0 ? undefined : reader.id();
   const count = reader.varint();
   if (count > withdrawnMax) throw new DecodeError(`a role has over ${withdrawnMax} aborted promotions`);
-  const withdrawn = Array.from({ length: count }, () => reader.id());
+  const ids = Array.from({ length: count }, () => reader.id());
+  const promotion = decodeNote(ids, epoch);
+  const withdrawn = promotion === undefined ? ids : ids.slice(noteIds);
   const trouble =
     reader.u8() === 0
       ? undefined
       : { kind: wordOf(troubleKinds, reader), text: reader.text(roleTextBytesMax) };
   if (role !== "primary" && other === undefined) throw new DecodeError("a role lacks the other cluster");
-  return { version, role, epoch, other, attempt, withdrawn, trouble };
+  return { version, role, epoch, other, attempt, withdrawn, trouble, ...(promotion && { promotion }) };
 }
 
 export function encodeOtherCluster(writer: ByteWriter, { kind, clusterId, address }: OtherCluster): void {
