@@ -65,6 +65,8 @@ export interface PromotionPlan {
   readonly isPromoting?: true;
   /** Why no planned promotion is possible. Only then may one be forced. */
   readonly obstacle?: string;
+  /** Present with `obstacle` if another cluster is known to run, so that a forced promotion may make a second primary. */
+  readonly isOtherRunning?: true;
   readonly warnings: readonly string[];
 }
 

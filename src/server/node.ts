@@ -207,6 +207,7 @@ export class Node implements Answerer {
       },
       forwarder,
       reachSource: () => standby().reach(),
+      writeRefusal: () => standby().writeRefusal,
       level: replica.levelRaiser,
       expiry: replica.expiry,
       quota: replica.quota,

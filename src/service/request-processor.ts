@@ -70,6 +70,8 @@ export interface RequestProcessorOptions {
   readonly forwarder: Forwarding;
   /** See `Standby.reach`. */
   readonly reachSource: () => Promise<string | undefined>;
+  /** See `Standby.writeRefusal`. */
+  readonly writeRefusal: () => Problem | undefined;
   readonly audit?: AuditLog | undefined;
   /**
    * Whether this node is a new server that is still applying the log entries from before it joined. Its users and roles are
@@ -206,8 +208,10 @@ export class RequestProcessor {
   }
 
   #roleProblemOf(command: LogCommand, login: Login | undefined): Problem | undefined {
-    const { machine, driver } = this.#options;
-    if (machine.role.role === "primary" || !needsPrimary(command, login?.principal)) return undefined;
+    const { machine, driver, writeRefusal } = this.#options;
+    if (!needsPrimary(command, login?.principal)) return undefined;
+    // A renewal that had to wait could cost its lease.
+    if (machine.role.role === "primary") return command.type === "renew" ? undefined : writeRefusal();
     // A follower may have applied the promotion before this leader, and sends writes from then on.
     return driver.applied.index < this.#promotionIndex ? roleChanged : roleRefusalOf(machine.role);
   }
@@ -371,7 +375,7 @@ export class RequestProcessor {
     this.#newReads = [];
     const { role } = this.#options.machine.role;
     if (role === "primary") return this.#confirm(reads, false);
-    const [own, others] = [reads.filter(skipsSource), reads.filter((read) => !skipsSource(read))];
+    const [own, others] = [reads.filter(this.#skipsSource), reads.filter((read) => !this.#skipsSource(read))];
     if (own.length > 0) this.#confirm(own, false);
     if (others.length === 0) return;
     if (role === "following" && driver.isReady) this.#reachSource(others);
@@ -413,14 +417,20 @@ export class RequestProcessor {
     });
   }
 
+  /** A fenced cluster still answers for its past revisions, so that its last writes can be exported. */
+  readonly #skipsSource = (read: Read): boolean =>
+    read.source === ownSource ||
+    read.skipsSource === true ||
+    (read.type === "page" && read.range.revision > 0 && this.#options.machine.role.role === "fenced");
+
   /** Returns the reads that the role lets this cluster answer, and refuses the others. */
   #admitted(reads: readonly Read[], hasSource: boolean): readonly Read[] {
     const { role } = this.#options.machine;
     if (role.role === "primary" || (role.role === "following" && hasSource)) return reads;
     const { status, text } = role.role === "fenced" ? roleRefusalOf(role) : roleChanged;
-    for (const read of this.#countAsReady(reads.filter((read) => !skipsSource(read))))
+    for (const read of this.#countAsReady(reads.filter((read) => !this.#skipsSource(read))))
       this.#refuseRead(read, text, status);
-    return reads.filter(skipsSource);
+    return reads.filter(this.#skipsSource);
   }
 
   /**
@@ -648,14 +658,14 @@ export class RequestProcessor {
     if (asked.length === 0) return;
     const { clock, forwarder, driver } = this.#options;
     this.#askedUntilMs = clock.monotonicMs() + askedMsMax;
-    const isOwn = this.#options.machine.role.role !== "primary" && asked.every(skipsSource);
+    const isOwn = this.#options.machine.role.role !== "primary" && asked.every(this.#skipsSource);
     forwarder.readIndex((index, text, leaseMs = 0, status) => {
       this.#askedUntilMs = 0;
       if (this.#newReads.length > 0) driver.schedule();
       if (index !== undefined) return this.#confirmed(asked, index, leaseMs);
       const isFinal = status === "ErrFenced" || status === "ErrStandby";
       for (const read of this.#countAsReady(asked))
-        this.#refuseRead(read, text, isFinal && !skipsSource(read) ? status : undefined);
+        this.#refuseRead(read, text, isFinal && !this.#skipsSource(read) ? status : undefined);
     }, isOwn);
   }
 
@@ -737,10 +747,6 @@ const roleChanged: Problem = {
   status: "ErrBusy",
   text: "The role of the cluster has just changed; try again",
 };
-
-function skipsSource(read: Read): boolean {
-  return read.source === ownSource || read.skipsSource === true;
-}
 
 function isForClients(command: LogCommand): command is KeyCommand {
   return clientCommands.has(command.type);

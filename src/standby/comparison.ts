@@ -3,9 +3,8 @@ import type { RangeRead } from "../kv/range-read.ts";
 import type { RecordPage } from "../kv/standby/standby-messages.ts";
 import { type Bytes, compareBytes, equalBytes, successorOf } from "../lib/bytes.ts";
 import type { ComparedRange, DifferingKey } from "../lib/standby-status.ts";
-import { problemOfSource } from "./following.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
-import { SourceError, type StandbySource } from "./source.ts";
+import { otherIdentity, SourceError, type StandbySource } from "./source.ts";
 
 const pageBytes = 1024 * 1024;
 /** About what a row takes besides its key and value. */
@@ -36,17 +35,24 @@ export async function readRecordPage(host: StandbyHost, revision: number, start:
 }
 
 /** Compares the records from `start` on, as far as one page of each cluster reaches. Revision 0 is the standby's present. */
-export async function compareRecords(
+export function compareRecords(
   host: StandbyHost,
   source: StandbySource,
   wanted: number,
   start: Bytes,
 ): Promise<ComparedRange> {
   const revision = wanted || host.replica.machine.revision;
-  const [theirs, ours] = await Promise.all([
-    readSource(host, source, revision, start, wanted === 0),
-    readRecordPage(host, revision, start),
-  ]);
+  return compareWith(host, readSource(host, source, revision, start, wanted === 0), revision, start);
+}
+
+/** `page` is the other cluster's page from `start` on. */
+export async function compareWith(
+  host: StandbyHost,
+  page: Promise<RecordPage>,
+  revision: number,
+  start: Bytes,
+): Promise<ComparedRange> {
+  const [theirs, ours] = await Promise.all([page, readRecordPage(host, revision, start)]);
   const [next] = [theirs.next, ours.next].filter((key) => key !== undefined).sort(compareBytes);
   const within = ({ rows }: RecordPage): RecordPage["rows"] =>
     next === undefined ? rows : rows.filter(({ key }) => compareBytes(key, next) < 0);
@@ -70,10 +76,10 @@ async function readSource(
   isFirst: boolean,
 ): Promise<RecordPage> {
   try {
-    const record = host.replica.machine.role;
+    const { other } = host.replica.machine.role;
     const state = isFirst ? await source.describe() : undefined;
-    if (state !== undefined && state.clusterId !== record.other?.clusterId)
-      throw problemOfSource(record, state);
+    if (state !== undefined && other !== undefined && state.clusterId !== other.clusterId)
+      throw otherIdentity(other.address, state.clusterId, other.clusterId);
     return await source.page(revision, start);
   } catch (error) {
     if (!(error instanceof SourceError)) throw error;

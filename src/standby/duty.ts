@@ -1,23 +1,34 @@
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import { changeRole, type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
-import { SourceError } from "./source.ts";
+import { transferIfCutOff } from "./reachability.ts";
+import { SourceError, type StandbySource } from "./source.ts";
 
 /** An election at the source, or a lost connection, is over sooner. */
 const unreachableAfterMs = 3_000;
 const [pauseMsMin, pauseMsMax] = [20, 2_000];
+/** A halt lasts until a person acts, and each try costs the source some work. */
+const haltedPauseMsMax = 5_000;
 
 /** What the leader does about the other cluster in one epoch. It repeats `step` until it is stopped. */
 export abstract class Duty {
   readonly epoch: number;
   protected readonly host: StandbyHost;
   protected isOver = false;
+  readonly #source: StandbySource | undefined;
+  #transfer: Promise<boolean> | undefined;
   #failingSinceMs: number | undefined;
   #pauseMs = pauseMsMin;
 
-  constructor(host: StandbyHost) {
+  constructor(host: StandbyHost, source: StandbySource | undefined) {
     this.host = host;
+    this.#source = source;
     this.epoch = host.replica.machine.role.epoch;
+  }
+
+  /** What only the leader knows, and the operator should. */
+  get warnings(): readonly string[] {
+    return [];
   }
 
   async run(): Promise<void> {
@@ -30,13 +41,18 @@ export abstract class Duty {
         if (error instanceof SourceError) await this.#failed(error.trouble, beganMs).catch(ignoreRefusal);
         else ignoreRefusal(error);
         await sleep(clock, this.#pauseMs);
-        this.#pauseMs = Math.min(2 * this.#pauseMs, pauseMsMax);
+        const isHalted = error instanceof SourceError && error.trouble.kind !== "unreachable";
+        this.#pauseMs = Math.min(2 * this.#pauseMs, isHalted ? haltedPauseMsMax : pauseMsMax);
       }
     }
   }
 
   stop(): void {
     this.isOver = true;
+  }
+
+  protected get record(): RoleRecord {
+    return this.host.replica.machine.role;
   }
 
   /** Resolves with the pause before the next step, in ms. */
@@ -59,12 +75,30 @@ export abstract class Duty {
     this.#pauseMs = pauseMsMin;
   }
 
+  /** Resolves with true if another voter reaches the other cluster while this one does not, and so takes over. */
+  protected transferIfCutOff(): Promise<boolean> {
+    const { other } = this.record;
+    if (other === undefined) return Promise.resolve(false);
+    this.#transfer ??= transferIfCutOff(this.host, this.#source, other.clusterId, () => !this.isOver).finally(
+      () => {
+        this.#transfer = undefined;
+      },
+    );
+    return this.#transfer;
+  }
+
   async #failed(trouble: Trouble, beganMs: number): Promise<void> {
     const nowMs = this.host.env.clock.monotonicMs();
     // A feed may have worked for days before it failed.
     this.#failingSinceMs ??= Math.max(beganMs, nowMs - unreachableAfterMs / 2);
-    if (trouble.kind !== "unreachable" || nowMs - this.#failingSinceMs >= unreachableAfterMs)
-      await this.report(trouble);
+    if (trouble.kind === "unreachable") {
+      if (nowMs - this.#failingSinceMs < unreachableAfterMs) return;
+      // The next try does not wait for the other members, because the link may come back first.
+      void this.transferIfCutOff();
+    }
+    // A halt ends a promotion and turns clients away, so a fault of this member alone must not be reported as one.
+    else if (trouble.kind === "halted" && (await this.transferIfCutOff())) return;
+    await this.report(trouble);
   }
 }
 

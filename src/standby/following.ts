@@ -2,23 +2,32 @@ import { compactCommand } from "../kv/command.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Trouble } from "../lib/standby-status.ts";
+import { roundedAge } from "../lib/text.ts";
 import { halt } from "./admission.ts";
 import { Duty } from "./duty.ts";
-import { type StandbyHost, withoutAttempt } from "./host.ts";
+import { asPrimary, type StandbyHost, withoutAttempt } from "./host.ts";
 import { Mirror } from "./mirror.ts";
 import {
   type FeedBatch,
   type FeedReader,
+  OtherIdentity,
   otherIdentity,
+  replacedSource,
   type SourceError,
   type SourceMoment,
   type SourceState,
   type StandbySource,
+  unfollowableSuccessor,
 } from "./source.ts";
 import { SourceBarrier } from "./source-barrier.ts";
 import type { SpooledFeed } from "./spooled-feed.ts";
+import { continuesHistory, isSuccessor } from "./successor.ts";
 
+/** Keys would expire by this much too early or too late. */
+const clocksApartMsMax = 5_000;
 const divergedPauseMs = 2_000;
+/** A promotion that has not fenced the source is given up when no request has asked for it for this long. */
+const unfencedMsMax = 10_000;
 
 /** The duty of a standby's leader: it pulls the source's changes, and becomes the primary when they end at its own fence. */
 export class Following extends Duty {
@@ -31,6 +40,11 @@ export class Following extends Duty {
   #feed: Pick<SpooledFeed, "next" | "close"> | undefined;
   #bridgeMs: number;
   #wallOffsetMs: number | undefined;
+  /** How many requests work on the promotion, and when the last one ended or this duty began. */
+  #requests = 0;
+  #wantedAtMs: number;
+  /** The id of a successor of the source whose history does not continue the standby's. */
+  #unfollowable: string | undefined;
 
   /** `spooled` has the changes that came during the seed. */
   constructor(
@@ -39,23 +53,35 @@ export class Following extends Duty {
     reader: FeedReader,
     spooled?: SpooledFeed,
   ) {
-    super(host);
+    super(host, source);
+    this.#wantedAtMs = host.env.clock.monotonicMs();
     this.#source = source;
     this.#reader = reader;
     this.#spooled = spooled;
     this.#bridgeMs = host.replica.machine.progress.bridgeMs;
     this.barrier = new SourceBarrier(host.env.clock, async () => {
       const present = await this.#known.present();
-      const problem = problemOfSource(this.#record, present);
+      const problem = problemOfSource(this.record, present);
       if (problem !== undefined) throw problem;
       return present.mark;
     });
   }
 
-  /** The wall time of the source, if its feed has told it. */
-  get sourceWallMs(): number | undefined {
-    const offsetMs = this.#wallOffsetMs;
-    return offsetMs === undefined ? undefined : this.host.env.clock.monotonicMs() + offsetMs;
+  override get warnings(): readonly string[] {
+    const { warnings = [], obstacle } = this.#source ?? {};
+    const clocks = problemOfClocks(this.host.replica.time.wallMs, this.#sourceWallMs);
+    return [...warnings, obstacle, clocks].filter((text) => text !== undefined);
+  }
+
+  /** Keeps a promotion that has not fenced the source from being given up while a request works on it. */
+  holdAttempt(): Disposable {
+    this.#requests++;
+    return {
+      [Symbol.dispose]: () => {
+        this.#requests--;
+        this.#wantedAtMs = this.host.env.clock.monotonicMs();
+      },
+    };
   }
 
   override stop(): void {
@@ -67,17 +93,21 @@ export class Following extends Duty {
 
   protected async step(): Promise<number> {
     await this.host.catchUp();
-    if (this.#record.withdrawn.length > 0 && this.#spooled === undefined && !this.isOver)
-      await this.#liftWithdrawn((await this.#known.describe()).fences);
-    if (this.isOver || this.#record.trouble?.kind === "diverged") return divergedPauseMs;
+    if (this.record.withdrawn.length > 0 && this.#spooled === undefined && !this.isOver)
+      await this.#liftWithdrawn(await this.#known.describe());
+    if (this.isOver || this.record.trouble?.kind === "diverged") return divergedPauseMs;
     const { revision, progress } = this.host.replica.machine;
-    const from = { clusterId: this.#record.other!.clusterId, revision, position: progress.position };
+    const from = { clusterId: this.record.other!.clusterId, revision, position: progress.position };
     const feed = this.#spooled ?? this.#known.openFeed(from, this.#reader);
     const mirror = new Mirror(this.host);
     [this.#feed, this.#spooled] = [feed, undefined];
     try {
       for (let batch = await feed.next(); batch !== undefined && !this.isOver; batch = await feed.next())
         await this.#add(mirror, batch);
+    } catch (error) {
+      if (!(error instanceof OtherIdentity)) throw error;
+      await mirror.finish();
+      await this.#followSuccessor(error);
     } finally {
       feed.close();
       await mirror.finish();
@@ -87,22 +117,46 @@ export class Following extends Duty {
 
   /** A standby that halts gives up its promotion, so that the source does not stay fenced. */
   protected override report(trouble: Trouble | undefined): Promise<void> {
-    if (this.#record.trouble?.kind === "diverged") return Promise.resolve();
-    if (trouble === undefined || trouble.kind === "unreachable" || this.#record.attempt === undefined)
+    if (this.record.trouble?.kind === "diverged") return Promise.resolve();
+    if (trouble === undefined || trouble.kind === "unreachable" || this.record.attempt === undefined)
       return super.report(trouble);
     return this.change((record) => ({ trouble, epoch: record.epoch + 1, ...withoutAttempt(record) }));
   }
 
-  get #record(): RoleRecord {
-    return this.host.replica.machine.role;
+  /** The wall time of the source, if its feed has told it. */
+  get #sourceWallMs(): number | undefined {
+    const offsetMs = this.#wallOffsetMs;
+    return offsetMs === undefined ? undefined : this.host.env.clock.monotonicMs() + offsetMs;
   }
 
   get #known(): StandbySource {
     if (this.#source !== undefined) return this.#source;
     throw halt(
       "its leader lacks the setting standby.of",
-      `set it to ${this.#record.other?.address} on all servers`,
+      `set it to ${this.record.other?.address} on all servers`,
     );
+  }
+
+  /** Makes the cluster at `standby.of` the source, if it has replaced the source and has its history. Otherwise throws. */
+  async #followSuccessor(mismatch: SourceError): Promise<void> {
+    const [found, { other }] = [await this.#known.describe(), this.record];
+    const [{ clusterId }, { of }] = [found, this.host.config.standby!];
+    if (clusterId === other!.clusterId) throw mismatch;
+    if (!isSuccessor(found, other!.clusterId))
+      throw found.record?.epoch === 0 ? replacedSource(of, clusterId, other!.clusterId) : mismatch;
+    const mayFollow = other!.kind === "kvraft" && this.#unfollowable !== clusterId;
+    if (!mayFollow || !(await continuesHistory(this.host, this.#known, () => !this.isOver))) {
+      this.#unfollowable = clusterId;
+      throw unfollowableSuccessor(of, clusterId, other!.address);
+    }
+    // The position is one in the log of the old source, so it goes first.
+    await new Mirror(this.host).forgetPosition();
+    await this.change((record) => ({
+      epoch: record.epoch + 1,
+      other: { kind: "kvraft", clusterId, address: of },
+      trouble: undefined,
+      ...withoutAttempt(record),
+    }));
   }
 
   #add(mirror: Mirror, batch: FeedBatch): Promise<void> {
@@ -110,7 +164,7 @@ export class Following extends Duty {
     this.#wallOffsetMs = batch.wallOffsetMs ?? this.#wallOffsetMs;
     // A source that has handed over to another cluster lacks the newest writes itself.
     const isCurrent =
-      current !== undefined && problemOfSource(this.#record, { ...current, clusterId }) === undefined;
+      current !== undefined && problemOfSource(this.record, { ...current, clusterId }) === undefined;
     const currency = isCurrent
       ? { atMs: current.atMs, bridgeMs: current.bridgeMs ?? this.#bridgeMs }
       : undefined;
@@ -123,29 +177,40 @@ export class Following extends Duty {
 
   /** Called when the state has all of the source at that moment. */
   async #reached(moment: SourceMoment, clusterId: string): Promise<void> {
-    if (this.isOver || this.#record.epoch !== this.epoch) return;
-    await this.#liftWithdrawn(moment.fences);
-    const problem = problemOfSource(this.#record, { ...moment, clusterId });
+    if (this.isOver || this.record.epoch !== this.epoch) return;
+    await this.#liftWithdrawn(moment);
+    const problem = problemOfSource(this.record, { ...moment, clusterId });
     if (problem !== undefined) throw problem;
     this.succeeded();
     const address = this.host.config.standby!.of;
-    await this.change(({ attempt, trouble, other }) => {
+    const isUnwanted =
+      moment.role === "primary" && this.#requests === 0 && moment.atMs - this.#wantedAtMs > unfencedMsMax;
+    if (isUnwanted && this.record.attempt !== undefined)
+      this.host.log(
+        "warn",
+        "the promotion is given up, because it has not fenced the source and nobody waits for it",
+      );
+    await this.change((record) => {
+      const { attempt, trouble, other, epoch } = record;
       if (attempt !== undefined && moment.fences.includes(attempt))
-        return { role: "primary", trouble: undefined };
+        return asPrimary(this.host, record, false);
+      if (attempt !== undefined && isUnwanted)
+        return { epoch: epoch + 1, trouble: undefined, ...withoutAttempt(record) };
       if (trouble === undefined && other!.address === address) return undefined;
       return { trouble: undefined, other: { ...other!, address } };
     });
     await this.#compact(moment.compactRevision);
   }
 
-  async #liftWithdrawn(fences: readonly string[]): Promise<void> {
-    for (const fence of fences) if (this.#record.withdrawn.includes(fence)) await this.#known.lift(fence);
+  /** A fence of etcd that was interrupted, or whose lifting was, may have left only its alarm NOSPACE. */
+  async #liftWithdrawn(found: Pick<SourceState, "fences" | "spaceAlarms">): Promise<void> {
+    for (const fence of withdrawnAt(this.record, found)) await this.#known.lift(fence);
   }
 
   async #compact(upTo: number): Promise<void> {
     const { machine, time } = this.host.replica;
     const revision = Math.min(upTo, machine.revision);
-    if (revision <= machine.compactRevision || this.#record.role !== "following") return;
+    if (revision <= machine.compactRevision || this.record.role !== "following") return;
     try {
       this.#bridgeMs = Math.max(1, time.leaseMs - machine.timeOf(revision));
     } catch (error) {
@@ -155,17 +220,25 @@ export class Following extends Duty {
   }
 }
 
+/** Returns the aborted attempts of which the source still has a fence. */
+export function withdrawnAt(
+  { withdrawn }: RoleRecord,
+  { fences, spaceAlarms = [] }: Pick<SourceState, "fences" | "spaceAlarms">,
+): string[] {
+  return withdrawn.filter((attempt) => fences.includes(attempt) || spaceAlarms.includes(attempt));
+}
+
 /** Says so if the source may lack acknowledged writes, or is not the one of this standby. */
 export function problemOfSource(
   { other, attempt, withdrawn }: RoleRecord,
-  { clusterId, role, fences }: Pick<SourceState, "clusterId" | "role" | "fences">,
+  found: Pick<SourceState, "clusterId" | "role" | "fences" | "other">,
 ): SourceError | undefined {
   if (other === undefined) return halt("its role has changed", "ask again");
   const { address, kind } = other;
-  if (clusterId !== other.clusterId) return otherIdentity(address, clusterId, other.clusterId);
-  if (role === "following")
-    return halt(`its source ${address} is a standby itself`, "seed it again from the primary");
-  const foreign = fences.find((fence) => fence !== attempt && !withdrawn.includes(fence));
+  if (found.clusterId !== other.clusterId) return otherIdentity(address, found.clusterId, other.clusterId);
+  const toSuccessor = `set standby.of to ${found.other?.address ?? "the new primary"}, and restart the standby's servers`;
+  if (found.role === "following") return halt(`its source ${address} is a standby itself`, toSuccessor);
+  const foreign = found.fences.find((fence) => fence !== attempt && !withdrawn.includes(fence));
   if (foreign === undefined) return undefined;
   return kind === "etcd"
     ? halt(
@@ -175,6 +248,15 @@ export function problemOfSource(
       )
     : halt(
         `another standby has fenced its source ${address}`,
-        "it goes on if that promotion is aborted; otherwise seed it again from the new primary",
+        `it goes on if that promotion is aborted; otherwise ${toSuccessor}`,
       );
+}
+
+export function problemOfClocks(ownMs: number, sourceMs: number | undefined): string | undefined {
+  const apartMs = sourceMs === undefined ? 0 : Math.abs(ownMs - sourceMs);
+  if (apartMs <= clocksApartMsMax) return undefined;
+  return (
+    `The two clusters' clocks are ${roundedAge(apartMs)} apart, so keys would expire at the wrong time after a ` +
+    "promotion; correct them"
+  );
 }

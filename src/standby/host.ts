@@ -74,6 +74,17 @@ export function withoutAttempt({
   };
 }
 
+/** Returns the fields that make this cluster the primary in place of the other one. */
+export function asPrimary(
+  { replica }: StandbyHost,
+  { other }: RoleRecord,
+  isForced: boolean,
+): Partial<RoleRecord> {
+  const [{ revision }, wallMs] = [replica.machine, Math.max(0, Math.floor(replica.time.wallMs))];
+  const promotion = { isForced, predecessor: other!.clusterId, revision, wallMs };
+  return { role: "primary", trouble: undefined, promotion };
+}
+
 export function sleep(clock: Clock, ms: number): Promise<void> {
   return new Promise((resume) => clock.after(ms, resume));
 }

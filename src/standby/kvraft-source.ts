@@ -9,6 +9,7 @@ import type { Env } from "../env/env.ts";
 import { standbyLevel, supportedLevel } from "../kv/feature-level.ts";
 import { decodeMirrored } from "../kv/standby/mirrored-changes.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
+import type { SideSummary } from "../kv/standby/standby-messages.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { OtherCluster } from "../lib/standby-status.ts";
@@ -64,11 +65,20 @@ export class KvraftSource implements StandbySource {
     );
     const { role, other, attempt } = record;
     const promotedBy = role === "fenced" ? undefined : attempt;
-    return { clusterId, role, fences: fencesOf(record), mark: index, other, promotedBy, wallMs };
+    return { clusterId, role, fences: fencesOf(record), mark: index, other, promotedBy, record, wallMs };
   }
 
   present(): Promise<SourceState> {
     return this.describe();
+  }
+
+  summarize(): Promise<SideSummary | undefined> {
+    return this.#control.use(({ calls }) =>
+      askStandby(calls, { type: "summary" }).catch((error: unknown) => {
+        if (!hasCode(error, "NoKeyValue")) throw error;
+        return undefined;
+      }),
+    );
   }
 
   openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed {
@@ -245,6 +255,7 @@ class KvraftFeed implements SourceFeed {
       atMs,
       role: moment.record.role,
       fences: fencesOf(moment.record),
+      other: moment.record.other,
       compactRevision: moment.compactRevision,
       bridgeMs: moment.bridgeMs || undefined,
     };

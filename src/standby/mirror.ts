@@ -2,8 +2,9 @@ import { followCommand } from "../kv/command.ts";
 import { type FollowFields, followOutcome } from "../kv/commands/follow.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
 import { encodeMirrored } from "../kv/standby/mirrored-changes.ts";
+import { unknownPosition } from "../kv/standby/progress.ts";
 import { changedBytesMax, clearedBytesMax } from "../kv/state-limits.ts";
-import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
+import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { checkChange, checkRoom, halt } from "./admission.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
@@ -69,6 +70,12 @@ export class Mirror {
     )
       await pending.shift()!.done;
     this.#throwFailure();
+  }
+
+  /** Commits that nothing is known of the source's log, so that the next feed compares only the revision. */
+  forgetPosition(): Promise<void> {
+    this.#commit(emptyBytes, { position: unknownPosition });
+    return this.finish();
   }
 
   /** Resolves when all batches are applied. */

@@ -1,40 +1,84 @@
-import type { RoleRecord } from "../kv/standby/role-record.ts";
+import { isSelfFenced, type RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
+import type { ClusterStart } from "./cluster-start.ts";
 import { Duty, isSameTrouble } from "./duty.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
+import { describeSide, fenceAfterReturn, summarize } from "./split-brain.ts";
 
 const probeEveryMs = 2_000;
-/** A fenced cluster should soon be a standby, so that the new primary is not alone for long. */
-const fencedProbeEveryMs = 250;
+/** A fenced cluster should soon be a standby, and one that has come back should soon know whether it was replaced. */
+const urgentProbeEveryMs = 250;
 
 /** The duty of a leader whose cluster has the setting, but follows nobody: it watches what the other cluster is. */
 export class Probing extends Duty {
   /** Says so if a primary has the setting in vain. */
-  warning: string | undefined;
+  #idleWarning: string | undefined;
+  /** Compares two clusters that have both taken writes. It changes with each write, so it is not committed. */
+  #sides: readonly string[] = [];
   readonly #source: StandbySource;
   readonly #address: string;
+  readonly #start: ClusterStart;
 
-  constructor(host: StandbyHost, source: StandbySource) {
-    super(host);
+  constructor(host: StandbyHost, source: StandbySource, start: ClusterStart) {
+    super(host, source);
     this.#source = source;
     this.#address = host.config.standby!.of;
+    this.#start = start;
+  }
+
+  override get warnings(): readonly string[] {
+    if (this.#idleWarning !== undefined) return [this.#idleWarning];
+    return this.record.trouble === undefined ? [] : this.#sides;
   }
 
   protected async step(): Promise<number> {
-    if (this.host.replica.machine.role.role === "fenced") {
+    if (isSelfFenced(this.record)) {
+      await this.#explainOwnFence();
+      return probeEveryMs;
+    }
+    if (this.record.role === "fenced") {
       await this.#awaitSuccessor(await this.#source.describe());
       this.succeeded();
-      return fencedProbeEveryMs;
+      return urgentProbeEveryMs;
     }
-    const { version } = this.host.replica.machine.role;
-    await this.#watchOther(await stateOrFailureOf(this.#source), version);
-    return probeEveryMs;
+    const { version } = this.record;
+    const found = await stateOrFailureOf(this.#source);
+    if (this.#start.isStarting && !(found instanceof SourceError))
+      await this.#yieldIfReplaced(found, version);
+    // A report of two primaries would make the other one old news.
+    if (found instanceof SourceError || !this.#start.isStarting) await this.#watchOther(found, version);
+    return this.#start.isStarting ? urgentProbeEveryMs : probeEveryMs;
+  }
+
+  /** Ends the start of the cluster, unless too few members have answered, or the record has changed. */
+  async #yieldIfReplaced(found: SourceState, version: number): Promise<void> {
+    const attempt = fenceAfterReturn(this.host.replica.identity.clusterId, this.record, found);
+    if (attempt !== undefined && (await this.#start.isWholeCluster())) {
+      const other = { kind: "kvraft", clusterId: found.clusterId, address: this.#address } as const;
+      await this.change((record) =>
+        record.version === version ? { role: "fenced", other, attempt, trouble: undefined } : undefined,
+      );
+    } else if (attempt === undefined && !this.isOver) this.#start.isStarting = false;
+  }
+
+  async #explainOwnFence(): Promise<void> {
+    const { revision } = this.host.replica.machine;
+    await this.report({
+      kind: "halted",
+      text:
+        `This cluster has fenced itself, because ${this.#address} was promoted by force in its place. That cluster may ` +
+        `lack the last writes of this one: "kvraft history --prefix '' --revision ${revision}" lists them, and "kvraft ` +
+        `export --revision ${revision}" saves all keys. Then seed this cluster again from that one. To keep this ` +
+        'cluster instead, as after a drill, stop that one, and run "kvraft standby promote --force" here',
+    });
+    const found = await stateOrFailureOf(this.#source);
+    if (!(found instanceof SourceError)) await this.#compareSides(found);
   }
 
   /** A successor that was promoted under this cluster's fence has begun with exactly this cluster's state. */
   async #awaitSuccessor({ clusterId, role, promotedBy }: SourceState): Promise<void> {
-    const { attempt, other } = this.host.replica.machine.role;
+    const { attempt, other } = this.record;
     if (promotedBy !== attempt)
       throw new SourceError(
         "halted",
@@ -48,6 +92,7 @@ export class Probing extends Duty {
       role: "following",
       other: source,
       trouble: undefined,
+      promotion: undefined,
       ...withoutAttempt(record),
     }));
   }
@@ -55,14 +100,17 @@ export class Probing extends Duty {
   /** `version` is that of the record before the probe, so that a probe that was under way cannot undo a detach. */
   async #watchOther(found: SourceState | SourceError, version: number): Promise<void> {
     const { clusterId } = this.host.replica.identity;
-    const record = this.host.replica.machine.role;
+    const { record } = this;
     const state = found instanceof SourceError ? undefined : found;
     const follows = state?.role === "following" && state.other?.clusterId === clusterId;
-    const trouble = this.#troubleOf(found, record);
+    const trouble =
+      found instanceof SourceError ? troubleWithoutAnswer(record, found) : this.#troubleOf(found);
     const isExplained = follows || record.other !== undefined || trouble !== undefined;
     const warning = isExplained ? undefined : this.#idleSetting(state, record);
-    if (warning !== undefined && this.warning === undefined && !this.isOver) this.host.log("warn", warning);
-    this.warning = warning;
+    if (warning !== undefined && this.#idleWarning === undefined && !this.isOver)
+      this.host.log("warn", warning);
+    this.#idleWarning = warning;
+    if (state !== undefined && trouble !== undefined) await this.#compareSides(state);
     await this.change((now) => {
       if (now.version !== version) return undefined;
       if (follows && now.other?.kind === "kvraft") return { other: undefined, trouble: undefined };
@@ -70,27 +118,41 @@ export class Probing extends Duty {
     });
   }
 
-  #troubleOf(found: SourceState | SourceError, { epoch, other, trouble }: RoleRecord): Trouble | undefined {
+  #troubleOf(found: SourceState): Trouble | undefined {
     const { clusterId } = this.host.replica.identity;
-    if (found instanceof SourceError) {
-      // Silence proves nothing, so it ends no alert.
-      if (trouble?.kind === "two primaries") return trouble;
-      if (other === undefined || found.trouble.kind === "unreachable") return undefined;
-      const text = `The old primary may take writes too, because this cluster cannot check it. ${found.message}`;
-      return { kind: "halted", text };
-    }
+    const { epoch, other } = this.record;
     const namesThis = found.other?.clusterId === clusterId;
-    // Two clusters that have never been a pair share only a setting.
-    const werePair = epoch > 0 || namesThis;
+    // Two clusters that have never been a pair share only a setting, unless clients take this one for the other.
+    const werePair = epoch > 0 || namesThis || this.host.config.standby!.forward === true;
     if (found.role !== "primary" || found.clusterId === clusterId || !werePair) return undefined;
     // After several promotions, each may take the other for the old one. So only a person can choose.
-    const which = namesThis && other === undefined ? "was promoted in place of this one, and " : "";
+    const replacedIt = other?.clusterId === found.clusterId;
+    const which =
+      namesThis === replacedIt
+        ? ""
+        : namesThis
+          ? "was promoted in place of this one, and "
+          : "was replaced by this one, but ";
     return {
       kind: "two primaries",
       text:
-        `The cluster ${this.#address} ${which}takes writes too, and neither gets those of the other. Stop the one that ` +
-        'was replaced. Then seed it from the other one, or run "kvraft standby detach" there',
+        `Split brain: the cluster ${this.#address} ${which}takes writes too, and neither gets those of the other. ` +
+        '"kvraft status" compares the two. Stop the one that you give up. Then seed it from the other one, or run ' +
+        '"kvraft standby detach" there',
     };
+  }
+
+  async #compareSides({ record }: SourceState): Promise<void> {
+    if (record === undefined) return;
+    try {
+      const summary = await this.#source.summarize?.();
+      this.#sides = [
+        describeSide("this cluster", this.record, summarize(this.host.replica.machine)),
+        describeSide(`the cluster ${this.#address}`, record, summary),
+      ];
+    } catch (error) {
+      if (!(error instanceof SourceError)) throw error;
+    }
   }
 
   /** Only a cluster that has never had another role, and that names a primary, may have been meant as a new standby. */
@@ -111,4 +173,15 @@ export class Probing extends Duty {
       `never replaces that. ${wayOut}`
     );
   }
+}
+
+/** The trouble of a primary whose probe has failed. Silence proves nothing, so it ends no alert. */
+export function troubleWithoutAnswer(
+  { other, trouble }: RoleRecord,
+  failure: SourceError,
+): Trouble | undefined {
+  if (trouble?.kind === "two primaries") return trouble;
+  if (other === undefined || failure.trouble.kind === "unreachable") return undefined;
+  const text = `The old primary may take writes too, because this cluster cannot check it. ${failure.message}`;
+  return { kind: "halted", text };
 }

@@ -1,17 +1,15 @@
-import { noDeadlineMs } from "../kv/lease/lease-rows.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
-import type { StandbyAnswers } from "../kv/standby/standby-messages.ts";
+import type { SourceProbe, StandbyAnswers } from "../kv/standby/standby-messages.ts";
 import type { OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
-import { roundedAge } from "../lib/text.ts";
 import { newId } from "../replica/folder/ids.ts";
-import { problemOfSource } from "./following.ts";
-import { changeRole, type StandbyHost, StandbyRefusal, sleep, withoutAttempt } from "./host.ts";
+import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
+import { asPrimary, changeRole, type StandbyHost, StandbyRefusal, sleep, withoutAttempt } from "./host.ts";
+import { hasNoDeadline } from "./inherited-leases.ts";
+import { type MemberProbe, probeFromMembers, toProbe, transferToReaching } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
 /** The leader waits so long for the last changes of a fenced source. It goes on also when nobody waits any more. */
 const drainMsMax = 10_000;
-/** Keys would expire by this much too early or too late. */
-const clocksApartMsMax = 5_000;
 
 export interface PromotionParts {
   readonly source: StandbySource | undefined;
@@ -19,6 +17,8 @@ export interface PromotionParts {
   readonly lagMs: () => number | undefined;
   /** See `Standby.reach`. */
   readonly reach: () => Promise<string | undefined>;
+  /** See `Following.holdAttempt`. */
+  readonly holdAttempt: () => Disposable | undefined;
 }
 
 /** The operator's requests that change the role. Each can be repeated. They run on the leader. */
@@ -36,9 +36,11 @@ export class Promotion {
     const { machine, members } = this.#host.replica;
     const record = this.#record;
     const { role, epoch, other, attempt } = record;
-    const { source } = this.#parts;
-    const found = role === "primary" || source === undefined ? undefined : await stateOrFailureOf(source);
+    const { found, probes } =
+      role === "primary" ? { found: undefined, probes: [] } : await this.#askSource(other!);
     const obstacle = role === "primary" ? "This cluster is a primary already" : this.#obstacle(record, found);
+    const isOtherRunning = role !== "primary" && obstacle !== undefined && this.#isRunning(found, probes);
+    const risks = role === "following" && obstacle === undefined ? await this.#fenceRisks() : [];
     const lagMs = this.#parts.lagMs();
     const { reserved, list } = members.inForce;
     const missing = reserved.length + list.filter((each) => each.role === "learner" && each.wantsVote).length;
@@ -48,16 +50,19 @@ export class Promotion {
       ...(lagMs !== undefined && { lagMs }),
       ...(role === "following" && attempt !== undefined && { isPromoting: true }),
       ...(obstacle !== undefined && { obstacle }),
+      ...(isOtherRunning && { isOtherRunning }),
       warnings: [
         ...(missing > 0
           ? [`${missing} of its servers have not become voters yet, so it bears fewer failures`]
           : []),
-        ...(obstacle === undefined || role === "primary" ? [] : this.#warningsOfForce(record, found)),
+        ...(obstacle === undefined || role === "primary" ? [] : this.#warningsOfForce(record, found, probes)),
+        ...risks,
       ],
     };
   }
 
   async promote(epoch: number, isForced: boolean): Promise<PromotionPlan> {
+    using _request = this.#parts.holdAttempt();
     const { role, obstacle, isPromoting, epoch: found } = await this.plan();
     if (role === "primary" && found === epoch) throw cannotPromote("this cluster is a primary already");
     if (found === epoch && this.#record.epoch === epoch) {
@@ -96,7 +101,7 @@ export class Promotion {
     const { withdrawn } = this.#record;
     if (source === undefined || withdrawn.length === 0) return { wasPromoting };
     try {
-      const fences = (await source.describe()).fences.filter((fence) => withdrawn.includes(fence));
+      const fences = withdrawnAt(this.#record, await source.describe());
       for (const fence of fences) await source.lift(fence);
       return { wasPromoting: wasPromoting || fences.length > 0 };
     } catch (error) {
@@ -107,41 +112,83 @@ export class Promotion {
 
   async detach(isForced: boolean): Promise<StandbyAnswers["detach"]> {
     await this.#host.catchUp();
-    if (!isForced && this.inheritedLeases > 0) await this.#checkEtcdIsStopped();
-    const leases = this.inheritedLeases;
-    await changeRole(this.#host, ({ role, other, trouble }) => {
-      if (role === "primary") return (other ?? trouble) && { other: undefined, trouble: undefined };
-      throw new StandbyRefusal(
-        "ErrStandby",
-        "Cannot detach the old primary: this cluster is no primary; promote it first",
-      );
-    });
-    return { leases };
-  }
-
-  /** How many leases of etcd nobody has renewed here. */
-  get inheritedLeases(): number {
     const { role, other } = this.#record;
-    let count = 0;
-    if (role === "primary" && other?.kind === "etcd")
-      for (const { deadlineMs } of this.#host.replica.machine.leases.all())
-        count += Number(deadlineMs === noDeadlineMs);
-    return count;
+    const isOfEtcd = role === "primary" && other?.kind === "etcd";
+    if (isOfEtcd && !isForced) await this.#checkEtcdIsStopped(other);
+    const leases = isOfEtcd ? [...this.#host.replica.machine.leases.all()].filter(hasNoDeadline).length : 0;
+    let detached = false;
+    await changeRole(this.#host, ({ role, other, trouble }) => {
+      if (role !== "primary")
+        throw new StandbyRefusal(
+          "ErrStandby",
+          "Cannot detach the old primary: this cluster is no primary; promote it first",
+        );
+      detached = (other ?? trouble) !== undefined;
+      return detached ? { other: undefined, trouble: undefined } : undefined;
+    });
+    return { leases, detached };
   }
 
   get #record(): RoleRecord {
     return this.#host.replica.machine.role;
   }
 
-  /** Without the setting nobody can ask etcd, so the operator's word counts. */
-  async #checkEtcdIsStopped(): Promise<void> {
+  /**
+   * Resolves with what this member finds at `standby.of`, which is undefined without the setting. If that is not `other`, it
+   * adds what the other members find. If a voter does reach `other`, that one leads from now on, and the client asks there.
+   */
+  async #askSource(other: OtherCluster): Promise<{
+    readonly found: SourceState | SourceError | undefined;
+    readonly probes: readonly MemberProbe[];
+  }> {
     const { source } = this.#parts;
-    if (source === undefined) return;
-    const { address, clusterId } = this.#record.other!;
-    const found = await stateOrFailureOf(source);
+    // The members are asked meanwhile, because each needs seconds to find that the source is silent.
+    const asked = probeFromMembers(this.#host, other.clusterId);
+    const found = source && (await stateOrFailureOf(source));
+    if (toProbe(found).clusterId === other.clusterId) return { found, probes: [] };
+    const probes = await asked;
+    if (await transferToReaching(this.#host, probes, other.clusterId))
+      throw new StandbyRefusal(
+        "ErrBusy",
+        `The leader cannot reach ${other.address}, and hands over to a member that can`,
+      );
+    return { found, probes };
+  }
+
+  /** Whether any member finds a cluster there. A fenced one or a standby has a successor, which takes the writes. */
+  #isRunning(found: SourceState | SourceError | undefined, probes: readonly MemberProbe[]): boolean {
+    const { clusterId } = this.#host.replica.identity;
+    const { attempt, withdrawn } = this.#record;
+    const state = found instanceof SourceError ? undefined : found;
+    const isFencedByThis = state?.fences.some((fence) => fence === attempt || withdrawn.includes(fence));
+    if (isFencedByThis || (state?.role === "following" && state.other?.clusterId === clusterId)) return false;
+    const answers = probes.flatMap(({ answer }) => (typeof answer === "string" ? [] : answer));
+    return [toProbe(found), ...answers].some((probe) => runsFor(probe, clusterId));
+  }
+
+  async #fenceRisks(): Promise<string[]> {
+    const hasUsers = this.#host.replica.machine.users.meta.isEnabled;
+    try {
+      return (await this.#parts.source?.alarms?.fenceRisks(hasUsers)) ?? [];
+    } catch (error) {
+      throw error instanceof SourceError ? new StandbyRefusal("ErrBusy", error.message) : error;
+    }
+  }
+
+  /** Without the setting nobody can ask etcd, so the operator's word counts. */
+  async #checkEtcdIsStopped(other: OtherCluster): Promise<void> {
+    const { address, clusterId } = other;
+    const { leases } = this.#host.replica.machine;
+    if (leases.size === 0) return;
+    const { found, probes } = await this.#askSource(other);
+    const answers = probes.flatMap(({ answer }) => (typeof answer === "string" ? [] : answer));
     // This cluster may have taken over the address of etcd.
-    const runs = found instanceof SourceError ? isRefusal(found) : found.clusterId === clusterId;
-    if (!runs) return;
+    if (![toProbe(found), ...answers].some((probe) => probe.isRefused || probe.clusterId === clusterId))
+      return;
+    const atEtcd = await this.#parts.source?.alarms?.leases(clusterId).catch((error: unknown) => {
+      if (!(error instanceof SourceError)) throw error;
+    });
+    if (atEtcd?.every((id) => leases.get(id) === undefined)) return;
     throw new StandbyRefusal(
       "ErrStandby",
       `Cannot detach the old primary: etcd at ${address} still answers. A forgotten client can renew its lease there ` +
@@ -168,10 +215,18 @@ export class Promotion {
   *#warningsOfForce(
     { role, other }: RoleRecord,
     found: SourceState | SourceError | undefined,
+    probes: readonly MemberProbe[],
   ): Generator<string> {
     const { machine, time } = this.#host.replica;
-    if (mayTakeWrites(found))
-      yield `a cluster still runs at ${other!.address}. Unless you stop it first, two clusters take writes`;
+    const address = this.#host.config.standby?.of ?? other!.address;
+    const unasked = probes.filter(({ answer }) => typeof answer === "string").map((probe) => probe.address);
+    const successor = found instanceof SourceError || found?.role === "primary" ? undefined : found?.other;
+    if (this.#isRunning(found, probes))
+      yield successor === undefined
+        ? `a cluster still runs at ${address}. Unless you stop it first, two clusters take writes`
+        : `${successor.address} has replaced ${address}. If it still runs, two clusters take writes`;
+    else if (unasked.length > 0)
+      yield `${unasked.join(", ")} could not be asked, and may still reach ${address}; make sure that it is stopped`;
     // Without the source, only a person can check the clock.
     if (role !== "following" || machine.firstExpiryMs === Number.POSITIVE_INFINITY) return;
     const now = new Date(time.wallMs).toISOString();
@@ -193,8 +248,18 @@ export class Promotion {
           ? `its successor ${other!.address} lives, and takes over; wait for that, or abort it there`
           : `the source ${other!.address} answers, so a promotion need lose nothing; run the command without --force`,
       );
-    const fields = { role: "primary", attempt: undefined, trouble: undefined } as const;
-    await changeRole(this.#host, (record) => (record.epoch === epoch ? fields : undefined), true);
+    await changeRole(
+      this.#host,
+      (record) =>
+        record.epoch !== epoch
+          ? undefined
+          : // A fenced cluster withdraws its fence, which overrules the other one. A standby's fence must stay.
+            {
+              ...asPrimary(this.#host, record, true),
+              ...(role === "fenced" ? withoutAttempt(record) : { attempt: undefined }),
+            },
+      true,
+    );
   }
 
   /** `Following` commits the role when it meets the fence, also under another leader. Only a request sets a fence. */
@@ -229,22 +294,9 @@ export class Promotion {
   }
 }
 
-export function problemOfClocks(ownMs: number, sourceMs: number | undefined): string | undefined {
-  const apartMs = sourceMs === undefined ? 0 : Math.abs(ownMs - sourceMs);
-  if (apartMs <= clocksApartMsMax) return undefined;
-  return (
-    `The two clusters' clocks are ${roundedAge(apartMs)} apart, so keys would expire at the wrong time after a ` +
-    "promotion; correct them"
-  );
-}
-
-function mayTakeWrites(found: SourceState | SourceError | undefined): boolean {
-  return found instanceof SourceError ? isRefusal(found) : found?.role === "primary";
-}
-
 /** A cluster that refuses the standby runs, too. */
-function isRefusal({ trouble }: SourceError): boolean {
-  return trouble.kind !== "unreachable";
+function runsFor(probe: SourceProbe, ownId: string): boolean {
+  return probe.isRefused || (probe.clusterId !== undefined && probe.clusterId !== ownId);
 }
 
 function cannotPromote(why: string): StandbyRefusal {

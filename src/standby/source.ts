@@ -3,7 +3,8 @@ import type { Env } from "../env/env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
 import type { SourcePosition } from "../kv/standby/progress.ts";
-import type { RecordPage } from "../kv/standby/standby-messages.ts";
+import type { RoleRecord } from "../kv/standby/role-record.ts";
+import type { RecordPage, SideSummary } from "../kv/standby/standby-messages.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ClusterRole, OtherCluster, Trouble, TroubleKind } from "../lib/standby-status.ts";
@@ -19,6 +20,8 @@ export interface StandbySource {
   readonly warnings?: readonly string[];
   /** Why the standby must not be promoted in place of this source, although it follows. Only the leader's feed finds it. */
   readonly obstacle?: string | undefined;
+  /** Only etcd. */
+  readonly alarms?: OldEtcd;
   /** Linearizable. It works also while the source is fenced. */
   describe(): Promise<SourceState>;
   /** The same for each linearizable read at the standby. If asking for `fences` is expensive, they may be a moment old. */
@@ -36,8 +39,24 @@ export interface StandbySource {
   fence(attempt: string, successor: OtherCluster, clusterId: string): Promise<void>;
   /** Lifts this one fence, if it is there. */
   lift(attempt: string): Promise<void>;
+  /** Only kvraft. Resolves with undefined if the other cluster runs version 0.9.0. */
+  summarize?(): Promise<SideSummary | undefined>;
   /** Fails all calls and feeds. */
   close(): void;
+}
+
+/** What a promotion and the new primary ask etcd, whose fence is weak. Each call rejects with a `SourceError`. */
+export interface OldEtcd {
+  /** Tells the operator what a fence would not prevent. */
+  fenceRisks(hasUsers: boolean): Promise<string[]>;
+  /**
+   * Raises a fence that `state` lists anew if it has lost its effect, and resolves with whether it had. `hasStood` says
+   * that an earlier call has seen it stand.
+   */
+  renewFence(attempt: string, state: SourceState, hasStood: boolean): Promise<boolean>;
+  leases(clusterId: string): Promise<string[]>;
+  /** Resolves with the longest time for which each lease may still last at etcd, or with undefined if etcd lacks it. */
+  remainingMs(leases: readonly string[], clusterId: string): Promise<(number | undefined)[]>;
 }
 
 export type OpenSource = (settings: StandbySettings, env: Env, password: () => string) => StandbySource;
@@ -55,6 +74,8 @@ export interface SourceState {
   readonly other?: OtherCluster | undefined;
   /** Only kvraft: the planned promotion that has made it a primary, or is about to. */
   readonly promotedBy?: string | undefined;
+  /** Only kvraft. */
+  readonly record?: RoleRecord | undefined;
   /** Only kvraft: its wall time, in ms since 1970. */
   readonly wallMs?: number | undefined;
 }
@@ -108,6 +129,7 @@ export interface SourceMoment {
   readonly fences: readonly string[];
   /** See `SourceState`. */
   readonly spaceAlarms?: readonly string[] | undefined;
+  readonly other?: OtherCluster | undefined;
   /** The oldest revision that the source keeps. 0 if unknown. */
   readonly compactRevision: number;
   /** See `StandbyStatus.bridgeMs`. Without it, the standby notes how old a revision is when the source compacts it. */
@@ -149,14 +171,15 @@ export function stateOrFailureOf(source: StandbySource): Promise<SourceState | S
   });
 }
 
-const seedAgain = "To seed it again, stop the standby's servers, empty their data folders, and start them";
+const seedAgain =
+  "To seed it again, stop the standby's servers, empty their data directories, and start them";
 
 /** `why` says how the histories of the source and the standby differ. */
 export function divergence(why: string): SourceError {
   return new SourceError(
     "diverged",
     `The standby has halted, and keeps its data: ${why}. ${seedAgain}. ` +
-      'To use its data instead, run "kvraft standby promote --force"',
+      'To use its data instead, first stop the source for good, and then run "kvraft standby promote --force"',
   );
 }
 
@@ -169,11 +192,30 @@ export function tlsFailure(address: string, problems: readonly string[]): Source
   );
 }
 
+/** Another cluster than the source answers at `standby.of`. */
+export class OtherIdentity extends SourceError {}
+
 export function otherIdentity(address: string, found: string, wanted: string): SourceError {
-  return new SourceError(
+  return new OtherIdentity(
     "halted",
     `The standby has halted, and keeps its data: ${address} is the cluster ${found}, and the source was ${wanted}. ` +
-      "If that is a mistake, correct standby.of. If the source was emptied or restored, run " +
-      `"kvraft standby promote --force" to use the standby's data. ${seedAgain}`,
+      `If that is a mistake, correct standby.of. Otherwise the standby needs a new seed. ${seedAgain}`,
+  );
+}
+
+/** `otherIdentity` for a cluster that was never promoted, and so may have less data than the standby. */
+export function replacedSource(address: string, found: string, wanted: string): SourceError {
+  return new SourceError(
+    "halted",
+    `${otherIdentity(address, found, wanted).message}. If the source was emptied or restored, and the standby has the ` +
+      'better data, first stop that cluster for good, and then run "kvraft standby promote --force"',
+  );
+}
+
+export function unfollowableSuccessor(address: string, found: string, source: string): SourceError {
+  return new SourceError(
+    "halted",
+    `The standby has halted, and keeps its data: ${address} (cluster ${found}) has replaced its source ${source}, and ` +
+      `lacks the history from which the standby could go on. ${seedAgain}`,
   );
 }

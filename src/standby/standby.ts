@@ -1,5 +1,6 @@
 import type { StandbySettings } from "../config/standby-settings.ts";
 import { standbyLevel } from "../kv/feature-level.ts";
+import type { Status } from "../kv/result-status.ts";
 import { roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { StandbyAnswer, StandbyRequest } from "../kv/standby/standby-messages.ts";
@@ -9,16 +10,21 @@ import type { OtherCluster, StandbyStatus } from "../lib/standby-status.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Age } from "../replica/freshness.ts";
 import { ownServer } from "../replica/members/profile.ts";
+import { ClusterStart } from "./cluster-start.ts";
 import { compareRecords, readRecordPage } from "./comparison.ts";
+import type { Duty } from "./duty.ts";
+import { EtcdGuard } from "./etcd-guard.ts";
 import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { Following } from "./following.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
 import { LagClock } from "./lag-clock.ts";
 import { Probing } from "./probing.ts";
-import { Promotion, problemOfClocks } from "./promotion.ts";
+import { Promotion } from "./promotion.ts";
+import { toProbe } from "./reachability.ts";
 import { RevisionWaits } from "./revision-waits.ts";
-import type { StandbySource } from "./source.ts";
+import { type StandbySource, stateOrFailureOf } from "./source.ts";
 import { SourceSide } from "./source-side.ts";
+import { summarize, wasForced } from "./split-brain.ts";
 import type { SpooledFeed } from "./spooled-feed.ts";
 
 /** All that one member does because its cluster is a standby, has one, or has been one. */
@@ -31,7 +37,8 @@ export class Standby {
   readonly #promotion: Promotion;
   readonly #lagClock: LagClock;
   readonly #listeners = new Set<() => void>();
-  #duty: Following | Probing | undefined;
+  readonly #start: ClusterStart;
+  #duty: Duty | undefined;
   #spooled: SpooledFeed | undefined;
   #seen: RoleRecord;
   #isStopped = false;
@@ -44,12 +51,14 @@ export class Standby {
     this.#spooled = spooled;
     this.#seen = this.record;
     this.#lagClock = new LagClock(host.env.clock, host.replica);
+    this.#start = new ClusterStart(host);
     this.#sourceSide = new SourceSide(host);
     this.#promotion = new Promotion(host, {
       source,
       own: () => this.#own,
       lagMs: () => (this.#isLagKnown ? this.lagMs : undefined),
       reach: () => this.reach(),
+      holdAttempt: () => this.#following?.holdAttempt(),
     });
   }
 
@@ -124,31 +133,21 @@ export class Standby {
     );
   }
 
+  /** Why the leader of a primary takes no write now. */
+  get writeRefusal(): { readonly status: Status; readonly text: string } | undefined {
+    if (this.source === undefined) return undefined;
+    if (this.#start.holdsWrites)
+      return {
+        status: "ErrBusy",
+        text: `This cluster has just started, and asks ${this.settings!.of} whether it was replaced`,
+      };
+    const text = this.misconfiguration;
+    return text === undefined ? undefined : { status: "ErrStandby", text };
+  }
+
   get warnings(): string[] {
-    const { role, other, attempt } = this.record;
-    if (role === "following") {
-      if (this.source === undefined)
-        return [`This server lacks the setting standby.of; set it to ${other!.address}`];
-      return [
-        ...((this.#following && this.source.warnings) ?? []),
-        this.#following && this.source.obstacle,
-        problemOfClocks(this.#host.replica.time.wallMs, this.#following?.sourceWallMs),
-        attempt &&
-          'A promotion is under way, so the source may be fenced; run "kvraft standby promote" again, or with --abort',
-      ].filter((text) => text !== undefined);
-    }
-    if (role === "fenced" || other === undefined)
-      return this.#duty instanceof Probing && this.#duty.warning !== undefined ? [this.#duty.warning] : [];
-    const detach = 'When it is stopped for good, run "kvraft standby detach"';
-    if (other.kind === "etcd")
-      return [
-        `The old primary ${other.address} may still renew leases, so those that nobody renews here do not end. ${detach}`,
-      ];
-    return this.source === undefined
-      ? [
-          `Without the setting standby.of, nobody checks that the old primary ${other.address} takes no writes. ${detach}`,
-        ]
-      : [];
+    const warning = this.#warningOfRecord;
+    return [...(this.#duty?.warnings ?? []), ...(warning === undefined ? [] : [warning])];
   }
 
   /** Calls `run` after each change of `record`. Returns a function that ends this. */
@@ -175,6 +174,13 @@ export class Standby {
         return this.#sourceSide.lift(request.attempt);
       case "page":
         return readRecordPage(this.#host, request.revision, request.start);
+      case "summary":
+        await this.#host.catchUp();
+        return summarize(this.#host.replica.machine);
+      case "probe":
+        return toProbe(this.source && (await stateOrFailureOf(this.source)));
+      case "start":
+        return { isStarting: this.#start.isStarting };
     }
     if (!this.#host.replica.driver.isReady)
       throw new StandbyRefusal("ErrWrongLeader", "This node does not lead");
@@ -213,6 +219,7 @@ export class Standby {
 
   tick(): void {
     this.#review();
+    this.#start.tick();
     this.#sourceSide.tick();
     if (this.record.role !== "primary") this.#lagClock.tick();
   }
@@ -228,6 +235,21 @@ export class Standby {
     this.#spooled?.close();
     this.#sourceSide.stop();
     this.source?.close();
+  }
+
+  get #warningOfRecord(): string | undefined {
+    const { role, other } = this.record;
+    if (role === "fenced" || other === undefined) return undefined;
+    if (role === "following")
+      return this.source === undefined
+        ? `This server lacks the setting standby.of; set it to ${other.address}`
+        : undefined;
+    const detach = 'When it is stopped for good, run "kvraft standby detach"';
+    if (other.kind === "etcd" && !wasForced(this.record))
+      return `The old primary ${other.address} may still renew leases, so only those that were renewed here end. ${detach}`;
+    return this.source === undefined
+      ? `Without the setting standby.of, nobody checks that the old primary ${other.address} takes no writes. ${detach}`
+      : undefined;
   }
 
   get #following(): Following | undefined {
@@ -252,30 +274,45 @@ export class Standby {
 
   /** Gives the leader the duty of the present epoch. */
   #review(): void {
-    const { record, source } = this;
+    const { record } = this;
     const { replica } = this.#host;
     if (this.#duty?.epoch !== record.epoch || !replica.driver.isReady) this.lostLeadership();
     if (this.#duty === undefined && replica.driver.isReady && !this.#isStopped) {
-      const reader = { own: this.#own, lagMs: () => this.lagMs ?? 0, users: () => replica.machine.users };
-      if (record.role === "following") this.#duty = new Following(this.#host, source, reader, this.#spooled);
-      else if (source !== undefined) this.#duty = new Probing(this.#host, source);
+      this.#duty = this.#newDuty();
       this.#spooled = undefined;
       void this.#duty?.run();
     }
     if (record === this.#seen) return;
     this.#logChange(this.#seen, record);
     // A lifted fence leaves no other cluster, and a promotion by force does.
-    const wasForced = this.#seen.role === "fenced" && record.role === "primary" && record.other !== undefined;
-    if (record.role === "following" || wasForced) this.#sourceSide.forget();
+    const isForced = this.#seen.role === "fenced" && record.role === "primary" && record.other !== undefined;
+    if (record.role === "following" || isForced) this.#sourceSide.forget();
     this.#seen = record;
     for (const run of [...this.#listeners]) run();
+  }
+
+  #newDuty(): Duty | undefined {
+    const { record, source } = this;
+    if (record.role === "following") {
+      const users = () => this.#host.replica.machine.users;
+      return new Following(
+        this.#host,
+        source,
+        { own: this.#own, lagMs: () => this.lagMs ?? 0, users },
+        this.#spooled,
+      );
+    }
+    const hasReplacedEtcd =
+      record.other?.kind === "etcd" || (source?.alarms !== undefined && record.epoch > 0);
+    if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(this.#host, source);
+    return source && new Probing(this.#host, source, this.#start);
   }
 
   #logChange(before: RoleRecord, { role, other, trouble }: RoleRecord): void {
     const { log, replica } = this.#host;
     const at = `at revision ${replica.machine.revision}`;
     if (role === "primary" && before.role !== role) log("warn", `this cluster is the primary ${at}`);
-    else if (before.role !== role)
+    else if (before.role !== role || (role === "following" && before.other!.clusterId !== other!.clusterId))
       log("warn", `this cluster ${role === "fenced" ? "is fenced by" : "follows"} ${other!.address} ${at}`);
     if (trouble !== undefined && trouble.text !== before.trouble?.text)
       log(trouble.kind === "unreachable" ? "warn" : "error", trouble.text);

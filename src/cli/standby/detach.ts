@@ -12,11 +12,12 @@ export const standbyDetachCommand: Command = {
   argumentsMax: 0,
   flags: [{ name: "force", summary: "detach although etcd still answers: locks may have two holders" }],
   details: [
-    "It ends the warnings about the old primary. The check for a second primary goes on while standby.of is set, so",
-    "that report comes back if the other cluster takes writes.",
+    "It ends the warnings about the old primary, and a protection: after a failover, an old primary that comes back no",
+    "longer fences itself. The check for a second primary goes on while standby.of is set, so that report comes back if",
+    "the other cluster takes writes.",
     "",
-    "Leases of etcd that nobody has renewed since the promotion then expire after their time to live, so their locks go",
-    "to others. While there are such leases, the command is refused if etcd answers at standby.of. Stop etcd first.",
+    "Leases of etcd that nobody renews here then expire after their time to live, so their locks go to others. While",
+    "etcd answers at standby.of and has leases of this cluster, the command is refused. Stop etcd first.",
     "",
     "Exit status:",
     "  0  the old primary is detached, or there is none",
@@ -25,10 +26,16 @@ export const standbyDetachCommand: Command = {
   examples: ["kvraft standby detach"],
   run: (context, { flags, settings }) =>
     withClient(context, settings, async (client) => {
-      const { leases } = await client.standby.detach({ ...limitOf(settings), force: flags.has("force") });
+      const options = { ...limitOf(settings), force: flags.has("force") };
+      const { leases, detached = true } = await client.standby.detach(options);
       const expiry =
         leases === 0 ? "" : `; leases of etcd that now expire unless they are renewed: ${leases}`;
-      printDone(context, settings, `detached${expiry}`, { detached: true, leases });
+      const text = detached ? `detached${expiry}` : "this cluster has no old primary; nothing was changed";
+      printDone(context, settings, text, { detached, leases });
+      if (detached && settings.format !== "json")
+        context.stderr.write(
+          "An old primary that comes back no longer fences itself; keep it stopped, or seed it again\n",
+        );
       return exitStatus.done;
     }),
 };

@@ -33,7 +33,8 @@ export const standbyPromoteCommand: Command = {
     "",
     "--force is refused while such a planned promotion is possible. It fences nothing, and locks may have two holders.",
     "",
-    "The command waits for a minute, or for --timeout. The servers go on without it, also after Ctrl-C.",
+    "The command waits for a minute, or for --timeout. Once the source is fenced, the servers go on without it, also",
+    "after Ctrl-C. Until then, they give the promotion up 10 s after the command has ended.",
     "",
     "Exit status:",
     "  0  the cluster is the primary now; with --abort, no promotion is under way any more",
@@ -100,17 +101,20 @@ async function promote(context: Context, call: Call, client: Client): Promise<nu
 }
 
 /** The servers check the same. This spares the operator a question whose answer changes nothing. */
-function checkPossible({ role, obstacle }: PromotionPlan, isForced: boolean): void {
+function checkPossible(
+  { role, obstacle, isPromoting, isOtherRunning }: PromotionPlan,
+  isForced: boolean,
+): void {
   const refusal = (why: string) => new KVError("refused", "ErrStandby", `Cannot promote the standby: ${why}`);
   if (role === "primary")
     throw refusal("this cluster is no standby; name the standby's servers with --endpoints");
   if (isForced && obstacle === undefined)
     throw refusal("the source answers, so no write needs to be lost; leave out --force");
   const other = role === "fenced" ? "its successor" : "the source";
-  if (!isForced && obstacle !== undefined)
-    throw refusal(
-      obstacle.includes("--force") ? obstacle : `${obstacle}. If ${other} is gone for good, add --force`,
-    );
+  // A promotion that is under way may still end well, so the command waits for it.
+  if (isForced || obstacle === undefined || isPromoting) return;
+  const advisesForce = !isOtherRunning && !obstacle.includes("--force");
+  throw refusal(advisesForce ? `${obstacle}. If ${other} is gone for good, add --force` : obstacle);
 }
 
 async function carryOut(

@@ -43,9 +43,10 @@ function forcedLines({ role, other, revision, lagMs, obstacle }: PromotionPlan):
 
 /** `before` is the plan that was carried out. */
 export function doneText(before: PromotionPlan, after: PromotionPlan, isForced: boolean): string {
-  const next =
-    isForced || before.other?.kind === "etcd"
-      ? 'When the old primary is stopped for good, run "kvraft standby detach".'
+  const next = isForced
+    ? 'When the old primary is stopped for good, run "kvraft standby detach".'
+    : before.other?.kind === "etcd"
+      ? 'Stop etcd now, because an alarm is a weak fence. Then run "kvraft standby detach".'
       : "The old primary follows this cluster if it has the setting standby.of.";
   return linesOf([
     `promoted: this cluster is the primary, at revision ${after.revision}`,

@@ -16,9 +16,12 @@ export function standbyLines(status: StandbyStatus | undefined): string[] {
 }
 
 export function troubleLines(status: StandbyStatus | undefined): string[] {
-  if (status?.trouble !== undefined) return [status.trouble.text];
-  const lagMs = status?.lagMs ?? 0;
-  return lagMs > lagMsMax ? [`The standby is ${lagText(lagMs)} behind its source`] : [];
+  const { trouble, lagMs = 0, isPromoting } = status ?? {};
+  const lag = lagMs > lagMsMax ? `The standby is ${lagText(lagMs)} behind its source` : undefined;
+  const promotion =
+    isPromoting &&
+    'A promotion is under way, so the source may be fenced; run "kvraft standby promote" again, or with --abort';
+  return [trouble?.text ?? lag, promotion].filter((line) => line !== undefined);
 }
 
 function roleLines({ role, other, lagMs, bridgeMs, isPromoting, trouble }: StandbyStatus): string[] {

@@ -18,9 +18,14 @@ const names: Record<StandbyRequest["type"], string> = {
   fence: "fence the source",
   lift: "lift the fence",
   page: "read the source",
+  summary: "ask for the last write",
+  probe: "ask a member about the source",
+  start: "ask a member about its start",
 };
 /** The leader may have to ask the other cluster several times. */
 const attemptMs = 20_000;
+/** A leader that answers no ping for this long has probably been replaced. */
+const silentMs = 1_000;
 
 /** Sends a request about a standby or its source. Each one can be repeated. */
 export async function askStandby<Request extends StandbyRequest>(
@@ -35,6 +40,7 @@ export async function askStandby<Request extends StandbyRequest>(
       name: names[type],
       method: method.standby,
       attemptMs,
+      silentMs,
       ...(changesRole(request) && { isChange: true }),
       write: (body) => encodeStandbyRequest(body, request),
       read: (reader) => decodeStandbyAnswer(reader, type),

@@ -90,10 +90,12 @@ export class StandbyControl {
   }
 
   /**
-   * Says that the old primary is stopped for good. `leases` counts those of etcd whose time to live begins now. Rejects with
-   * `ErrStandby` if there are such leases, and etcd still answers.
+   * Says that the old primary is stopped for good. `detached` is false if there was none. `leases` counts those of etcd
+   * whose time to live begins now. Rejects with `ErrStandby` if etcd still answers, and has leases of this cluster.
    */
-  async detach(options: DetachOptions = {}): Promise<{ readonly leases: number }> {
+  async detach(
+    options: DetachOptions = {},
+  ): Promise<{ readonly leases: number; readonly detached?: boolean }> {
     checkOptions("detach the old primary", options, optionsOf.detach);
     const { force = false } = options;
     if (typeof force !== "boolean")

@@ -1,11 +1,24 @@
-import { SourceError } from "../../standby/source.ts";
+import { type OldEtcd, SourceError, type SourceState } from "../../standby/source.ts";
 import { code } from "../errors.ts";
-import type { EtcdMembers } from "./etcd-members.ts";
-import { alarmAction, corruptAlarm } from "./etcd-state.ts";
-import { RemoteError } from "./member-link.ts";
+import { idOf, leaseOf } from "../kv/translation.ts";
+import { clusterMinorOf } from "./cluster-version.ts";
+import { type EtcdMembers, newestRevision } from "./etcd-members.ts";
+import { alarmAction, corruptAlarm, spaceAlarm, stateOf } from "./etcd-state.ts";
+import { type MemberLink, RemoteError } from "./member-link.ts";
 
-/** The alarms with which a promotion stops etcd's writes. */
-export class EtcdFence {
+/** From etcd 3.6 on, each kind of alarm has a guard of its own. */
+const ownGuardsMinor = 6;
+/** From this release of etcd 3.5 on, the guard of an alarm keeps the check of permissions. */
+const safePatchOf35 = 36;
+
+/**
+ * The alarms with which a promotion stops etcd's writes.
+ *
+ * etcd 3.4 and 3.5 have one guard for all alarms. They replace it when the first alarm of a kind is raised, or the last one
+ * is cleared. So a put that does not fit would raise NOSPACE and end the effect of CORRUPT. There the fence raises NOSPACE
+ * itself first, and no later NOSPACE is the first.
+ */
+export class EtcdFence implements OldEtcd {
   readonly #members: EtcdMembers;
   readonly #changed: () => void;
 
@@ -15,23 +28,100 @@ export class EtcdFence {
     this.#changed = changed;
   }
 
-  raise(attempt: string, clusterId: string): Promise<void> {
-    return this.#alarm(alarmAction.activate, attempt, clusterId);
-  }
-
-  lift(attempt: string): Promise<void> {
-    return this.#alarm(alarmAction.deactivate, attempt);
-  }
-
-  async #alarm(action: number, attempt: string, clusterId?: string): Promise<void> {
-    const request = { action, memberID: BigInt(`0x${attempt}`), alarm: corruptAlarm };
-    await this.#members.askCluster(clusterId, (link) =>
-      link.call("Alarm", request).catch((error: unknown) => {
-        if (!(error instanceof RemoteError) || error.code !== code.unimplemented) throw error;
-        const wayOut = "If it is kvraft, name it by kvraft:// in standby.of, and seed the standby again";
-        throw new SourceError("halted", `${link.name} takes no alarm, so it cannot be fenced. ${wayOut}`);
-      }),
-    );
+  async raise(attempt: string, clusterId: string): Promise<void> {
+    await this.#members.askCluster(clusterId, async (link) => {
+      // After CORRUPT, NOSPACE would itself replace the guard.
+      if ((await clusterMinorOf(link)) < ownGuardsMinor && (await stateOf(link)).fences.length === 0)
+        await setAlarm(link, alarmAction.activate, spaceAlarm, attempt);
+      await setAlarm(link, alarmAction.activate, corruptAlarm, attempt);
+    });
     this.#changed();
+  }
+
+  async lift(attempt: string): Promise<void> {
+    await this.#members.ask(async (link) => {
+      for (const alarm of [corruptAlarm, spaceAlarm])
+        await setAlarm(link, alarmAction.deactivate, alarm, attempt);
+    });
+    this.#changed();
+  }
+
+  async renewFence(
+    attempt: string,
+    { clusterId, spaceAlarms }: SourceState,
+    hasStood: boolean,
+  ): Promise<boolean> {
+    // etcd logs each refused write, so the guard is tried only if something may have replaced it.
+    if (hasStood && spaceAlarms?.includes(attempt)) return false;
+    const hasFallen = await this.#members.askCluster(
+      clusterId,
+      async (link) => (await clusterMinorOf(link)) < ownGuardsMinor && !(await refusesWrites(link)),
+    );
+    if (!hasFallen) return false;
+    const wasListed = await this.#members.askCluster(clusterId, (link) =>
+      setAlarm(link, alarmAction.deactivate, corruptAlarm, attempt),
+    );
+    // Otherwise an operator has disarmed it meanwhile, and has gone back to etcd.
+    if (wasListed) await this.raise(attempt, clusterId);
+    return wasListed;
+  }
+
+  fenceRisks(hasUsers: boolean): Promise<string[]> {
+    return this.#members.ask(async (link) => {
+      if ((await clusterMinorOf(link)) >= ownGuardsMinor) return [];
+      const falls =
+        "etcd before 3.6 takes writes again if its alarm NOSPACE is disarmed alone. This cluster then renews the " +
+        "fence within a second, and reports any write. Stop etcd right after the promotion";
+      const [, minor, patch] = link.version.split(".").map((part) => Number.parseInt(part, 10));
+      const isSafe = minor! > 5 || (minor === 5 && patch! >= safePatchOf35);
+      // The other members may run other releases.
+      const who = isSafe ? `any member that is older than 3.5.${safePatchOf35}` : `etcd ${link.version}`;
+      const opens =
+        `under the fence, ${who} checks no permission for changes of users and roles, so each of its users can become ` +
+        `root and read all keys. Upgrade all members to 3.5.${safePatchOf35}, or keep the users away until etcd is stopped`;
+      return hasUsers ? [falls, opens] : [falls];
+    });
+  }
+
+  leases(clusterId: string): Promise<string[]> {
+    return this.#members.askCluster(clusterId, async (link) => {
+      await newestRevision(link);
+      return (await link.call("LeaseLeases", {})).leases.map(({ ID }) => leaseOf(ID));
+    });
+  }
+
+  remainingMs(leases: readonly string[], clusterId: string): Promise<(number | undefined)[]> {
+    return this.#members.askCluster(clusterId, (link) =>
+      Promise.all(
+        leases.map(async (lease) => {
+          const { TTL, grantedTTL } = await link.call("LeaseTimeToLive", { ID: idOf(lease) });
+          // etcd cuts off the fraction of a second. Under the fence, the number goes on falling below 0.
+          return grantedTTL === 0n ? undefined : 1000 * Number(TTL + 1n);
+        }),
+      ),
+    );
+  }
+}
+
+/** Resolves with whether etcd names the alarm in its answer. After a deactivation, that means that it was listed. */
+async function setAlarm(link: MemberLink, action: number, alarm: number, attempt: string): Promise<boolean> {
+  try {
+    return (await link.call("Alarm", { action, alarm, memberID: BigInt(`0x${attempt}`) })).alarms.length > 0;
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.code !== code.unimplemented) throw error;
+    const wayOut = "If it is kvraft, name it by kvraft:// in standby.of, and seed the standby again";
+    throw new SourceError("halted", `${link.name} takes no alarm, so it cannot be fenced. ${wayOut}`);
+  }
+}
+
+/** No lease has the id 0, so its revocation changes nothing, but it passes the guard as any write does. */
+async function refusesWrites(link: MemberLink): Promise<boolean> {
+  try {
+    await link.call("LeaseRevoke", { ID: 0n });
+    return false;
+  } catch (error) {
+    if (error instanceof RemoteError && (error.code === code.dataLoss || error.code === code.notFound))
+      return error.code === code.dataLoss;
+    throw error;
   }
 }

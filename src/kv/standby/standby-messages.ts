@@ -1,9 +1,10 @@
 /**
- * The requests of the method Standby, and their answers. Operators send the first five to the leader of a standby. A standby
- * sends the others to any member of its source.
+ * The requests of the method Standby, and their answers. Operators send `plan`, `promote`, `abort`, `detach` and `compare`
+ * to the leader of a standby. Members ask each other `probe` and `start`. A cluster sends the others to any member of the
+ * other one. Version 0.9.0 refuses `summary`, `probe` and `start` with NoKeyValue.
  *
  *     request  := type u8, its fields in the order of `StandbyRequest`
- *     answer   := text                                          JSON, for an operator; keys are hexadecimal
+ *     answer   := text                                          JSON; keys are hexadecimal
  *               | cluster id, record, index varint, wallMs varint               describe, fence, lift
  *               | count varint, (key bytes, key record)*, hasNext u8, [key bytes]      page
  */
@@ -25,6 +26,9 @@ export type StandbyRequest =
   | { readonly type: "abort" }
   | { readonly type: "detach"; readonly isForced: boolean }
   | { readonly type: "describe" }
+  | { readonly type: "summary" }
+  | { readonly type: "probe" }
+  | { readonly type: "start" }
   /** It can be repeated. `epoch` is that of the plan. */
   | { readonly type: "promote"; readonly epoch: number; readonly isForced: boolean }
   /** The first `compare` has revision 0, and the later ones that of its answer. */
@@ -45,6 +49,21 @@ export interface DescribedCluster {
   readonly wallMs: number;
 }
 
+/** The last write of a cluster. */
+export interface SideSummary {
+  readonly revision: number;
+  /** Absent if the history no longer has it. */
+  readonly wallMs?: number | undefined;
+}
+
+/** What one member finds at `standby.of`. */
+export interface SourceProbe {
+  /** Absent if no cluster answers there. */
+  readonly clusterId?: string;
+  /** Whether a cluster runs there that refuses this member. */
+  readonly isRefused: boolean;
+}
+
 export interface RecordPage {
   readonly rows: readonly { readonly key: Bytes; readonly record: KeyRecord }[];
   /** Where the next page begins. Undefined after the last one. */
@@ -56,19 +75,24 @@ export interface StandbyAnswers {
   readonly promote: PromotionPlan;
   /** `liftProblem` says why the source may still be fenced. */
   readonly abort: { readonly wasPromoting: boolean; readonly liftProblem?: string };
-  /** How many inherited leases have begun to run out. */
-  readonly detach: { readonly leases: number };
+  /** `leases` counts the inherited ones that have begun to run out. Version 0.9.0 does not tell `detached`. */
+  readonly detach: { readonly leases: number; readonly detached?: boolean };
   readonly compare: ComparedRange;
   readonly describe: DescribedCluster;
   readonly fence: DescribedCluster;
   readonly lift: DescribedCluster;
   readonly page: RecordPage;
+  readonly summary: SideSummary;
+  readonly probe: SourceProbe;
+  /** See `ClusterStart`. */
+  readonly start: { readonly isStarting: boolean };
 }
 
 export type StandbyAnswer = StandbyAnswers[StandbyRequest["type"]];
 
 const types: readonly StandbyRequest["type"][] = [
   ...(["plan", "promote", "abort", "detach", "compare", "describe", "fence", "lift", "page"] as const),
+  ...(["summary", "probe", "start"] as const),
 ];
 const jsonBytesMax = 16 * 1024 * 1024;
 
@@ -100,6 +124,9 @@ export function decodeStandbyRequest(reader: ByteReader): StandbyRequest {
     case "plan":
     case "abort":
     case "describe":
+    case "summary":
+    case "probe":
+    case "start":
       return { type };
     case "detach":
       return { type, isForced: reader.u8() !== 0 };

@@ -52,7 +52,7 @@ export function randomFollow(prng: Prng) {
 export function randomStandbyRequest(prng: Prng) {
   const range = { revision: randomNumber(prng), start: randomBytes(prng, 20) };
   return prng.pick([
-    { type: prng.pick(["plan", "abort", "describe"]) },
+    { type: prng.pick(["plan", "abort", "describe", "summary", "probe", "start"]) },
     { type: "detach", isForced: prng.chance(1, 2) },
     { type: "promote", epoch: randomNumber(prng), isForced: prng.chance(1, 2) },
     { type: prng.pick(["compare", "page"]), ...range },

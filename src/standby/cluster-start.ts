@@ -1,0 +1,79 @@
+import { standbyLevel } from "../kv/feature-level.ts";
+import { isVoter, voters } from "../raft/quorum.ts";
+import type { StandbyHost } from "./host.ts";
+import { askMembers } from "./members.ts";
+
+/** After a start of the whole cluster, its leaders ask the other site for this long. */
+const askingMsMax = 60_000;
+/** A leader's writes wait this long for the answer, because the other site may be down. */
+const holdMsMax = 2_000;
+const askMembersEveryMs = 250;
+const memberMsMax = 1_000;
+
+/**
+ * Tells a primary that has come back from one that has kept running. Only the first may fence itself, because a forced
+ * promotion beside a running primary may be a drill. Each process begins as starting, and stops that as soon as another
+ * member has. So a rolling restart is no start of the cluster.
+ */
+export class ClusterStart {
+  isStarting: boolean;
+  readonly #host: StandbyHost;
+  #leaderSinceMs: number | undefined;
+  #holdsUntilMs: number | undefined;
+  #askedAtMs = Number.NEGATIVE_INFINITY;
+  #asking: Promise<boolean> | undefined;
+
+  constructor(host: StandbyHost) {
+    this.#host = host;
+    this.isStarting = host.config.standby?.kind === "kvraft";
+  }
+
+  /** Only for the leader. */
+  get holdsWrites(): boolean {
+    this.isStarting &&= this.#mayBeReplaced;
+    if (!this.isStarting) return false;
+    const nowMs = this.#host.env.clock.monotonicMs();
+    this.#holdsUntilMs ??= nowMs + holdMsMax;
+    return nowMs < this.#holdsUntilMs;
+  }
+
+  /** Resolves with true if a majority of the voters is starting, and no member has kept running. */
+  isWholeCluster(): Promise<boolean> {
+    this.#asking ??= this.#askMembers().finally(() => {
+      this.#asking = undefined;
+    });
+    return this.#asking;
+  }
+
+  tick(): void {
+    const { env, replica } = this.#host;
+    // Until it has caught up with a leader, this member may have an outdated role.
+    if (!this.isStarting || replica.freshness.ageMs === "unknown") return;
+    const nowMs = env.clock.monotonicMs();
+    this.#leaderSinceMs ??= nowMs;
+    if (replica.driver.isReady) this.#holdsUntilMs ??= nowMs + holdMsMax;
+    if (!this.#mayBeReplaced || nowMs - this.#leaderSinceMs >= askingMsMax) this.isStarting = false;
+    else if (nowMs - this.#askedAtMs >= askMembersEveryMs) {
+      this.#askedAtMs = nowMs;
+      void this.isWholeCluster();
+    }
+  }
+
+  /** A cluster without a write has just been formed, and has had no standby. */
+  get #mayBeReplaced(): boolean {
+    const { role, featureLevel, revision } = this.#host.replica.machine;
+    return role.role === "primary" && featureLevel >= standbyLevel && revision > 1;
+  }
+
+  async #askMembers(): Promise<boolean> {
+    const { replica } = this.#host;
+    const { configuration } = replica.raft;
+    let starting = Number(isVoter(configuration, replica.identity.nodeId));
+    for (const { nodeId, answer } of await Promise.all(askMembers(replica, "start", memberMsMax))) {
+      if (answer === "silent") continue;
+      if (answer === "too old" || !answer.isStarting) this.isStarting = false;
+      else starting += Number(isVoter(configuration, nodeId));
+    }
+    return this.isStarting && 2 * starting > voters(configuration).length;
+  }
+}

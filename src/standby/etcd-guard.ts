@@ -1,0 +1,120 @@
+import type { Trouble } from "../lib/standby-status.ts";
+import { Duty, isSameTrouble } from "./duty.ts";
+import { type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
+import { InheritedLeases } from "./inherited-leases.ts";
+import { troubleWithoutAnswer } from "./probing.ts";
+import {
+  type OldEtcd,
+  SourceError,
+  type SourceState,
+  type StandbySource,
+  stateOrFailureOf,
+} from "./source.ts";
+import { replacedClusterId, wasForced } from "./split-brain.ts";
+
+const checkEveryMs = 500;
+/** The pause after etcd has not answered. It is usually stopped for good then. */
+const silentPauseMs = 2_000;
+const fallenText = "The fence of etcd has fallen, and was raised again; stop etcd now";
+
+/**
+ * The duty of a primary that has replaced etcd. An alarm is a weak fence, so until etcd is stopped, the leader renews the
+ * fence if it falls, reports any write that etcd has taken, and keeps the leases that etcd still renews.
+ */
+export class EtcdGuard extends Duty {
+  readonly #source: StandbySource | undefined;
+  readonly #leases: InheritedLeases;
+  #hasFenceStood = false;
+  #hasFenceFallen = false;
+
+  constructor(host: StandbyHost, source: StandbySource | undefined) {
+    super(host, source);
+    this.#source = source;
+    this.#leases = new InheritedLeases(host);
+  }
+
+  override get warnings(): readonly string[] {
+    return this.#hasFenceFallen && this.record.other !== undefined ? [fallenText] : [];
+  }
+
+  override async run(): Promise<void> {
+    await Promise.all([super.run(), this.#keepLeases()]);
+  }
+
+  protected async step(): Promise<number> {
+    const source = this.#source;
+    if (source?.alarms === undefined) return silentPauseMs;
+    const { version } = this.record;
+    const found = await stateOrFailureOf(source);
+    const isSilent = found instanceof SourceError;
+    const trouble = isSilent
+      ? troubleWithoutAnswer(this.record, found)
+      : await this.#check(source.alarms, found);
+    // A probe that was under way must not undo a detach.
+    await this.change((now) =>
+      now.version !== version || isSameTrouble(now.trouble, trouble) ? undefined : { trouble },
+    );
+    if (isSilent && this.record.other !== undefined) void this.transferIfCutOff();
+    return isSilent ? silentPauseMs : checkEveryMs;
+  }
+
+  async #check(etcd: OldEtcd, found: SourceState): Promise<Trouble | undefined> {
+    const { attempt, promotion } = this.record;
+    // This cluster may have taken over the address of etcd.
+    if (found.clusterId === this.host.replica.identity.clusterId) return undefined;
+    const isPredecessor = found.clusterId === replacedClusterId(this.record);
+    if (isPredecessor && attempt !== undefined && found.fences.includes(attempt)) {
+      const hasFallen = await etcd.renewFence(attempt, found, this.#hasFenceStood);
+      if (hasFallen) this.host.log("error", fallenText);
+      this.#hasFenceFallen ||= hasFallen;
+      this.#hasFenceStood = !hasFallen;
+      if (promotion === undefined) await this.#notePromotion(found);
+    }
+    const { of } = this.host.config.standby!;
+    const remedy =
+      'Stop etcd, and run "kvraft standby detach" here. If you have gone back to etcd, stop this cluster instead';
+    const after =
+      promotion && isPredecessor && found.mark > promotion.revision ? promotion.revision : undefined;
+    if (found.fences.length > 0 && after === undefined) return undefined;
+    const writes =
+      after === undefined ? "" : ` It has writes after revision ${after} that this cluster lacks.`;
+    const fence =
+      found.fences.length > 0
+        ? "has taken writes since the promotion"
+        : "is not fenced, so it takes writes too";
+    return {
+      kind: "two primaries",
+      text: `Split brain: etcd at ${of} ${fence}.${writes} Locks may have two holders. ${remedy}`,
+    };
+  }
+
+  /** Version 0.9.0 has not noted at which revision it fenced etcd. The fence is taken to have stood until now. */
+  #notePromotion({ clusterId: predecessor, mark }: SourceState): Promise<void> {
+    const { revision, progress } = this.host.replica.machine;
+    const note = {
+      isForced: false,
+      predecessor,
+      revision: Math.min(mark, revision),
+      wallMs: progress.currentWallMs,
+    };
+    return this.change(({ promotion }) => (promotion === undefined ? { promotion: note } : undefined));
+  }
+
+  /** It has a loop of its own, so that a slow check of the fence lets no lease expire. */
+  async #keepLeases(): Promise<void> {
+    let hasStarted = false;
+    for (; !this.isOver; await sleep(this.host.env.clock, checkEveryMs)) {
+      const { record } = this;
+      if (record.other === undefined) return;
+      try {
+        // After a forced promotion no etcd is expected to renew them.
+        if (!hasStarted && wasForced(record)) await this.#leases.startAll();
+        hasStarted = true;
+        const etcd = this.#source?.alarms;
+        if (etcd !== undefined) await this.#leases.extend(etcd, record.other.clusterId);
+      } catch (error) {
+        if (!(error instanceof SourceError || error instanceof StandbyRefusal)) throw error;
+      }
+    }
+  }
+}

@@ -1,0 +1,70 @@
+import { renewCommand } from "../kv/command.ts";
+import { noDeadlineMs } from "../kv/lease/lease-rows.ts";
+import type { StoredLease } from "../kv/lease/lease-table.ts";
+import { renewalsMax } from "../kv/state-limits.ts";
+import type { StandbyHost } from "./host.ts";
+import type { OldEtcd } from "./source.ts";
+
+/** With less time than this left, etcd is asked about a lease in each round. It outlasts a few rounds and one retry. */
+const lastMs = 3_000;
+const leasesPerRound = 128;
+
+/**
+ * The leases that a new primary shares with etcd. A fenced etcd still renews them, so a holder may be told there that it
+ * has its lock. Such a lease must not expire here.
+ */
+export class InheritedLeases {
+  readonly #host: StandbyHost;
+  /** The lease time at which etcd is asked next, if the lease still has that deadline. Infinity if etcd lacks the lease. */
+  readonly #questions = new WeakMap<StoredLease, { readonly deadlineMs: number; readonly atMs: number }>();
+
+  constructor(host: StandbyHost) {
+    this.#host = host;
+  }
+
+  /** Gives its full time to live to each lease that has no deadline yet. */
+  startAll(): Promise<void> {
+    return this.#renew([...this.#host.replica.machine.leases.all()].filter(hasNoDeadline));
+  }
+
+  /** Renews the leases that would expire here before they do at etcd. Rejects with a SourceError. */
+  async extend(etcd: OldEtcd, clusterId: string): Promise<void> {
+    const { machine, time } = this.#host.replica;
+    const nowMs = time.leaseMs;
+    const due: StoredLease[] = [];
+    for (const lease of machine.leases.all()) if (this.#isDue(lease, nowMs)) due.push(lease);
+    due.sort((one, other) => one.deadlineMs - other.deadlineMs);
+    for (let at = 0; at < due.length; at += leasesPerRound) {
+      const leases = due.slice(at, at + leasesPerRound);
+      const remaining = await etcd.remainingMs(
+        leases.map(({ id }) => id),
+        clusterId,
+      );
+      const outlasting = leases.filter((lease, index) => {
+        const [{ deadlineMs }, etcdMs] = [lease, remaining[index]];
+        const atMs = etcdMs === undefined ? Number.POSITIVE_INFINITY : (time.leaseMs + deadlineMs) / 2;
+        this.#questions.set(lease, { deadlineMs, atMs });
+        return etcdMs !== undefined && etcdMs > 0 && time.leaseMs + etcdMs > deadlineMs;
+      });
+      await this.#renew(outlasting);
+    }
+  }
+
+  /** etcd is asked each time that the remaining time has halved, so a holder that renews here causes no question. */
+  #isDue(lease: StoredLease, nowMs: number): boolean {
+    const { deadlineMs, ttlMs } = lease;
+    if (deadlineMs - nowMs > Math.max(lastMs, ttlMs / 2)) return false;
+    const question = this.#questions.get(lease);
+    if (question?.atMs === Number.POSITIVE_INFINITY) return false;
+    return question?.deadlineMs !== deadlineMs || nowMs >= Math.min(question.atMs, deadlineMs - lastMs);
+  }
+
+  async #renew(leases: readonly StoredLease[]): Promise<void> {
+    for (let at = 0; at < leases.length; at += renewalsMax)
+      await this.#host.propose(renewCommand(leases.slice(at, at + renewalsMax).map(({ id }) => id)));
+  }
+}
+
+export function hasNoDeadline({ deadlineMs }: StoredLease): boolean {
+  return deadlineMs === noDeadlineMs;
+}

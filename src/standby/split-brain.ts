@@ -1,0 +1,73 @@
+/** What two clusters know of each other after a forced promotion. */
+import { revisionsAhead } from "../kv/history/restored-revision.ts";
+import { selfFenceId } from "../kv/standby/promotion-note.ts";
+import type { RoleRecord } from "../kv/standby/role-record.ts";
+import type { SideSummary } from "../kv/standby/standby-messages.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { SourceState } from "./source.ts";
+
+/**
+ * Returns the id of the fence with which a primary that has come back yields to `found`, or undefined if it stays the
+ * primary. The two clusters never both get one: only a forced cluster wins, and of two forced ones only the one that has
+ * overruled the other by withdrawing its fence.
+ */
+export function fenceAfterReturn(ownId: string, own: RoleRecord, found: SourceState): string | undefined {
+  const other = found.record;
+  if (other?.role !== "primary" || other.attempt !== undefined || other.other?.clusterId !== ownId)
+    return undefined;
+  const fence = selfFenceId(found.clusterId, other.epoch);
+  const isKnown = own.trouble?.kind === "two primaries" || own.withdrawn.includes(fence);
+  if (isKnown) return undefined;
+  const wasForcedToo = replacedClusterId(own) === found.clusterId && wasForced(own);
+  return !wasForcedToo || other.withdrawn.includes(selfFenceId(ownId, own.epoch)) ? fence : undefined;
+}
+
+/** The id of the cluster that a primary has replaced. Without a note, the record has it only until that one follows. */
+export function replacedClusterId({ role, promotion, other }: RoleRecord): string | undefined {
+  return role === "primary" ? (promotion?.predecessor ?? other?.clusterId) : undefined;
+}
+
+/** Only for a primary that has a predecessor. */
+export function wasForced({ promotion, attempt }: RoleRecord): boolean {
+  return promotion?.isForced ?? attempt === undefined;
+}
+
+export function summarize(machine: StateMachine): SideSummary {
+  const { revision } = machine;
+  try {
+    return { revision, wallMs: machine.originOf(revision).timeMs };
+  } catch (error) {
+    if (error instanceof KvraftError) return { revision };
+    throw error;
+  }
+}
+
+/** One line for a person who must choose between two clusters. A cluster of version 0.9.0 gives no summary. */
+export function describeSide(name: string, record: RoleRecord, summary: SideSummary | undefined): string {
+  return `${name}: ${promotionText(record)}; ${lastWriteText(record, summary)}`;
+}
+
+function promotionText(record: RoleRecord): string {
+  const { promotion } = record;
+  if (promotion === undefined && replacedClusterId(record) === undefined) return "no promotion on record";
+  const kind = wasForced(record) ? "promoted by force" : "promoted in a switchover";
+  return promotion === undefined
+    ? `${kind} under version 0.9.0, which records no time`
+    : `${kind} at ${timeText(promotion.wallMs)}, after revision ${promotion.revision}`;
+}
+
+function lastWriteText({ promotion }: RoleRecord, summary: SideSummary | undefined): string {
+  if (summary === undefined) return "its last write is unknown, because it runs version 0.9.0";
+  const { revision, wallMs } = summary;
+  if (
+    promotion !== undefined &&
+    revision === promotion.revision + Number(promotion.isForced) * revisionsAhead
+  )
+    return "no write since then";
+  return `last write at revision ${revision}${wallMs === undefined ? "" : `, at ${timeText(wallMs)}`}`;
+}
+
+function timeText(wallMs: number): string {
+  return new Date(Math.min(wallMs, 8.64e15)).toISOString().replace(/\.\d+/, "");
+}

@@ -1,0 +1,34 @@
+/** A standby whose setting now names the cluster that has replaced its source. */
+import { emptyBytes } from "../lib/bytes.ts";
+import { compareWith } from "./comparison.ts";
+import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import { SourceError, type SourceState, type StandbySource } from "./source.ts";
+import { replacedClusterId } from "./split-brain.ts";
+
+export function isSuccessor({ record }: SourceState, sourceId: string): boolean {
+  return record !== undefined && replacedClusterId(record) === sourceId;
+}
+
+/**
+ * Whether the successor had exactly the standby's records at the standby's revision, and still has the history from there
+ * on. The digests of revisions cannot tell, because each cluster divides its events into rows of its own.
+ */
+export async function continuesHistory(
+  host: StandbyHost,
+  successor: StandbySource,
+  isWanted: () => boolean,
+): Promise<boolean> {
+  const { revision } = host.replica.machine;
+  try {
+    for (let start: Uint8Array | undefined = emptyBytes; start !== undefined; ) {
+      if (!isWanted()) throw new StandbyRefusal("ErrWrongLeader", "This node does not lead");
+      const range = await compareWith(host, successor.page(revision, start), revision, start);
+      if (range.differingCount > 0) return false;
+      start = range.next;
+    }
+    return true;
+  } catch (error) {
+    if (error instanceof SourceError && error.trouble.kind !== "unreachable") return false;
+    throw error;
+  }
+}
