@@ -195,6 +195,25 @@ test("a timeout and Ctrl-C say how to go on, and after --abort only the source t
   }
 });
 
+test("with the link cut after the fence, a repeated promote says that it is under way, and that is true", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  using link = new Link(standby, source);
+  await sites.start();
+  link.cutAtFence(standby.endpoints);
+  const abandoned = new AbortController();
+  const first = standby.client(patient).standby.promote({ signal: abandoned.signal });
+  await awaitRole(source, "the fence", ({ role }) => role === "fenced");
+  abandoned.abort();
+  await expect(first).rejects.toMatchObject({ outcome: "unknown" });
+  const repeated = await promote(standby, "--timeout", "15s");
+  expect(repeated).toMatchObject(says(5, "--abort"));
+  expect(repeated.stderr).not.toContain("--force");
+  expect(await standby.cli(["health"])).toMatchObject(prints(1, "A promotion is under way"));
+  link.isCut = false;
+  await awaitRole(standby, "the promotion", ({ role }) => role === "primary");
+});
+
 test("--force tells what is lost, and an old primary that comes back raises the alarm", async () => {
   await using sites = new Sites();
   const { source, standby } = sites;

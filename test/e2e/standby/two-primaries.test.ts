@@ -2,6 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Cluster } from "../cluster.ts";
 import { makeClusterCertificate } from "../cluster-security.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import {
@@ -51,16 +52,26 @@ test("a primary whose standby is away is not told to empty its folders, and noti
   expect(await standby.cli(["health"])).toMatchObject({ code: 0 });
 });
 
-test("after --force both clusters raise the alarm, and a detach does not end it while both run", async () => {
+test("after --force beside a running primary both clusters raise the alarm, and a detach does not end it while both run", async () => {
   await using sites = new Sites();
   const { source, standby } = sites;
   const { atStandby } = await sites.start();
   await killAll(source);
-  await atStandby.standby.promote({ force: true });
   nameSource(source, standby);
   startAll(source);
+  // The source has asked after its start, so from now on it has kept running.
+  await source.awaitStatus("a follower", ([{ standby, warnings }]) => standby?.standbys && !warnings);
+  await source.client(patient).put("k", "v");
+  source.pause(0);
+  await atStandby.standby.promote({ force: true });
+  source.resume(0);
   expect(await awaitTrouble(source, "two primaries")).toContain("was promoted in place of this one");
-  await awaitTrouble(standby, "two primaries");
+  expect(await awaitTrouble(standby, "two primaries")).toContain("was replaced by this one");
+  for (const cluster of [source, standby]) {
+    const { stdout } = await cluster.cli(["status"]);
+    expect(stdout).toMatch(/: promoted by force at 20\S+Z, after revision \d+; no write since then/);
+    expect(stdout).toMatch(/: no promotion on record; last write at revision 3, at 20\S+Z/);
+  }
   await atStandby.standby.detach();
   await awaitTrouble(standby, "two primaries");
 });
@@ -112,4 +123,45 @@ test("a fenced cluster without the setting is told to follow its successor, befo
   const { atStandby } = await sites.start();
   await atStandby.standby.promote();
   expect(await promote(sites.source)).toMatchObject(says(4, /set standby\.of.*If its successor is gone/));
+});
+
+test("an old primary comes back fenced, and the commands that it names give its last writes", async () => {
+  await using sites = new Sites();
+  const { source, standby } = sites;
+  const { atSource, atStandby } = await sites.start();
+  await killAll(standby);
+  const revision = await atSource.put("lost", "only here");
+  await killAll(source);
+  startAll(standby);
+  await atStandby.standby.promote({ force: true });
+  nameSource(source, standby);
+  startAll(source);
+  const text = await awaitTrouble(source, "halted");
+  expect(await source.cli(["put", "k", "v"])).toMatchObject(says(4, "was promoted in its place"));
+  expect(text).toContain(`"kvraft history --prefix '' --revision ${revision}"`);
+  expect(await source.cli(["history", "--prefix", "", "--revision", `${revision}`])).toMatchObject(
+    prints(0, `^${revision}\tput\tlost\n`),
+  );
+  expect(text).toContain(`"kvraft export --revision ${revision}"`);
+  expect(await source.cli(["export", "--revision", `${revision}`])).toMatchObject(prints(0, "only here"));
+  expect(await standby.cli(["health", "--wait", "60s"], patient)).toMatchObject({ code: 0 });
+  expect(await standby.cli(["standby", "detach"])).toMatchObject(says(0, "no longer fences itself"));
+  expect(await standby.cli(["standby", "detach"])).toMatchObject(prints(0, "nothing was changed"));
+});
+
+test("a second standby that is pointed at a forced successor is not advised to use --force", async () => {
+  await using sites = new Sites();
+  await using second = new Cluster({ nodes: 1 });
+  nameSource(second, sites.source);
+  const { atStandby } = await sites.start();
+  startAll(second);
+  await awaitFollowing(second);
+  await Promise.all([killAll(sites.source), killAll(second)]);
+  await atStandby.standby.promote({ force: true });
+  nameSource(second, sites.standby);
+  startAll(second);
+  await awaitTrouble(second, "halted");
+  const refused = await promote(second);
+  expect(refused).toMatchObject(says(4, "has replaced its source.*To seed it again"));
+  expect(refused.stderr).not.toContain("--force");
 });

@@ -163,5 +163,7 @@ async function failOver(world: Sites, primary: Site, standby: Site): Promise<voi
   const changes = await Array.fromAsync(client.versions("forced"));
   assert(changes.length === 2, "the history goes on after the jump");
   primary.start();
-  await world.until("two primaries cause an alert", () => standby.record.trouble?.kind === "two primaries");
+  await using old = primary.client({ timeoutMs: 20_000 });
+  const refusal = await old.put("stale", "1").catch(expected);
+  assert(refusal.code === "ErrFenced", "an old primary comes back fenced");
 }

@@ -7,33 +7,8 @@ import { emptyBytes } from "../../../../src/lib/bytes.ts";
 import { forceNewCluster } from "../../../../src/server/start/force.ts";
 import { Snapshots } from "../../../../src/service/snapshots.ts";
 import { SourceSide } from "../../../../src/standby/source-side.ts";
-import { expected, Sites } from "./sites.ts";
-
-/** Runs `story` with a primary `a` that has two keys, and the empty servers of `b`, which are to follow it. */
-async function withSites([primarySize, standbySize], story, settings = {}) {
-  const world = new Sites(1);
-  const [a, b] = [world.add("a", primarySize, settings), world.add("b", standbySize)];
-  b.follow(a);
-  await world.run(async () => {
-    a.start();
-    const client = a.client({ timeoutMs: 20_000 });
-    await client.put("leased", "1", { lease: await client.leases.grant({ ttlMs: 3_600_000 }) });
-    await client.put("plain", "1");
-    const isLevel = () =>
-      b.isWhole &&
-      b.machines.every(({ member }) => member.status.revision === a.leader?.member.status.revision);
-    const caughtUp = () =>
-      world.until("the standby has caught up", () => isLevel() && b.record.trouble === undefined);
-    const halts = async (site = b) => {
-      await world.until("it halts", () => (site.record.trouble?.kind ?? "unreachable") !== "unreachable");
-      return site.record.trouble;
-    };
-    const cut = (mode) => world.between(a.machines, b.machines, (from, to) => world.net.cut(from, to, mode));
-    await story({ world, a, b, client, caughtUp, halts, cut });
-  });
-}
-
-const statusOf = (site) => site.leader.member.standby.status();
+import { expected } from "./sites.ts";
+import { statusOf, withSites } from "./with-sites.ts";
 
 test.each(["kill", "lost", "kept", "torn"])(
   "a seed survives a crash (%s) at each operation of the disk",

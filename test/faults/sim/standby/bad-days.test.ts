@@ -1,0 +1,128 @@
+// Goal: a standby and its promotion go on, or tell the truth, when one member or one link fails.
+import { expect, test } from "bun:test";
+import { defaultLimits } from "../../../../src/config/config.ts";
+import { withSites } from "./with-sites.ts";
+
+const termOf = (site) => site.leader.member.status.term;
+const cutOff = (world, machine, site, mode) =>
+  world.between([machine], site.machines, (from, to) => world.net.cut(from, to, mode));
+
+test.each(["drop", "silent"])("a leader that alone loses the source (%s) hands over", (mode) =>
+  withSites([3, 3], async ({ world, a, b, client, caughtUp }) => {
+    b.start();
+    await caughtUp();
+    const { leader } = b;
+    cutOff(world, leader, a, mode);
+    await client.put("k", "v");
+    await caughtUp();
+    expect(b.leader).not.toBe(leader);
+    expect(await b.client().get("k")).toBe("v");
+  }),
+);
+
+test("a leader that alone lacks the setting hands over, and the standby never halts", () =>
+  withSites([1, 3], async ({ world, b, client, caughtUp }) => {
+    b.start();
+    await caughtUp();
+    const lacking = b.machines.find((machine) => machine !== b.leader);
+    const { standby: _, ...without } = b.settings;
+    b.settings = without;
+    lacking.crash();
+    lacking.start();
+    await world.sleep(2000);
+    const { version } = b.record;
+    await b.client().transferLeadership(lacking.member.nodeId);
+    await client.put("k", "v");
+    await caughtUp();
+    expect([b.leader === lacking, b.record.version]).toEqual([false, version]);
+  }));
+
+test("the leadership stays where it is when no member reaches the source", () =>
+  withSites([1, 3], async ({ world, b, caughtUp, cut }) => {
+    b.start();
+    await caughtUp();
+    const term = termOf(b);
+    cut("drop");
+    await world.sleep(60_000);
+    expect([termOf(b), b.record.trouble.kind]).toEqual([term, "unreachable"]);
+  }));
+
+test("--force is refused while any voter reaches the source, and warns of a member that it cannot ask", () =>
+  withSites([1, 3], async ({ world, a, b, caughtUp, cut }) => {
+    b.start();
+    await caughtUp();
+    const reaching = b.machines.find((machine) => machine !== b.leader);
+    for (const machine of b.machines) if (machine !== reaching) cutOff(world, machine, a, "silent");
+    const force = { type: "promote", epoch: b.record.epoch, isForced: true };
+    expect((await world.ask(b, force, 60_000)).message).toContain("run the command without --force");
+    cut("drop");
+    reaching.crash();
+    const { warnings } = await world.ask(b, { type: "plan" }, 60_000);
+    expect(warnings).toEqual([expect.stringContaining(`${reaching.name}:5001 could not be asked`)]);
+  }));
+
+test("a standby over its quota applies what the source has committed, and so gets the deletions", () =>
+  withSites([1, 1], async ({ world, b, client, caughtUp }) => {
+    const small = { memtableBytes: 256 * 1024, segmentBytes: 256 * 1024 };
+    b.settings = { ...b.settings, limits: { ...defaultLimits, ...small, quotaBytes: 3 * 1024 * 1024 } };
+    b.start();
+    await caughtUp();
+    const isOver = () => b.leader.member.quota.isExceeded;
+    for (let at = 0; at < 50; at++)
+      await client.put(
+        `junk/${at}`,
+        Uint8Array.from({ length: 100_000 }, () => world.prng.int(0, 255)),
+      );
+    await world.until("it is over its quota", isOver);
+    await client.deleteRange({ prefix: "junk/" });
+    await client.compact();
+    await caughtUp();
+    await world.until("it is within its quota again", () => !isOver());
+  }));
+
+test("a promotion whose fence never arrives is given up, and no fence appears later", () =>
+  withSites([1, 3], async ({ world, a, b, client, caughtUp, cut }) => {
+    b.start();
+    await caughtUp();
+    world.lineage.changed = (_, step) => step === "attempt" && cut("drop");
+    expect((await world.promote(b)).outcome).toBe("unknown");
+    await world.sleep(10_000);
+    world.net.healAll();
+    await world.until("it is given up", () => b.record.attempt === undefined, 20_000);
+    await client.put("k", "v");
+    await caughtUp();
+    expect([a.record.role, b.record.role]).toEqual(["primary", "following"]);
+  }));
+
+const losses = {
+  hangs: (_, machine) => machine.process.pause(30_000),
+  "is cut off": (world, machine) => {
+    for (const site of [...world.sites, { machines: [{ name: "people" }] }])
+      cutOff(world, machine, site, "silent");
+  },
+  "loses its followers": (world, machine) => cutOff(world, machine, machine.site, "silent"),
+};
+
+test.each(Object.keys(losses))("an abort lasts about as long as an election when the leader %s", (how) =>
+  withSites([1, 3], async ({ world, b, caughtUp }) => {
+    b.start();
+    await caughtUp();
+    const { standby } = b.client();
+    const { epoch } = await standby.plan();
+    losses[how](world, b.leader);
+    const beganMs = world.nowMs;
+    await standby.abort();
+    expect(world.nowMs - beganMs).toBeLessThan(4000);
+    expect(b.record.epoch).toBeGreaterThan(epoch);
+  }),
+);
+
+test.each(Object.keys(losses))("a source whose leader %s is not taken for dead", (how) =>
+  withSites([3, 1], async ({ world, a, b, caughtUp }) => {
+    b.start();
+    await caughtUp();
+    await world.ask(b, { type: "plan" });
+    losses[how](world, a.leader);
+    expect((await world.ask(b, { type: "plan" })).obstacle).toBeUndefined();
+  }),
+);
