@@ -9,6 +9,8 @@ const checkEveryMs = 20;
 const forwardingCheckEveryMs = 250;
 /** A member that is ready otherwise waits at most this many ms for the list of members to name its URL. */
 const publishMsMax = 3_000;
+/** A member that has just started reaches etcd and catches up within this many ms, so its refusal is not logged before. */
+const startMsMax = 3_000;
 
 /**
  * Whether the present node has been ready once. etcd's clients send calls to every member that completes a handshake, so
@@ -23,6 +25,7 @@ export class Readiness {
   #hasBeenReady = false;
   #isStopped = false;
   #healthyAtMs: number | undefined;
+  #workingAtMs: number | undefined;
   #timer: Timer | undefined;
   #told: string | undefined;
   #stopWatching: (() => void) | undefined;
@@ -37,7 +40,7 @@ export class Readiness {
     this.#host.services.atChange(() => {
       this.#hasBeenReady = false;
       this.#stopWatching?.();
-      this.#healthyAtMs = this.#stopWatching = this.#told = undefined;
+      this.#healthyAtMs = this.#workingAtMs = this.#stopWatching = this.#told = undefined;
       this.#checkLater(checkEveryMs);
     });
     this.#checkLater(checkEveryMs);
@@ -118,8 +121,10 @@ export class Readiness {
   }
 
   #refuse(refusal: string): void {
-    // The refusal of a member that is still starting may be about to end.
-    if (this.#hasBeenReady || this.#host.monitor.isWorking)
+    const { env, monitor } = this.#host;
+    const nowMs = env.clock.monotonicMs();
+    if (monitor.isWorking) this.#workingAtMs ??= nowMs;
+    if (this.#hasBeenReady || nowMs - (this.#workingAtMs ?? nowMs) >= startMsMax)
       this.#tell("warn", `takes no clients of etcd's API: ${refusal}`);
     if (!this.#hasBeenReady) return;
     this.#hasBeenReady = false;
