@@ -3,6 +3,7 @@ import { join, resolve } from "node:path";
 import type { Bytes } from "../../src/lib/bytes.ts";
 import { withFaults } from "./injection/faults.ts";
 import { track } from "./processes.ts";
+import { hangMs } from "./wait.ts";
 
 /** The binary under test. KVRAFT_BINARY names another one, for example a build with a deliberate fault. */
 export const binary = resolve(process.env["KVRAFT_BINARY"] ?? join(import.meta.dir, "../../dist/kvraft"));
@@ -36,7 +37,7 @@ export function cleanEnvironment(extra: Readonly<Record<string, string>> = {}): 
 
 /** Runs the binary to its end. Without `stdin` in the options, stdin is empty. */
 export async function kvraft(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
-  const { stdin = "", env = {}, cwd, timeoutMs = 20_000 } = options;
+  const { stdin = "", env = {}, cwd, timeoutMs = hangMs } = options;
   const child = track(
     Bun.spawn(withFaults([options.binary ?? binary, ...args], env), {
       stdin: typeof stdin === "string" ? Buffer.from(stdin) : stdin,

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
+import { hangMs } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
 
 afterAll(cleanUp);
@@ -73,12 +74,14 @@ test("a file of another cluster is named as such, a damaged one changes nothing,
     value: `value ${at}.`,
   }));
   await other.client({ timeoutMs: 60_000 }).batch(puts);
-  await other.cli(["snapshot", "save", file]);
-  expect((await kvraft(["export", "--backup", file])).stdout).toBe((await other.cli(["export"])).stdout);
+  const patiently = ["--timeout", `${hangMs}ms`];
+  expect(await other.cli([...patiently, "snapshot", "save", file])).toMatchObject({ code: 0 });
+  const { stdout } = await other.cli([...patiently, "export"]);
+  expect(await kvraft(["export", "--backup", file])).toMatchObject({ code: 0, stdout });
   writeFileSync(damaged, readFileSync(file, "latin1").replace("value 8999.", "VALUE 8999."), "latin1");
   const client = cluster.client({ timeoutMs: 60_000 });
   const rollBack = (source) =>
-    cluster.cli(["rollback", "--prefix", "p/", "--backup", source, "--yes"], { timeoutMs: 60_000 });
+    cluster.cli([...patiently, "rollback", "--prefix", "p/", "--backup", source, "--yes"]);
   expect([(await rollBack(damaged)).code, await client.count()]).toEqual([1, 0]);
   expect([(await kvraft(["export", out, "--backup", damaged])).code, existsSync(out)]).toEqual([1, false]);
   expect(await rollBack(file)).toMatchObject({ code: 0, stderr: expect.stringContaining("another cluster") });

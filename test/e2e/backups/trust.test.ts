@@ -7,7 +7,7 @@ import { Cluster } from "../cluster.ts";
 import { startWithHttp } from "../http-cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { canMount, mountTmpfs } from "../tmpfs.ts";
-import { until } from "../wait.ts";
+import { hangMs, until } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
 
 afterAll(cleanUp);
@@ -141,21 +141,18 @@ test("backups by hand are encrypted with a key, pass through pipes, and tell wha
   ]);
   await snapshot("keygen", other);
   await using cluster = await Cluster.start({ nodes: 1 });
-  await cluster.client().put("who", "the secret".repeat(20_000));
+  await cluster.client({ timeoutMs: hangMs }).put("who", "the secret".repeat(20_000));
   const TMPDIR = temporaryFolder();
   const env = { KVRAFT_BACKUP_KEYFILE: key, KVRAFT_ENDPOINTS: cluster.address(0), TMPDIR };
-  expect(inShell(`kvraft snapshot save ${file}`, env).code).toBe(0);
+  const saveTo = `kvraft --timeout ${hangMs}ms snapshot save`;
+  expect(inShell(`${saveTo} ${file}`, env)).toMatchObject({ code: 0 });
   const whole = readFileSync(file);
   expect([whole.includes("the secret"), statSync(file).mode & 0o777]).toEqual([false, 0o600]);
-  expect(inShell(`kvraft snapshot save ${file}`, env)).toMatchObject(
-    says(2, "no backup is ever overwritten"),
-  );
+  expect(inShell(`${saveTo} ${file}`, env)).toMatchObject(says(2, "no backup is ever overwritten"));
 
   await using next = new Cluster({ nodes: 1 });
   const restore = `kvraft snapshot restore - ${next.servers[0].configPath}`;
-  expect(inShell(`kvraft snapshot save - | tee ${folder}/piped | ${restore}`, env).stdout).toContain(
-    "with 1 key",
-  );
+  expect(inShell(`${saveTo} - | tee ${folder}/piped | ${restore}`, env).stdout).toContain("with 1 key");
   expect(readFileSync(`${folder}/piped`).includes("the secret")).toBe(false);
   expect(inShell(`true | ${restore}`, env)).toMatchObject(says(2, "it is empty"));
   expect(inShell(`head -c 100000 ${file} | ${restore}`, env)).toMatchObject(

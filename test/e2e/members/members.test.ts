@@ -3,7 +3,7 @@ import type { MemberStatus } from "../../../src/client/kv-client.ts";
 import { Cluster } from "../cluster.ts";
 import { expectEqualStates } from "../node-states.ts";
 import { cleanUp } from "../processes.ts";
-import { until } from "../wait.ts";
+import { hangMs, until } from "../wait.ts";
 import { Workload } from "../workload.ts";
 
 // Servers join and leave while clients write. Goal: no write fails, is lost or is applied twice, and a removed server
@@ -13,9 +13,11 @@ afterAll(cleanUp);
 
 /** The exit status of a server that was removed, because its folder cannot be used any more. */
 const removedStatus = 2;
+/** On a busy machine, servers under full load pause for longer than the short election timeout of the tests. */
+const defaultTimings = { timings: {} };
 
 test("three servers are replaced one by one under load", async () => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start(defaultTimings);
   const workload = await loadOn(cluster);
   const slowest = workload.watch();
   for (const old of [0, 1, 2]) {
@@ -34,14 +36,16 @@ test("three servers are replaced one by one under load", async () => {
 });
 
 test("three servers are replaced at the same time under load", async () => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start(defaultTimings);
   const workload = await loadOn(cluster);
   const slowest = workload.watch();
   const news = [cluster.add(), cluster.add(), cluster.add()];
   for (const place of news) cluster.join(place, 0);
+  // The command waits only 10 s for a server to join.
+  await until("all have joined", () => news.every((place) => cluster.logOf(place).includes("is a learner")));
   const pairs = news.map((place, old) => pairOf(cluster, old, place));
   const replaced = await runUnderLoad(workload, cluster, 3, ["member", "replace", ...pairs]);
-  expect(replaced.code).toBe(0);
+  expect(replaced.code, replaced.stderr).toBe(0);
   for (const old of [0, 1, 2]) await expectRemoved(cluster, old);
   await expectUnharmed(cluster, workload, news, slowest);
 });
@@ -65,7 +69,7 @@ test("a client that only watched while all servers were replaced twice still fin
 
 test("a learner receives all data and does not vote until it is promoted", async () => {
   await using cluster = await Cluster.start();
-  const client = cluster.client({ timeoutMs: 20_000 });
+  const client = cluster.client({ timeoutMs: hangMs });
   await client.put("before", "it joined");
   const learner = cluster.add();
   cluster.join(learner, 1);
@@ -102,7 +106,7 @@ test("a learner receives all data and does not vote until it is promoted", async
 });
 
 test("a dead server is replaced by a new one, and stops when it starts again", async () => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start(defaultTimings);
   const down = ((await cluster.awaitLeader()) + 1) % 3;
   await cluster.kill9(down);
   const workload = await loadOn(cluster);
@@ -110,7 +114,7 @@ test("a dead server is replaced by a new one, and stops when it starts again", a
   const place = cluster.add();
   cluster.join(place, (down + 1) % 3);
   const added = await runUnderLoad(workload, cluster, place, ["member", "add", cluster.address(place)]);
-  expect(added.stdout).toContain(`${cluster.address(place)} is a voter now`);
+  expect(added.stdout, added.stderr).toContain(`${cluster.address(place)} is a voter now`);
   expect(added.code).toBe(0);
   const removed = await runUnderLoad(workload, cluster, place, ["member", "remove", cluster.address(down)]);
   expect(removed.stdout).toContain(`${cluster.address(down)} is no longer a member`);
@@ -128,7 +132,7 @@ test("a dead server is replaced by a new one, and stops when it starts again", a
 
 /** Starts a slow workload. */
 async function loadOn(cluster: Cluster): Promise<Workload> {
-  const clients = [0, 1, 2, 3].map(() => cluster.client({ timeoutMs: 20_000 }));
+  const clients = [0, 1, 2, 3].map(() => cluster.client({ timeoutMs: hangMs }));
   await Promise.all(clients.map((client) => client.put("warm", "up")));
   const workload = new Workload(clients);
   workload.slowDown();
@@ -138,7 +142,7 @@ async function loadOn(cluster: Cluster): Promise<Workload> {
 /** Runs a command that knows only the address of server `place`. */
 async function runOn(cluster: Cluster, place: number, args: readonly string[]) {
   await awaitListening(cluster, place);
-  return cluster.cli(["-e", cluster.address(place), "--timeout", "15s", ...args]);
+  return cluster.cli(["-e", cluster.address(place), "--timeout", `${hangMs}ms`, ...args]);
 }
 
 /** Runs a command like `runOn`, while the writers do not pause. So writes are under way when the members change. */
@@ -187,7 +191,7 @@ async function expectUnharmed(
       `${workload.notDoneCount} not done; the slowest took ${slowest().toFixed(0)} ms\n`,
   );
   const client = cluster.client(
-    {},
+    { timeoutMs: hangMs },
     members.map((place) => cluster.ports[place]!),
   );
   await workload.check(client);
