@@ -2,6 +2,7 @@ import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../..
 import type { Prng } from "../../../src/env/prng.ts";
 import { emptyBytes } from "../../../src/lib/bytes.ts";
 import { type ErrorCode, KvraftError } from "../../../src/lib/error.ts";
+import { DialChecker } from "./dial-checker.ts";
 import { dialRetransmissionMs, retransmissionMs } from "./retransmission.ts";
 import { type Dialler, Link, type LinkMode, type NetMachine, SimSocket } from "./sim-connection.ts";
 import type { SimProcess } from "./sim-process.ts";
@@ -62,10 +63,13 @@ export class SimNet {
   /** Returns the network as one process of a machine sees it. A machine without power has power again. */
   of(process: SimProcess, machine: string): Net {
     this.#machine(machine).isDown = false;
+    const dials = new DialChecker(machine);
     return {
       listen: (host, port, accept) => this.#listen(process, machine, { host, port }, accept),
-      connect: (host, port, opened, failed) =>
-        new Dial(this, this.#sky, process, machine, { host, port }, { opened, failed }).start(),
+      connect: (host, port, opened, failed) => {
+        dials.dialled(`${host}:${port}`, process.nowMs);
+        return new Dial(this, this.#sky, process, machine, { host, port }, { opened, failed }).start();
+      },
     };
   }
 
