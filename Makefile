@@ -16,10 +16,21 @@ SEARCHES := test/faults/sim/ \
 	$(patsubst %,test/%.test.ts,cluster/backup/continuous.model cluster/backup/invariants.model faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
 # Only the searches run beside these: they take much memory or CPU time, or use the default ports.
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory ops/dev cli/large-inputs manual/readme)
-# These install and run programs of others and of earlier releases, so `make test` leaves them out.
+# These install and run programs of others and of earlier releases, so `make test-all` leaves them out.
 OUTSIDE := test/e2e/outside/
-# These emulate whole machines, which takes too long for `make test` and for CI.
+# These emulate whole machines, which takes too long for `make test-all` and for CI.
 MACHINES := test/machines/
+# These run in virtual time, but compute too long for `make test`: the random tests against a model, and the slowest other files.
+LONG := %.model.test.ts \
+	$(patsubst %,test/cluster/%.test.ts,backup/continuous backup/trust coordination/large-revisions coordination/overdue) \
+	$(patsubst %,test/cluster/server/%.test.ts,damage formation-by-majority peer-ports quota rejoin rejoin-guards stale-reads timings) \
+	$(patsubst %,test/cluster/service/%.test.ts,activity cold-reads long-reads snapshot) \
+	$(patsubst %,test/unit/%.test.ts,kv/bounded-work kv/read-costs kv/wide raft/leader-exit replica/expiry replica/membership) \
+	$(patsubst %,test/unit/leveldb/%.test.ts,check-store install-crash space)
+# What `make test` runs. The simulator changes classes of the product, so its worlds get a process of their own.
+VIRTUAL_TIME = $(filter-out $(SEARCHES) $(LONG),$(or $(shell $(BUN) test/virtual-time.ts),$(error Cannot list the tests in virtual time)))
+FEW_WORLDS := test/faults/sim/few-worlds.test.ts
+SMOKE := test/e2e/smoke.test.ts
 
 .DEFAULT_GOAL := help
 .PHONY: FORCE help build library run test unit e2e sim sim-standby canaries fuzz chaos programs check format clean
@@ -111,16 +122,28 @@ uninstall: ## Remove what `make install` has installed; configuration and data s
 release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGETS=linux-x64,linux-arm64, ROOTS=folder
 	@ops/release.sh $(VERSION)
 
-.PHONY: searches searches-when-idle unit-then-e2e
+.PHONY: test-all test-rest searches searches-when-idle unit-then-e2e
+# $(call WITHOUT,files) leaves the files out of a run, but only for `make test-rest`.
+WITHOUT = $(if $(IS_REST),$(addprefix --path-ignore-patterns=,$(1)))
 NOT_UNIT := test/e2e/ test/faults/chaos/ test/faults/programs/ $(SEARCHES) $(MACHINES)
-UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT))
-E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faults/programs \
+UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT)) \
+	$(call WITHOUT,$(VIRTUAL_TIME))
+E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/faults/chaos test/faults/programs $(call WITHOUT,$(SMOKE)) \
 	$(addprefix --path-ignore-patterns=,$(IN_TURN) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(IN_TURN)
-SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES)
+SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES) $(call WITHOUT,$(FEW_WORLDS))
 WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
 
-test: check build dist/bytecode/kvraft ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
-	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
+test: dist/notices ## The quick tests: check, the tests in virtual time, a few seeds of the simulator, and a smoke test of the binary
+	@$(MAKE) --no-print-directory -j2 check dist/kvraft
+	@$(TEST) --timeout 120000 --parallel=2 $(addprefix ./,$(VIRTUAL_TIME))
+	$(TEST) --timeout 120000 ./$(FEW_WORLDS)
+	$(TEST) --timeout 120000 ./$(SMOKE)
+
+test-rest: build dist/bytecode/kvraft ## What `make test` leaves out of unit, e2e and searches. SLOW=1 tries more seeds
+	@$(MAKE) --no-print-directory -j2 IS_REST=1 unit-then-e2e searches-when-idle
+
+test-all: test ## Everything that must pass before a commit: test, then test-rest
+	@$(MAKE) --no-print-directory test-rest
 
 .PHONY: references
 references: build ## Write the pages of docs/reference from the code
@@ -135,7 +158,7 @@ test-machines: dist/kvraft dist/targets/linux-arm64/kvraft ## systemd, power cut
 	$(TEST) --timeout 1800000 $(MACHINES)$(ONLY)
 
 unit-then-e2e:
-	$(UNIT)
+	@$(UNIT)
 	$(E2E)
 
 searches-when-idle:

@@ -22,7 +22,7 @@ const asUser = [
 /** What the test runs in place of these lines. */
 const replaced = {
   "make run": "printf 'put greeting hello\\nget greeting\\nexit\\n' | make run | grep -x hello",
-  // It would run this test again.
+  // CI has run these tests already.
   "make test": "make -n check",
   // It needs a bucket and three machines, which s3.test.ts gives it.
   "kvraft snapshot restore s3://bucket/kvraft kvraft.yml": "kvraft snapshot restore monday.kvraft kvraft.yml",
