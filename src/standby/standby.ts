@@ -18,6 +18,7 @@ import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { Following } from "./following.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
 import { LagClock } from "./lag-clock.ts";
+import { LeaderTransfer } from "./leader-transfer.ts";
 import { Probing } from "./probing.ts";
 import { Promotion } from "./promotion.ts";
 import { toProbe } from "./reachability.ts";
@@ -305,7 +306,8 @@ export class Standby {
     const hasReplacedEtcd =
       record.other?.kind === "etcd" || (source?.alarms !== undefined && record.epoch > 0);
     if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(this.#host, source);
-    return source && new Probing(this.#host, source, this.#start);
+    if (source !== undefined) return new Probing(this.#host, source, this.#start);
+    return record.role === "fenced" ? new LeaderTransfer(this.#host, source) : undefined;
   }
 
   #logChange(before: RoleRecord, { role, other, trouble }: RoleRecord): void {

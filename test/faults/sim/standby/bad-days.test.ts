@@ -37,6 +37,19 @@ test("a leader that alone lacks the setting hands over, and the standby never ha
     expect([b.leader === lacking, b.record.version]).toEqual([false, version]);
   }));
 
+test("a fenced cluster follows its successor as soon as one member has the setting", () =>
+  withSites([3, 1], async ({ world, a, b, caughtUp }) => {
+    b.start();
+    await caughtUp();
+    await world.promote(b);
+    const first = a.machines.find((machine) => machine !== a.leader);
+    a.follow(b);
+    first.crash();
+    first.start();
+    await world.until("it follows", () => a.record.role === "following");
+    expect(a.leader).toBe(first);
+  }));
+
 test("the leadership stays where it is when no member reaches the source", () =>
   withSites([1, 3], async ({ world, b, caughtUp, cut }) => {
     b.start();
