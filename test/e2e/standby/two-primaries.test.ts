@@ -56,11 +56,13 @@ test("after --force beside a running primary both clusters raise the alarm, and 
   await using sites = new Sites();
   const { source, standby } = sites;
   const { atStandby } = await sites.start();
-  await killAll(source);
+  await Promise.all([killAll(source), killAll(standby)]);
   nameSource(source, standby);
   startAll(source);
-  // The source has asked after its start, so from now on it has kept running.
-  await source.awaitStatus("a follower", ([{ standby, warnings }]) => standby?.standbys && !warnings);
+  // Once the source has had an answer after its start, it counts as having kept running.
+  await source.awaitStatus("no answer", ([{ warnings }]) => /does not answer/.test(`${warnings}`));
+  startAll(standby);
+  await source.awaitStatus("an answer", ([{ reachable, warnings }]) => reachable && !warnings);
   await source.client(patient).put("k", "v");
   source.pause(0);
   await atStandby.standby.promote({ force: true });
@@ -68,7 +70,7 @@ test("after --force beside a running primary both clusters raise the alarm, and 
   expect(await awaitTrouble(source, "two primaries")).toContain("was promoted in place of this one");
   expect(await awaitTrouble(standby, "two primaries")).toContain("was replaced by this one");
   for (const cluster of [source, standby]) {
-    const { stdout } = await cluster.cli(["status"]);
+    const stdout = (await cluster.cli(["status"])).stdout.replace(/\s+/g, " ");
     expect(stdout).toMatch(/: promoted by force at 20\S+Z, after revision \d+; no write since then/);
     expect(stdout).toMatch(/: no promotion on record; last write at revision 3, at 20\S+Z/);
   }
