@@ -67,6 +67,29 @@ export const canaries = {
     seed: 22,
     noticed: /^the lag is true/,
   },
+  "a standby over its quota halts": {
+    ...edit(
+      "standby/mirror",
+      "if (batch.changes.length > 0) checkRoom(replica);",
+      'if (replica.quota.isExceeded) throw halt("quota", "raise it");',
+    ),
+    seed: 7,
+    noticed: /^a standby applies what its source has committed/,
+  },
+  "a source's successor is taken for an unknown cluster": {
+    ...edit(
+      "standby/following",
+      "if (!isSuccessor(found, other!.clusterId))",
+      "throw replacedSource(of, clusterId, other.clusterId); if (false)",
+    ),
+    seed: 7,
+    noticed: /^no advice makes a second primary/,
+  },
+  "a primary that comes back does not ask": {
+    ...edit("standby/cluster-start", 'host.config.standby?.kind === "kvraft"', "false"),
+    seed: 7,
+    noticed: /^an old primary comes back fenced/,
+  },
   "a forwarded write is repeated after an unknown outcome": {
     ...edit("etcd/forward/forwarded-call", "throw this.#unknown(error);", "this.#leave(link, error);"),
     source: "etcd",
