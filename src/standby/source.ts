@@ -94,6 +94,8 @@ export interface FeedReader {
   lagMs(): number;
   /** Its present users. Undefined while it is being seeded: a feed of etcd then tells no users. */
   users(): ReadonlyUserTable | undefined;
+  /** That of the position which it has applied. */
+  usersStamp?(): number | undefined;
 }
 
 export interface SourceFeed {

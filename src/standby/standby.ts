@@ -296,10 +296,11 @@ export class Standby {
     const { record, source } = this;
     if (record.role === "following") {
       const users = () => this.#host.replica.machine.users;
+      const usersStamp = () => this.#host.replica.machine.progress.position.usersStamp;
       return new Following(
         this.#host,
         source,
-        { own: this.#own, lagMs: () => this.lagMs ?? 0, users },
+        { own: this.#own, lagMs: () => this.lagMs ?? 0, users, usersStamp },
         this.#spooled,
       );
     }

@@ -19,6 +19,8 @@ export interface GrpcChannel {
 export type GrpcMetadata = Readonly<Record<string, string>>;
 
 export interface GrpcHandler {
+  /** A larger message is not read, and ends the call as `oversized`. */
+  readonly messageBytesMax?: number | undefined;
   /** The handler may keep the bytes. */
   message(bytes: Bytes): void;
   /** Nothing follows. */
@@ -29,7 +31,8 @@ export type GrpcEnd =
   /** The status that the server has sent. */
   | { readonly kind: "status"; readonly code: number; readonly text: string }
   /** The server has certainly not got a request that is `unsent`. One that is `broken` may have had its effect. */
-  | { readonly kind: "unsent" | "broken"; readonly text: string; readonly isTlsRefusal?: boolean };
+  | { readonly kind: "unsent" | "broken"; readonly text: string; readonly isTlsRefusal?: boolean }
+  | { readonly kind: "oversized"; readonly text: string; readonly isTlsRefusal?: false };
 
 export interface GrpcExchange {
   /** Grows also while a large message arrives. */

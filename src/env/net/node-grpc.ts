@@ -246,6 +246,8 @@ class Exchange implements GrpcExchange {
         const length = bytes[1]! * 2 ** 24 + ((bytes[2]! << 16) | (bytes[3]! << 8) | bytes[4]!);
         if (bytes[0] !== 0 || length >= messageBytesMax)
           return this.end({ kind: "broken", text: "it sends a message that is compressed, or too large" });
+        if (length > (this.#handler.messageBytesMax ?? length))
+          return this.end({ kind: "oversized", text: `it sends a message of ${length} bytes` });
         this.#message = new Uint8Array(length);
         this.#filled = 0;
         bytes = bytes.subarray(prefixBytes);

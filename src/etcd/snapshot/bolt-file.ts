@@ -86,13 +86,18 @@ export class BoltFile {
     return this.#buckets.has(bucket);
   }
 
-  /** Yields the keys of a bucket in order, each with the place of its value. */
-  *entries(bucket: string): Generator<readonly [Buffer, Extent]> {
+  /** Yields the keys of a bucket in order, each with the place of its value. Most keys before `start` are left out. */
+  *entries(bucket: string, start?: Bytes): Generator<readonly [Buffer, Extent]> {
     const place = this.#buckets.get(bucket);
     if (place === undefined) return;
     const root = this.read({ at: place.at, bytes: 8 }).readBigUInt64LE();
     let last: Bytes | undefined;
-    for (const entry of this.#walk(root === 0n ? place.at + headBytes : this.#page(root), new Set(), 0)) {
+    for (const entry of this.#walk(
+      root === 0n ? place.at + headBytes : this.#page(root),
+      new Set(),
+      0,
+      start,
+    )) {
       if (last !== undefined && Buffer.compare(last, entry[0]) >= 0)
         throw new DecodeError("its keys are out of order");
       last = entry[0];
@@ -114,7 +119,12 @@ export class BoltFile {
     return this.#node.bytes;
   }
 
-  *#walk(page: number, seen: Set<number>, depth: number): Generator<readonly [Buffer, Extent]> {
+  *#walk(
+    page: number,
+    seen: Set<number>,
+    depth: number,
+    start?: Bytes,
+  ): Generator<readonly [Buffer, Extent]> {
     if (seen.has(page) || depth > depthMax) throw new DecodeError("its pages form a cycle");
     seen.add(page);
     const head = this.#enter(page);
@@ -124,7 +134,12 @@ export class BoltFile {
     let end = 0;
     for (let offset = 0; offset < elements.length; offset += 16) {
       if (flags === 1) {
-        yield* this.#walk(this.#page(elements.readBigUInt64LE(offset + 8)), seen, depth + 1);
+        const next = offset + 16;
+        if (start !== undefined && next < elements.length) {
+          const at = page + headBytes + next + elements.readUInt32LE(next);
+          if (Buffer.compare(this.read({ at, bytes: elements.readUInt32LE(next + 4) }), start) <= 0) continue;
+        }
+        yield* this.#walk(this.#page(elements.readBigUInt64LE(offset + 8)), seen, depth + 1, start);
         continue;
       }
       const key = {

@@ -46,10 +46,15 @@ export class EtcdSnapshot {
   /** The users and roles, and how often etcd has changed them. Only after `check` or `checkUsers`. */
   users: readonly UserRow[] = [];
   authRevision = 0;
+  /** Their names as etcd has them, also if kvraft cannot hold them. */
+  names: { readonly users: readonly string[]; readonly roles: readonly string[] } = { users: [], roles: [] };
+  /** Why `users` has none, if `isLenient`. */
+  usersProblem: string | undefined;
   readonly #path: string;
   readonly #file: ReadableFile;
   #bolt!: BoltFile;
   readonly #isRestored: boolean;
+  readonly #isLenient: boolean;
   readonly #keys: ScratchMap<Newest>;
   #longestKey: Bytes = emptyBytes;
   #largest = { key: emptyBytes as Bytes, dataBytes: 0 };
@@ -59,13 +64,18 @@ export class EtcdSnapshot {
   /** The rows of the newest revision. */
   #lastRows: { readonly kind: LastEvent["kind"]; readonly place: Extent }[] = [];
 
-  /** With `isRestored`, the file is the database that etcdutl has restored, which has no SHA-256. */
+  /**
+   * With `isRestored`, the file is the database that etcdutl has restored, which has no SHA-256. With `isLenient`, users
+   * that kvraft cannot hold are left out.
+   */
   constructor(
     path: string,
     file: ReadableFile,
-    { scratchFolder, isRestored = false }: { scratchFolder?: string | undefined; isRestored?: boolean } = {},
+    options: { scratchFolder?: string | undefined; isRestored?: boolean; isLenient?: boolean } = {},
   ) {
+    const { scratchFolder, isRestored = false, isLenient = false } = options;
     this.#isRestored = isRestored;
+    this.#isLenient = isLenient;
     this.#keys = new ScratchMap(scratchFolder);
     this.#attached = new ScratchMap(scratchFolder);
     this.#path = path;
@@ -104,6 +114,31 @@ export class EtcdSnapshot {
       yield* this.#readUsers();
     } catch (error) {
       throw this.#explained(error);
+    }
+  }
+
+  /** The revision up to which etcd has compacted, or has begun to. Only after `check` or `checkUsers`. */
+  get compactRevision(): number {
+    const revisions = [...this.#bolt.entries("meta")].map(([name, { at }]) =>
+      name.toString().endsWith("CompactRev")
+        ? Number(this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE())
+        : 0,
+    );
+    return Math.max(0, ...revisions);
+  }
+
+  /** Yields the events of the revisions `first` to `last`. Throws DecodeError. Only after `check` or `checkUsers`. */
+  *events(
+    first: number,
+    last: number,
+  ): Generator<[revision: number, isDeletion: boolean, Message<"KeyValue">], void> {
+    const start = Buffer.alloc(8);
+    start.writeBigUInt64BE(BigInt(first));
+    for (const [row, place] of this.#bolt.entries("key", start)) {
+      const revision = Number(revisionOfRow(row));
+      if (revision > last) return;
+      if (revision >= first && place.bytes > 0)
+        yield [revision, row.length === 18, this.#decode("KeyValue", place)];
     }
   }
 
@@ -155,18 +190,29 @@ export class EtcdSnapshot {
     const checksum = this.#isRestored ? "" : yield* this.#checkHash();
     this.#bolt = new BoltFile(this.#file);
     if (!this.#bolt.has("key")) throw new DecodeError("it has no bucket of keys");
-    this.users = this.#userRows();
-    this.#users = sorted(
-      this.users.map((row) => ({ storeKey: keyOfUserRow(row), value: encodeUserRow(row) })),
-    );
-    this.#need(
-      this.#users.reduce((sum, row) => sum + row.storeKey.length + row.value.length, 0) <= userBytesMax,
-      `users and roles take more than ${userBytesMax} bytes`,
-    );
+    const namesIn = (bucket: string): string[] =>
+      Array.from(this.#bolt.entries(bucket), ([key]) => key.toString());
+    this.names = { users: namesIn("authUsers"), roles: namesIn("authRoles") };
+    try {
+      this.#keepUsers(this.#userRows());
+    } catch (error) {
+      if (!(this.#isLenient && error instanceof UnusableContent)) throw error;
+      this.usersProblem = error.problem;
+      this.#keepUsers([this.#usersMeta(0)]);
+    }
     for (const [key, { at }] of this.#bolt.entries("auth"))
       if (key.toString() === "authRevision")
         this.authRevision = Number(this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE());
     return checksum;
+  }
+
+  #keepUsers(rows: readonly UserRow[]): void {
+    this.users = rows;
+    this.#users = sorted(rows.map((row) => ({ storeKey: keyOfUserRow(row), value: encodeUserRow(row) })));
+    this.#need(
+      this.#users.reduce((sum, row) => sum + row.storeKey.length + row.value.length, 0) <= userBytesMax,
+      `users and roles take more than ${userBytesMax} bytes`,
+    );
   }
 
   #explained(error: unknown): unknown {
@@ -191,8 +237,7 @@ export class EtcdSnapshot {
     const hashed = this.#isRestored ? 0 : size;
     let [revision, done] = [1n, 0];
     for (const [row, place] of this.#bolt.entries("key")) {
-      if (row.length !== 17 && row.length !== 18) throw new DecodeError("a row has no revision");
-      const own = row.readBigUInt64BE();
+      const own = revisionOfRow(row);
       if (own !== revision) this.#lastRows = [];
       revision = own;
       // An empty row only raises the revision, as that of --bump-revision does.
@@ -220,13 +265,12 @@ export class EtcdSnapshot {
       if (done > size) throw new DecodeError("its rows overlap");
       yield { done: hashed + done, total: hashed + size };
     }
+    for (const [name, { at }] of this.#bolt.entries("meta"))
+      if (name.toString() === "consistent_index")
+        this.appliedIndex = Number(this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE());
     // A compaction may have removed the last rows, if they were deletions.
-    for (const [name, { at }] of this.#bolt.entries("meta")) {
-      const number = (): bigint => this.#bolt.read({ at, bytes: 8 }).readBigUInt64BE();
-      if (name.toString() === "consistent_index") this.appliedIndex = Number(number());
-      if (name.toString().endsWith("CompactRev") && number() > revision)
-        [revision, this.#lastRows] = [number(), []];
-    }
+    const { compactRevision } = this;
+    if (compactRevision > revision) [revision, this.#lastRows] = [BigInt(compactRevision), []];
     if (revision >= numberMax) throw new DecodeError("its revision is too high");
     return Number(revision);
   }
@@ -324,10 +368,14 @@ export class EtcdSnapshot {
         roles: own.filter((role) => roles.has(role)).sort(),
       });
     }
+    return [...rows, this.#usersMeta(principal)];
+  }
+
+  #usersMeta(lastPrincipal: number): UserRow {
     const isEnabled = [...this.#bolt.entries("auth")].some(
       ([key, place]) => key.toString() === "authEnabled" && this.#bolt.read(place)[0] === 1,
     );
-    return [...rows, { kind: "meta", isEnabled, revision: 1, lastPrincipal: principal, resets: [] }];
+    return { kind: "meta", isEnabled, revision: 1, lastPrincipal, resets: [] };
   }
 
   #nameOf(key: Buffer): string {
@@ -350,9 +398,22 @@ export class EtcdSnapshot {
   }
 
   #need(holds: boolean, problem: string, wayOut = "change that in etcd, and save again"): void {
-    if (!holds)
-      throw new KvraftError("FORMAT", `Cannot use the snapshot "${this.#path}": ${problem}; ${wayOut}`);
+    if (!holds) throw new UnusableContent(this.#path, problem, wayOut);
   }
+}
+
+class UnusableContent extends KvraftError {
+  readonly problem: string;
+
+  constructor(path: string, problem: string, wayOut: string) {
+    super("FORMAT", `Cannot use the snapshot "${path}": ${problem}; ${wayOut}`);
+    this.problem = problem;
+  }
+}
+
+function revisionOfRow(row: Buffer): bigint {
+  if (row.length !== 17 && row.length !== 18) throw new DecodeError("a row has no revision");
+  return row.readBigUInt64BE();
 }
 
 function sorted(rows: OtherRow[]): OtherRow[] {

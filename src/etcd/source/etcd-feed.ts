@@ -10,10 +10,12 @@ import {
   type SourceFeed,
   type SourceMoment,
 } from "../../standby/source.ts";
+import type { RevisionStreams } from "./catch-up/catch-up.ts";
 import { newestRevision } from "./etcd-members.ts";
 import type { EtcdState } from "./etcd-state.ts";
 import { KeyChanges } from "./key-changes.ts";
-import { type Survey, type SurveyOwner, Surveys, type UsersNews, type UsersSink } from "./surveys.ts";
+import { type Survey, type SurveyOwner, Surveys } from "./surveys.ts";
+import { UsersCheck, type UsersCheckOwner } from "./users-check.ts";
 
 /** How often the feed asks for etcd's revision. Only that tells a quiet source from a silent link. */
 const beatMs = 250;
@@ -24,6 +26,7 @@ const batchMsMax = 400;
 const suspectMsMax = 500;
 
 export interface FeedOwner extends SurveyOwner {
+  readonly streams: RevisionStreams;
   /** How long a watch may be silent while it is behind. */
   readonly patienceMs: number;
   watchWas(outcome: "current" | "silent"): void;
@@ -31,12 +34,13 @@ export interface FeedOwner extends SurveyOwner {
 }
 
 /** The changes of etcd: keys from a watch, and all else from surveys. A watch that has worked is replaced when it fails. */
-export class EtcdFeed implements SourceFeed, UsersSink {
+export class EtcdFeed implements SourceFeed, UsersCheckOwner {
   readonly #owner: FeedOwner;
   readonly #clock: Clock;
   readonly #opened: Promise<void>;
   readonly #openedAtMs: number;
   #keys: KeyChanges | undefined;
+  #users: UsersCheck | undefined;
   #surveys: Surveys | undefined;
   #failure: unknown;
   #isClosed = false;
@@ -49,10 +53,9 @@ export class EtcdFeed implements SourceFeed, UsersSink {
   readonly #beats = new Queue<{ readonly atMs: number; readonly revision: number }>();
   /** What waits to be told. */
   #survey: Survey | undefined;
-  #users: UsersNews | undefined;
-  #usersStamp: number | undefined;
   #lastSurvey: Survey | undefined;
-  #holdsKeys = true;
+  /** Resolves after the first survey, or when the feed has failed. */
+  readonly #surveyed = Promise.withResolvers<void>();
   #wantsSurvey = false;
   readonly #reader: Sleeper;
   readonly #beater: Sleeper;
@@ -63,7 +66,6 @@ export class EtcdFeed implements SourceFeed, UsersSink {
     this.#owner = owner;
     this.#clock = clock;
     this.#openedAtMs = clock.monotonicMs();
-    this.#usersStamp = from?.position.usersStamp;
     [this.#reader, this.#beater, this.#surveyor] = [
       new Sleeper(clock),
       new Sleeper(clock),
@@ -71,8 +73,9 @@ export class EtcdFeed implements SourceFeed, UsersSink {
     ];
     this.#opened = this.#watchFrom(from).then(() => {
       if (this.#keys === undefined) return;
-      const start = this.#startAfter(this.#keys);
-      this.#surveys = new Surveys(owner, start, reader, this);
+      const start = from ?? this.#startAfter(this.#keys);
+      this.#users = new UsersCheck(owner.users, start, reader, this);
+      this.#surveys = new Surveys(owner, start.clusterId, reader, this.#users);
       for (const loop of [this.#keepBeating(start.clusterId), this.#keepSurveying(this.#surveys)])
         loop.catch((error: unknown) => this.#fail(error));
     });
@@ -83,39 +86,38 @@ export class EtcdFeed implements SourceFeed, UsersSink {
     for (const untilMs = this.#clock.monotonicMs() + batchMsMax; ; ) {
       const keys = this.#keys;
       if (keys === undefined || this.#isClosed) throw this.#failure;
-      const isHeld = this.#holdsKeys || this.#users !== undefined;
-      const changes = await keys.take(isHeld, untilMs).catch((error: unknown) => {
+      const users = this.#users!;
+      const changes = await keys.take(users.revisionMax, untilMs).catch((error: unknown) => {
         this.close();
         throw error;
       });
+      if (this.#isClosed) throw this.#failure;
+      if (keys.isHeldAt(users.revisionMax) && users.awaitsCheck && this.#failure === undefined)
+        users.check().catch((error: unknown) => this.#fail(error));
       const batch = this.#batchOf(keys, changes);
       if (batch.changes.length > 0 || batch.current !== undefined) return batch;
       this.#checkWatch(keys);
       this.checkOpen();
       const leftMs = untilMs - this.#clock.monotonicMs();
       if (leftMs <= 0) return batch;
-      await this.#reader.sleep(keys.hasMore && !isHeld ? 0 : leftMs);
+      await this.#reader.sleep(keys.hasMore && !keys.isHeldAt(users.revisionMax) ? 0 : leftMs);
     }
   }
 
   close(): void {
     this.#isClosed = true;
     this.#fail(new SourceError("unreachable", "The feed of etcd's changes is closed"));
+    this.#keys?.watch.close();
+    this.#owner.closed(this);
   }
 
-  /** The fences have changed. */
+  /** The fences or the users have changed. */
   surveySoon(): void {
     this.#wantsSurvey = true;
     this.#surveyor.wake();
   }
 
-  holdKeys(): void {
-    this.#holdsKeys = true;
-  }
-
-  usersChecked(news: UsersNews | undefined): void {
-    this.#users = news;
-    this.#holdsKeys = false;
+  usersChecked(): void {
     this.#reader.wake();
   }
 
@@ -125,7 +127,8 @@ export class EtcdFeed implements SourceFeed, UsersSink {
 
   async #watchFrom(from: FeedStart | undefined): Promise<void> {
     try {
-      const keys = await KeyChanges.open(this.#owner.members, from, () => this.#reader.wake());
+      const feed = { mayFetch: this.#surveyed.promise, wake: () => this.#reader.wake() };
+      const keys = await KeyChanges.open(this.#owner.streams, from, feed);
       if (this.#failure !== undefined) return keys.watch.close();
       this.#keys = keys;
       this.#isReplacing = this.#wasCurrent = false;
@@ -155,6 +158,7 @@ export class EtcdFeed implements SourceFeed, UsersSink {
       const beganMs = this.#clock.monotonicMs();
       this.#wantsSurvey = false;
       this.#survey = await surveys.take();
+      this.#surveyed.resolve();
       this.#reader.wake();
       const nowMs = this.#clock.monotonicMs();
       const dueMs = nowMs + Math.max(surveyPauseMsMin, Math.min(4 * (nowMs - beganMs), surveyPauseMsMax));
@@ -173,12 +177,10 @@ export class EtcdFeed implements SourceFeed, UsersSink {
         this.#surveys!.leases.use(change.record.lease);
     if (keys.isWithinRevision) return { clusterId, changes, mark: keys.revision + 1, reachesMark: false };
     const { revision: mark } = keys;
-    if (!keys.isProven || this.#isReplacing)
+    if (!keys.isProven || this.#isReplacing || !this.#users!.isChecked)
       return { clusterId, changes, mark, position: this.#positionOf(keys), reachesMark: false };
     const survey = this.#survey !== undefined && this.#survey.revision <= mark ? this.#survey : undefined;
-    const all = changes.concat(survey?.changes ?? [], this.#users?.change ?? []);
-    this.#usersStamp = this.#users?.stamp ?? this.#usersStamp;
-    this.#users = undefined;
+    const all = changes.concat(survey?.changes ?? [], this.#users!.take());
     if (survey !== undefined) {
       [this.#lastSurvey, this.#survey] = [survey, undefined];
       this.#surveyor.wake();
@@ -197,7 +199,7 @@ export class EtcdFeed implements SourceFeed, UsersSink {
     this.#wasCurrent = true;
     this.#owner.watchWas("current");
     // The first survey may find a reason to halt. But with many leases it takes long, and the keys are current meanwhile.
-    const isOverdue = !this.#holdsKeys && atMs - this.#openedAtMs > surveyPauseMsMin;
+    const isOverdue = atMs - this.#openedAtMs > surveyPauseMsMin;
     if (this.#lastSurvey === undefined && !isOverdue) return undefined;
     const {
       fences,
@@ -212,15 +214,15 @@ export class EtcdFeed implements SourceFeed, UsersSink {
 
   #positionOf({ state, digest }: KeyChanges): SourcePosition {
     const { index, term } = (this.#lastSurvey?.index ?? 0) > state.index ? this.#lastSurvey! : state;
-    return { index, term, digest, usersStamp: this.#usersStamp };
+    return { index, term, digest, usersStamp: this.#users?.stamp };
   }
 
   #checkWatch(keys: KeyChanges): void {
     const { watch } = keys;
     const nowMs = this.#clock.monotonicMs();
-    if (keys.hasMore || watch.receivedBytes > this.#heard.bytes)
+    if (keys.hasMore || watch.isPreparing || watch.receivedBytes > this.#heard.bytes)
       this.#heard = { bytes: watch.receivedBytes, atMs: nowMs };
-    if (keys.hasMore || this.#isReplacing || this.#failure !== undefined) return;
+    if (keys.hasMore || watch.isPreparing || this.#isReplacing || this.#failure !== undefined) return;
     const silentMs = nowMs - this.#heard.atMs;
     const isSilent = (this.#beats.length > 0 || !keys.isProven) && silentMs > this.#owner.patienceMs;
     const isSuspect =
@@ -229,9 +231,11 @@ export class EtcdFeed implements SourceFeed, UsersSink {
     if (isSilent) this.#owner.watchWas("silent");
     const text = `The watch of etcd at ${watch.link.name} is behind, and has brought nothing for ${Math.round(silentMs)} ms`;
     const failure = watch.failure ?? new SourceError("unreachable", text);
-    watch.link.retire();
+    const { isOverrun } = watch;
+    if (!isOverrun) watch.link.retire();
     watch.close();
-    if (!this.#wasCurrent || failure.trouble.kind !== "unreachable") return this.#fail(failure);
+    if (!(this.#wasCurrent || isOverrun) || failure.trouble.kind !== "unreachable")
+      return this.#fail(failure);
     this.#isReplacing = true;
     void this.#watchFrom(this.#startAfter(keys));
   }
@@ -248,8 +252,8 @@ export class EtcdFeed implements SourceFeed, UsersSink {
   #fail(error: unknown): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
-    this.#keys?.watch.close();
-    this.#owner.closed(this);
+    this.#keys?.watch.stop();
+    this.#surveyed.resolve();
     for (const sleeper of [this.#reader, this.#beater, this.#surveyor]) sleeper.wake();
   }
 }

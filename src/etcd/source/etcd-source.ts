@@ -12,51 +12,74 @@ import {
   type SourceState,
   type StandbySource,
 } from "../../standby/source.ts";
+import { RevisionStreams } from "./catch-up/catch-up.ts";
 import { EtcdFeed, type FeedOwner } from "./etcd-feed.ts";
 import { EtcdFence } from "./etcd-fence.ts";
 import { EtcdMembers, firstKey, newestRevision } from "./etcd-members.ts";
-import { stateOf } from "./etcd-state.ts";
-import { type SnapshotUsers, usersStateOf } from "./etcd-users.ts";
+import { type EtcdState, stateOf } from "./etcd-state.ts";
+import { noNames } from "./etcd-users.ts";
 import { answerMsMax } from "./member-link.ts";
 import { recordOf } from "./revisions.ts";
-import { seedFrom, usersFrom } from "./snapshots.ts";
+import { seedFrom } from "./snapshots.ts";
+import { UsersReader } from "./users-reader.ts";
 
 /** For so long, linearizable reads do not ask for the fences again. */
 const fencesMsMax = 1_000;
 const patienceMsMax = 60_000;
-/** A halted standby tries again and again. It fetches a snapshot with the same unusable users only this often. */
-const refusedUsersMs = 60_000;
 const pageBytes = 1024 * 1024;
 const [pageKeysMin, pageKeysMax] = [16, 8192];
 /** etcd counts all keys after the start of a page, however few it returns. */
 const pageMsMax = 30_000;
 
+const fullWarning =
+  "etcd has the alarm NOSPACE, and refuses writes that add data. Compact and defragment etcd, and then run " +
+  '"etcdctl alarm disarm"';
+const unstampedWarning =
+  "etcd before 3.5 does not tell when a password or a permission changes, so a right that it has revoked may still work " +
+  "here until the promotion. Upgrade all members of etcd to 3.5, or keep its users away from this standby";
+
 /** A cluster of etcd 3.4 to 3.7 as the source of a standby. Only `fence` and `lift` change anything there. */
 export class EtcdSource implements StandbySource, FeedOwner {
   readonly members: EtcdMembers;
   readonly alarms: EtcdFence;
+  readonly users: UsersReader;
+  readonly streams: RevisionStreams;
   /** It doubles with each silent watch, because etcd may need long for the first answer of one that is far behind. */
   patienceMs = answerMsMax;
   readonly #env: Env;
-  readonly #folder: string;
   readonly #feeds = new Set<EtcdFeed>();
   #described: { readonly atMs: number; readonly state: SourceState } | undefined;
-  /** Those of the last snapshot. */
-  #users: (SnapshotUsers & { readonly fence?: string }) | undefined;
-  #refusedUsers:
-    | { readonly stamp: number | undefined; readonly error: SourceError; readonly untilMs: number }
-    | undefined;
+  /** That of the last feed. */
+  #reader: FeedReader | undefined;
+  #surveyed: EtcdState | undefined;
+  /** The attempts of promotion that this process has seen. A fence may have an alarm NOSPACE of its own. */
+  readonly #attempts = new Set<string>();
   #pageKeys = pageKeysMin;
 
-  /** Snapshots of which only the users are needed go to `folder`, and leave nothing there. */
+  /** Scratch files go to `folder`, and leave nothing there. */
   constructor(settings: StandbySettings, env: Env, password: () => string, folder: string) {
     this.members = new EtcdMembers(settings, env.clock, env.grpc ?? new NodeGrpc(env.clock), password);
     this.alarms = new EtcdFence(this.members, () => {
       this.#described = undefined;
-      for (const feed of this.#feeds) feed.surveySoon();
+      this.#surveySoon();
     });
     this.#env = env;
-    this.#folder = folder;
+    this.users = new UsersReader(this.members, { env, folder });
+    this.streams = new RevisionStreams(this.members, { env, folder });
+  }
+
+  get obstacle(): string | undefined {
+    return this.users.obstacle;
+  }
+
+  get warnings(): string[] {
+    const { fences = [], spaceAlarms = [] } = this.#surveyed ?? {};
+    const { state } = this.users;
+    const hasUsers = state?.isEnabled === true || this.#reader?.users()?.meta.isEnabled === true;
+    return [
+      fences.length === 0 && spaceAlarms.some((id) => !this.#attempts.has(id)) ? fullWarning : [],
+      hasUsers && state !== undefined && state.stamp === undefined ? unstampedWarning : [],
+    ].flat();
   }
 
   describe(): Promise<SourceState> {
@@ -69,7 +92,20 @@ export class EtcdSource implements StandbySource, FeedOwner {
     });
   }
 
-  present(): Promise<SourceState> {
+  async present(): Promise<SourceState> {
+    const reader = this.#reader;
+    const state = await this.#present();
+    // A feed that opens later checks the users before it reaches any mark.
+    if (reader !== undefined)
+      await this.users.awaitApplied(
+        state.clusterId,
+        () => this.#reader!.usersStamp?.(),
+        () => this.#surveySoon(),
+      );
+    return state;
+  }
+
+  #present(): Promise<SourceState> {
     const known = this.#described;
     const isFresh = known !== undefined && this.#env.clock.monotonicMs() - known.atMs < fencesMsMax;
     if (!isFresh || known.state.role === "fenced") return this.describe();
@@ -81,6 +117,8 @@ export class EtcdSource implements StandbySource, FeedOwner {
   }
 
   openFeed(from: FeedStart | undefined, reader: FeedReader): SourceFeed {
+    if (from === undefined) this.users.stateOfSeed = undefined;
+    this.#reader = reader;
     const feed = new EtcdFeed(this, from, reader);
     this.#feeds.add(feed);
     return feed;
@@ -90,8 +128,9 @@ export class EtcdSource implements StandbySource, FeedOwner {
     folder: string,
     progress: Parameters<StandbySource["snapshot"]>[1],
   ): Promise<SourceSnapshot> {
-    const snapshot = await seedFrom(this.members, this.#env, folder, progress);
-    this.#users = snapshot.users;
+    this.users.stateOfSeed ??= await this.users.current((await this.describe()).clusterId);
+    const snapshot = await seedFrom(this.members, { env: this.#env, folder }, progress);
+    this.users.seeded(snapshot.users);
     return snapshot;
   }
 
@@ -109,9 +148,13 @@ export class EtcdSource implements StandbySource, FeedOwner {
   }
 
   async fence(attempt: string, _: unknown, clusterId: string): Promise<void> {
-    // etcd 3.4 does not tell whether its users have changed. Writes go on while they are read.
-    if ((await this.members.ask(usersStateOf)).stamp === undefined)
-      this.#users = { ...(await this.usersFor(undefined, [attempt], () => {})), fence: attempt };
+    this.#attempts.add(attempt);
+    // Writes go on while the users are read.
+    const state = await this.users.current(clusterId);
+    if (state.stamp === undefined ? state.names !== noNames : state.stamp !== this.#reader?.usersStamp?.()) {
+      const { problem } = await this.users.read(clusterId, state, [attempt], () => {});
+      if (problem !== undefined) throw new SourceError("halted", problem);
+    }
     await this.alarms.raise(attempt, clusterId);
   }
 
@@ -126,24 +169,9 @@ export class EtcdSource implements StandbySource, FeedOwner {
 
   // ---- What the feeds call ----
 
-  async usersFor(
-    stamp: number | undefined,
-    fences: readonly string[],
-    progress: () => void,
-  ): Promise<SnapshotUsers> {
-    const known = this.#users;
-    if (known !== undefined && (known.stamp === stamp || fences.includes(known.fence ?? ""))) return known;
-    const [refused, nowMs] = [this.#refusedUsers, this.#env.clock.monotonicMs()];
-    if (refused !== undefined && refused.stamp === stamp && fences.length === 0 && nowMs < refused.untilMs)
-      throw refused.error;
-    try {
-      this.#users = await usersFrom(this.members, this.#env, this.#folder, progress);
-      return this.#users;
-    } catch (error) {
-      if (error instanceof SourceError && error.trouble.kind === "halted")
-        this.#refusedUsers = { stamp, error, untilMs: this.#env.clock.monotonicMs() + refusedUsersMs };
-      throw error;
-    }
+  surveyed(state: EtcdState): void {
+    for (const attempt of state.fences) this.#attempts.add(attempt);
+    this.#surveyed = state;
   }
 
   watchWas(outcome: "current" | "silent"): void {
@@ -152,5 +180,9 @@ export class EtcdSource implements StandbySource, FeedOwner {
 
   closed(feed: EtcdFeed): void {
     this.#feeds.delete(feed);
+  }
+
+  #surveySoon(): void {
+    for (const feed of this.#feeds) feed.surveySoon();
   }
 }

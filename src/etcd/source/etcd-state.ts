@@ -15,6 +15,9 @@ export interface EtcdState {
   /** Of the last entry that the member has applied. */
   readonly index: number;
   readonly term: number;
+  /** The size of the member's database, and of its pages that are in use. */
+  readonly fileBytes: number;
+  readonly usedBytes: number;
   /** The member ids of the alarms CORRUPT, and of the alarms NOSPACE. */
   readonly fences: readonly string[];
   readonly spaceAlarms: readonly string[];
@@ -23,14 +26,16 @@ export interface EtcdState {
 /** Linearizable. */
 export async function stateOf(link: MemberLink): Promise<EtcdState> {
   const revision = await newestRevision(link);
-  const { raftAppliedIndex, raftTerm, errors: problems } = await link.call("Status", {});
+  const { raftAppliedIndex, raftTerm, dbSize, dbSizeInUse, errors: problems } = await link.call("Status", {});
   // The list of alarms costs etcd an entry in its log. The status has them too, but only as text.
   const { alarms } =
     problems.length === 0 ? { alarms: [] } : await link.call("Alarm", { action: alarmAction.get });
   const idsOf = (kind: number): string[] =>
     alarms.flatMap(({ alarm, memberID }) => (alarm === kind ? hexOf(memberID) : [])).sort();
   const [fences, spaceAlarms] = [idsOf(corruptAlarm), idsOf(spaceAlarm)];
-  return { revision, index: counted(raftAppliedIndex), term: counted(raftTerm), fences, spaceAlarms };
+  const [index, term] = [counted(raftAppliedIndex), counted(raftTerm)];
+  const sizes = { fileBytes: counted(dbSize), usedBytes: counted(dbSizeInUse) };
+  return { revision, index, term, ...sizes, fences, spaceAlarms };
 }
 
 /** Whether a revision is too old to be read. */

@@ -4,7 +4,7 @@ import { encodeUserRow, keyOfUserRow, type UserRow, type UsersMeta } from "../..
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { clusterMinorOf } from "./cluster-version.ts";
-import { firstKey } from "./etcd-members.ts";
+import { firstKey, revisionOf } from "./etcd-members.ts";
 import { answerMsMax, type MemberLink, RemoteError } from "./member-link.ts";
 
 export interface UsersState {
@@ -12,16 +12,37 @@ export interface UsersState {
   readonly isEnabled: boolean;
   /** Undefined if etcd cannot be asked for it. */
   readonly stamp: number | undefined;
+  /** Only with a stamp: etcd's revision at that moment. */
+  readonly revision: number;
+  /** Only without a stamp: the names of all users and roles, as one text. */
+  readonly names?: string;
   /** How many entries the question has added to etcd's log. */
   readonly entries: number;
 }
 
 export interface SnapshotUsers {
+  readonly isEnabled: boolean;
   readonly stamp: number;
+  readonly names: string;
   readonly rows: readonly UserRow[];
+  /** Why kvraft cannot hold them. Then `rows` has no user and no role. */
+  readonly problem: string | undefined;
 }
 
-/** Differs for each state of the users. etcd counts every change but that of turning them on. */
+/** The role root is left out, because kvraft has its own in its place. */
+export function namesText(users: readonly string[], roles: readonly string[]): string {
+  return JSON.stringify([users.toSorted(), roles.filter((name) => name !== "root").sort()]);
+}
+
+export const noNames: string = namesText([], []);
+
+export function namesOfRows(rows: readonly UserRow[]): string {
+  const namesOf = (kind: "user" | "role"): string[] =>
+    rows.flatMap((row) => (row.kind === kind ? row.name : []));
+  return namesText(namesOf("user"), namesOf("role"));
+}
+
+/** Rises with each change of the users. etcd counts every change but that of turning them on. */
 export function usersStamp(authRevision: number, isEnabled: boolean): number {
   return 2 * (authRevision % 2 ** 50) + Number(isEnabled);
 }
@@ -32,15 +53,19 @@ export function usersStamp(authRevision: number, isEnabled: boolean): number {
  */
 export async function usersStateOf(link: MemberLink): Promise<UsersState> {
   const minor = await clusterMinorOf(link);
-  if (minor < 5) return { isEnabled: await refusesStrangers(link), stamp: undefined, entries: 0 };
-  if (minor === 5 && (await link.call("UserList", {})).users.length === 0)
-    return { isEnabled: false, stamp: undefined, entries: 1 };
-  const { enabled, authRevision } = await link.call("AuthStatus", {});
-  return {
-    isEnabled: enabled,
-    stamp: usersStamp(Number(authRevision), enabled),
-    entries: minor === 5 ? 2 : 1,
-  };
+  if (minor > 5) return stampedStateOf(link);
+  const { users } = await link.call("UserList", {});
+  if (minor === 5 && users.length > 0) return { ...(await stampedStateOf(link)), entries: 2 };
+  const names = namesText(users, (await link.call("RoleList", {})).roles);
+  const isEnabled = users.length > 0 && (await refusesStrangers(link));
+  return { isEnabled, stamp: undefined, revision: 0, names, entries: 2 };
+}
+
+/** Only right after `usersStateOf` has found a stamp. */
+export async function stampedStateOf(link: MemberLink): Promise<UsersState> {
+  const status = await link.call("AuthStatus", {});
+  const stamp = usersStamp(Number(status.authRevision), status.enabled);
+  return { isEnabled: status.enabled, stamp, revision: revisionOf(status), entries: 1 };
 }
 
 async function refusesStrangers(link: MemberLink): Promise<boolean> {
@@ -53,8 +78,8 @@ async function refusesStrangers(link: MemberLink): Promise<boolean> {
   }
 }
 
-export function rowsOfTable({ meta, byName }: ReadonlyUserTable): UserRow[] {
-  return [meta, ...byName.values()];
+export function rowsOfTable({ meta, byName, roles }: ReadonlyUserTable): UserRow[] {
+  return [meta, ...byName.values(), ...roles.values()];
 }
 
 export function metaOf(rows: readonly UserRow[]): UsersMeta {

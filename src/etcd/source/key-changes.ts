@@ -1,8 +1,9 @@
 import type { StateChange } from "../../kv/history/state-change.ts";
 import { divergence, type FeedStart } from "../../standby/source.ts";
+import type { RevisionStreams, StreamStart } from "./catch-up/catch-up.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { type EtcdState, isCompacted, stateOf } from "./etcd-state.ts";
-import { KeyWatch } from "./key-watch.ts";
+import { compactedBeyond, type RevisionStream } from "./key-watch.ts";
 import type { MemberLink } from "./member-link.ts";
 import { digestOf, type KeyChange, putsOfDigest, type WholeRevision } from "./revisions.ts";
 
@@ -11,10 +12,12 @@ const batchBytesMax = 2 * 1024 * 1024;
 const changeBytes = 256;
 /** The event loop runs after this many steps of a long revision. */
 const stepsPerTurn = 8;
+/** From this version on, a compaction keeps the deletions of its own revision. */
+const wholeCompactionMinor = 6;
 
 /** The revisions of one watch, without a gap, and only if they continue the history that the standby has. */
 export class KeyChanges {
-  readonly watch: KeyWatch;
+  readonly watch: RevisionStream;
   /** etcd, just before the watch began. */
   readonly state: EtcdState;
   /** The last revision that was taken whole, and its digest. */
@@ -25,16 +28,23 @@ export class KeyChanges {
   readonly #members: EtcdMembers;
   /** The watch begins with the standby's last revision, so that the two can be compared. */
   #awaitsRepetition: boolean;
+  readonly #compactedAt: number | undefined;
   /** The revision that comes next, and how many of its changes were taken. */
   #next: WholeRevision | undefined;
   #taken = 0;
 
-  /** Rejects with a SourceError. Calls `wake` when there is something to take, or the watch has failed. */
-  static open(members: EtcdMembers, from: FeedStart | undefined, wake: () => void): Promise<KeyChanges> {
-    return members.askCluster(from?.clusterId, async (link) => {
+  /** Rejects with a SourceError. */
+  static open(
+    streams: RevisionStreams,
+    from: FeedStart | undefined,
+    feed: Pick<StreamStart, "mayFetch" | "wake">,
+  ): Promise<KeyChanges> {
+    return streams.members.askCluster(from?.clusterId, async (link) => {
       const state = await stateOf(link);
       if (from !== undefined) checkNotRestored(from, state);
-      const changes = new KeyChanges(members, link, state, from, wake);
+      const compactedAt = from && (await bridgeableCompactionOf(link, from, state));
+      const start = { ...feed, link, state, from: from?.revision ?? state.revision + 1, compactedAt };
+      const changes = new KeyChanges(streams, start, from);
       // Then the repetition may be empty, and an empty one never comes.
       if (!changes.isProven && putsOfDigest(changes.digest) === 0)
         changes.isProven = await changes.#isAtCompaction().catch((error: unknown) => {
@@ -45,20 +55,16 @@ export class KeyChanges {
     });
   }
 
-  private constructor(
-    members: EtcdMembers,
-    link: MemberLink,
-    state: EtcdState,
-    from: FeedStart | undefined,
-    wake: () => void,
-  ) {
-    this.#members = members;
+  private constructor(streams: RevisionStreams, start: StreamStart, from: FeedStart | undefined) {
+    const { state } = start;
+    this.#members = streams.members;
+    this.#compactedAt = start.compactedAt;
     this.state = state;
     this.revision = from?.revision ?? state.revision;
     this.digest = from?.position.digest ?? 0;
     this.isProven = this.digest === 0;
     this.#awaitsRepetition = from !== undefined;
-    this.watch = new KeyWatch(members, link, from?.revision ?? state.revision + 1, wake);
+    this.watch = streams.open(start);
   }
 
   /** Whether only a part of the next revision was taken. */
@@ -66,15 +72,20 @@ export class KeyChanges {
     return this.#taken > 0;
   }
 
+  /** Whether a revision beyond `revisionMax` waits. */
+  isHeldAt(revisionMax: number): boolean {
+    return this.#taken === 0 && this.#next !== undefined && this.#next.revision > revisionMax;
+  }
+
   get hasMore(): boolean {
     return this.#next !== undefined || this.watch.hasMore;
   }
 
   /**
-   * Returns a batch of changes. With `isHeld`, it begins no revision. The end of a divided revision is a batch of its own,
-   * so that a seed can drop all batches of one revision. Rejects with a SourceError.
+   * Returns a batch of changes. It begins no revision beyond `revisionMax`. The end of a divided revision is a batch of its
+   * own, so that a seed can drop all batches of one revision. Rejects with a SourceError.
    */
-  async take(isHeld: boolean, untilMs: number): Promise<StateChange[]> {
+  async take(revisionMax: number, untilMs: number): Promise<StateChange[]> {
     const { clock } = this.#members;
     const changes: StateChange[] = [];
     const isRest = this.isWithinRevision;
@@ -83,7 +94,7 @@ export class KeyChanges {
       const next = this.#next;
       if (next === undefined) {
         const whole = this.watch.take();
-        if (whole === undefined && this.watch.isInResponse && ++steps % stepsPerTurn === 0) {
+        if (whole === undefined && this.watch.isBusy && ++steps % stepsPerTurn === 0) {
           if (changes.length > 0 || clock.monotonicMs() >= untilMs) break;
           await new Promise<void>((resume) => clock.soon(resume));
         }
@@ -94,7 +105,7 @@ export class KeyChanges {
         this.#next = whole;
         continue;
       }
-      if (isHeld && !isRest) break;
+      if (this.isHeldAt(revisionMax)) break;
       if (this.#taken === 0)
         changes.push({ kind: "revision", revision: next.revision, wallMs: clock.wallMs() });
       do {
@@ -113,7 +124,9 @@ export class KeyChanges {
   async #isRepetition({ revision, changes }: WholeRevision): Promise<boolean> {
     const isRepetition = revision === this.revision;
     if (this.digest !== 0 && !(await this.#isSame(isRepetition ? changes : [])))
-      throw divergence(`etcd's revision ${this.revision} differs from the standby's, so etcd was restored`);
+      throw this.#compactedAt === undefined
+        ? divergence(`etcd's revision ${this.revision} differs from the standby's, so etcd was restored`)
+        : compactedBeyond(this.#compactedAt);
     this.isProven = true;
     this.#awaitsRepetition = false;
     return isRepetition;
@@ -130,6 +143,26 @@ export class KeyChanges {
       isCompacted(link, this.revision - 1),
     );
   }
+}
+
+/**
+ * Returns the revision after the standby's, if etcd has compacted just there. That revision is still whole, and the puts
+ * that are left of the standby's own may prove that the history is the same. A later compaction drops events without trace.
+ */
+async function bridgeableCompactionOf(
+  link: MemberLink,
+  { revision, position }: FeedStart,
+  state: EtcdState,
+): Promise<number | undefined> {
+  if (
+    state.revision === revision ||
+    link.clusterMinor < wholeCompactionMinor ||
+    putsOfDigest(position.digest) === 0
+  )
+    return undefined;
+  return (await isCompacted(link, revision)) && !(await isCompacted(link, revision + 1))
+    ? revision + 1
+    : undefined;
 }
 
 /** A restored etcd keeps its ids, and a watch would silently go on with its new history. */

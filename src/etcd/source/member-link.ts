@@ -58,6 +58,10 @@ export class RemoteError extends Error {
     return this.end.kind === "unsent" || this.message === errors.noLeader.message;
   }
 
+  get isOversized(): boolean {
+    return this.end.kind === "oversized";
+  }
+
   /** Whether etcd has users on, and does not accept the caller. */
   get isForbidden(): boolean {
     return (
@@ -169,9 +173,11 @@ export class MemberLink {
     request: RemoteRequest<Method>,
     message: (bytes: Bytes) => void,
     ended: (error: RemoteError | undefined) => void,
+    messageBytesMax?: number,
   ): MemberStream {
     const channel = this.#options.dialer.connect(this.#address, this.#options.tls, () => {});
     const exchange = start(channel, method, request, this.#metadata, {
+      messageBytesMax,
       message,
       ended: (end) => ended(end.kind === "status" && end.code === code.ok ? undefined : new RemoteError(end)),
     });

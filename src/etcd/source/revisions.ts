@@ -73,24 +73,43 @@ export function splitResponse(bytes: Bytes): {
   return { head: decode("WatchResponse", bytes.subarray(0, at)), events: bytes.subarray(at) };
 }
 
+/** One change of a key, with its revision. */
+export type KeyEvent = readonly [revision: number, change: KeyChange];
+
+function eventOf(reader: ByteReader): KeyEvent {
+  if (reader.u8() !== eventsTag) throw new DecodeError("a field follows the events");
+  const { type, kv } = decode("Event", reader.bytes());
+  if (kv === undefined) throw new DecodeError("an event has no key");
+  return [counted(kv.modRevision), changeOfEvent(type !== 0, kv)];
+}
+
+export function firstRevisionIn(events: Bytes): number {
+  return eventOf(new ByteReader(events))[0];
+}
+
 /** Yields the revisions in the events of one response, and undefined between the steps of a long one. */
-export function* revisionsIn(events: Bytes): Generator<WholeRevision | undefined, void> {
+export function revisionsIn(events: Bytes): Generator<WholeRevision | undefined, void> {
   const reader = new ByteReader(events);
+  return wholeRevisions(() => (reader.remaining > 0 ? eventOf(reader) : undefined));
+}
+
+/** Like `revisionsIn`, for the events that `next` returns until it returns undefined. */
+export function* wholeRevisions(
+  next: () => KeyEvent | undefined,
+): Generator<WholeRevision | undefined, void> {
   let revision = 0;
   let changes: KeyChange[] = [];
   let isAscending = true;
-  while (reader.remaining > 0) {
-    if (reader.u8() !== eventsTag) throw new DecodeError("a field follows the events");
-    const { type, kv } = decode("Event", reader.bytes());
-    if (kv === undefined) throw new DecodeError("an event has no key");
-    if (counted(kv.modRevision) !== revision && changes.length > 0) {
+  for (let event = next(); event !== undefined; event = next()) {
+    const [own, change] = event;
+    if (own !== revision && changes.length > 0) {
       yield { revision, changes: isAscending ? changes : yield* lastOfEachKey(changes) };
       changes = [];
       isAscending = true;
     }
-    revision = counted(kv.modRevision);
-    isAscending &&= changes.length === 0 || compareBytes(changes.at(-1)!.key, kv.key) < 0;
-    if (changes.push(changeOfEvent(type !== 0, kv)) % eventsPerStep === 0) yield undefined;
+    revision = own;
+    isAscending &&= changes.length === 0 || compareBytes(changes.at(-1)!.key, change.key) < 0;
+    if (changes.push(change) % eventsPerStep === 0) yield undefined;
   }
   if (changes.length > 0) yield { revision, changes: isAscending ? changes : yield* lastOfEachKey(changes) };
 }

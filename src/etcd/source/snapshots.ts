@@ -1,46 +1,57 @@
 /** Fetches and reads the snapshots of a running etcd. */
 import { restoredState } from "../../backup/restored-state.ts";
 import type { DiskFile } from "../../env/disk/disk.ts";
-import type { Env } from "../../env/env.ts";
 import { runInTurns } from "../../env/in-turns.ts";
+import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
 import { SourceError, type SourceSnapshot, type StandbySource } from "../../standby/source.ts";
 import { EtcdSnapshot } from "../snapshot/etcd-snapshot.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
-import { stateOf } from "./etcd-state.ts";
-import { metaOf, type SnapshotUsers, usersStamp } from "./etcd-users.ts";
+import { type EtcdState, stateOf } from "./etcd-state.ts";
+import { metaOf, namesText, type SnapshotUsers, usersStamp } from "./etcd-users.ts";
 import { type MemberLink, RemoteError, responseOf } from "./member-link.ts";
-import { changeOfEvent, digestOf, lastOfEachKey } from "./revisions.ts";
+import {
+  changeOfEvent,
+  digestOf,
+  type KeyEvent,
+  lastOfEachKey,
+  type WholeRevision,
+  wholeRevisions,
+} from "./revisions.ts";
+import { freeScratchBytes, openScratchFile, type ScratchPlace } from "./scratch-files.ts";
 
 type Progress = Parameters<StandbySource["snapshot"]>[1];
-type SnapshotEnv = Pick<Env, "clock" | "disk" | "random32" | "grpc">;
 
 /** A snapshot is given up if none of it has come for this long. */
 const silenceMsMax = 15_000;
 const checkEveryMs = 250;
+/** A snapshot leaves as much space free as it takes, up to this, because the log must go on meanwhile. */
+const spareBytesMax = 128 * 1024 * 1024;
 
 export async function seedFrom(
   members: EtcdMembers,
-  env: SnapshotEnv,
-  folder: string,
+  place: ScratchPlace,
   progress: Progress,
 ): Promise<SourceSnapshot & { readonly users: SnapshotUsers }> {
   using opened = new DisposableStack();
   return await explained(async () => {
-    const { snapshot, state, clusterId } = await fetchSnapshot(members, env, folder, progress, opened);
+    const { clock } = members;
+    const { snapshot, state, clusterId } = await fetchSnapshot(members, place, undefined, progress, opened);
     const shown = ({ done, total }: ExaminationProgress): void => progress("reading", done, total);
-    const checked = await runInTurns(snapshot.check(), shown, env.clock);
+    const checked = await runInTurns(snapshot.check(), shown, clock);
     const last = snapshot.lastRevision().map(({ kind, kv }) => changeOfEvent(kind !== "put", kv));
-    const digest = digestOf(await runInTurns(lastOfEachKey(last), () => {}, env.clock));
+    const digest = digestOf(await runInTurns(lastOfEachKey(last), () => {}, clock));
     const { revision, bytes } = checked;
     const users = usersIn(snapshot);
+    if (users.problem !== undefined && users.isEnabled) throw new SourceError("halted", users.problem);
+    const usersStamp = users.problem === undefined ? users.stamp : undefined;
     const kept = opened.move();
     return {
       clusterId,
       revision,
       mark: revision,
-      position: { index: state.index, term: state.term, digest, usersStamp: users.stamp },
+      position: { index: state.index, term: state.term, digest, usersStamp },
       users,
       level: checked.level,
       bytes,
@@ -53,45 +64,88 @@ export async function seedFrom(
 /** Returns the users of a new snapshot. `progress` throws to end the work. */
 export async function usersFrom(
   members: EtcdMembers,
-  env: SnapshotEnv,
-  folder: string,
+  place: ScratchPlace,
+  clusterId: string,
   progress: () => void,
 ): Promise<SnapshotUsers> {
   using opened = new DisposableStack();
+  return await explained(async () =>
+    usersIn(await checkedSnapshot(members, place, clusterId, progress, opened)),
+  );
+}
+
+export interface SnapshotHistory extends Disposable {
+  /** The revisions up to this one may lack events. */
+  readonly compactRevision: number;
+  /** Yields undefined between the steps of a long revision. Throws a SourceError. */
+  readonly revisions: Generator<WholeRevision | undefined, void>;
+}
+
+/** Returns the revisions `first` to `last` of a new snapshot. `progress` throws to end the work. */
+export async function historyFrom(
+  members: EtcdMembers,
+  place: ScratchPlace,
+  clusterId: string,
+  [first, last]: readonly [number, number],
+  progress: () => void,
+): Promise<SnapshotHistory> {
+  using opened = new DisposableStack();
   return await explained(async () => {
-    const { snapshot } = await fetchSnapshot(members, env, folder, progress, opened);
-    await runInTurns(snapshot.checkUsers(), progress, env.clock);
-    return usersIn(snapshot);
+    const snapshot = await checkedSnapshot(members, place, clusterId, progress, opened);
+    const [{ compactRevision }, events] = [snapshot, snapshot.events(first, last)];
+    const next = (): KeyEvent | undefined => {
+      try {
+        const { done, value } = events.next();
+        return done ? undefined : [value[0], changeOfEvent(value[1], value[2])];
+      } catch (error) {
+        throw explanationOf(error);
+      }
+    };
+    const kept = opened.move();
+    return { compactRevision, revisions: wholeRevisions(next), [Symbol.dispose]: () => kept.dispose() };
   });
 }
 
-function usersIn({ users: rows, authRevision }: EtcdSnapshot): SnapshotUsers {
-  return { rows, stamp: usersStamp(authRevision, metaOf(rows).isEnabled) };
+function usersIn({ users: rows, authRevision, names, usersProblem }: EtcdSnapshot): SnapshotUsers {
+  const { isEnabled } = metaOf(rows);
+  const problem =
+    usersProblem && `The standby cannot copy etcd's users: ${usersProblem}; change that in etcd`;
+  const stamp = usersStamp(authRevision, isEnabled);
+  return { isEnabled, stamp, names: namesText(names.users, names.roles), rows, problem };
 }
 
-async function explained<Result>(work: () => Promise<Result>): Promise<Result> {
-  try {
-    return await work();
-  } catch (error) {
-    if (!(error instanceof KvraftError)) throw error;
-    throw new SourceError(error.code === "CORRUPTION" ? "unreachable" : "halted", error.message);
-  }
+function explained<Result>(work: () => Promise<Result>): Promise<Result> {
+  return work().catch((error: unknown) => {
+    throw explanationOf(error);
+  });
+}
+
+function explanationOf(error: unknown): unknown {
+  if (error instanceof DecodeError || error instanceof RemoteError)
+    return new SourceError("unreachable", `The snapshot of etcd is damaged: ${error.message}`);
+  if (!(error instanceof KvraftError)) return error;
+  return new SourceError(error.code === "CORRUPTION" ? "unreachable" : "halted", error.message);
+}
+
+async function checkedSnapshot(...words: Parameters<typeof fetchSnapshot>): Promise<EtcdSnapshot> {
+  const [{ clock }, , , progress] = words;
+  const { snapshot } = await fetchSnapshot(...words);
+  await runInTurns(snapshot.checkUsers(), ({ done, total }) => progress("reading", done, total), clock);
+  return snapshot;
 }
 
 function fetchSnapshot(
   members: EtcdMembers,
-  env: SnapshotEnv,
-  folder: string,
+  place: ScratchPlace,
+  clusterId: string | undefined,
   progress: Progress,
   opened: DisposableStack,
-) {
-  return members.ask(async (link) => {
+): Promise<{ snapshot: EtcdSnapshot; state: EtcdState; clusterId: string }> {
+  return members.askCluster(clusterId, async (link) => {
     const state = await stateOf(link);
-    const path = `${folder}/scratch-etcd-${env.random32().toString(16)}`;
-    const file = env.disk.open(path, "create");
+    checkSpace(place, state.fileBytes);
+    const file = openScratchFile(place);
     try {
-      // The file has the hashes of passwords. Without a name, it does not outlive a crash.
-      env.disk.remove(path);
       await download(members, link, file, progress);
     } catch (error) {
       file.close();
@@ -99,12 +153,25 @@ function fetchSnapshot(
     }
     opened.defer(() => file.close());
     // SQLite needs a real folder, and a replaced etcd comes with a simulated disk.
-    const place = { scratchFolder: env.grpc === undefined ? folder : undefined };
-    const snapshot = opened.adopt(new EtcdSnapshot(`etcd at ${link.name}`, file, place), (each) =>
+    const options = {
+      scratchFolder: place.env.grpc === undefined ? place.folder : undefined,
+      isLenient: true,
+    };
+    const snapshot = opened.adopt(new EtcdSnapshot(`etcd at ${link.name}`, file, options), (each) =>
       each.close(),
     );
     return { snapshot, state, clusterId: link.clusterId };
   });
+}
+
+/** The text has no number, because each new text is committed and logged. */
+function checkSpace(place: ScratchPlace, bytes: number): void {
+  if (freeScratchBytes(place) >= bytes + Math.min(bytes, spareBytesMax)) return;
+  throw new SourceError(
+    "halted",
+    `Cannot fetch a snapshot of etcd: ${place.folder} lacks the free space for a copy of etcd's database ("etcdctl ` +
+      'endpoint status" shows its size). Free space on that disk, or defragment etcd',
+  );
 }
 
 function download(members: EtcdMembers, link: MemberLink, file: DiskFile, progress: Progress): Promise<void> {

@@ -7,7 +7,7 @@ import { cleanUp } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { newPath, olderReleases } from "../etcd-snapshots.ts";
 import { RealEtcd } from "./real-etcd.ts";
-import { EtcdStandby, patient, quick, recordAt } from "./standbys.ts";
+import { EtcdStandby, patient, postTo, quick, recordAt } from "./standbys.ts";
 
 // Goal: a standby of a real etcd is a true copy that can be used, and says why when it is not.
 
@@ -22,7 +22,7 @@ for (const version of [undefined, "debian", ...olderReleases])
     await root.call("Put", { key: "app/seeded", value: "1", lease: 7 });
     const passwordFile = newPath("password");
     writeFileSync(passwordFile, "pw-root\n");
-    await using standby = new EtcdStandby(etcd, { standby: { user: "root", passwordFile, forward: true } });
+    await using standby = new EtcdStandby(etcd, { standby: { user: "root", passwordFile } });
     standby.restart(0);
     const mia = standby.grpc();
     await mia.logIn("mia");
@@ -35,7 +35,7 @@ for (const version of [undefined, "debian", ...olderReleases])
     expect(await failureOf(recordAt(standby.grpc(), "secret"))).toBe("etcdserver: user name is empty");
     await expect(mia.call("Put", { key: "app/x" })).rejects.toMatchObject({
       code: 9,
-      message: expect.stringContaining("forwards nothing while etcd has users on"),
+      message: expect.stringContaining("write to its source"),
     });
 
     await root.call("UserAdd", { name: "ada", password: "pw-ada" });
@@ -112,15 +112,15 @@ test("a standby of a restored etcd halts, keeps its data, and forwards nothing",
   const snapshot = newPath();
   await etcd.ctl(`snapshot save ${snapshot}`);
   await using standby = await EtcdStandby.of(etcd, { standby: { forward: true } });
-  const client = standby.grpc();
-  await client.call("Put", { key: "kept", value: "1" });
+  await standby.grpc().call("Put", { key: "kept", value: "1" });
   await etcd.restore(snapshot);
   expect(await standby.awaitTrouble("diverged")).toContain("etcd was restored");
-  expect(await failureOf(client.call("Put", { key: "k" }))).toContain("The standby has halted");
+  const refusal = await postTo(standby.etcdUrls[0], "kv/put", { key: btoa("k") });
+  expect(refusal.message).toContain("The standby has halted");
   expect(await recordAt(etcd.client(), "k")).toBeUndefined();
-  expect(await recordAt(client, "kept", { serializable: true })).toBeDefined();
+  expect((await standby.cli(["get", "kept", "--stale"])).stdout).toContain("1");
   await standby.standby("promote --force --yes");
-  await client.call("Put", { key: "k" });
+  await standby.grpc().call("Put", { key: "k" });
   expect(await etcd.ctl("alarm list")).toBe("");
 });
 

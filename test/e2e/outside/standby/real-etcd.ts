@@ -24,13 +24,12 @@ export class RealEtcd {
   readonly #peerSockets = new Set();
   readonly #listeners = [];
   readonly #clients = [];
-  #program;
   #cut;
 
   /** `tls` has one certificate for the servers and their clients. */
   static async start({ size = 1, version = undefined, tls = undefined, flags = [] } = {}) {
     const etcd = new RealEtcd(size, { tls, flags, version });
-    etcd.#program = await programOf(version);
+    for (const member of etcd.#members) member.program = await programOf(version);
     for (const index of etcd.#members.keys()) etcd.restart(index);
     await etcd.awaitHealthy();
     return etcd;
@@ -61,6 +60,10 @@ export class RealEtcd {
     return this.addresses.map((address) => `${this.tls ? "https" : "http"}://${address}`);
   }
 
+  pidOf(index) {
+    return this.#members[index].process.child.pid;
+  }
+
   logOf(index) {
     return this.#members[index].process.log();
   }
@@ -79,7 +82,7 @@ export class RealEtcd {
     const { tls, flags } = this.#options;
     const files = tls && [`--cert-file=${tls.cert}`, `--key-file=${tls.key}`, `--trusted-ca-file=${tls.ca}`];
     member.process = background([
-      this.#program,
+      member.program,
       ...this.#identityOf(member),
       `--data-dir=${join(this.#folder, member.name)}`,
       `--listen-client-urls=${this.urls[index]}`,
@@ -89,6 +92,22 @@ export class RealEtcd {
       ...(tls ? [...files, "--client-cert-auth"] : []),
       ...flags,
     ]);
+  }
+
+  /** One step of a rolling upgrade or downgrade. */
+  async replace(index, version) {
+    this.#members[index].program = await programOf(version);
+    await this.kill(index, "SIGTERM");
+    this.restart(index);
+    await this.awaitHealthy();
+  }
+
+  /** The end of the log of each member whose process has ended. */
+  get crashes() {
+    const ended = this.#members.filter(
+      ({ process: { child } }) => (child.exitCode ?? child.signalCode) !== null,
+    );
+    return ended.map(({ process }) => /^panic.*/m.exec(process.log())?.[0] ?? process.log().slice(-1000));
   }
 
   kill(index, signal = "SIGKILL") {

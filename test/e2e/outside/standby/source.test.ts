@@ -1,13 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
-import { NodeGrpc } from "../../../../src/env/net/node-grpc.ts";
-import { realEnv } from "../../../../src/env/real-env.ts";
-import { EtcdSource } from "../../../../src/etcd/source/etcd-source.ts";
-import { decodeUserRow } from "../../../../src/kv/users/user-rows.ts";
 import { TestCa } from "../../../cluster/tls/certificates.ts";
 import { prefix, textOf } from "../../etcd/clients.ts";
 import { cleanUp, temporaryFolder } from "../../processes.ts";
 import { until } from "../../wait.ts";
 import { newPath, olderReleases } from "../etcd-snapshots.ts";
+import { Copy } from "./copy.ts";
 import { RealEtcd } from "./real-etcd.ts";
 import { quick } from "./standbys.ts";
 
@@ -16,128 +13,6 @@ import { quick } from "./standbys.ts";
 afterAll(cleanUp);
 
 const attempt = "f000000000000001";
-
-/** Keeps what a feed tells, as a standby would. */
-class Copy {
-  keys = new Map();
-  leases = new Map();
-  users = [{ kind: "meta", isEnabled: false, revision: 0, lastPrincipal: 0, resets: [] }];
-  batches = [];
-  start;
-  current;
-  failure;
-  /** A path for which all messages of etcd are dropped. */
-  muted;
-  /** The end of a snapshot waits for it. */
-  snapshotsEnd;
-  calls = [];
-  #feed;
-
-  constructor(etcd, settings = {}) {
-    const env = realEnv();
-    const real = new NodeGrpc(env.clock);
-    const connect = (...words) => {
-      const channel = real.connect(...words);
-      const call = (path, metadata, request, handler) => {
-        const name = path.split("/").at(-1);
-        this.calls.push(name);
-        const exchange = channel.call(path, metadata, request, {
-          message: (bytes) => {
-            if (this.muted === name) return;
-            seen.receivedBytes += bytes.length;
-            handler.message(bytes);
-          },
-          ended: async (end) => {
-            if (name === "Snapshot") await this.snapshotsEnd;
-            handler.ended(end);
-          },
-        });
-        const seen = { receivedBytes: 0 };
-        for (const method of ["pause", "resume", "cancel"]) seen[method] = () => exchange[method]();
-        return seen;
-      };
-      return { call, close: () => channel.close() };
-    };
-    const all = { of: `${etcd.urls}`, kind: "etcd", servers: etcd.servers, tls: etcd.tls, ...settings };
-    this.source = new EtcdSource(all, { ...env, grpc: { connect } }, () => "pw-root", temporaryFolder());
-  }
-
-  async seed() {
-    using snapshot = await this.source.snapshot(temporaryFolder(), () => {});
-    this.start = { clusterId: snapshot.clusterId, revision: snapshot.revision, position: snapshot.position };
-    this.keys = await this.keysAt(snapshot.revision);
-    this.follow();
-    await this.caughtUp();
-  }
-
-  follow() {
-    const users = () => ({
-      meta: this.users.find(({ kind }) => kind === "meta"),
-      byName: new Map(this.users.filter(({ kind }) => kind === "user").map((user) => [user.name, user])),
-    });
-    const feed = this.source.openFeed(this.start, { users });
-    [this.#feed, this.failure] = [feed, undefined];
-    void (async () => {
-      for (;;) this.#apply(await feed.next());
-    })().catch((error) => {
-      if (this.#feed === feed) this.failure = error;
-    });
-  }
-
-  stop() {
-    this.#feed.close();
-    this.#feed = undefined;
-  }
-
-  /** Waits until the copy has what etcd had at this call. A feed that cannot reach etcd is opened again. */
-  async caughtUp() {
-    const sinceMs = performance.now();
-    await until("the copy is current", () => {
-      if (this.failure?.trouble?.kind === "unreachable") this.follow();
-      if (this.failure !== undefined) throw this.failure;
-      return this.current?.atMs > sinceMs;
-    });
-  }
-
-  async isEqual() {
-    await this.caughtUp();
-    expect(this.keys).toEqual(await this.keysAt((await this.source.describe()).mark));
-  }
-
-  async keysAt(revision) {
-    const keys = new Map();
-    for (let start = new Uint8Array(); start !== undefined; ) {
-      const { rows, next } = await this.source.page(revision, start);
-      for (const { key, record } of rows) keys.set(textOf(key), record);
-      start = next;
-    }
-    return keys;
-  }
-
-  user(name) {
-    return this.users.find((row) => row.kind === "user" && row.name === name);
-  }
-
-  #apply(batch) {
-    this.batches.push({ ...batch, changes: batch.changes.length });
-    for (const change of batch.changes) {
-      if (change.kind === "revision") expect(change.revision).toBe(++this.start.revision);
-      else if (change.kind === "put") this.keys.set(textOf(change.key), change.record);
-      else if (change.kind === "delete") this.keys.delete(textOf(change.key));
-      else if (change.kind === "forget leases") this.leases.clear();
-      else if (change.kind === "users")
-        this.users = change.rows.map(({ key, value }) => decodeUserRow(key, value));
-      else if (change.ttlMs === 0) this.leases.delete(change.id);
-      else this.leases.set(change.id, change.ttlMs);
-    }
-    this.start.position = batch.position ?? this.start.position;
-    this.current = batch.current ?? this.current;
-  }
-
-  [Symbol.dispose]() {
-    this.source.close();
-  }
-}
 
 const put = (key, value = "v") => ({ requestPut: { key, value } });
 const remove = (key, rangeEnd = "") => ({ requestDeleteRange: { key, rangeEnd } });
@@ -165,7 +40,8 @@ for (const version of [undefined, "debian", ...olderReleases]) {
     const leases = { "0000000000000001": 100_000, fffffffffffffffe: 200_000 };
     await until("the leases are known", () => Bun.deepEquals(Object.fromEntries(copy.leases), leases));
     const reads = ["Range", "Status", "Snapshot", "Watch", "LeaseLeases", "LeaseTimeToLive"];
-    const ofUsers = { debian: [], "3.5.37": ["Downgrade", "UserList"] }[version] ?? ["AuthStatus"];
+    const lists = ["UserList", "RoleList"];
+    const ofUsers = { debian: lists, "3.5.37": ["Downgrade", ...lists] }[version] ?? ["AuthStatus"];
     expect(new Set(copy.calls)).toEqual(new Set([...reads, ...ofUsers]));
 
     await client.call("LeaseRevoke", { ID: 1 });
@@ -304,7 +180,7 @@ test("a silent watch is not called current, and is replaced", async () => {
   await copy.isEqual();
 });
 
-test("keys wait for a change of the users that has become known", async () => {
+test("no key and no linearizable read outruns a revocation", async () => {
   await using etcd = await RealEtcd.start({ flags: quick });
   const client = etcd.client();
   await client.enableUsers("mia");
@@ -313,23 +189,86 @@ test("keys wait for a change of the users that has become known", async () => {
   const { promise, resolve } = Promise.withResolvers();
   copy.snapshotsEnd = promise;
   await client.call("UserRevokeRole", { name: "mia", role: "app" });
-  await until(
-    "another snapshot is taken",
-    () => copy.calls.filter((name) => name === "Snapshot").length === 2,
-  );
   await client.call("Put", { key: "app/secret" });
-  const count = copy.batches.length;
-  await until("more batches have come", () => copy.batches.length > count + 2);
-  expect(copy.keys.has("app/secret")).toBe(false);
+  await expect(copy.source.present()).rejects.toThrow("etcd's users have changed");
+  expect([copy.keys.has("app/secret"), copy.source.warnings]).toEqual([false, []]);
   resolve();
   await copy.isEqual();
+  await copy.source.present();
   expect(copy.user("mia").roles).toEqual([]);
 });
 
-test("users that kvraft cannot hold halt the feed, which fetches no more snapshots until they change", async () => {
+test("the feed of a seed passes no key that follows a revocation", async () => {
   await using etcd = await RealEtcd.start({ flags: quick });
   const client = etcd.client();
-  using copy = new Copy(etcd);
+  await client.enableUsers("mia");
+  using copy = new Copy(etcd, { user: "root" });
+  const [feed, keys] = [copy.source.openFeed(undefined, { users: () => undefined }), []];
+  const read = async () => {
+    const { changes } = await feed.next();
+    return keys.push(...changes.flatMap(({ key }) => (key === undefined ? [] : textOf(key)))) > 0;
+  };
+  await read();
+  await client.call("Put", { key: "app/before" });
+  await until("a key arrives", read);
+  await client.call("UserRevokeRole", { name: "mia", role: "app" });
+  await client.call("Put", { key: "app/secret" });
+  const { users } = copy.source;
+  await until(
+    "the change is found",
+    async () => (await read()) && users.state.stamp > users.stateOfSeed.stamp,
+  );
+  await read();
+  expect(keys).toEqual(["app/before"]);
+});
+
+test("etcd 3.4 with authentication is named in a warning, and a deleted user is still noticed", async () => {
+  await using etcd = await RealEtcd.start({ version: "debian", flags: quick });
+  const client = etcd.client();
+  await client.enableUsers("mia");
+  using copy = new Copy(etcd, { user: "root" });
+  await copy.seed();
+  expect(copy.source.warnings).toEqual([expect.stringContaining("etcd before 3.5 does not tell")]);
+  await client.call("UserDelete", { name: "mia" });
+  await until("the user is gone", () => copy.user("mia") === undefined);
+});
+
+test.each([undefined, "debian", ...olderReleases])(
+  "users that kvraft cannot hold block only the promotion while authentication is disabled, with etcd %p",
+  async (version) => {
+    await using etcd = await RealEtcd.start({ version, flags: quick });
+    const client = etcd.client();
+    await client.call("RoleAdd", { name: "admin" });
+    using copy = new Copy(etcd);
+    await copy.seed();
+    await client.call("Put", { key: "followed" });
+    await copy.isEqual();
+    const text = await until("the obstacle is known", () => copy.source.obstacle);
+    expect(text).toContain("a role named admin");
+    const { clusterId } = copy.start;
+    await expect(copy.source.fence(attempt, undefined, clusterId)).rejects.toThrow(text);
+    expect((await copy.source.describe()).fences).toEqual([]);
+    copy.stop();
+
+    using next = new Copy(etcd);
+    next.start = copy.start;
+    next.follow();
+    await until("another leader finds the obstacle", () => next.source.obstacle);
+    await next.source.alarms.raise(attempt, clusterId);
+    expect((await until("the feed halts", () => next.failure)).trouble).toEqual({ kind: "halted", text });
+    expect(next.batches.flatMap(({ current }) => current?.fences ?? [])).toEqual([]);
+    await next.source.lift(attempt);
+    await client.call("RoleDelete", { role: "admin" });
+    next.follow();
+    await until("the obstacle is gone", () => next.source.obstacle === undefined);
+  },
+);
+
+test("with authentication, such users halt the feed, which fetches no more snapshots until they change", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  const client = etcd.client();
+  await client.enableUsers("mia");
+  using copy = new Copy(etcd, { user: "root" });
   await copy.seed();
   await client.call("RoleAdd", { name: "admin" });
   for (let round = 0; round < 3; round++, copy.follow()) {
@@ -337,10 +276,30 @@ test("users that kvraft cannot hold halt the feed, which fetches no more snapsho
     expect(trouble).toEqual({ kind: "halted", text: expect.stringContaining("a role named admin") });
   }
   await until("the feed halts", () => copy.failure);
-  expect(copy.calls.filter((name) => name === "Snapshot")).toHaveLength(2);
+  expect(copy.count("Snapshot")).toBe(2);
   await client.call("RoleDelete", { role: "admin" });
   copy.follow();
   await copy.caughtUp();
+});
+
+test("etcd's alarm NOSPACE is a warning, unless it belongs to a fence", async () => {
+  await using etcd = await RealEtcd.start({ version: "debian", flags: quick });
+  using copy = new Copy(etcd);
+  await copy.seed();
+  const alarm = (action, memberID) => etcd.client().call("Alarm", { action, memberID, alarm: 1 });
+  await alarm(1, 7n);
+  await until("the warning shows", () => copy.source.warnings[0]?.includes("NOSPACE"));
+  await copy.source.fence(attempt, undefined, copy.start.clusterId);
+  await until("the fence is named", () => copy.current.fences.length > 0);
+  expect(copy.source.warnings).toEqual([]);
+  await alarm(2, 7n);
+  await copy.source.lift(attempt);
+  await alarm(1, BigInt(`0x${attempt}`));
+  await until(
+    "only that alarm is left",
+    () => copy.current.role === "primary" && copy.current.spaceAlarms[0] === attempt,
+  );
+  expect(copy.source.warnings).toEqual([]);
 });
 
 test("following an idle etcd adds nothing to its log", async () => {

@@ -1,0 +1,169 @@
+import { sleep } from "../../../standby/host.ts";
+import { SourceError } from "../../../standby/source.ts";
+import type { EtcdMembers } from "../etcd-members.ts";
+import { compactRevisionOf, type EtcdState, isCompacted, stateOf } from "../etcd-state.ts";
+import { compactedBeyond, KeyWatch, type RevisionStream } from "../key-watch.ts";
+import type { MemberLink } from "../member-link.ts";
+import type { WholeRevision } from "../revisions.ts";
+import type { ScratchPlace } from "../scratch-files.ts";
+import { historyFrom, type SnapshotHistory } from "../snapshots.ts";
+import { isSmall, provesSmall } from "./watch-cost.ts";
+
+/** A standby that cannot apply its backlog spends at most one part in so many of its time fetching it again. */
+const pauseFactor = 30;
+const pauseStepMs = 250;
+
+/** Where a stream of revisions begins. */
+export interface StreamStart {
+  readonly link: MemberLink;
+  /** etcd, just before. */
+  readonly state: EtcdState;
+  readonly from: number;
+  /** The revision after `from`, if etcd has compacted just there. Then only a snapshot has what is left of `from`. */
+  readonly compactedAt: number | undefined;
+  /** Nothing expensive begins before it has resolved, because the feed may still find a reason to halt. */
+  readonly mayFetch: Promise<void>;
+  /** Called when there is something to take, or the stream has failed. */
+  readonly wake: () => void;
+}
+
+/** Opens the streams of all feeds of this process, each in the way that etcd can afford. */
+export class RevisionStreams {
+  readonly members: EtcdMembers;
+  readonly place: ScratchPlace;
+  /** Set when a watch has proved too expensive, so that the next stream does not begin with the same one. */
+  needsSnapshot = false;
+  /** Where the last backlog began, and until when the same one is not fetched again. */
+  fetched: { readonly from: number; readonly untilMs: number } | undefined;
+
+  constructor(members: EtcdMembers, place: ScratchPlace) {
+    this.members = members;
+    this.place = place;
+  }
+
+  open(start: StreamStart): RevisionStream {
+    const { link, state, from, compactedAt, wake } = start;
+    const isCheap = !this.needsSnapshot && compactedAt === undefined && isSmall(from, state);
+    return isCheap || from > state.revision ? this.watch(link, from, wake) : new CatchUp(this, start);
+  }
+
+  watch(link: MemberLink, from: number, wake: () => void): KeyWatch {
+    return new KeyWatch(this.members, this.place, link, from, wake, () => (this.needsSnapshot = true));
+  }
+}
+
+/**
+ * A backlog that may be large, and all that follows it. A large one comes from the history in a snapshot. Meanwhile a watch
+ * keeps the new revisions, so one snapshot is enough however long it takes.
+ */
+class CatchUp implements RevisionStream {
+  link: MemberLink;
+  isPreparing = true;
+  readonly #streams: RevisionStreams;
+  readonly #start: StreamStart;
+  #history: SnapshotHistory | undefined;
+  #watch: KeyWatch | undefined;
+  #failure: SourceError | undefined;
+  #isStopped = false;
+
+  constructor(streams: RevisionStreams, start: StreamStart) {
+    this.link = start.link;
+    this.#streams = streams;
+    this.#start = start;
+    void this.#prepare().then(
+      () => {
+        this.isPreparing = false;
+        start.wake();
+      },
+      (error: unknown) => {
+        if (!(error instanceof SourceError)) throw error;
+        this.close();
+        [this.#failure, this.isPreparing] = [error, false];
+        start.wake();
+      },
+    );
+  }
+
+  get receivedBytes(): number {
+    return this.#watch?.receivedBytes ?? 0;
+  }
+
+  get hasMore(): boolean {
+    return !this.isPreparing && (this.#history !== undefined || this.#watch?.hasMore === true);
+  }
+
+  get isBusy(): boolean {
+    return this.#history !== undefined || this.#watch?.isBusy === true;
+  }
+
+  get failure(): SourceError | undefined {
+    return this.#failure ?? (this.isPreparing ? undefined : this.#watch?.failure);
+  }
+
+  get isOverrun(): boolean {
+    return this.#failure === undefined && !this.isPreparing && this.#watch?.isOverrun === true;
+  }
+
+  take(): WholeRevision | undefined {
+    if (this.#history === undefined) return this.#watch!.take();
+    const { done, value } = this.#history.revisions.next();
+    if (!done) return value;
+    this.#dropHistory();
+    return undefined;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#watch?.stop();
+  }
+
+  close(): void {
+    this.stop();
+    this.#watch?.close();
+    this.#dropHistory();
+  }
+
+  async #prepare(): Promise<void> {
+    const streams = this.#streams;
+    const { members, place, fetched } = streams;
+    const { clock } = members;
+    const { from, compactedAt, mayFetch, wake } = this.#start;
+    const { clusterId } = this.link;
+    const checkOpen = (): void => {
+      if (this.#isStopped) throw new SourceError("unreachable", "The feed of etcd's changes is closed");
+    };
+    await mayFetch;
+    const isRepeated = fetched?.from === from;
+    for (checkOpen(); isRepeated && clock.monotonicMs() < fetched.untilMs; checkOpen())
+      await sleep(clock, pauseStepMs);
+    const beganMs = clock.monotonicMs();
+    const last = await members.askCluster(clusterId, async (link) => {
+      this.link = link;
+      const state = await stateOf(link);
+      const oldest = compactedAt ?? from;
+      if (await isCompacted(link, oldest))
+        throw compactedBeyond(await compactRevisionOf(link, oldest, clock));
+      const mayWatch = !streams.needsSnapshot && compactedAt === undefined;
+      return mayWatch && (await provesSmall(link, from, state, clock, checkOpen))
+        ? undefined
+        : state.revision;
+    });
+    checkOpen();
+    streams.needsSnapshot = false;
+    this.#watch = streams.watch(this.link, last === undefined ? from : last + 1, wake);
+    if (last !== undefined) {
+      this.#history = await historyFrom(members, place, clusterId, [from, last], checkOpen);
+      checkOpen();
+      const { compactRevision } = this.#history;
+      if (compactRevision > (compactedAt ?? from)) throw compactedBeyond(compactRevision);
+    }
+    // The first repetition is free, because a change of the leader causes one, too.
+    const nowMs = clock.monotonicMs();
+    streams.fetched = { from, untilMs: isRepeated ? nowMs + pauseFactor * (nowMs - beganMs) : nowMs };
+  }
+
+  #dropHistory(): void {
+    this.#history?.[Symbol.dispose]();
+    this.#history = undefined;
+  }
+}

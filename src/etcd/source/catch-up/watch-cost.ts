@@ -1,0 +1,90 @@
+/**
+ * Whether etcd can afford a watch from an old revision.
+ *
+ * Every 100 ms, etcd reads the whole backlog of such a watch into memory, while all writes wait, and sends its first 1,000
+ * revisions as one message. etcd tells nothing about a backlog's size but the number of its revisions.
+ */
+import type { Clock } from "../../../env/clock.ts";
+import { DecodeError } from "../../../lib/codec.ts";
+import { firstKey } from "../etcd-members.ts";
+import type { EtcdState } from "../etcd-state.ts";
+import { counted, type MemberLink, RemoteError, unreadable } from "../member-link.ts";
+import { splitResponse } from "../revisions.ts";
+
+/** etcd reads such a backlog in about 30 ms. */
+const [backlogBytesMax, backlogRevisionsMax] = [24 * 1024 * 1024, 16_000];
+const [responseRevisions, roundMs] = [1_000, 100];
+/** A probe makes etcd read this many revisions of unknown size. It divides `responseRevisions`. */
+const probeRevisions = 50;
+/** About how fast a snapshot is fetched and checked. */
+const snapshotBytesPerMs = 50_000;
+const probeMsMax = 15_000;
+
+/** Whether the backlog from `from` on is small without doubt, or no larger than a probe. */
+export function isSmall(from: number, { revision, usedBytes }: EtcdState): boolean {
+  const count = revision - from;
+  return count <= probeRevisions || (count <= backlogRevisionsMax && usedBytes <= backlogBytesMax);
+}
+
+/** Whether a watch is too far behind, by one response of `bytes` that begins `count` revisions before etcd's newest. */
+export function isFarBehind(count: number, bytes: number): boolean {
+  const backlogBytes = (bytes * count) / responseRevisions;
+  return count > 2 * backlogRevisionsMax || (count > responseRevisions && backlogBytes > 2 * backlogBytesMax);
+}
+
+/**
+ * Measures the backlog with watches that begin ever earlier, so that etcd never reads much more than it can afford. Resolves
+ * with false if it is too large, or if a snapshot would be quicker than that. `progress` throws to end the work.
+ */
+export async function provesSmall(
+  link: MemberLink,
+  from: number,
+  { revision, fileBytes }: EtcdState,
+  clock: Clock,
+  progress: () => void,
+): Promise<boolean> {
+  const count = revision - from;
+  if (count > backlogRevisionsMax || (count / probeRevisions) * roundMs > fileBytes / snapshotBytesPerMs)
+    return false;
+  const sums: number[] = [];
+  for (let start = revision - probeRevisions; start > from; start -= probeRevisions) {
+    progress();
+    const { bytes, newest = revision } = await probe(link, start, clock);
+    const sum = bytes + (sums.at(-responseRevisions / probeRevisions) ?? 0);
+    sums.push(sum);
+    // The rest is probably like the part that is known.
+    const known = Math.max(revision - start, Math.min(newest - start, responseRevisions));
+    if ((sum * (newest - from)) / known > backlogBytesMax || newest - from > backlogRevisionsMax)
+      return false;
+  }
+  return true;
+}
+
+/** Resolves with the size of the first events from `start` on. It is infinite if they are compacted, or too many. */
+function probe(link: MemberLink, start: number, clock: Clock): Promise<{ bytes: number; newest?: number }> {
+  const { promise, resolve, reject } = Promise.withResolvers<{ bytes: number; newest?: number }>();
+  const tooMuch = (): void => resolve({ bytes: Number.POSITIVE_INFINITY });
+  const silent = (): void => reject(new RemoteError({ kind: "broken", text: "its watch brings nothing" }));
+  const message = (response: Uint8Array): void => {
+    try {
+      const { head, events } = splitResponse(response);
+      if (head.canceled) tooMuch();
+      else if (events.length > 0)
+        resolve({ bytes: events.length, newest: counted(head.header?.revision ?? 0n) });
+    } catch (error) {
+      reject(error instanceof DecodeError ? unreadable(error) : error);
+    }
+  };
+  const request = { createRequest: { key: firstKey, rangeEnd: firstKey, startRevision: start } };
+  const ended = (error: RemoteError | undefined): void => {
+    if (error === undefined) silent();
+    else if (error.isOversized) tooMuch();
+    else reject(error);
+  };
+  const stream = link.stream("Watch", request, message, ended, backlogBytesMax);
+  const timer = clock.after(probeMsMax, silent);
+  return promise.finally(() => {
+    timer.cancel();
+    stream.close();
+  });
+}

@@ -1,0 +1,25 @@
+/** Files for data of etcd that does not fit into memory. */
+import type { DiskFile } from "../../env/disk/disk.ts";
+import type { Env } from "../../env/env.ts";
+
+export interface ScratchPlace {
+  readonly env: Pick<Env, "clock" | "disk" | "random32" | "grpc" | "freeDiskBytes" | "collect">;
+  readonly folder: string;
+}
+
+/** The file has secrets. It has no name, so it does not outlive a crash. */
+export function openScratchFile({ env, folder }: ScratchPlace): DiskFile {
+  const path = `${folder}/scratch-etcd-${env.random32().toString(16)}`;
+  const file = env.disk.open(path, "create");
+  try {
+    env.disk.remove(path);
+    return file;
+  } catch (error) {
+    file.close();
+    throw error;
+  }
+}
+
+export function freeScratchBytes({ env, folder }: ScratchPlace): number {
+  return env.freeDiskBytes?.(folder) ?? Number.POSITIVE_INFINITY;
+}

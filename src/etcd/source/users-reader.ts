@@ -1,0 +1,122 @@
+import { sleep } from "../../standby/host.ts";
+import { SourceError } from "../../standby/source.ts";
+import type { EtcdMembers } from "./etcd-members.ts";
+import { type SnapshotUsers, stampedStateOf, type UsersState, usersStateOf } from "./etcd-users.ts";
+import { answerMsMax, type MemberLink } from "./member-link.ts";
+import type { ScratchPlace } from "./scratch-files.ts";
+import { usersFrom } from "./snapshots.ts";
+
+/** Each question is an entry in etcd's log. All batches and reads of this time share one. */
+const questionPauseMs = 20;
+/**
+ * For so long, the cluster's version is not asked again while authentication is enabled. To reach 3.4, an operator would
+ * have to disable it, delete all users, and replace a member.
+ */
+const versionMsMax = 1_000;
+/** Without a stamp, only another snapshot shows that unusable users with the same names have been corrected. */
+const unstampedMsMax = 300_000;
+const appliedCheckMs = 5;
+
+/** Asks etcd for its users, for all feeds and reads of this process. */
+export class UsersReader {
+  /** Why the standby lacks etcd's users, although it follows. */
+  obstacle: string | undefined;
+  /** The answer to the last question. */
+  state: UsersState | undefined;
+  /** The first answer since the seed's feed was opened. The seed's users are at least that new. */
+  stateOfSeed: UsersState | undefined;
+  readonly #members: EtcdMembers;
+  readonly #place: ScratchPlace;
+  /** The question that has not left yet. */
+  #next: { readonly clusterId: string; readonly answer: Promise<UsersState> } | undefined;
+  #nextAtMs = Number.NEGATIVE_INFINITY;
+  #versionKnown: { readonly link: MemberLink; readonly untilMs: number } | undefined;
+  /** Those of the last snapshot, and the fence for which it was taken. */
+  #read: { readonly users: SnapshotUsers; readonly atMs: number; readonly fence?: string } | undefined;
+  #seeded: SnapshotUsers | undefined;
+
+  constructor(members: EtcdMembers, place: ScratchPlace) {
+    this.#members = members;
+    this.#place = place;
+  }
+
+  /** Linearizable. */
+  current(clusterId: string): Promise<UsersState> {
+    if (this.#next?.clusterId !== clusterId) this.#next = { clusterId, answer: this.#ask(clusterId) };
+    return this.#next.answer;
+  }
+
+  seeded(users: SnapshotUsers): void {
+    this.#seeded = users;
+    this.#read = { users, atMs: this.#members.clock.monotonicMs() };
+  }
+
+  /**
+   * Returns the users of `state` or newer ones, if possible without a new snapshot. Without a stamp, a promotion needs those
+   * of a snapshot that was taken for one of its `fences`. `progress` throws to end the work.
+   */
+  async read(
+    clusterId: string,
+    state: UsersState,
+    fences: readonly string[],
+    progress: () => void,
+  ): Promise<SnapshotUsers> {
+    const { clock } = this.#members;
+    if (this.#read !== undefined) {
+      const { users, atMs, fence = "" } = this.#read;
+      const isAlike = users.names === state.names && (users.isEnabled || !state.isEnabled);
+      const isRecent =
+        fences.length > 0 ? fences.includes(fence) : clock.monotonicMs() - atMs < unstampedMsMax;
+      if (state.stamp === undefined ? isAlike && isRecent : users.stamp === state.stamp) return users;
+    }
+    const users = await usersFrom(this.#members, this.#place, clusterId, progress);
+    this.#read = { users, atMs: clock.monotonicMs(), ...(fences.length > 0 && { fence: fences[0]! }) };
+    return users;
+  }
+
+  /**
+   * Resolves when the standby has applied each revocation that etcd had made at the call. Calls `hurry` if one is missing.
+   * `appliedStamp` is undefined while the standby has the users of its seed.
+   */
+  async awaitApplied(
+    clusterId: string,
+    appliedStamp: () => number | undefined,
+    hurry: () => void,
+  ): Promise<void> {
+    if (this.state !== undefined && !tellsRevocations(this.state)) return;
+    const state = await this.current(clusterId);
+    const isApplied = (): boolean => (appliedStamp() ?? this.#seeded?.stamp ?? 0) >= state.stamp!;
+    if (!tellsRevocations(state) || isApplied()) return;
+    hurry();
+    const { clock } = this.#members;
+    for (const untilMs = clock.monotonicMs() + answerMsMax; !isApplied(); await sleep(clock, appliedCheckMs))
+      if (clock.monotonicMs() > untilMs)
+        throw new SourceError(
+          "unreachable",
+          "etcd's users have changed, and the standby has not read them yet",
+        );
+  }
+
+  async #ask(clusterId: string): Promise<UsersState> {
+    const { clock } = this.#members;
+    const pauseMs = this.#nextAtMs - clock.monotonicMs();
+    await (pauseMs > 0 ? sleep(clock, pauseMs) : undefined);
+    const nowMs = clock.monotonicMs();
+    [this.#next, this.#nextAtMs] = [undefined, nowMs + questionPauseMs];
+    const state = await this.#members.askCluster(clusterId, async (link) => {
+      const known = this.#versionKnown;
+      if (known?.link === link && clock.monotonicMs() < known.untilMs && tellsRevocations(this.state!))
+        return stampedStateOf(link);
+      this.state = await usersStateOf(link);
+      this.#versionKnown = { link, untilMs: nowMs + versionMsMax };
+      return this.state;
+    });
+    this.state = state;
+    return state;
+  }
+}
+
+/** Whether etcd has rights that it could revoke, and one question shows that it has not. */
+export function tellsRevocations({ isEnabled, stamp }: UsersState): boolean {
+  return isEnabled && stamp !== undefined;
+}
