@@ -64,6 +64,7 @@ class Scene {
   readonly forwarder = new Forwarder({ leader: () => undefined, request: () => {} });
   readonly service = new RequestProcessor({
     isJoining: () => false,
+    writeRefusal: () => undefined,
     quota: { isExceeded: false, problem: "" },
     clock: this.clock,
     machine: new StateMachine(new MapStore(), 0),
