@@ -43,7 +43,10 @@ export class EtcdGuard extends Duty {
 
   protected async step(): Promise<number> {
     const source = this.#source;
-    if (source?.alarms === undefined) return silentPauseMs;
+    if (source?.alarms === undefined) {
+      await this.transferIfCutOff();
+      return silentPauseMs;
+    }
     const { version } = this.record;
     const found = await stateOrFailureOf(source);
     const isSilent = found instanceof SourceError;
@@ -54,7 +57,7 @@ export class EtcdGuard extends Duty {
     await this.change((now) =>
       now.version !== version || isSameTrouble(now.trouble, trouble) ? undefined : { trouble },
     );
-    if (isSilent && this.record.other !== undefined) void this.transferIfCutOff();
+    if (isSilent) void this.transferIfCutOff();
     return isSilent ? silentPauseMs : checkEveryMs;
   }
 

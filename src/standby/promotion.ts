@@ -162,8 +162,9 @@ export class Promotion {
     const state = found instanceof SourceError ? undefined : found;
     const isFencedByThis = state?.fences.some((fence) => fence === attempt || withdrawn.includes(fence));
     if (isFencedByThis || (state?.role === "following" && state.other?.clusterId === clusterId)) return false;
-    const answers = probes.flatMap(({ answer }) => (typeof answer === "string" ? [] : answer));
-    return [toProbe(found), ...answers].some((probe) => runsFor(probe, clusterId));
+    return allProbes(found, probes).some(
+      (probe) => probe.isRefused || (probe.clusterId ?? clusterId) !== clusterId,
+    );
   }
 
   async #fenceRisks(): Promise<string[]> {
@@ -181,10 +182,8 @@ export class Promotion {
     const { leases } = this.#host.replica.machine;
     if (leases.size === 0) return;
     const { found, probes } = await this.#askSource(other);
-    const answers = probes.flatMap(({ answer }) => (typeof answer === "string" ? [] : answer));
     // This cluster may have taken over the address of etcd.
-    if (![toProbe(found), ...answers].some((probe) => probe.isRefused || probe.clusterId === clusterId))
-      return;
+    if (!allProbes(found, probes).some((probe) => probe.isRefused || probe.clusterId === clusterId)) return;
     const atEtcd = await this.#parts.source?.alarms?.leases(clusterId).catch((error: unknown) => {
       if (!(error instanceof SourceError)) throw error;
     });
@@ -248,18 +247,12 @@ export class Promotion {
           ? `its successor ${other!.address} lives, and takes over; wait for that, or abort it there`
           : `the source ${other!.address} answers, so a promotion need lose nothing; run the command without --force`,
       );
-    await changeRole(
-      this.#host,
-      (record) =>
-        record.epoch !== epoch
-          ? undefined
-          : // A fenced cluster withdraws its fence, which overrules the other one. A standby's fence must stay.
-            {
-              ...asPrimary(this.#host, record, true),
-              ...(role === "fenced" ? withoutAttempt(record) : { attempt: undefined }),
-            },
-      true,
-    );
+    const fields = (record: RoleRecord): Partial<RoleRecord> => ({
+      ...asPrimary(this.#host, record, true),
+      // A fenced cluster withdraws its fence, which overrules the other one. The fence that a standby has set must stay.
+      ...(role === "fenced" ? withoutAttempt(record) : { attempt: undefined }),
+    });
+    await changeRole(this.#host, (record) => (record.epoch === epoch ? fields(record) : undefined), true);
   }
 
   /** `Following` commits the role when it meets the fence, also under another leader. Only a request sets a fence. */
@@ -294,9 +287,12 @@ export class Promotion {
   }
 }
 
-/** A cluster that refuses the standby runs, too. */
-function runsFor(probe: SourceProbe, ownId: string): boolean {
-  return probe.isRefused || (probe.clusterId !== undefined && probe.clusterId !== ownId);
+/** What the leader and the members that have answered find at `standby.of`. */
+function allProbes(
+  found: SourceState | SourceError | undefined,
+  probes: readonly MemberProbe[],
+): SourceProbe[] {
+  return [toProbe(found), ...probes.flatMap(({ answer }) => (typeof answer === "string" ? [] : answer))];
 }
 
 function cannotPromote(why: string): StandbyRefusal {

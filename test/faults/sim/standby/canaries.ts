@@ -7,7 +7,7 @@ const edit = (file: string, from: string, to: string) => ({ edits: [{ file: `src
 export const canaries = {
   "apply takes a write that was proposed before the fence": {
     ...edit("kv/state-machine", 'state.role.role !== "primary" && needsPrimary(command, principal)', "false"),
-    seed: 10,
+    seed: 13,
     noticed: /^each state is one of the primary|^a promotion loses nothing/,
   },
   "a standby is promoted without its source's last changes": {
@@ -16,7 +16,7 @@ export const canaries = {
       "const untilMs = env.clock.monotonicMs() + drainMsMax;",
       'const untilMs = Infinity; await changeRole(this.#host, (record) => record.epoch === epoch ? { role: "primary" } : undefined);',
     ),
-    seed: 3,
+    seed: 8,
     noticed: /^a promotion loses nothing/,
   },
   "an abort lifts the fence before it commits its epoch": {
@@ -30,7 +30,7 @@ export const canaries = {
   },
   "a second standby's fence replaces the first": {
     ...edit("standby/source-side", 'if (record.role !== "primary")', "if (false)"),
-    seed: 21,
+    seed: 26,
     noticed: /^only one cluster takes writes|^a promotion loses nothing/,
   },
   "a linearizable read does not ask the source": {
@@ -44,12 +44,12 @@ export const canaries = {
       '(role.role === "following" && hasSource)',
       'role.role === "fenced" || hasSource',
     ),
-    seed: 2,
+    seed: 5,
     noticed: /^the history is linearizable/,
   },
   "a fenced cluster renews leases": {
     ...edit("kv/standby/refusal", 'case "renew":', ""),
-    seed: 11,
+    seed: 26,
     noticed: /^a lock has one holder/,
   },
   "a part of a revision is applied as a whole one": {
