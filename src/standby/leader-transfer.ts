@@ -3,8 +3,8 @@ import { Duty } from "./duty.ts";
 const askEveryMs = 1_000;
 
 /**
- * The duty of a fenced cluster's leader that lacks the setting: it hands over to a member that has it. So the cluster follows
- * its successor as soon as a rolling restart has reached one server, and becomes ready for the rest of that restart.
+ * The duty of a fenced cluster's leader that lacks the setting: it hands over to a member that has it. So the cluster
+ * follows its successor as soon as a rolling restart has reached one server, and is ready for the rest of that restart.
  */
 export class LeaderTransfer extends Duty {
   protected async step(): Promise<number> {
