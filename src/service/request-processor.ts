@@ -418,10 +418,16 @@ export class RequestProcessor {
   }
 
   /** A fenced cluster still answers for its past revisions, so that its last writes can be exported. */
-  readonly #skipsSource = (read: Read): boolean =>
-    read.source === ownSource ||
-    read.skipsSource === true ||
-    (read.type === "page" && read.range.revision > 0 && this.#options.machine.role.role === "fenced");
+  readonly #skipsSource = (read: Read): boolean => {
+    if (read.source === ownSource || read.skipsSource === true) return true;
+    const { role, revision } = this.#options.machine;
+    return (
+      role.role === "fenced" &&
+      read.type === "page" &&
+      read.range.revision > 0 &&
+      read.range.revision <= revision
+    );
+  };
 
   /** Returns the reads that the role lets this cluster answer, and refuses the others. */
   #admitted(reads: readonly Read[], hasSource: boolean): readonly Read[] {

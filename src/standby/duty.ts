@@ -1,8 +1,8 @@
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import { changeRole, type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
-import { transferIfCutOff } from "./reachability.ts";
-import { SourceError, type StandbySource } from "./source.ts";
+import type { Reachability } from "./reachability.ts";
+import { SourceError } from "./source.ts";
 
 /** An election at the source, or a lost connection, is over sooner. */
 const unreachableAfterMs = 3_000;
@@ -15,14 +15,13 @@ export abstract class Duty {
   readonly epoch: number;
   protected readonly host: StandbyHost;
   protected isOver = false;
-  readonly #source: StandbySource | undefined;
-  #transfer: Promise<boolean> | undefined;
+  protected readonly reachability: Reachability;
   #failingSinceMs: number | undefined;
   #pauseMs = pauseMsMin;
 
-  constructor(host: StandbyHost, source: StandbySource | undefined) {
+  constructor(host: StandbyHost, reachability: Reachability) {
     this.host = host;
-    this.#source = source;
+    this.reachability = reachability;
     this.epoch = host.replica.machine.role.epoch;
   }
 
@@ -71,6 +70,7 @@ export abstract class Duty {
   }
 
   protected succeeded(): void {
+    this.reachability.reached();
     this.#failingSinceMs = undefined;
     this.#pauseMs = pauseMsMin;
   }
@@ -79,12 +79,7 @@ export abstract class Duty {
   protected transferIfCutOff(): Promise<boolean> {
     const { other } = this.record;
     if (other === undefined) return Promise.resolve(false);
-    this.#transfer ??= transferIfCutOff(this.host, this.#source, other.clusterId, () => !this.isOver).finally(
-      () => {
-        this.#transfer = undefined;
-      },
-    );
-    return this.#transfer;
+    return this.reachability.transferIfCutOff(other.clusterId, () => !this.isOver);
   }
 
   async #failed(trouble: Trouble, beganMs: number): Promise<void> {

@@ -3,6 +3,7 @@ import { Duty, isSameTrouble } from "./duty.ts";
 import { type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
 import { InheritedLeases } from "./inherited-leases.ts";
 import { troubleWithoutAnswer } from "./probing.ts";
+import type { Reachability } from "./reachability.ts";
 import {
   type OldEtcd,
   SourceError,
@@ -27,8 +28,8 @@ export class EtcdGuard extends Duty {
   #hasFenceStood = false;
   #hasFenceFallen = false;
 
-  constructor(host: StandbyHost, source: StandbySource | undefined) {
-    super(host, source);
+  constructor(host: StandbyHost, reachability: Reachability, source: StandbySource | undefined) {
+    super(host, reachability);
     this.#source = source;
     this.#leases = new InheritedLeases(host);
   }
@@ -58,6 +59,7 @@ export class EtcdGuard extends Duty {
       now.version !== version || isSameTrouble(now.trouble, trouble) ? undefined : { trouble },
     );
     if (isSilent) void this.transferIfCutOff();
+    else this.succeeded();
     return isSilent ? silentPauseMs : checkEveryMs;
   }
 

@@ -7,6 +7,7 @@ import { halt } from "./admission.ts";
 import { Duty } from "./duty.ts";
 import { asPrimary, type StandbyHost, withoutAttempt } from "./host.ts";
 import { Mirror } from "./mirror.ts";
+import type { Reachability } from "./reachability.ts";
 import {
   type FeedBatch,
   type FeedReader,
@@ -49,11 +50,12 @@ export class Following extends Duty {
   /** `spooled` has the changes that came during the seed. */
   constructor(
     host: StandbyHost,
+    reachability: Reachability,
     source: StandbySource | undefined,
     reader: FeedReader,
     spooled?: SpooledFeed,
   ) {
-    super(host, source);
+    super(host, reachability);
     this.#wantedAtMs = host.env.clock.monotonicMs();
     this.#source = source;
     this.#reader = reader;
@@ -139,7 +141,9 @@ export class Following extends Duty {
 
   /** Makes the cluster at `standby.of` the source, if it has replaced the source and has its history. Otherwise throws. */
   async #followSuccessor(mismatch: SourceError): Promise<void> {
-    const [found, { other }] = [await this.#known.describe(), this.record];
+    const found = await this.#known.describe();
+    const { other, epoch } = this.record;
+    if (epoch !== this.epoch) return;
     const [{ clusterId }, { of }] = [found, this.host.config.standby!];
     if (clusterId === other!.clusterId) throw mismatch;
     if (!isSuccessor(found, other!.clusterId))

@@ -3,6 +3,7 @@ import type { Trouble } from "../lib/standby-status.ts";
 import type { ClusterStart } from "./cluster-start.ts";
 import { Duty, isSameTrouble } from "./duty.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
+import type { Reachability } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 import { describeSide, fenceAfterReturn, summarize } from "./split-brain.ts";
 
@@ -20,8 +21,8 @@ export class Probing extends Duty {
   readonly #address: string;
   readonly #start: ClusterStart;
 
-  constructor(host: StandbyHost, source: StandbySource, start: ClusterStart) {
-    super(host, source);
+  constructor(host: StandbyHost, reachability: Reachability, source: StandbySource, start: ClusterStart) {
+    super(host, reachability);
     this.#source = source;
     this.#address = host.config.standby!.of;
     this.#start = start;

@@ -5,7 +5,7 @@ import { newId } from "../replica/folder/ids.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
 import { asPrimary, changeRole, type StandbyHost, StandbyRefusal, sleep, withoutAttempt } from "./host.ts";
 import { hasNoDeadline } from "./inherited-leases.ts";
-import { type MemberProbe, probeFromMembers, toProbe, transferToReaching } from "./reachability.ts";
+import { type MemberProbe, type Reachability, reachingVoter, toProbe } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
 /** The leader waits so long for the last changes of a fenced source. It goes on also when nobody waits any more. */
@@ -13,6 +13,7 @@ const drainMsMax = 10_000;
 
 export interface PromotionParts {
   readonly source: StandbySource | undefined;
+  readonly reachability: Reachability;
   readonly own: () => OtherCluster;
   readonly lagMs: () => number | undefined;
   /** See `Standby.reach`. */
@@ -32,19 +33,25 @@ export class Promotion {
   }
 
   async plan(): Promise<PromotionPlan> {
+    return (await this.#examine()).plan;
+  }
+
+  /** `isReached` says that a voter reaches the other cluster, although the leader does not. */
+  async #examine(): Promise<{ readonly plan: PromotionPlan; readonly isReached: boolean }> {
     await this.#host.catchUp();
     const { machine, members } = this.#host.replica;
     const record = this.#record;
     const { role, epoch, other, attempt } = record;
     const { found, probes } =
       role === "primary" ? { found: undefined, probes: [] } : await this.#askSource(other!);
-    const obstacle = role === "primary" ? "This cluster is a primary already" : this.#obstacle(record, found);
+    const obstacle =
+      role === "primary" ? "This cluster is a primary already" : this.#obstacle(record, found, probes);
     const isOtherRunning = role !== "primary" && obstacle !== undefined && this.#isRunning(found, probes);
     const risks = role === "following" && obstacle === undefined ? await this.#fenceRisks() : [];
     const lagMs = this.#parts.lagMs();
     const { reserved, list } = members.inForce;
     const missing = reserved.length + list.filter((each) => each.role === "learner" && each.wantsVote).length;
-    return {
+    const plan: PromotionPlan = {
       ...{ role, epoch, revision: machine.revision },
       ...(other && { other }),
       ...(lagMs !== undefined && { lagMs }),
@@ -59,13 +66,16 @@ export class Promotion {
         ...risks,
       ],
     };
+    return { plan, isReached: other !== undefined && reachingVoter(probes, other.clusterId) !== undefined };
   }
 
   async promote(epoch: number, isForced: boolean): Promise<PromotionPlan> {
     using _request = this.#parts.holdAttempt();
-    const { role, obstacle, isPromoting, epoch: found } = await this.plan();
+    const { plan, isReached } = await this.#examine();
+    const { role, obstacle, isPromoting, epoch: found } = plan;
     if (role === "primary" && found === epoch) throw cannotPromote("this cluster is a primary already");
     if (found === epoch && this.#record.epoch === epoch) {
+      if (isForced && isReached) throw cannotPromote(obstacle!);
       if (isForced) await this.#force(epoch, obstacle);
       else if (role === "fenced")
         throw cannotPromote(
@@ -135,19 +145,20 @@ export class Promotion {
 
   /**
    * Resolves with what this member finds at `standby.of`, which is undefined without the setting. If that is not `other`, it
-   * adds what the other members find. If a voter does reach `other`, that one leads from now on, and the client asks there.
+   * adds what the other members find. If a voter that reaches `other` takes over, the client must ask there.
    */
   async #askSource(other: OtherCluster): Promise<{
     readonly found: SourceState | SourceError | undefined;
     readonly probes: readonly MemberProbe[];
   }> {
-    const { source } = this.#parts;
+    const { source, reachability } = this.#parts;
     // The members are asked meanwhile, because each needs seconds to find that the source is silent.
-    const asked = probeFromMembers(this.#host, other.clusterId);
+    const asked = reachability.probeFromMembers(other.clusterId);
     const found = source && (await stateOrFailureOf(source));
     if (toProbe(found).clusterId === other.clusterId) return { found, probes: [] };
     const probes = await asked;
-    if (await transferToReaching(this.#host, probes, other.clusterId))
+    const voter = reachingVoter(probes, other.clusterId);
+    if (voter !== undefined && (await reachability.transferTo(voter)))
       throw new StandbyRefusal(
         "ErrBusy",
         `The leader cannot reach ${other.address}, and hands over to a member that can`,
@@ -196,7 +207,17 @@ export class Promotion {
   }
 
   /** `found` is undefined without the setting. */
-  #obstacle(record: RoleRecord, found: SourceState | SourceError | undefined): string | undefined {
+  #obstacle(
+    record: RoleRecord,
+    found: SourceState | SourceError | undefined,
+    probes: readonly MemberProbe[],
+  ): string | undefined {
+    const voter = reachingVoter(probes, record.other!.clusterId);
+    if (voter !== undefined)
+      return (
+        `The leader cannot reach ${record.other!.address}. The member ${voter.address} can, but has not taken over as ` +
+        "the leader; try again, and check that member and the leader's network"
+      );
     const fenced = `This cluster is fenced, and its successor ${record.other!.address} may be taking writes`;
     if (found === undefined)
       return record.role === "fenced"

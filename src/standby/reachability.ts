@@ -1,4 +1,3 @@
-/** One member's network is not the cluster's: a firewall, a route or a certificate may be wrong on one machine only. */
 import type { SourceProbe } from "../kv/standby/standby-messages.ts";
 import { type StandbyHost, sleep } from "./host.ts";
 import { askMembers, type MemberAnswer } from "./members.ts";
@@ -6,9 +5,86 @@ import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } f
 
 /** A member needs up to this long to find that the other cluster is silent. */
 const probeMsMax = 8_000;
-const transferMsMax = 1_000;
+const transferMsMax = 2_000;
+/**
+ * The pause between two transfers by one member doubles up to this, until the member reaches the other cluster itself. The
+ * voter that it chooses may be unfit to lead, and each try interrupts the writes.
+ */
+const [pauseMsMin, pauseMsMax] = [2_000, 300_000];
 
 export type MemberProbe = MemberAnswer<"probe">;
+
+/** One member's network is not the cluster's: a firewall, a route or a certificate may be wrong on one machine only. */
+export class Reachability {
+  readonly #host: StandbyHost;
+  readonly #source: StandbySource | undefined;
+  #transfer: Promise<boolean> | undefined;
+  #pauseMs = pauseMsMin;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+
+  constructor(host: StandbyHost, source: StandbySource | undefined) {
+    this.#host = host;
+    this.#source = source;
+  }
+
+  /** Resolves with what this member finds at `standby.of`. */
+  async probe(): Promise<SourceProbe> {
+    const probe = toProbe(this.#source && (await stateOrFailureOf(this.#source)));
+    if (probe.clusterId !== undefined && probe.clusterId === this.#host.replica.machine.role.other?.clusterId)
+      this.reached();
+    return probe;
+  }
+
+  /** Called when this member has reached the other cluster. */
+  reached(): void {
+    [this.#pauseMs, this.#notBeforeMs] = [pauseMsMin, Number.NEGATIVE_INFINITY];
+  }
+
+  /** Resolves with what the other members find. It ends early with a voter that reaches `clusterId`. */
+  probeFromMembers(clusterId: string): Promise<MemberProbe[]> {
+    const asked = askMembers(this.#host.replica, "probe", probeMsMax);
+    const { promise, resolve } = Promise.withResolvers<MemberProbe[]>();
+    for (const each of asked)
+      void each.then((probe) => reachingVoter([probe], clusterId) && resolve([probe]));
+    void Promise.all(asked).then(resolve);
+    return promise;
+  }
+
+  /** Resolves with whether this member has stopped leading. */
+  async transferTo({ nodeId, address }: MemberProbe): Promise<boolean> {
+    const { replica, env, log } = this.#host;
+    if (replica.driver.transferLeadership(nodeId))
+      log(
+        "warn",
+        `this node cannot reach the cluster of standby.of, so it hands the leadership to ${address}`,
+      );
+    const untilMs = env.clock.monotonicMs() + transferMsMax;
+    while (replica.raft.isTransferring && env.clock.monotonicMs() < untilMs) await sleep(env.clock, 5);
+    return !replica.raft.isLeader;
+  }
+
+  /**
+   * Transfers the leadership if this member does not reach `clusterId` and a voter does, and resolves with whether it has.
+   * Both answer the same question, so the leadership does not circle when all fail alike.
+   */
+  transferIfCutOff(clusterId: string, isWanted: () => boolean): Promise<boolean> {
+    this.#transfer ??= this.#findAndTransfer(clusterId, isWanted).finally(() => {
+      this.#transfer = undefined;
+    });
+    return this.#transfer;
+  }
+
+  async #findAndTransfer(clusterId: string, isWanted: () => boolean): Promise<boolean> {
+    const { replica, env } = this.#host;
+    if (replica.members.others.length === 0 || env.clock.monotonicMs() < this.#notBeforeMs) return false;
+    if ((await this.probe()).clusterId === clusterId || !isWanted()) return false;
+    const voter = reachingVoter(await this.probeFromMembers(clusterId), clusterId);
+    if (voter === undefined || !isWanted()) return false;
+    this.#notBeforeMs = env.clock.monotonicMs() + this.#pauseMs;
+    this.#pauseMs = Math.min(2 * this.#pauseMs, pauseMsMax);
+    return this.transferTo(voter);
+  }
+}
 
 /** `found` is undefined without the setting. */
 export function toProbe(found: SourceState | SourceError | undefined): SourceProbe {
@@ -17,51 +93,8 @@ export function toProbe(found: SourceState | SourceError | undefined): SourcePro
   return { isRefused: false, clusterId: found.clusterId };
 }
 
-/** Resolves with what the other members find at `standby.of`. It ends early with a voter that reaches `clusterId`. */
-export function probeFromMembers({ replica }: StandbyHost, clusterId: string): Promise<MemberProbe[]> {
-  const asked = askMembers(replica, "probe", probeMsMax);
-  const { promise, resolve } = Promise.withResolvers<MemberProbe[]>();
-  for (const each of asked)
-    void each.then((probe) => probe.isVoter && reaches(probe, clusterId) && resolve([probe]));
-  void Promise.all(asked).then(resolve);
-  return promise;
-}
-
-/** Tries to transfer the leadership to a voter that reaches `clusterId`. Resolves with whether there is such a voter. */
-export async function transferToReaching(
-  { replica, env, log }: StandbyHost,
-  probes: readonly MemberProbe[],
-  clusterId: string,
-): Promise<boolean> {
-  const voter = probes.find((probe) => probe.isVoter && reaches(probe, clusterId));
-  if (voter === undefined) return false;
-  if (replica.driver.transferLeadership(voter.nodeId))
-    log(
-      "warn",
-      `this node cannot reach the cluster of standby.of, so it hands the leadership to ${voter.address}`,
-    );
-  const untilMs = env.clock.monotonicMs() + transferMsMax;
-  while (replica.raft.isTransferring && env.clock.monotonicMs() < untilMs) await sleep(env.clock, 5);
-  return true;
-}
-
-/**
- * Transfers the leadership if this member does not reach `clusterId` and a voter does. Both answer the same question, so the
- * leadership does not circle when all fail alike.
- */
-export async function transferIfCutOff(
-  host: StandbyHost,
-  source: StandbySource | undefined,
-  clusterId: string,
-  isWanted: () => boolean,
-): Promise<boolean> {
-  if (host.replica.members.others.length === 0) return false;
-  if (toProbe(source && (await stateOrFailureOf(source))).clusterId === clusterId || !isWanted())
-    return false;
-  const probes = await probeFromMembers(host, clusterId);
-  return isWanted() && transferToReaching(host, probes, clusterId);
-}
-
-function reaches({ answer }: MemberProbe, clusterId: string): boolean {
-  return typeof answer !== "string" && answer.clusterId === clusterId;
+export function reachingVoter(probes: readonly MemberProbe[], clusterId: string): MemberProbe | undefined {
+  return probes.find(
+    ({ isVoter, answer }) => isVoter && typeof answer !== "string" && answer.clusterId === clusterId,
+  );
 }

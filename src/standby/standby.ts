@@ -21,9 +21,9 @@ import { LagClock } from "./lag-clock.ts";
 import { LeaderTransfer } from "./leader-transfer.ts";
 import { Probing } from "./probing.ts";
 import { Promotion } from "./promotion.ts";
-import { toProbe } from "./reachability.ts";
+import { Reachability } from "./reachability.ts";
 import { RevisionWaits } from "./revision-waits.ts";
-import { type StandbySource, stateOrFailureOf } from "./source.ts";
+import type { StandbySource } from "./source.ts";
 import { SourceSide } from "./source-side.ts";
 import { summarize, wasForced } from "./split-brain.ts";
 import type { SpooledFeed } from "./spooled-feed.ts";
@@ -39,6 +39,7 @@ export class Standby {
   readonly #lagClock: LagClock;
   readonly #listeners = new Set<() => void>();
   readonly #start: ClusterStart;
+  readonly #reachability: Reachability;
   #duty: Duty | undefined;
   #spooled: SpooledFeed | undefined;
   #seen: RoleRecord;
@@ -52,10 +53,12 @@ export class Standby {
     this.#spooled = spooled;
     this.#seen = this.record;
     this.#lagClock = new LagClock(host.env.clock, host.replica);
+    this.#reachability = new Reachability(host, source);
     this.#start = new ClusterStart(host);
     this.#sourceSide = new SourceSide(host);
     this.#promotion = new Promotion(host, {
       source,
+      reachability: this.#reachability,
       own: () => this.#own,
       lagMs: () => (this.#isLagKnown ? this.lagMs : undefined),
       reach: () => this.reach(),
@@ -179,7 +182,7 @@ export class Standby {
         await this.#host.catchUp();
         return summarize(this.#host.replica.machine);
       case "probe":
-        return toProbe(this.source && (await stateOrFailureOf(this.source)));
+        return this.#reachability.probe();
       case "start":
         return { isStarting: this.#start.isStarting };
     }
@@ -246,8 +249,11 @@ export class Standby {
         ? `This server lacks the setting standby.of; set it to ${other.address}`
         : undefined;
     const detach = 'When it is stopped for good, run "kvraft standby detach"';
-    if (other.kind === "etcd" && !wasForced(this.record))
-      return `The old primary ${other.address} may still renew leases, so only those that were renewed here end. ${detach}`;
+    const effect = wasForced(this.record)
+      ? "which keeps them here"
+      : "so only those that were renewed here end";
+    if (other.kind === "etcd")
+      return `The old primary ${other.address} may still renew leases, ${effect}. ${detach}`;
     return this.source === undefined
       ? `Without the setting standby.of, nobody checks that the old primary ${other.address} takes no writes. ${detach}`
       : undefined;
@@ -294,21 +300,24 @@ export class Standby {
 
   #newDuty(): Duty | undefined {
     const { record, source } = this;
+    const [host, reachability] = [this.#host, this.#reachability];
     if (record.role === "following") {
-      const users = () => this.#host.replica.machine.users;
-      const usersStamp = () => this.#host.replica.machine.progress.position.usersStamp;
+      const users = () => host.replica.machine.users;
+      const usersStamp = () => host.replica.machine.progress.position.usersStamp;
       return new Following(
-        this.#host,
+        host,
+        reachability,
         source,
         { own: this.#own, lagMs: () => this.lagMs ?? 0, users, usersStamp },
         this.#spooled,
       );
     }
+    // The setting may by now name a standby of this cluster instead of etcd.
     const hasReplacedEtcd =
-      record.other?.kind === "etcd" || (source?.alarms !== undefined && record.epoch > 0);
-    if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(this.#host, source);
-    if (source !== undefined) return new Probing(this.#host, source, this.#start);
-    return record.role === "fenced" ? new LeaderTransfer(this.#host, source) : undefined;
+      source === undefined ? record.other?.kind === "etcd" : source.alarms !== undefined && record.epoch > 0;
+    if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(host, reachability, source);
+    if (source !== undefined) return new Probing(host, reachability, source, this.#start);
+    return record.role === "fenced" ? new LeaderTransfer(host, reachability) : undefined;
   }
 
   #logChange(before: RoleRecord, { role, other, trouble }: RoleRecord): void {

@@ -34,7 +34,7 @@ export const standbyDetachCommand: Command = {
       printDone(context, settings, text, { detached, leases });
       if (detached && settings.format !== "json")
         context.stderr.write(
-          "An old primary that comes back no longer fences itself; keep it stopped, or seed it again\n",
+          "Keep the old primary stopped: from now on it does not fence itself, and its leases do not count here\n",
         );
       return exitStatus.done;
     }),

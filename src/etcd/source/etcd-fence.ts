@@ -70,8 +70,8 @@ export class EtcdFence implements OldEtcd {
     return this.#members.ask(async (link) => {
       if ((await clusterMinorOf(link)) >= ownGuardsMinor) return [];
       const falls =
-        "etcd before 3.6 takes writes again if its alarm NOSPACE is disarmed alone. This cluster then renews the " +
-        "fence within a second, and reports any write. Stop etcd right after the promotion";
+        "etcd before 3.6 also gets the alarm NOSPACE, and takes writes again if that one is disarmed alone. This cluster " +
+        "then renews the fence, and reports any write. Stop etcd right after the promotion";
       const [, minor, patch] = link.version.split(".").map((part) => Number.parseInt(part, 10));
       const isSafe = minor! > 5 || (minor === 5 && patch! >= safePatchOf35);
       // The other members may run other releases.

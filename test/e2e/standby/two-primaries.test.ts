@@ -147,7 +147,7 @@ test("an old primary comes back fenced, and the commands that it names give its 
   expect(text).toContain(`"kvraft export --revision ${revision}"`);
   expect(await source.cli(["export", "--revision", `${revision}`])).toMatchObject(prints(0, "only here"));
   expect(await standby.cli(["health", "--wait", "60s"], patient)).toMatchObject({ code: 0 });
-  expect(await standby.cli(["standby", "detach"])).toMatchObject(says(0, "no longer fences itself"));
+  expect(await standby.cli(["standby", "detach"])).toMatchObject(says(0, "does not fence itself"));
   expect(await standby.cli(["standby", "detach"])).toMatchObject(prints(0, "nothing was changed"));
 });
 

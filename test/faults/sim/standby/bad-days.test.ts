@@ -1,6 +1,7 @@
 // Goal: a standby and its promotion go on, or tell the truth, when one member or one link fails.
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { defaultLimits } from "../../../../src/config/config.ts";
+import { Reachability } from "../../../../src/standby/reachability.ts";
 import { withSites } from "./with-sites.ts";
 
 const termOf = (site) => site.leader.member.status.term;
@@ -59,6 +60,26 @@ test("the leadership stays where it is when no member reaches the source", () =>
     await world.sleep(60_000);
     expect([termOf(b), b.record.trouble.kind]).toEqual([term, "unreachable"]);
   }));
+
+test.each([100, 1_000_000])(
+  "the only voter that reaches the source is seldom tried if its writes take %d ms",
+  (ms) =>
+    withSites([1, 3], async ({ world, a, b, caughtUp }) => {
+      b.start();
+      await caughtUp();
+      const unfit = b.machines.find((machine) => machine !== b.leader);
+      Object.assign(unfit.weather, { writeMsMin: ms, writeMsMax: ms, syncMsMin: ms, syncMsMax: ms });
+      for (const machine of b.machines) if (machine !== unfit) cutOff(world, machine, a, "drop");
+      using transfers = spyOn(Reachability.prototype, "transferTo");
+      await world.sleep(240_000);
+      expect(transfers.mock.calls.length).toBeWithin(1, 15);
+      if (ms === 100) return;
+      const force = { type: "promote", epoch: b.record.epoch, isForced: true };
+      expect((await world.ask(b, force, 60_000)).message).toContain(
+        `${unfit.name}:5001 can, but has not taken over`,
+      );
+    }),
+);
 
 test("--force is refused while any voter reaches the source, and warns of a member that it cannot ask", () =>
   withSites([1, 3], async ({ world, a, b, caughtUp, cut }) => {

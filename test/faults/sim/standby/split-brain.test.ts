@@ -79,7 +79,8 @@ test("the last writes of a fenced old primary can be read, also with authenticat
       });
       const records = await reader.scan({ revision }).toArray();
       expect(records.map(({ keyText }) => keyText)).toEqual(["leased", "lost", "plain"]);
-      expect(await outcomeOf(reader.scan().toArray())).toBe("ErrFenced");
+      for (const options of [{}, { revision: revision + 1 }])
+        expect(await outcomeOf(reader.scan(options).toArray())).toBe("ErrFenced");
     }
   }));
 
