@@ -1,7 +1,5 @@
 /** Deliberate faults that the worlds with a standby must notice. `bun canaries.ts NAME...` looks for them in one process. */
-import { addSwitches } from "../canary-switch.ts";
-
-const edit = (file: string, from: string, to: string) => ({ edits: [{ file: `src/${file}.ts`, from, to }] });
+import { edit, searchCanaries } from "./canary-search.ts";
 
 /** The search begins with `seed`, which has found the fault the last time. */
 export const canaries = {
@@ -93,7 +91,7 @@ export const canaries = {
   "a forwarded write is repeated after an unknown outcome": {
     ...edit("etcd/forward/forwarded-call", "throw this.#unknown(error);", "this.#leave(link, error);"),
     source: "etcd",
-    seed: 97,
+    seed: 142,
     noticed: /^a write is applied once|^the history is linearizable/,
   },
   "a forwarded write is answered before the member has it": {
@@ -105,13 +103,13 @@ export const canaries = {
   "a write that meets the fence fails": {
     ...edit("etcd/forward/forwarded-call", "error.code === code.dataLoss", "false"),
     source: "etcd",
-    seed: 4,
+    seed: 10,
     noticed: /^a client of the standby sees no error/,
   },
   "the leases of etcd's clients run out after the promotion": {
     ...edit("kv/commands/role", ' || after.other?.kind === "etcd") return "none";', ') return "none";'),
     source: "etcd",
-    seed: 4,
+    seed: 8,
     noticed: /^a lock has one holder/,
   },
   "a promotion does not wait for etcd's last leases": {
@@ -121,27 +119,9 @@ export const canaries = {
       "hasNewFence ? undefined : table && this.leases.read(link, false, used)",
     ),
     source: "etcd",
-    seed: 1,
+    seed: 5,
     noticed: /^a promotion loses nothing/,
   },
 };
 
-if (import.meta.main) {
-  const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(canaries);
-  addSwitches(new Map(names.map((name) => [name, canaries[name]])));
-  const { worlds } = await import("./worlds.ts");
-  for (const name of names) {
-    const { seed: first, noticed, source = "kvraft" } = canaries[name];
-    globalThis.activeCanary = name;
-    for (let seed = first; seed < first + 300; seed++) {
-      const found = await worlds[source](seed).then(
-        () => "",
-        ({ message }) => message.split("\n")[0],
-      );
-      if (!noticed.test(found)) continue;
-      console.log(JSON.stringify({ name, seed, found }));
-      break;
-    }
-  }
-  process.exit();
-}
+if (import.meta.main) await searchCanaries(canaries);

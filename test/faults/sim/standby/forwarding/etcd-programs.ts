@@ -1,3 +1,4 @@
+import { errors } from "../../../../../src/etcd/errors.ts";
 import { MemberLink, RemoteError } from "../../../../../src/etcd/source/member-link.ts";
 import { assert } from "../../../../../src/lib/assert.ts";
 import { fromUtf8, toUtf8 } from "../../../../../src/lib/bytes.ts";
@@ -8,7 +9,7 @@ import type { Sites } from "../sites.ts";
 import type { EtcdModel } from "./etcd-model.ts";
 import { simGrpc } from "./sim-grpc.ts";
 
-const ttlMs = 2000;
+export const ttlMs = 2000;
 const lock = toUtf8("lock");
 
 /** Programs with etcd's API. A `place` is etcd, or a machine of the standby. Some never leave etcd. */
@@ -46,7 +47,23 @@ export class EtcdPrograms {
     this.#repeat(200, async () => (next = await this.#watch(prng.pick(machines), next)));
   }
 
+  /** Starts a program that keeps the lock until the end, and resolves when it holds it. */
+  async startHolder(place: () => unknown): Promise<void> {
+    let isHolder = false;
+    const keep = () => {
+      isHolder = true;
+      return Infinity;
+    };
+    const hold = async () => {
+      while (!(await this.holdLock(place, keep))) await this.#world.sleep(20);
+    };
+    this.#running.push(hold());
+    this.#world.beside(this.#running.at(-1));
+    await this.#world.until("the lock is free", () => isHolder, 120_000);
+  }
+
   async end(): Promise<void> {
+    if (this.#isStopped) return;
     this.#isStopped = true;
     await Promise.all(this.#running);
     const events = [...this.#world.lineage.revisions.values()].map((revision) => revision.events);
@@ -59,24 +76,30 @@ export class EtcdPrograms {
     ).length;
   }
 
-  /** Tries once, and resolves with whether it has held the lock. A holder may die without giving it back. */
-  async holdLock(place: () => unknown): Promise<boolean> {
+  /**
+   * Tries once, and resolves with whether it has held the lock. A holder may die without giving it back. `countRenewals` is
+   * called when the lock is taken.
+   */
+  async holdLock(
+    place: () => unknown,
+    countRenewals = () => this.#world.prng.pick([0, 1, 3, 20]),
+  ): Promise<boolean> {
     const world = this.#world;
     const [ID, TTL, grantedMs] = [BigInt(++this.#numbers), ttlMs / 1000, world.nowMs];
-    if ((await this.#call(place(), "LeaseGrant", { ID, TTL })) === undefined) return false;
+    if ((await this.call(place(), "LeaseGrant", { ID, TTL })) === undefined) return false;
     const compare = [{ key: lock, target: 1, createRevision: 0 }];
-    const taken = await this.#call(place(), "Txn", {
+    const taken = await this.call(place(), "Txn", {
       compare,
       success: [{ requestPut: { key: lock, lease: ID } }],
     });
     if (taken?.succeeded) {
       world.count("locks held");
       this.#trusts(ID, grantedMs + ttlMs);
-      for (let renewals = world.prng.pick([0, 1, 3, 20]); renewals > 0 && !this.#isStopped; renewals--) {
+      for (let renewals = countRenewals(); renewals > 0 && !this.#isStopped; renewals--) {
         await world.sleep(300);
         const [sentMs, at] = [world.nowMs, place()];
         if (at === this.#etcd && !this.usesEtcd) return true;
-        const renewed = await this.#call(at, "LeaseKeepAlive", { ID });
+        const renewed = await this.call(at, "LeaseKeepAlive", { ID });
         if (renewed?.TTL === 0n) {
           assert(!this.isCalm, "a lease that is renewed is not lost");
           return true;
@@ -86,7 +109,7 @@ export class EtcdPrograms {
       if (world.prng.chance(1, 4)) return true;
     }
     this.#trust.delete(ID);
-    await this.#call(place(), "LeaseRevoke", { ID });
+    await this.call(place(), "LeaseRevoke", { ID });
     return taken?.succeeded === true;
   }
 
@@ -127,7 +150,7 @@ export class EtcdPrograms {
     if (place !== this.#etcd || operation !== "get" || this.#world.sites[0].record?.role !== "primary")
       this.#history.push({ client, operation, key, ...found, start, end: timeline.stamp(), outcome });
     if (answer === undefined || operation !== "put" || place === this.#etcd) return;
-    const own = await this.#call(place, "Range", { key: toUtf8(key), serializable: true });
+    const own = await this.call(place, "Range", { key: toUtf8(key), serializable: true });
     assert(
       own === undefined || place.process !== process || own.header.revision >= answer.header.revision,
       `a member has the writes that it has acknowledged: ${place.name} lacks ${answer.header.revision}`,
@@ -162,7 +185,7 @@ export class EtcdPrograms {
   }
 
   /** Resolves with undefined after an error. */
-  async #call(place, method: string, request) {
+  async call(place, method: string, request) {
     return (await this.#try(place, method, request)).response;
   }
 
@@ -174,7 +197,8 @@ export class EtcdPrograms {
         (error) => {
           if (!(error instanceof RemoteError)) throw error;
           if (error.isAway) connection.retire();
-          return { outcome: error.isUnsent || !error.isAway ? "failed" : "unknown" };
+          const mayBeDone = (error.isAway && !error.isUnsent) || error.message === errors.noSpace.message;
+          return { outcome: mayBeDone ? "unknown" : "failed" };
         },
       );
     let response;
