@@ -28,10 +28,12 @@ test.each(["etcd is stopped", "it is forced"])("a detach that ends leases is ref
     });
     expect(standby.record.other.kind).toBe("etcd");
     if (wayOut === "etcd is stopped") etcd.crash();
-    expect(await detach(wayOut === "it is forced")).toEqual({ leases: 1 });
+    expect(await detach(wayOut === "it is forced")).toEqual({ leases: 1, detached: true });
     expect(standby.record.other).toBeUndefined();
   }),
 );
 
 test("without leases of etcd, it may still run at the detach", () =>
-  afterPromotion([], async ({ detach }) => expect(await detach(false)).toEqual({ leases: 0 })));
+  afterPromotion([], async ({ detach }) =>
+    expect(await detach(false)).toEqual({ leases: 0, detached: true }),
+  ));
