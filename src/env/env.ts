@@ -29,6 +29,8 @@ export interface Env {
   readonly measureFreeDiskBytes?: (folder: string, done: (bytes: number | undefined) => void) => void;
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
+  /** Also collects the garbage that has lived for a while, which `collect` leaves until the process is large. */
+  readonly collectAll?: () => void;
   /** Collects only if the process has grown towards its memory limit. Absent if that limit is high. */
   readonly collectIfGrown?: () => void;
   /** A replacement for the real password hashing (argon2id), for tests and simulations that run in virtual time. */

@@ -31,6 +31,7 @@ export function realEnv(): Env {
     freeDiskBytes,
     measureFreeDiskBytes,
     collect: () => collector.collect(),
+    collectAll: () => void Bun.gc(true),
     ...(collector.hasLittleMemory && { collectIfGrown: () => void collector.collectIfGrown() }),
     random32: () => crypto.getRandomValues(new Uint32Array(1))[0]!,
   };

@@ -10,6 +10,8 @@ import { digestOf, type KeyChange, putsOfDigest, type WholeRevision } from "./re
 const batchBytesMax = 2 * 1024 * 1024;
 /** What a change counts besides its key and value. */
 const changeBytes = 256;
+/** Catching up leaves a multiple of its bytes as garbage, so it collects after this many full batches. */
+const collectEveryBatches = 16;
 /** The event loop runs after this many steps of a long revision. */
 const stepsPerTurn = 8;
 /** From this version on, a compaction keeps the deletions of its own revision. */
@@ -26,6 +28,8 @@ export class KeyChanges {
   /** Whether etcd is known to have the standby's history. */
   isProven: boolean;
   readonly #members: EtcdMembers;
+  readonly #collect: (() => void) | undefined;
+  #fullBatches = 0;
   /** The watch begins with the standby's last revision, so that the two can be compared. */
   #awaitsRepetition: boolean;
   readonly #compactedAt: number | undefined;
@@ -58,6 +62,7 @@ export class KeyChanges {
   private constructor(streams: RevisionStreams, start: StreamStart, from: FeedStart | undefined) {
     const { state } = start;
     this.#members = streams.members;
+    this.#collect = streams.place.env.collectAll;
     this.#compactedAt = start.compactedAt;
     this.state = state;
     this.revision = from?.revision ?? state.revision;
@@ -90,7 +95,8 @@ export class KeyChanges {
     const changes: StateChange[] = [];
     const isRest = this.isWithinRevision;
     let last: WholeRevision | undefined;
-    for (let bytes = 0, steps = 0; bytes < batchBytesMax && this.hasMore; ) {
+    let bytes = 0;
+    for (let steps = 0; bytes < batchBytesMax && this.hasMore; ) {
       const next = this.#next;
       if (next === undefined) {
         const whole = this.watch.take();
@@ -117,6 +123,7 @@ export class KeyChanges {
       [last, this.revision, this.#next, this.#taken] = [next, next.revision, undefined, 0];
       if (isRest) break;
     }
+    if (bytes >= batchBytesMax && ++this.#fullBatches % collectEveryBatches === 0) this.#collect?.();
     if (last !== undefined) this.digest = digestOf(last.changes);
     return changes;
   }

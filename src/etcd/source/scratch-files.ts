@@ -3,7 +3,7 @@ import type { DiskFile } from "../../env/disk/disk.ts";
 import type { Env } from "../../env/env.ts";
 
 export interface ScratchPlace {
-  readonly env: Pick<Env, "clock" | "disk" | "random32" | "grpc" | "freeDiskBytes" | "collect">;
+  readonly env: Pick<Env, "clock" | "disk" | "random32" | "grpc" | "freeDiskBytes" | "collectAll">;
   readonly folder: string;
 }
 

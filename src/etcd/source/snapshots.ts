@@ -26,6 +26,10 @@ type Progress = Parameters<StandbySource["snapshot"]>[1];
 /** A snapshot is given up if none of it has come for this long. */
 const silenceMsMax = 15_000;
 const checkEveryMs = 250;
+/** At full speed, a snapshot takes a core of etcd, and the bandwidth that its members need for each other. */
+const bytesPerMsMax = 64_000;
+/** A pause is worth this many bytes at least. */
+const burstBytes = 1024 * 1024;
 /** A snapshot leaves as much space free as it takes, up to this, because the log must go on meanwhile. */
 const spareBytesMax = 128 * 1024 * 1024;
 
@@ -178,6 +182,9 @@ function download(members: EtcdMembers, link: MemberLink, file: DiskFile, progre
   const { clock } = members;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let [done, total, heardAtMs] = [0, 0, clock.monotonicMs()];
+  /** When the bytes so far would have come at the highest rate. */
+  let dueMs = heardAtMs;
+  let pause: ReturnType<typeof clock.after> | undefined;
   const orFail = (work: () => void): void => {
     try {
       work();
@@ -191,6 +198,13 @@ function download(members: EtcdMembers, link: MemberLink, file: DiskFile, progre
     done += blob.length;
     total = done + Number(remainingBytes);
     heardAtMs = clock.monotonicMs();
+    dueMs = Math.max(dueMs, heardAtMs) + blob.length / bytesPerMsMax;
+    if (pause !== undefined || dueMs - heardAtMs < burstBytes / bytesPerMsMax) return;
+    stream.exchange.pause();
+    pause = clock.after(dueMs - heardAtMs, () => {
+      pause = undefined;
+      stream.exchange.resume();
+    });
   };
   const check = (): void => {
     if (members.isClosed || clock.monotonicMs() - heardAtMs > silenceMsMax)
@@ -207,6 +221,7 @@ function download(members: EtcdMembers, link: MemberLink, file: DiskFile, progre
   let timer = clock.after(checkEveryMs, () => orFail(check));
   return promise.finally(() => {
     timer.cancel();
+    pause?.cancel();
     stream.close();
   });
 }
