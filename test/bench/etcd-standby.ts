@@ -1,12 +1,14 @@
 /**
  * Three members of etcd, and a standby of three servers that forwards to them. Both sync their logs. etcd's Go client
  * writes to etcd as fast as it can while the lag is sampled, then to etcd and to the standby in turns, and then through
- * a promotion.
+ * a promotion. Before that, etcd-standby-cost.ts measures what a standby costs etcd while it is not current.
+ * ONLY=cost or ONLY=following runs one part.
  */
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
 import { EtcdStandby, recordAt } from "../e2e/outside/standby/standbys.ts";
 import { runBenchmark } from "./benchmark.ts";
 import { startEtcdCluster } from "./etcd-cluster.ts";
+import { measureCost } from "./etcd-standby-cost.ts";
 import { printTable, withSpread } from "./markdown.ts";
 import { numberOption } from "./options.ts";
 import { totalCpuMs } from "./processes.ts";
@@ -93,6 +95,8 @@ async function measurePromotion(standby) {
 }
 
 await runBenchmark(async () => {
+  if (process.env.ONLY !== "following") await measureCost(rounds, seconds);
+  if (process.env.ONLY === "cost") return;
   const etcd = await startEtcdCluster();
   const standby = await EtcdStandby.of(etcd, { nodes: 3, timings: {}, standby: { forward: true } });
   await load(standby.etcdUrls, 64);
