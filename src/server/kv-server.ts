@@ -270,6 +270,7 @@ export class KVServer {
       audit: this.#audit,
       securityWarnings: () => this.security.warnings,
       backupStatus: () => this.monitor.backups?.status,
+      forwardingProblem: () => this.monitor.forwarding?.problem,
       resetMark: readResetMark(this.#env, this.#config.dataDir),
       eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,

@@ -51,6 +51,8 @@ const restingJobsMsMax = 200;
 export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUsersOptions {
   readonly eachClient: EachClient;
   readonly backupStatus?: () => BackupStatus | undefined;
+  /** See `ForwardingReport.problem`. */
+  readonly forwardingProblem?: () => string | undefined;
   readonly securityWarnings: () => readonly string[];
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
@@ -338,10 +340,13 @@ export class Node implements Answerer {
       this.#options.rejoinProblem() ?? "",
       standby.problem,
     ].filter((text) => text !== "");
+    // The cause of a halt is a problem already.
+    const forwardingProblem = standby.problem === "" ? this.#options.forwardingProblem?.() : undefined;
     const warnings = [
       ...this.services.snapshots.warnings,
       ...this.#options.securityWarnings(),
       ...standby.warnings,
+      ...(forwardingProblem === undefined ? [] : [forwardingProblem]),
     ];
     const behind = ageProblemOf(replica, config.timings);
     return {
