@@ -44,7 +44,7 @@ export class EtcdGuard extends Duty {
 
   protected async step(): Promise<number> {
     const source = this.#source;
-    if (source?.alarms === undefined) {
+    if (source?.oldEtcd === undefined) {
       await this.transferIfCutOff();
       return silentPauseMs;
     }
@@ -53,7 +53,7 @@ export class EtcdGuard extends Duty {
     const isSilent = found instanceof SourceError;
     const trouble = isSilent
       ? troubleWithoutAnswer(this.record, found)
-      : await this.#check(source.alarms, found);
+      : await this.#check(source.oldEtcd, found);
     // A probe that was under way must not undo a detach.
     await this.change((now) =>
       now.version !== version || isSameTrouble(now.trouble, trouble) ? undefined : { trouble },
@@ -115,7 +115,7 @@ export class EtcdGuard extends Duty {
         // After a forced promotion no etcd is expected to renew them.
         if (!hasStarted && wasForced(record)) await this.#leases.startAll();
         hasStarted = true;
-        const etcd = this.#source?.alarms;
+        const etcd = this.#source?.oldEtcd;
         if (etcd !== undefined) await this.#leases.extend(etcd, record.other.clusterId);
       } catch (error) {
         if (!(error instanceof SourceError || error instanceof StandbyRefusal)) throw error;

@@ -181,7 +181,7 @@ export class Promotion {
   async #fenceRisks(): Promise<string[]> {
     const hasUsers = this.#host.replica.machine.users.meta.isEnabled;
     try {
-      return (await this.#parts.source?.alarms?.fenceRisks(hasUsers)) ?? [];
+      return (await this.#parts.source?.oldEtcd?.fenceRisks(hasUsers)) ?? [];
     } catch (error) {
       throw error instanceof SourceError ? new StandbyRefusal("ErrBusy", error.message) : error;
     }
@@ -195,7 +195,7 @@ export class Promotion {
     const { found, probes } = await this.#askSource(other);
     // This cluster may have taken over the address of etcd.
     if (!allProbes(found, probes).some((probe) => probe.isRefused || probe.clusterId === clusterId)) return;
-    const atEtcd = await this.#parts.source?.alarms?.leases(clusterId).catch((error: unknown) => {
+    const atEtcd = await this.#parts.source?.oldEtcd?.leases(clusterId).catch((error: unknown) => {
       if (!(error instanceof SourceError)) throw error;
     });
     if (atEtcd?.every((id) => leases.get(id) === undefined)) return;

@@ -21,7 +21,7 @@ export interface StandbySource {
   /** Why the standby must not be promoted in place of this source, although it follows. Only the leader's feed finds it. */
   readonly obstacle?: string | undefined;
   /** Only etcd. */
-  readonly alarms?: OldEtcd;
+  readonly oldEtcd?: OldEtcd;
   /** Linearizable. It works also while the source is fenced. */
   describe(): Promise<SourceState>;
   /** The same for each linearizable read at the standby. If asking for `fences` is expensive, they may be a moment old. */

@@ -314,7 +314,7 @@ export class Standby {
     }
     // The setting may by now name a standby of this cluster instead of etcd.
     const hasReplacedEtcd =
-      source === undefined ? record.other?.kind === "etcd" : source.alarms !== undefined && record.epoch > 0;
+      source === undefined ? record.other?.kind === "etcd" : source.oldEtcd !== undefined && record.epoch > 0;
     if (record.role === "primary" && hasReplacedEtcd) return new EtcdGuard(host, reachability, source);
     if (source !== undefined) return new Probing(host, reachability, source, this.#start);
     return record.role === "fenced" ? new LeaderTransfer(host, reachability) : undefined;

@@ -1,9 +1,10 @@
 import { type OldEtcd, SourceError, type SourceState } from "../../standby/source.ts";
 import { code } from "../errors.ts";
 import { idOf, leaseOf } from "../kv/translation.ts";
+import { alarmAction, corruptAlarm, spaceAlarm } from "./alarm-list.ts";
 import { clusterMinorOf } from "./cluster-version.ts";
 import { type EtcdMembers, newestRevision } from "./etcd-members.ts";
-import { alarmAction, corruptAlarm, spaceAlarm, stateOf } from "./etcd-state.ts";
+import { stateOf } from "./etcd-state.ts";
 import { type MemberLink, RemoteError } from "./member-link.ts";
 
 /** From etcd 3.6 on, each kind of alarm has a guard of its own. */
@@ -30,8 +31,10 @@ export class EtcdFence implements OldEtcd {
 
   async raise(attempt: string, clusterId: string): Promise<void> {
     await this.#members.askCluster(clusterId, async (link) => {
-      // After CORRUPT, NOSPACE would itself replace the guard.
-      if ((await clusterMinorOf(link)) < ownGuardsMinor && (await stateOf(link)).fences.length === 0)
+      const { fences, spaceAlarms } = await stateOf(link);
+      // Version 0.9.0 raises only CORRUPT. After that, the first NOSPACE would replace the guard.
+      const isSafe = fences.length === 0 || spaceAlarms.length > 0;
+      if (isSafe && (await clusterMinorOf(link)) < ownGuardsMinor)
         await setAlarm(link, alarmAction.activate, spaceAlarm, attempt);
       await setAlarm(link, alarmAction.activate, corruptAlarm, attempt);
     });

@@ -41,7 +41,7 @@ const unstampedWarning =
 /** A cluster of etcd 3.4 to 3.7 as the source of a standby. Only `fence` and `lift` change anything there. */
 export class EtcdSource implements StandbySource, FeedOwner {
   readonly members: EtcdMembers;
-  readonly alarms: EtcdFence;
+  readonly oldEtcd: EtcdFence;
   readonly users: UsersReader;
   readonly streams: RevisionStreams;
   /** It doubles with each silent watch, because etcd may need long for the first answer of one that is far behind. */
@@ -59,7 +59,7 @@ export class EtcdSource implements StandbySource, FeedOwner {
   /** Scratch files go to `folder`, and leave nothing there. */
   constructor(settings: StandbySettings, env: Env, password: () => string, folder: string) {
     this.members = new EtcdMembers(settings, env.clock, env.grpc ?? new NodeGrpc(env.clock), password);
-    this.alarms = new EtcdFence(this.members, () => {
+    this.oldEtcd = new EtcdFence(this.members, () => {
       this.#described = undefined;
       this.#surveySoon();
     });
@@ -155,11 +155,11 @@ export class EtcdSource implements StandbySource, FeedOwner {
       const { problem } = await this.users.read(clusterId, state, [attempt], () => {});
       if (problem !== undefined) throw new SourceError("halted", problem);
     }
-    await this.alarms.raise(attempt, clusterId);
+    await this.oldEtcd.raise(attempt, clusterId);
   }
 
   lift(attempt: string): Promise<void> {
-    return this.alarms.lift(attempt);
+    return this.oldEtcd.lift(attempt);
   }
 
   close(): void {

@@ -2,13 +2,9 @@
 
 import type { Clock } from "../../env/clock.ts";
 import { code, errors } from "../errors.ts";
+import { corruptAlarm, listAlarms, spaceAlarm } from "./alarm-list.ts";
 import { firstKey, hexOf, newestRevision } from "./etcd-members.ts";
 import { answerMsMax, counted, type MemberLink, RemoteError, responseOf } from "./member-link.ts";
-
-export const alarmAction = { get: 0, activate: 1, deactivate: 2 } as const;
-/** Under this alarm etcd refuses all writes, and ends no lease. Its member id is free, and names the promotion. */
-export const corruptAlarm = 2;
-export const spaceAlarm = 1;
 
 export interface EtcdState {
   readonly revision: number;
@@ -27,9 +23,7 @@ export interface EtcdState {
 export async function stateOf(link: MemberLink): Promise<EtcdState> {
   const revision = await newestRevision(link);
   const { raftAppliedIndex, raftTerm, dbSize, dbSizeInUse, errors: problems } = await link.call("Status", {});
-  // The list of alarms costs etcd an entry in its log. The status has them too, but only as text.
-  const { alarms } =
-    problems.length === 0 ? { alarms: [] } : await link.call("Alarm", { action: alarmAction.get });
+  const alarms = await listAlarms(link, problems);
   const idsOf = (kind: number): string[] =>
     alarms.flatMap(({ alarm, memberID }) => (alarm === kind ? hexOf(memberID) : [])).sort();
   const [fences, spaceAlarms] = [idsOf(corruptAlarm), idsOf(spaceAlarm)];

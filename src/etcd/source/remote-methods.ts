@@ -62,8 +62,6 @@ export const remoteMethods = {
   LeaseGrant: row("Lease", "LeaseGrantRequest", "LeaseGrantResponse", 4, "logged"),
   LeaseRevoke: row("Lease", "LeaseRevokeRequest", "Done", 4, "logged"),
   LeaseKeepAlive: row("Lease", "LeaseKeepAliveRequest", "LeaseKeepAliveResponse", 4, "local"),
-  /** The member rewrites its database, and serves nothing meanwhile. */
-  Defragment: row("Maintenance", "Nothing", "Done", 4, "local"),
 } as const;
 
 export type RemoteMethod = keyof typeof remoteMethods;

@@ -254,7 +254,7 @@ test.each([undefined, "debian", ...olderReleases])(
     next.start = copy.start;
     next.follow();
     await until("another leader finds the obstacle", () => next.source.obstacle);
-    await next.source.alarms.raise(attempt, clusterId);
+    await next.source.oldEtcd.raise(attempt, clusterId);
     expect((await until("the feed halts", () => next.failure)).trouble).toEqual({ kind: "halted", text });
     expect(next.batches.flatMap(({ current }) => current?.fences ?? [])).toEqual([]);
     await next.source.lift(attempt);
@@ -300,6 +300,16 @@ test("etcd's alarm NOSPACE is a warning, unless it belongs to a fence", async ()
     () => copy.current.role === "primary" && copy.current.spaceAlarms[0] === attempt,
   );
   expect(copy.source.warnings).toEqual([]);
+});
+
+test("the fence of a second attempt stands when that of the first is lifted late", async () => {
+  await using etcd = await RealEtcd.start({ version: "debian", flags: quick });
+  using copy = new Copy(etcd);
+  const { clusterId } = await copy.source.describe();
+  const attempts = ["00000000000000a1", "00000000000000a2"];
+  for (const attempt of attempts) await copy.source.fence(attempt, undefined, clusterId);
+  await copy.source.lift(attempts[0]);
+  await expect(etcd.client().call("Put", { key: "k" })).rejects.toMatchObject({ code: 15 });
 });
 
 test("following an idle etcd adds nothing to its log", async () => {

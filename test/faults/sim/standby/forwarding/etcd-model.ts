@@ -3,7 +3,7 @@ import { code, EtcdError, errors } from "../../../../../src/etcd/errors.ts";
 import { leaseOf } from "../../../../../src/etcd/kv/translation.ts";
 import { methodsByPath } from "../../../../../src/etcd/methods.ts";
 import { BoltWriter } from "../../../../../src/etcd/snapshot/bolt-writer.ts";
-import { alarmAction, corruptAlarm, spaceAlarm } from "../../../../../src/etcd/source/etcd-state.ts";
+import { alarmAction, corruptAlarm, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
 import { recordOf } from "../../../../../src/etcd/source/revisions.ts";
 import { decode } from "../../../../../src/etcd/wire/decode.ts";
 import { encode } from "../../../../../src/etcd/wire/encode.ts";

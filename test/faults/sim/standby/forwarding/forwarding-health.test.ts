@@ -1,7 +1,7 @@
 // Goal: a member that forwards hides the alarms of its own promotion, repeats no write, and knows when it cannot serve.
 
 import { expect, test } from "bun:test";
-import { alarmAction, corruptAlarm } from "../../../../../src/etcd/source/etcd-state.ts";
+import { alarmAction, corruptAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
 import { toUtf8 } from "../../../../../src/lib/bytes.ts";
 import { Sites } from "../sites.ts";
 import { EtcdModel } from "./etcd-model.ts";

@@ -4,8 +4,8 @@
  */
 import { defaultEtcd } from "../../../../../src/config/etcd-settings.ts";
 import { Prng } from "../../../../../src/env/prng.ts";
+import { alarmAction, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
 import { EtcdSource } from "../../../../../src/etcd/source/etcd-source.ts";
-import { alarmAction, spaceAlarm } from "../../../../../src/etcd/source/etcd-state.ts";
 import { unknownTtlMs } from "../../../../../src/kv/lease/lease-rows.ts";
 import { assert } from "../../../../../src/lib/assert.ts";
 import { emptyBytes } from "../../../../../src/lib/bytes.ts";

@@ -1,5 +1,5 @@
 /** What may happen to etcd in a world, besides the usual faults. */
-import { alarmAction, spaceAlarm } from "../../../../../src/etcd/source/etcd-state.ts";
+import { alarmAction, spaceAlarm } from "../../../../../src/etcd/source/alarm-list.ts";
 import { assert } from "../../../../../src/lib/assert.ts";
 import { toUtf8 } from "../../../../../src/lib/bytes.ts";
 import type { Machine, Site } from "../site.ts";
