@@ -62,7 +62,7 @@ export const canaries = {
   },
   "the lag counts from the arrival of a batch": {
     ...edit("standby/kvraft-source", "this.#readAtMs ?? sentMs + heldMs", "this.#env.clock.monotonicMs()"),
-    seed: 22,
+    seed: 66,
     noticed: /^the lag is true/,
   },
   "a standby over its quota halts": {
