@@ -10,5 +10,6 @@ export const canary: Canary = {
     },
   ],
   kinds: ["client-narrow", "isolate", "transfer"],
+  hasEtcdClients: true,
   runsMax: 100,
 };
