@@ -290,7 +290,8 @@ export class Promotion {
     const { attempt, other } = this.#record;
     if (this.#record.epoch !== epoch) return;
     try {
-      await this.#parts.source!.fence(attempt!, this.#parts.own(), other!.clusterId);
+      const isWanted = (): boolean => this.#record.epoch === epoch;
+      await this.#parts.source!.fence(attempt!, this.#parts.own(), other!.clusterId, isWanted);
     } catch (error) {
       if (!(error instanceof SourceError)) throw error;
       if (error.trouble.kind === "unreachable") throw stillUnderWay(error.message);

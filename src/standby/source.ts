@@ -35,8 +35,11 @@ export interface StandbySource {
   ): Promise<SourceSnapshot>;
   /** Reads about a megabyte of records at `revision`, from the key `start` on. */
   page(revision: number, start: Bytes): Promise<SourcePage>;
-  /** Stops the writes of the source, if it is `clusterId`. It can be repeated. Open feeds soon name the fence. */
-  fence(attempt: string, successor: OtherCluster, clusterId: string): Promise<void>;
+  /**
+   * Stops the writes of the source, if it is `clusterId`. It can be repeated. Open feeds soon name the fence. etcd needs
+   * several calls first, and is left alone if `isWanted` has become false meanwhile.
+   */
+  fence(attempt: string, successor: OtherCluster, clusterId: string, isWanted?: () => boolean): Promise<void>;
   /** Lifts this one fence, if it is there. */
   lift(attempt: string): Promise<void>;
   /** Only kvraft. Resolves with undefined if the other cluster runs version 0.9.0. */

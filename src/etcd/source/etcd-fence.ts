@@ -29,13 +29,14 @@ export class EtcdFence implements OldEtcd {
     this.#changed = changed;
   }
 
-  async raise(attempt: string, clusterId: string): Promise<void> {
+  async raise(attempt: string, clusterId: string, isWanted = (): boolean => true): Promise<void> {
     await this.#members.askCluster(clusterId, async (link) => {
       const { fences, spaceAlarms } = await stateOf(link);
       // Version 0.9.0 raises only CORRUPT. After that, the first NOSPACE would replace the guard.
       const isSafe = fences.length === 0 || spaceAlarms.length > 0;
-      if (isSafe && (await clusterMinorOf(link)) < ownGuardsMinor)
-        await setAlarm(link, alarmAction.activate, spaceAlarm, attempt);
+      const needsSpaceAlarm = isSafe && (await clusterMinorOf(link)) < ownGuardsMinor;
+      if (!isWanted()) return;
+      if (needsSpaceAlarm) await setAlarm(link, alarmAction.activate, spaceAlarm, attempt);
       await setAlarm(link, alarmAction.activate, corruptAlarm, attempt);
     });
     this.#changed();

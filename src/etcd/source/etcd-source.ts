@@ -147,7 +147,7 @@ export class EtcdSource implements StandbySource, FeedOwner {
     return { rows, next: more && rows.length > 0 ? successorOf(rows.at(-1)!.key) : undefined };
   }
 
-  async fence(attempt: string, _: unknown, clusterId: string): Promise<void> {
+  async fence(attempt: string, _: unknown, clusterId: string, isWanted?: () => boolean): Promise<void> {
     this.#attempts.add(attempt);
     // Writes go on while the users are read.
     const state = await this.users.current(clusterId);
@@ -155,7 +155,7 @@ export class EtcdSource implements StandbySource, FeedOwner {
       const { problem } = await this.users.read(clusterId, state, [attempt], () => {});
       if (problem !== undefined) throw new SourceError("halted", problem);
     }
-    await this.oldEtcd.raise(attempt, clusterId);
+    await this.oldEtcd.raise(attempt, clusterId, isWanted);
   }
 
   lift(attempt: string): Promise<void> {
