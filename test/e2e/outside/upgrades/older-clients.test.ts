@@ -15,7 +15,7 @@ afterAll(cleanUp);
 /** The commands that talk to no server. */
 const local = /^(dev|init|server|etcd|cert|doctor|auth reset|config|completion|man|licenses|version|help)\b/;
 
-/** A command line, a part of its output, and its input. Words in capitals are replaced. */
+/** A command line, a part of its output, its input, and its exit status. Words in capitals are replaced. */
 const steps = [
   ["put a 1", "OK"],
   ["get a", "1"],
@@ -25,6 +25,7 @@ const steps = [
   ["snapshot list .", "backup.kvraft"],
   ["snapshot convert backup.kvraft etcd.db --format etcd", "saved 1 key"],
   ["snapshot restore backup.kvraft server1.yml --data-dir restored", "with 1 key"],
+  ["snapshot keygen backup.key", "backup.key"],
   ["increment a 41", "42"],
   ["cas a 42 swapped", "OK"],
   ["list", "swapped"],
@@ -34,6 +35,8 @@ const steps = [
   ["rollback a --to 3 --yes", "1 key"],
   ["export", '"key":"b"'],
   ["import -", "1 key", '{"key":"c","value":"1"}\n'],
+  ["undo 7 --yes", "1 key"],
+  ["edit a", /changed/],
   ["compact", /^\d+\n/],
   ["expire a 1h", "OK"],
   ["ttl a", /^3\d{3}/],
@@ -52,6 +55,9 @@ const steps = [
   ["du", "(total)"],
   ["scrub", "sound"],
   ["form", "exists already"],
+  ["standby verify", "follows no source", undefined, 4],
+  ["standby promote --yes", "is no standby", undefined, 4],
+  ["standby detach", "detached"],
   ["bench --seconds 1 --rate 20 --key-count 5", " 0 failed"],
   ["member list", "learner"],
   ["member add SECOND", "voter"],
@@ -90,11 +96,11 @@ for (const version of process.env.SLOW === "1" ? compatibleReleases : ["0.2.0", 
     expect(known.map(([line]) => commandOf(line)).sort()).toEqual(commands.toSorted());
 
     const words = { FIRST: cluster.address(0), SECOND: cluster.address(1), THIRD: cluster.address(2) };
-    for (const [line, output, stdin] of known) {
+    for (const [line, output, stdin, status = 0] of known) {
       const args = line.replace(/[A-Z]{5,}/g, (word) => words[word]).split(" ");
-      const env = args.includes("--user") ? { KVRAFT_PASSWORD: "long-secret" } : {};
+      const env = args.includes("--user") ? { KVRAFT_PASSWORD: "long-secret" } : { VISUAL: "true" };
       const { code, stdout, stderr } = await cluster.cli(args, { binary, stdin, env });
-      expect(code, `${line}: ${stderr}`).toBe(0);
+      expect(code, `${line}: ${stderr}`).toBe(status);
       expect(stdout + stderr, line).toMatch(output);
       if (line.startsWith("lease grant")) words.LEASE = stdout.trim();
     }
