@@ -43,6 +43,8 @@ export const stories: Record<string, Story> = {
   "a holder that stays at etcd": {
     begin: ({ programs, etcd }) => programs.startHolder(() => etcd),
     async afterPromotion(scene) {
+      // A write that has left for etcd just before the promotion needs its answer, or its outcome is unknown.
+      await scene.world.sleep(250);
       using _ = partition(scene, scene.standby.machines);
       await scene.world.sleep(3000);
     },
