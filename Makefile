@@ -33,7 +33,7 @@ FEW_WORLDS := test/faults/sim/few-worlds.test.ts
 SMOKE := test/e2e/smoke.test.ts
 
 .DEFAULT_GOAL := help
-.PHONY: FORCE help build library run test unit e2e sim sim-standby canaries fuzz chaos programs check format clean
+.PHONY: FORCE help build library run test unit e2e sim sim-standby canaries mutations fuzz chaos programs check format clean
 
 help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -182,6 +182,9 @@ sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1
 canaries: $(STAMP) ## How many seeds the simulator needs to find each deliberate fault; rewrites its table
 	@$(BUN) test/faults/sim/canary-table.ts
 
+mutations: $(STAMP) ## Whether the tests of the Raft core notice each broken rule: ONLY=pre-vote
+	@$(BUN) test/unit/raft/mutations.ts '$(ONLY)'
+
 fuzz: dist/console ## Random bytes into everything that reads bytes: SECONDS=60 for each target, TARGET=name for one
 	@$(BUN) test/faults/fuzz/main.ts $(TARGET) --seconds $(or $(SECONDS),60)
 
@@ -201,10 +204,11 @@ chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, ful
 programs: dist/kvraft ## Random programs on the client library, and a cluster that is killed, replaced and made anew: MINUTES=10, SEED=n
 	@$(BUN) test/faults/programs/main.ts
 
-check: $(STAMP) ## Types, lint and format
+check: $(STAMP) ## Types, lint, format, and whether the edits of canaries and mutations still match the source
 	$(BUN) check
 	$(BUN) check -p web
 	$(BIOME) check --error-on-warnings
+	$(BUN) test/faults/check-edits.ts
 
 format: $(STAMP) ## Rewrite the sources in the house format
 	$(BIOME) check --write

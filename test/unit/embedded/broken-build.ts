@@ -1,10 +1,5 @@
-/** With `bun --preload`, this file breaks KvraftLevel: a range with `lt` includes its limit. */
-Bun.plugin({
-  name: "broken build",
-  setup(build) {
-    build.onLoad({ filter: /src\/embedded\/range-cursor\.ts$/ }, async ({ path }) => ({
-      contents: (await Bun.file(path).text()).replace("copyOf(lt)", "successorOf(lt)"),
-      loader: "ts",
-    }));
-  },
-});
+/** With `bun --preload`, this file breaks KvraftLevel. */
+import { editedTexts, loadInstead } from "../../faults/sim/canary.ts";
+import { inclusiveLimit } from "./inclusive-limit.ts";
+
+loadInstead(editedTexts({ edits: [inclusiveLimit] }));

@@ -1,17 +1,18 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
+import { editedTexts } from "../../faults/sim/canary.ts";
 
 /**
  * Tests the tests: breaks a copy of the core in many ways, one after another, and checks that a test fails each time.
  *
- *     bun test/unit/raft/mutations.ts           all mutations; takes some minutes
- *     bun test/unit/raft/mutations.ts pre-vote  mutations whose name contains this text
+ *     make mutations                all mutations; takes some minutes
+ *     make mutations ONLY=pre-vote  mutations whose name contains this text
  *
  * The random clusters do not run (RUNS=0) unless RUNS is set, because a test that names the broken rule must fail. The
- * exit status is 1 when no test fails for a mutation, or when the source no longer contains the text to replace.
+ * exit status is 1 when no test fails for a mutation.
  */
-const mutations: readonly (readonly [name: string, file: string, from: string, to: string])[] = [
+export const mutations: readonly (readonly [name: string, file: string, from: string, to: string])[] = [
   [
     "count old-term entries",
     "leader.ts",
@@ -641,7 +642,12 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
     "++this.#transfer.ticks >= transferTicks",
     "++this.#transfer.ticks >= Infinity",
   ],
-  ["proposals accepted during a transfer", "raft.ts", " || this.#leadership!.isTransferring)", ")"],
+  [
+    "proposals accepted during a transfer",
+    "raft.ts",
+    "      this.#leadership!.isTransferring\n",
+    "      false\n",
+  ],
   [
     "transfer to a learner",
     "leader.ts",
@@ -717,38 +723,29 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   ],
 ];
 
-const root = join(import.meta.dir, "../../..");
-const word = process.argv[2] ?? "";
-const folder = mkdtempSync(join(tmpdir(), "kvraft-mutations-"));
-for (const part of ["src/lib", "src/env", "src/raft", "test/unit/raft", "package.json", "tsconfig.json"])
-  cpSync(join(root, part), join(folder, part), { recursive: true });
-symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
-
-let missed = 0;
-for (const [name, file, from, to] of mutations.filter(([name]) => name.includes(word))) {
-  const path = join(folder, "src/raft", file);
-  const text = readFileSync(path, "utf8");
-  if (text.split(from).length !== 2) {
-    missed++;
-    process.stdout.write(`cannot break: ${name}\n`);
-    continue;
+if (import.meta.main) {
+  const folder = mkdtempSync(join(tmpdir(), "kvraft-mutations-"));
+  const parts = ["src/lib", "src/env", "src/raft", "test/unit/raft", "test/faults/repetitions.ts"];
+  for (const part of [...parts, "package.json", "tsconfig.json"])
+    cpSync(part, join(folder, part), { recursive: true });
+  symlinkSync(resolve("node_modules"), join(folder, "node_modules"));
+  try {
+    if (failing(folder).length > 0) throw new Error("Cannot judge the mutations: the tests fail without any");
+    for (const [name, file, from, to] of mutations.filter(([name]) => name.includes(process.argv[2] ?? ""))) {
+      const path = join(folder, "src/raft", file);
+      writeFileSync(path, editedTexts({ edits: [{ file: path, from, to }] }).get(path));
+      const red = failing(folder);
+      cpSync(join("src/raft", file), path);
+      if (red.length === 0) process.exitCode = 1;
+      console.log(red.length === 0 ? `NOT NOTICED: ${name}` : `${name}: ${red.length} red, first ${red[0]}`);
+    }
+  } finally {
+    rmSync(folder, { recursive: true });
   }
-  writeFileSync(
-    path,
-    text.replace(from, () => to),
-  );
-  const red = failing();
-  writeFileSync(path, text);
-  if (red.length === 0) missed++;
-  process.stdout.write(
-    red.length === 0 ? `NOT NOTICED: ${name}\n` : `${name}: ${red.length} red, first ${red[0]}\n`,
-  );
 }
-rmSync(folder, { recursive: true });
-process.exitCode = missed === 0 ? 0 : 1;
 
 /** Returns the names of the tests that fail. */
-function failing(): string[] {
+function failing(folder: string): string[] {
   const run = Bun.spawnSync([process.execPath, "test", "test/unit/raft/"], {
     cwd: folder,
     env: { RUNS: "0", ...process.env },
