@@ -1,6 +1,7 @@
 import type { KVClient } from "../client/kv-client.ts";
 import { KVError } from "../client/kv-error.ts";
-import type { Clock, Timer } from "../env/clock.ts";
+import type { Clock } from "../env/clock.ts";
+import { Scope } from "../env/tasks/scope.ts";
 
 /**
  * The interval, in ms, of the dummy reads that protect a revision from compaction. Each read protects the revision for about
@@ -19,28 +20,18 @@ export class HeldRevision {
   /** The cluster's revision, fetched by the constructor. Rejects with a KVError when the cluster does not answer. */
   readonly revision: Promise<number>;
   readonly #client: KVClient;
-  readonly #clock: Clock;
-  readonly #untilMs: number;
-  #timer: Timer | undefined;
+  readonly #scope: Scope;
 
   constructor(client: KVClient, clock: Clock, signal?: AbortSignal) {
     this.#client = client;
-    this.#clock = clock;
-    this.#untilMs = clock.monotonicMs() + heldMsMax;
+    this.#scope = new Scope(clock);
     this.revision = presentRevision(client, signal);
-    this.#renewLater();
+    this.#scope.every(renewalMs, () => void this.#renew());
+    this.#scope.after(heldMsMax, () => this.release());
   }
 
   release(): void {
-    this.#timer?.cancel();
-  }
-
-  #renewLater(): void {
-    if (this.#clock.monotonicMs() + renewalMs > this.#untilMs) return;
-    this.#timer = this.#clock.after(renewalMs, () => {
-      this.#renewLater();
-      void this.#renew();
-    });
+    this.#scope.close();
   }
 
   async #renew(): Promise<void> {

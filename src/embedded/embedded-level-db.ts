@@ -1,5 +1,7 @@
 /** `kvraft/leveldb`: a durable, ordered key-value database in a folder, with LevelDB's interface. It needs Bun. */
+
 import type { Clock } from "../env/clock.ts";
+import { sleep } from "../env/tasks/waits.ts";
 import type { StoreReadOptions, StoreSnapshot } from "../leveldb/options.ts";
 import type { RepairReport } from "../leveldb/repair/repair-report.ts";
 import { repairStore } from "../leveldb/repair/repair-store.ts";
@@ -220,7 +222,7 @@ export class LevelDB {
   async compactRangeAsync(begin?: Data | null, end?: Data | null): Promise<void> {
     try {
       for (const _ of this.#compaction(begin ?? undefined, end ?? undefined)) {
-        await new Promise<void>((resolve) => this.#clock.after(retryMs, resolve));
+        await sleep(this.#clock, retryMs);
         this.#checkOpen();
         this.#store.pause(0);
       }

@@ -2,10 +2,13 @@
  * Runs a part of this program in a process of its own, at a low priority. Unlike a thread, it shares no lock and no pool of
  * threads with the server, and it can be killed while it waits for a disk or the network.
  */
+
 import { existsSync } from "node:fs";
 import { messageOf } from "../lib/error.ts";
+import { BunClock } from "./bun-clock.ts";
 import { isBuilt, runtimeArguments } from "./own-program.ts";
 import { lowerPriority } from "./priority.ts";
+import { withTimeout } from "./tasks/waits.ts";
 
 /** A helper that is told to end has this long to remove its temporary files. */
 const endMsMax = 1_000;
@@ -82,10 +85,7 @@ export function startHelper({ argument, entry, answer, silenceMsMax }: HelperOpt
   const result = promise.finally(async () => {
     clearTimeout(silence);
     child.disconnect();
-    const late = Promise.withResolvers<void>();
-    const timer = setTimeout(late.resolve, endMsMax);
-    await Promise.race([child.exited, late.promise]);
-    clearTimeout(timer);
+    await withTimeout(new BunClock(), endMsMax, child.exited);
     child.kill("SIGKILL");
     child.unref();
   });

@@ -1,4 +1,4 @@
-import type { Timer } from "../env/clock.ts";
+import { Scope, Task } from "../env/tasks/scope.ts";
 import { wideLevel } from "../kv/feature-level.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { TurnBudget } from "../port/turn-budget.ts";
@@ -38,16 +38,18 @@ export class Calls implements CallOwner {
   readonly #bugs: RateLimitedLog;
   readonly #open = new Set<RunningCall>();
   readonly #counts = new Map<GrpcMethod, CallCounts>();
-  #isStopping = false;
-  #timer: Timer | undefined;
+  readonly #scope: Scope;
+  readonly #leaderCheck: Task;
 
   constructor(host: EtcdHost) {
     this.host = host;
+    this.#scope = new Scope(host.env.clock);
+    this.#leaderCheck = new Task(this.#scope, () => this.#checkLeader());
     this.turns = new TurnBudget(host.env.clock);
     this.#logins = new CallLogins(host);
     this.inputBudget = new InputBudget(host.limits);
-    this.budget = new OutputBudget(host.env.clock, host.limits);
-    this.readiness = new Readiness(host);
+    this.budget = new OutputBudget(this.#scope, host.limits);
+    this.readiness = new Readiness(this.#scope, host);
     this.#bugs = new RateLimitedLog(host.env.clock, (line) => host.log("error", line));
     for (const method of methodsByPath.values()) {
       const type = "answer" in method ? "unary" : "stream" in method ? "server_stream" : "bidi_stream";
@@ -68,7 +70,7 @@ export class Calls implements CallOwner {
     const { member } = this.host.services;
     const { needsLeader } = transport.metadata;
     this.#counts.get(method)!.started++;
-    if (member === undefined || (this.#isStopping && isLongLived(method)))
+    if (member === undefined || (this.#scope.isClosed && isLongLived(method)))
       return this.#refuse(method, transport, errors.stopped);
     if (needsLeader && this.isLeaderless(1)) return this.#refuse(method, transport, errors.noLeader);
     const problem = transport.use(method.use ?? (isLongLived(method) ? "stream" : "call"));
@@ -80,7 +82,7 @@ export class Calls implements CallOwner {
     }
     const call = new RunningCall(this, member.db, method, transport);
     this.#open.add(call);
-    if (needsLeader && isLongLived(method)) this.#timer ??= this.#checkLater();
+    if (needsLeader && isLongLived(method)) this.#leaderCheck.start(this.host.timings.electionMaxMs);
     return call;
   }
 
@@ -111,11 +113,8 @@ export class Calls implements CallOwner {
 
   /** Ends the long-lived calls so that their clients resume them elsewhere. The others go on. */
   stop(): void {
-    this.#isStopping = true;
-    this.readiness.stop();
-    this.budget.stop();
+    this.#scope.close();
     this.endLongLived();
-    this.#timer?.cancel();
   }
 
   endLongLived(): void {
@@ -155,13 +154,10 @@ export class Calls implements CallOwner {
     );
   }
 
-  #checkLater(): Timer {
-    const { env, timings } = this.host;
-    return env.clock.after(timings.electionMaxMs, () => {
-      if (this.isLeaderless(leaderlessTimeouts))
-        for (const call of this.#open)
-          if (call.transport.metadata.needsLeader && isLongLived(call.method)) call.fail(errors.noLeader);
-      this.#timer = this.#open.size === 0 ? undefined : this.#checkLater();
-    });
+  #checkLeader(): number | undefined {
+    if (this.isLeaderless(leaderlessTimeouts))
+      for (const call of this.#open)
+        if (call.transport.metadata.needsLeader && isLongLived(call.method)) call.fail(errors.noLeader);
+    return this.#open.size === 0 ? undefined : this.host.timings.electionMaxMs;
   }
 }

@@ -1,3 +1,4 @@
+import { pollUntil } from "../env/tasks/waits.ts";
 import type { Exchange } from "../port/exchange.ts";
 import { HttpListener } from "../port/http-listener.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";
@@ -69,12 +70,10 @@ export class EtcdPort {
     this.#listener.stopAccepting();
     this.#goAway();
     this.#calls.stop();
-    for (let waitedMs = 0; waitedMs < drainMsMax; waitedMs = clock.monotonicMs() - startMs) {
-      const isOpen = ({ session }: Http2Connection): boolean =>
-        waitedMs < goAwayMsMax || session.streamCount > 0;
-      if (this.#calls.count === 0 && !this.#connections.values().some(isOpen)) return;
-      await new Promise<void>((resume) => clock.after(drainCheckMs, resume));
-    }
+    const isOpen = ({ session }: Http2Connection): boolean =>
+      clock.monotonicMs() - startMs < goAwayMsMax || session.streamCount > 0;
+    const isDrained = (): boolean => this.#calls.count === 0 && !this.#connections.values().some(isOpen);
+    await pollUntil(clock, isDrained, drainCheckMs, drainMsMax);
   }
 
   async close(): Promise<void> {

@@ -29,7 +29,7 @@ export const healthMethods: readonly GrpcMethod[] = [
         const status = service === "" ? statusOf(call) : unknownService;
         if (status !== told) call.send({ status });
         told = status;
-        await new Promise<void>((resolve) => call.clock.after(checkEveryMs, resolve));
+        await call.pause(checkEveryMs);
       }
     },
   }),

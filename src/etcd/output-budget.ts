@@ -1,5 +1,5 @@
 import type { Limits } from "../config/config.ts";
-import type { Clock, Timer } from "../env/clock.ts";
+import { type Scope, Task } from "../env/tasks/scope.ts";
 
 /** A connection, or a request to the gateway. */
 export interface Consumer {
@@ -23,15 +23,16 @@ export const callBytesMax = 256 * 1024;
  */
 export class OutputBudget {
   readonly consumers = new Set<Consumer>();
-  readonly #clock: Clock;
+  readonly #check: Task;
   readonly #tightBytes: number;
   readonly #waiting = new Set<Consumer>();
   #bytes = 0;
-  #timer: Timer | undefined;
-  #isStopped = false;
 
-  constructor(clock: Clock, { clientBytes }: Pick<Limits, "clientBytes">) {
-    this.#clock = clock;
+  constructor(scope: Scope, { clientBytes }: Pick<Limits, "clientBytes">) {
+    this.#check = new Task(scope, () => {
+      for (const consumer of this.consumers) consumer.cutOffStalled();
+      return this.#bytes === 0 ? undefined : checkEveryMs;
+    });
     this.#tightBytes = Math.floor(clientBytes / 4);
   }
 
@@ -51,7 +52,7 @@ export class OutputBudget {
   add(bytes: number): void {
     const { isTight, isFull } = this;
     this.#bytes += bytes;
-    if (bytes > 0) this.#timer ??= this.#checkLater();
+    if (bytes > 0) this.#check.start(checkEveryMs);
     else if (isTight !== this.isTight || isFull !== this.isFull)
       for (const consumer of [...this.#waiting]) {
         this.#waiting.delete(consumer);
@@ -69,19 +70,6 @@ export class OutputBudget {
   leave(consumer: Consumer): void {
     this.consumers.delete(consumer);
     this.#waiting.delete(consumer);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-  }
-
-  #checkLater(): Timer | undefined {
-    if (this.#isStopped) return undefined;
-    return this.#clock.after(checkEveryMs, () => {
-      for (const consumer of this.consumers) consumer.cutOffStalled();
-      this.#timer = this.#bytes === 0 ? undefined : this.#checkLater();
-    });
   }
 }
 

@@ -1,5 +1,6 @@
 import type { LogLevel } from "../config/config.ts";
-import type { Timer } from "../env/clock.ts";
+import { type Scope, Task } from "../env/tasks/scope.ts";
+import { Wakeup } from "../env/tasks/wakeup.ts";
 import { roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { EtcdHost, PortMonitor } from "../service/port-host.ts";
 import { forwards } from "./forward/forwarded-call.ts";
@@ -21,16 +22,19 @@ export class Readiness {
   readonly #host: EtcdHost;
   readonly #forwarding: ForwardingHealth;
   readonly #atRefusal: (() => void)[] = [];
-  readonly #waiting = new Set<() => void>();
+  readonly #scope: Scope;
+  readonly #task: Task;
+  readonly #wakeup: Wakeup;
   #hasBeenReady = false;
-  #isStopped = false;
   #healthyAtMs: number | undefined;
   #workingAtMs: number | undefined;
-  #timer: Timer | undefined;
   #told: string | undefined;
   #stopWatching: (() => void) | undefined;
 
-  constructor(host: EtcdHost) {
+  constructor(scope: Scope, host: EtcdHost) {
+    this.#scope = scope;
+    this.#task = new Task(scope, () => this.#check());
+    this.#wakeup = new Wakeup(scope);
     this.#host = host;
     this.#forwarding = new ForwardingHealth(host);
     host.monitor.forwarding = this.#forwarding;
@@ -41,9 +45,10 @@ export class Readiness {
       this.#hasBeenReady = false;
       this.#stopWatching?.();
       this.#healthyAtMs = this.#workingAtMs = this.#stopWatching = this.#told = undefined;
-      this.#checkLater(checkEveryMs);
+      this.#task.cancel();
+      this.#task.start(checkEveryMs);
     });
-    this.#checkLater(checkEveryMs);
+    this.#task.start(checkEveryMs);
   }
 
   /** Calls `run` when a member that was ready gets a `refusal`. */
@@ -57,15 +62,9 @@ export class Readiness {
     return record?.role === "fenced" ? roleRefusalOf(record).text : this.#forwarding.problem;
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-    for (const wake of this.#waiting) wake();
-  }
-
   get isReady(): boolean {
     if (this.refusal !== undefined) return false;
-    this.#hasBeenReady ||= !this.#isStopped && this.#isReadyNow();
+    this.#hasBeenReady ||= !this.#scope.isClosed && this.#isReadyNow();
     return this.#hasBeenReady;
   }
 
@@ -81,17 +80,7 @@ export class Readiness {
 
   /** Resolves with true when the member is ready, or with false if the client, the time or the server ends first. */
   async wait(signal: AbortSignal, timeoutMs?: number): Promise<boolean> {
-    if (!this.isReady && !this.#isStopped && !signal.aborted) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      const wake = (): void => resolve();
-      const timer = timeoutMs === undefined ? undefined : this.#host.env.clock.after(timeoutMs, wake);
-      this.#waiting.add(wake);
-      signal.addEventListener("abort", wake);
-      await promise;
-      signal.removeEventListener("abort", wake);
-      this.#waiting.delete(wake);
-      timer?.cancel();
-    }
+    await this.#wakeup.until(() => this.isReady, timeoutMs, signal);
     return this.#hasBeenReady && this.refusal === undefined;
   }
 
@@ -107,17 +96,15 @@ export class Readiness {
   }
 
   /** A change of the role counts at once. All else that ends forwarding is found by the timer. */
-  #check(): void {
-    this.#timer?.cancel();
-    if (this.#isStopped) return;
+  #check(): number | undefined {
     this.#forwarding.tick();
     const { refusal } = this;
     if (refusal !== undefined) this.#refuse(refusal);
-    if (!this.isReady) return this.#checkLater(checkEveryMs);
+    if (!this.isReady) return checkEveryMs;
     this.#tell("info", "ready to serve client requests");
-    this.#stopWatching ??= this.#host.services.parts.standby.atChange(() => this.#check());
-    for (const wake of this.#waiting) wake();
-    if (forwards({ host: this.#host })) this.#checkLater(forwardingCheckEveryMs);
+    this.#stopWatching ??= this.#host.services.parts.standby.atChange(() => this.#task.run());
+    this.#wakeup.wake();
+    return forwards({ host: this.#host }) ? forwardingCheckEveryMs : undefined;
   }
 
   #refuse(refusal: string): void {
@@ -134,10 +121,5 @@ export class Readiness {
   #tell(level: LogLevel, line: string): void {
     if (line !== this.#told) this.#host.log(level, line);
     this.#told = line;
-  }
-
-  #checkLater(ms: number): void {
-    this.#timer?.cancel();
-    if (!this.#isStopped) this.#timer = this.#host.env.clock.after(ms, () => this.#check());
   }
 }

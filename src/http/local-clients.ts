@@ -1,5 +1,5 @@
 import { clientEndsOf, KVClient } from "../client/kv-client.ts";
-import type { Timer } from "../env/clock.ts";
+import { Scope } from "../env/tasks/scope.ts";
 import { clientWatchesMax } from "../kv/history/watch-messages.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Exchange } from "../port/exchange.ts";
@@ -25,12 +25,12 @@ interface Kept {
 export class LocalClients {
   readonly #host: HttpHost;
   readonly #kept = new Map<string, Kept>();
-  /** The timer that closes idle clients. Undefined after `close`. */
-  #sweep: Timer | undefined;
+  readonly #scope: Scope;
 
   constructor(host: HttpHost) {
     this.#host = host;
-    this.#closeIdle();
+    this.#scope = new Scope(host.env.clock);
+    this.#scope.every(clientIdleMsMax, () => this.#closeIdle());
   }
 
   /**
@@ -53,13 +53,12 @@ export class LocalClients {
   }
 
   close(): void {
-    this.#sweep?.cancel();
-    this.#sweep = undefined;
+    this.#scope.close();
     for (const name of this.#kept.keys()) this.#close(name);
   }
 
   #open(name: string, access: Access, remote: string): Kept {
-    if (this.#sweep === undefined) throw busy("this server is stopping");
+    if (this.#scope.isClosed) throw busy("this server is stopping");
     if (this.#kept.size >= clientsMax) this.#makeRoom();
     const { clock } = this.#host.env;
     const env = {
@@ -94,6 +93,5 @@ export class LocalClients {
     const { clock } = this.#host.env;
     for (const [name, { requests, usedAtMs }] of this.#kept)
       if (requests === 0 && clock.monotonicMs() - usedAtMs >= clientIdleMsMax) this.#close(name);
-    this.#sweep = clock.after(clientIdleMsMax, () => this.#closeIdle());
   }
 }

@@ -1,3 +1,4 @@
+import { withTimeout } from "../env/tasks/waits.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Credential } from "../kv/users/user-messages.ts";
 import type { Exchange } from "../port/exchange.ts";
@@ -78,7 +79,6 @@ export class RequestGuard {
     // limit, so they still work during a flood of password logins.
     const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
     const { promise, resolve, reject } = Promise.withResolvers<Admitted>();
-    const timer = this.#host.env.clock.after(callMsMax, () => reject(busy("the login takes too long")));
     this.#host.services.logIn(
       credential,
       { remote: socket.remote, certificateName: socket.certificate?.loginName },
@@ -88,12 +88,9 @@ export class RequestGuard {
         else reject(new HttpError(503, verdict.status, verdict.text, "not-done"));
       },
     );
-    try {
-      return await promise;
-    } finally {
-      timer.cancel();
-      release();
-    }
+    const admitted = await withTimeout(this.#host.env.clock, callMsMax, promise).finally(release);
+    if (admitted === undefined) throw busy("the login takes too long");
+    return admitted;
   }
 
   /**

@@ -1,7 +1,9 @@
-import type { Clock, Timer } from "../env/clock.ts";
+import type { Clock } from "../env/clock.ts";
 import { problemOfTrust, type ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
 import type { Acceptor, Socket, SocketHandler } from "../env/net/net.ts";
+import { Scope } from "../env/tasks/scope.ts";
+import { withTimeout } from "../env/tasks/waits.ts";
 import { placeOf } from "../lib/address.ts";
 import type { ListenUrl } from "../lib/listen-url.ts";
 import { Account, type Ledger } from "../rpc/memory/ledger.ts";
@@ -73,8 +75,8 @@ export class HttpListener implements StreamOwner, BudgetedPort {
    */
   #collections = 0;
   #isClosing = false;
-  #allGone: (() => void) | undefined;
-  #sweep: Timer | undefined;
+  readonly #allGone = Promise.withResolvers<void>();
+  readonly #scope: Scope;
 
   constructor(options: HttpListenerOptions) {
     const { env, bytesMax, share, log } = options;
@@ -96,7 +98,8 @@ export class HttpListener implements StreamOwner, BudgetedPort {
     }
     share.join?.(this);
     options.tls?.onChange(() => this.#closeUntrusted());
-    this.#closeOverdue();
+    this.#scope = new Scope(env.clock);
+    this.#scope.every(sweepEveryMs, () => this.#closeOverdue());
   }
 
   get port(): number {
@@ -145,19 +148,15 @@ export class HttpListener implements StreamOwner, BudgetedPort {
   /** Open connections get `stopMsMax` to finish their responses, and are then terminated. Resolves when none is open. */
   async close(): Promise<void> {
     this.stopAccepting();
-    this.#sweep?.cancel();
+    this.#scope.close();
     if (this.#streams.size === 0) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = this.clock.after(stopMsMax, resolve);
-    this.#allGone = resolve;
-    await promise;
-    timer.cancel();
+    await withTimeout(this.clock, stopMsMax, this.#allGone.promise);
     for (const stream of this.#streams) stream.terminate();
   }
 
   gone(stream: SocketStream, problem: string | undefined): void {
     this.#streams.delete(stream);
-    if (this.#streams.size === 0) this.#allGone?.();
+    if (this.#streams.size === 0 && this.#scope.isClosed) this.#allGone.resolve();
     if (problem !== undefined)
       this.#warnings.tell(`Closed the HTTP connection from ${stream.socket.remote}: ${problem}`, problem);
   }
@@ -299,6 +298,5 @@ export class HttpListener implements StreamOwner, BudgetedPort {
     }
     for (const log of [this.#warnings, this.#bugs]) log.check();
     if (this.#collections-- > 0) this.#options.env.collect?.();
-    this.#sweep = this.clock.after(sweepEveryMs, () => this.#closeOverdue());
   }
 }

@@ -1,3 +1,5 @@
+import { Scope } from "../env/tasks/scope.ts";
+
 /** Work that a member does unasked. */
 export interface BackgroundJob {
   /** Called several times a second. */
@@ -6,24 +8,24 @@ export interface BackgroundJob {
   stop?(): void;
 }
 
-/** The jobs of one member. They are called in the order in which they were added. */
-export class BackgroundJobs implements BackgroundJob {
+/** The scope of one node, with its jobs. They are called in the order in which they were added. */
+export class BackgroundJobs extends Scope {
   readonly #jobs: BackgroundJob[] = [];
 
   add<Job extends BackgroundJob>(job: Job): Job {
+    this.assertOpen();
     this.#jobs.push(job);
+    this.onClose(() => job.stop?.());
     return job;
   }
 
   tick(): void {
-    for (const job of this.#jobs) job.tick?.();
+    this.assertOpen();
+    // A job may stop the node.
+    for (const job of this.#jobs) if (!this.isClosed) job.tick?.();
   }
 
   lostLeadership(): void {
     for (const job of this.#jobs) job.lostLeadership?.();
-  }
-
-  stop(): void {
-    for (const job of this.#jobs) job.stop?.();
   }
 }

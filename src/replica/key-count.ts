@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../env/clock.ts";
+import type { Scope } from "../env/tasks/scope.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ColdRead } from "../lib/cold-read.ts";
@@ -16,22 +16,20 @@ const restFactor = 4;
  * background, so its number may be old, and beside writes it belongs to no single revision.
  */
 export class KeyCount {
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #machine: StateMachine;
   #last: { readonly count: number; readonly revision: number } | undefined;
   #running: { count: number; next: Bytes; readonly revision: number; readonly beganMs: number } | undefined;
   #restUntilMs = 0;
-  #timer: Timer | undefined;
-  #isStopped = false;
 
-  constructor(clock: Clock, machine: StateMachine) {
-    this.#clock = clock;
+  constructor(scope: Scope, machine: StateMachine) {
+    this.#scope = scope;
     this.#machine = machine;
   }
 
   /** Returns the last complete count, or undefined before the first one. Begins a new one if keys have changed. */
   ask(): number | undefined {
-    const [{ revision }, nowMs] = [this.#machine, this.#clock.monotonicMs()];
+    const [{ revision }, nowMs] = [this.#machine, this.#scope.clock.monotonicMs()];
     if (this.#running === undefined && revision !== this.#last?.revision && nowMs >= this.#restUntilMs) {
       this.#running = { count: 0, next: emptyBytes, revision, beganMs: nowMs };
       this.#continue();
@@ -39,21 +37,16 @@ export class KeyCount {
     return this.#last?.count;
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-  }
-
   readonly #continue = (): void => {
     const [machine, running] = [this.#machine, this.#running!];
-    if (this.#isStopped) return;
+    if (this.#scope.isClosed) return;
     try {
       const slice = machine.withoutBlocking((start) => machine.countKeys(start, sliceKeys), running.next);
       if (slice instanceof ColdRead) return slice.whenFetched(this.#continue);
       running.count += slice.count;
       if (slice.next !== undefined) {
         running.next = slice.next;
-        this.#timer = this.#clock.after(pauseMs, this.#continue);
+        this.#scope.after(pauseMs, this.#continue);
         return;
       }
       this.#last = running;
@@ -61,7 +54,7 @@ export class KeyCount {
       // Requests report a damaged file. The number stays as it was.
       if (!(error instanceof KvraftError)) throw error;
     }
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#scope.clock.monotonicMs();
     if (running.next.length > 0) this.#restUntilMs = nowMs + restFactor * (nowMs - running.beganMs);
     this.#running = undefined;
   };

@@ -1,6 +1,7 @@
 import { defaultScrubEveryMs, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
+import { pollUntil } from "../env/tasks/waits.ts";
 import { type FeatureLevel, permitLevel } from "../kv/feature-level.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
@@ -129,8 +130,8 @@ export interface ReplicaOptions {
  */
 export class Replica {
   readonly identity: Identity;
-  /** Stopping them stops the replica. The store's worker continues to merge. */
-  readonly jobs = new BackgroundJobs();
+  /** Closing this scope stops the replica. The store's worker continues to merge. */
+  readonly jobs: BackgroundJobs;
   readonly store: Store;
   readonly log: Persister;
   readonly machine: StateMachine;
@@ -162,7 +163,8 @@ export class Replica {
    */
   constructor(options: ReplicaOptions) {
     const { env, config, identity, folder } = options;
-    const { jobs } = this;
+    const jobs = new BackgroundJobs(env.clock);
+    this.jobs = jobs;
     this.#options = options;
     this.identity = identity;
     this.retiredLogs = new RetiredLogs(env, config);
@@ -201,10 +203,10 @@ export class Replica {
       jobs.add({ tick: () => this.#reportFullLog() });
       jobs.add(new ExpirySweep({ clock: env.clock, machine, driver, time, quota }));
       this.history = jobs.add(this.#makeHistory());
-      this.keyCount = jobs.add(new KeyCount(env.clock, this.machine));
+      this.keyCount = new KeyCount(jobs, this.machine);
       this.scrub = jobs.add(
         new Scrub({
-          clock: env.clock,
+          scope: jobs,
           everyMs: config.scrubEveryMs ?? defaultScrubEveryMs,
           phase: Number.parseInt(identity.nodeId.slice(-2), 16) / 256,
           files: () => [folder.scrub(), ...this.log.scrubs(env.disk, identity), ...this.store.scrubs(env)],
@@ -215,13 +217,13 @@ export class Replica {
       this.freshness = jobs.add(this.#makeFreshness());
       this.#snapshotFetch = jobs.add(this.#makeSnapshotFetch());
       this.#corruptionCheck = this.#makeCorruptionCheck();
-      this.addresses = jobs.add(this.#makeAddresses());
+      this.addresses = this.#makeAddresses();
       this.peers = this.#makePeers();
       this.delays = jobs.add(new RecentDelays(env.clock, this, (line) => options.log("warn", line)));
       this.raft.reportArrived(identity.nodeId);
       if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
     } catch (error) {
-      jobs.stop();
+      jobs.close();
       void (this as Partial<Replica>).peers?.close();
       this.store.close();
       throw error;
@@ -310,11 +312,9 @@ export class Replica {
    * another node leads, or when the time is up. Resolves at once if no transfer is possible.
    */
   async handOver(): Promise<void> {
-    const { clock } = this.#options.env;
-    const untilMs = clock.monotonicMs() + Math.max(transferMsMax, transferWrites * this.writeMs);
-    if (!this.driver.transferLeadership()) return;
-    while (clock.monotonicMs() < untilMs && (this.raft.isLeader || this.raft.leader === undefined))
-      await new Promise<void>((resolve) => clock.after(1, resolve));
+    const msMax = Math.max(transferMsMax, transferWrites * this.writeMs);
+    const hasSuccessor = (): boolean => !this.raft.isLeader && this.raft.leader !== undefined;
+    if (this.driver.transferLeadership()) await pollUntil(this.jobs.clock, hasSuccessor, 1, msMax);
   }
 
   /**
@@ -534,6 +534,7 @@ export class Replica {
     const { env, config, folder, log, failed, accepted } = this.#options;
     folder.failed = (error) => failed(new KvraftError("IO_ERROR", messageOf(error)));
     return new MemberBoots({
+      scope: this.jobs,
       clock: env.clock,
       nodeId: this.identity.nodeId,
       dataDir: config.dataDir,
@@ -588,7 +589,7 @@ export class Replica {
 
   #makeSnapshotFetch(): SnapshotFetch {
     return new SnapshotFetch({
-      clock: this.#options.env.clock,
+      scope: this.jobs,
       store: this.store,
       driver: this.driver,
       call: (from, method, write, timeoutMs) => this.peers.call(from, method, write, timeoutMs),
@@ -623,6 +624,7 @@ export class Replica {
     const { env, config } = this.#options;
     const { clusterId, nodeId } = this.identity;
     return new MemberAddresses({
+      scope: this.jobs,
       env,
       clusterId,
       nodeId,
@@ -700,12 +702,12 @@ export class Replica {
   #wasRemoved(why: string): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
-    const { env, config, failed, log } = this.#options;
+    const { config, failed, log } = this.#options;
     if (config.etcd?.dialect) log("warn", etcdLines.removed);
     const error = new LostFolder({
       problem: `Node ${this.identity.nodeId} was removed from the cluster ${this.identity.clusterId} (${why}): it stops`,
       advice: joined("To use this server again, ", advice.joinAgain(config.dataDir)),
     });
-    env.clock.after(removedLingerMs, () => failed(error));
+    this.jobs.after(removedLingerMs, () => failed(error));
   }
 }

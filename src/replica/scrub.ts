@@ -1,6 +1,6 @@
 import type { LogLevel } from "../config/config.ts";
-import type { Clock, Timer } from "../env/clock.ts";
 import { codeOf } from "../env/error-code.ts";
+import type { Scope } from "../env/tasks/scope.ts";
 import { ColdRead } from "../lib/cold-read.ts";
 import { UnreadableFile } from "../lib/damage.ts";
 import { explanationOf, KvraftError, withoutAdvice } from "../lib/error.ts";
@@ -8,7 +8,7 @@ import type { ExaminationProgress } from "../lib/examination.ts";
 import type { FileScrub } from "../lib/file-scrub.ts";
 
 export interface ScrubOptions {
-  readonly clock: Clock;
+  readonly scope: Scope;
   /** The time from the end of one pass to the next. 0 means that only a person starts one. */
   readonly everyMs: number;
   /** From 0 to 1. It spreads the first passes of the members. */
@@ -43,19 +43,18 @@ export class Scrub {
   damage: KvraftError | undefined;
   readonly #options: ScrubOptions;
   #pass: Pass | undefined;
-  #timer: Timer | undefined;
   #endedMs: number;
   #dueMs: number;
 
   constructor(options: ScrubOptions) {
     this.#options = options;
-    this.#endedMs = options.clock.monotonicMs();
+    this.#endedMs = options.scope.clock.monotonicMs();
     this.#dueMs = this.#endedMs + (Math.min(options.everyMs, firstMsMax) * (1 + options.phase)) / 2;
   }
 
   /** The time since the end of the last complete pass, or else since the start of the node. */
   get ageMs(): number {
-    return this.#options.clock.monotonicMs() - this.#endedMs;
+    return this.#options.scope.clock.monotonicMs() - this.#endedMs;
   }
 
   /** Undefined between passes. */
@@ -66,8 +65,9 @@ export class Scrub {
 
   /** Called several times a second. */
   tick(): void {
-    const { clock, everyMs } = this.#options;
-    if (everyMs > 0 && this.#pass === undefined && clock.monotonicMs() >= this.#dueMs) this.begin("due");
+    const { scope, everyMs } = this.#options;
+    if (everyMs > 0 && this.#pass === undefined && scope.clock.monotonicMs() >= this.#dueMs)
+      this.begin("due");
   }
 
   /** Begins a pass. One that is under way is dropped, because its first files may have been damaged since. */
@@ -80,13 +80,12 @@ export class Scrub {
   }
 
   stop(): void {
-    this.#timer?.cancel();
     this.#pass?.files.at(-1)?.steps.return();
     this.#pass = undefined;
   }
 
   #later(pass: Pass): void {
-    if (pass === this.#pass) this.#timer = this.#options.clock.after(pass.pauseMs, () => this.#step(pass));
+    if (pass === this.#pass) this.#options.scope.after(pass.pauseMs, () => this.#step(pass));
   }
 
   #step(pass: Pass): void {
@@ -111,10 +110,10 @@ export class Scrub {
   }
 
   #failed(pass: Pass, error: KvraftError): void {
-    const { clock, log, damaged } = this.#options;
+    const { scope, log, damaged } = this.#options;
     if (error.code === "IO_ERROR" && !(error instanceof UnreadableFile) && codeOf(error.cause) !== "EIO") {
       log("warn", `The scrub cannot go on, and begins anew in a minute: ${error.message}`);
-      this.#dueMs = clock.monotonicMs() + retryMs;
+      this.#dueMs = scope.clock.monotonicMs() + retryMs;
       return this.stop();
     }
     const damage = new KvraftError(
@@ -129,11 +128,11 @@ export class Scrub {
   }
 
   #end({ damage, total }: Pass): void {
-    const { clock, everyMs, log } = this.#options;
+    const { scope, everyMs, log } = this.#options;
     this.#pass = undefined;
     this.damage = damage;
     this.passes++;
-    this.#endedMs = clock.monotonicMs();
+    this.#endedMs = scope.clock.monotonicMs();
     this.#dueMs = this.#endedMs + everyMs;
     if (damage === undefined) log("info", `the scrub has checked ${total} bytes, and found no damage`);
   }

@@ -1,4 +1,6 @@
-import type { Clock } from "../env/clock.ts";
+import { Backoff } from "../env/tasks/backoff.ts";
+import type { Scope } from "../env/tasks/scope.ts";
+import { Wakeup } from "../env/tasks/wakeup.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { allowFilesOf, askAheadLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
@@ -23,7 +25,7 @@ import type { Driver } from "./driver.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "./replica-limits.ts";
 
 export interface SnapshotFetchOptions {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly store: Store;
   readonly driver: Driver;
   readonly call: (
@@ -78,8 +80,9 @@ const progressEveryMs = 5_000;
 export class SnapshotFetch {
   readonly #options: SnapshotFetchOptions;
   #transfer: Transfer | undefined;
-  /** Backoff after failed transfers: the sender, its number of consecutive failures, and the earliest time for a retry. */
-  #failed = { from: "", count: 0, untilMs: 0 };
+  readonly #backoff = new Backoff(pauseMsMin, pauseMsMax);
+  /** The sender of the last transfer that has failed. */
+  #failedFrom: NodeId | undefined;
 
   constructor(options: SnapshotFetchOptions) {
     this.#options = options;
@@ -95,7 +98,8 @@ export class SnapshotFetch {
    */
   offered(from: NodeId): void {
     if (this.#transfer !== undefined) return this.#transfer.replaceBy(from);
-    const isPausing = this.#failed.from === from && this.#options.clock.monotonicMs() < this.#failed.untilMs;
+    const isPausing =
+      this.#failedFrom === from && this.#options.scope.clock.monotonicMs() < this.#backoff.untilMs;
     if (!isPausing) void this.#run(new Transfer(this.#options, from), from);
   }
 
@@ -108,8 +112,8 @@ export class SnapshotFetch {
     this.#transfer = transfer;
     try {
       const why = await transfer.run();
-      if (why === undefined) this.#failed = { from: "", count: 0, untilMs: 0 };
-      else if (!transfer.isStopped) this.#noteFailure(from, why);
+      if (why === undefined) this.#failedFrom = undefined;
+      else if (!this.#options.scope.isClosed) this.#noteFailure(from, why);
     } catch (error) {
       // A KvraftError means that the store has failed. The store reports its own failures, so a log line is enough here.
       if (!(error instanceof KvraftError)) throw error;
@@ -120,10 +124,10 @@ export class SnapshotFetch {
   }
 
   #noteFailure(from: NodeId, why: string): void {
-    const { clock, log } = this.#options;
-    const count = this.#failed.from === from ? this.#failed.count + 1 : 1;
-    const pauseMs = Math.min(pauseMsMax, pauseMsMin * 2 ** (count - 1));
-    this.#failed = { from, count, untilMs: clock.monotonicMs() + pauseMs };
+    const { scope, log } = this.#options;
+    if (this.#failedFrom !== from) this.#backoff.reset();
+    this.#failedFrom = from;
+    this.#backoff.pause(scope.clock.monotonicMs());
     log(`Could not fetch the state from ${from}: ${why}; the next offer starts a new transfer`);
   }
 }
@@ -131,7 +135,7 @@ export class SnapshotFetch {
 const replacedText = "its source does not answer, and another node offers it";
 
 class Transfer {
-  isStopped = false;
+  readonly #scope: Scope;
   readonly #options: SnapshotFetchOptions;
   readonly #from: NodeId;
   #install: Install | undefined;
@@ -141,8 +145,7 @@ class Transfer {
   /** The requests under way, from that for the next piece on. */
   #ahead: Promise<CallResult>[] = [];
   #loggedAtMs: number;
-  /** Wakes the pending `#waitUntil`, so that it checks its condition again. */
-  #wake: () => void = () => {};
+  readonly #wakeup: Wakeup;
   #isInstalled = false;
   /**
    * When this node began to wait for the sender's next reply, in monotonic ms. A retry does not change this time. Undefined
@@ -164,13 +167,13 @@ class Transfer {
   constructor(options: SnapshotFetchOptions, from: NodeId) {
     this.#options = options;
     this.#from = from;
-    this.#loggedAtMs = options.clock.monotonicMs();
+    this.#scope = options.scope;
+    this.#wakeup = new Wakeup(options.scope);
+    this.#loggedAtMs = options.scope.clock.monotonicMs();
   }
 
   stop(): void {
-    this.isStopped = true;
     if (this.#install?.isFinishing === false) this.#install.abandon();
-    this.#wake();
   }
 
   /**
@@ -178,7 +181,7 @@ class Transfer {
    * node and has stopped answering, aborts the fetch. The next offer can then start a new fetch.
    */
   replaceBy(from: NodeId): void {
-    const { clock, silentMs } = this.#options;
+    const [{ clock }, { silentMs }] = [this.#scope, this.#options];
     if (from === this.#from || this.#isReplaced || this.#askedAtMs === undefined) return;
     const waitedMs = clock.monotonicMs() - this.#askedAtMs;
     // Compute how long to wait for the current sender. It may be slow rather than dead, so wait `slowPieces` times as long
@@ -206,7 +209,7 @@ class Transfer {
       tooOld(problem);
       return problem.message;
     }
-    if (this.isStopped || head.index <= driver.applied.index) return undefined;
+    if (this.#scope.isClosed || head.index <= driver.applied.index) return undefined;
     log(`Fetching the state after entry ${head.index}, about ${head.bytes} bytes, from ${this.#from}`);
     allowFilesOf(head.level, store);
     this.#install = store.beginInstall({
@@ -218,13 +221,13 @@ class Transfer {
       const why = await this.#receive(head);
       return why ?? (await this.#finish(head));
     } finally {
-      if (!this.isStopped && !this.#install.isFinishing) this.#install.abandon();
+      if (!this.#scope.isClosed && !this.#install.isFinishing) this.#install.abandon();
     }
   }
 
   /** Receives all pieces of the snapshot. Resolves with undefined on success, or with the reason for the failure. */
   async #receive(head: SnapshotHead): Promise<string | undefined> {
-    const { clock } = this.#options;
+    const { clock } = this.#scope;
     for (let number = 0, window = 1; ; number++) {
       const startMs = clock.monotonicMs();
       const piece = await this.#piece(head.token, number, window);
@@ -271,7 +274,7 @@ class Transfer {
    * to `snapshotIdleMsMax`. Later retries are useless: the sender closes a snapshot that nobody has read for that long.
    */
   async #piece(token: number, number: number, window: number): Promise<SnapshotPiece | string> {
-    const { clock } = this.#options;
+    const { clock } = this.#scope;
     const untilMs = clock.monotonicMs() + snapshotIdleMsMax;
     for (let wanted = window; ; wanted = 1) {
       while (this.#ahead.length < wanted) {
@@ -288,8 +291,8 @@ class Transfer {
       // The sender refuses the later requests if it never got this one.
       this.#ahead = [];
       if (this.#isReplaced) return replacedText;
-      if (this.isStopped || clock.monotonicMs() > untilMs) return "its source cannot be reached";
-      await new Promise<void>((resolve) => clock.after(retryMs, resolve));
+      if (clock.monotonicMs() > untilMs || !(await this.#scope.sleep(retryMs)))
+        return "its source cannot be reached";
       if (this.#isReplaced) return replacedText;
     }
   }
@@ -304,7 +307,7 @@ class Transfer {
 
   /** Waits for a reply, unless `replaceBy` gives it up, and notes how long the sender took. */
   async #replyTo(request: Promise<CallResult>): Promise<CallResult> {
-    const { clock } = this.#options;
+    const { clock } = this.#scope;
     this.#askedAtMs ??= clock.monotonicMs();
     const result = await new Promise<CallResult>((resolve, reject) => {
       this.#giveUp = resolve;
@@ -318,35 +321,32 @@ class Transfer {
   }
 
   #whyEnded(): string | undefined {
-    return this.isStopped ? "this node is stopping" : this.#refusal?.message;
+    return this.#scope.isClosed ? "this node is stopping" : this.#refusal?.message;
   }
 
   #consumed(bytes: number): void {
     this.#waitingBytes -= bytes;
-    this.#wake();
+    this.#wakeup.wake();
   }
 
   #installed(): void {
     this.#isInstalled = true;
     this.#options.installed();
-    this.#wake();
+    this.#wakeup.wake();
   }
 
   #refused(error: KvraftError): void {
     this.#refusal = error;
     this.#options.driver.abandonInstall();
-    this.#wake();
+    this.#wakeup.wake();
   }
 
-  async #waitUntil(isSo: () => boolean): Promise<void> {
-    while (!isSo() && !this.isStopped && this.#refusal === undefined)
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
+  #waitUntil(isSo: () => boolean): Promise<boolean> {
+    return this.#wakeup.until(() => isSo() || this.#refusal !== undefined);
   }
 
   #logProgress(head: SnapshotHead): void {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#scope.clock.monotonicMs();
     if (nowMs - this.#loggedAtMs < progressEveryMs) return;
     this.#loggedAtMs = nowMs;
     const percent = Math.min(99, Math.floor((100 * this.#receivedBytes) / Math.max(1, head.bytes)));

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import { newPromise } from "../env/new-promise.ts";
+import { Backoff } from "../env/tasks/backoff.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/codec.ts";
@@ -110,7 +111,7 @@ export class ClientEnd {
   #check: Timer | undefined = undefined;
   /** "resting": nothing was sent between two checks, and `#check` is a long timer. */
   #use: "used" | "unused" | "resting" = "unused";
-  #backOffMs = backOffMinMs;
+  readonly #backoff = new Backoff(backOffMinMs, backOffMaxMs);
   #connectedAt = 0;
   #servers = "";
   /** When the server last sent the addresses of the cluster's members (`servers`), in ms on the monotonic clock. */
@@ -425,7 +426,7 @@ export class ClientEnd {
     const tookMs = this.#env.clock.monotonicMs() - this.#dialledAtMs;
     // If the dial got no answer for `backOffMaxMs` or longer, that wait has already served as a backoff.
     // So use the shortest backoff for the next dial: the network may recover at any moment.
-    if (outcome.kind === "silence" && tookMs >= backOffMaxMs) this.#backOffMs = backOffMinMs;
+    if (outcome.kind === "silence" && tookMs >= backOffMaxMs) this.#backoff.reset();
     this.#dialLater();
   }
 
@@ -535,7 +536,7 @@ export class ClientEnd {
     const now = this.#env.clock.monotonicMs();
     // Reset the backoff only if the connection lasted a while. Otherwise a peer that accepts connections and closes them
     // at once would be redialled in a tight loop.
-    if (now - this.#connectedAt >= stableMs) this.#backOffMs = backOffMinMs;
+    if (now - this.#connectedAt >= stableMs) this.#backoff.reset();
     this.#tellLost(connection, closing.text);
     if (closing.cause === "closed" || now - this.#redialledAtOnceAt < backOffMaxMs) this.#dialLater();
     else this.#dialAtOnce(now);
@@ -557,8 +558,8 @@ export class ClientEnd {
     // Without the option `keepConnected` (`chance` is then undefined), redial in only one case: calls are waiting on a
     // connection that is still open but no longer answers.
     if (chance === undefined && (this.#connection === undefined || this.#calls.size === 0)) return;
-    const ms = chance?.int(Math.ceil(this.#backOffMs / 2), this.#backOffMs) ?? this.#backOffMs;
-    this.#backOffMs = Math.min(this.#backOffMs * 2, backOffMaxMs);
+    const mostMs = this.#backoff.next();
+    const ms = chance?.int(Math.ceil(mostMs / 2), mostMs) ?? mostMs;
     this.#redial?.cancel();
     this.#redial = this.#env.clock.after(ms, () => this.#dial(this.#connectTimeoutMs));
   }

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../env/clock.ts";
+import { type Scope, Task } from "../env/tasks/scope.ts";
 import type { Connection } from "./connection.ts";
 import { SilenceDetector } from "./silence.ts";
 import { keepAliveEveryMs, keepAliveMissesMax } from "./wire-limits.ts";
@@ -8,37 +8,27 @@ import { keepAliveEveryMs, keepAliveMissesMax } from "./wire-limits.ts";
  * that lost power or network would stay open for ever. A connection that answers the pings may stay idle without limit.
  */
 export class KeepAlive<Context> {
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #silences = new Map<Connection<Context>, SilenceDetector>();
-  #timer: Timer | undefined;
+  readonly #checks: Task;
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  constructor(scope: Scope) {
+    this.#scope = scope;
+    this.#checks = new Task(scope, () => {
+      for (const [connection, silence] of [...this.#silences]) check(connection, silence);
+      return keepAliveEveryMs;
+    });
   }
 
   add(connection: Connection<Context>): void {
-    this.#silences.set(connection, new SilenceDetector(this.#clock, keepAliveEveryMs));
-    this.#checkLater();
+    this.#silences.set(connection, new SilenceDetector(this.#scope.clock, keepAliveEveryMs));
+    this.#checks.start(keepAliveEveryMs);
   }
 
   /** Stops the pings to a connection. Does nothing when the connection was not added. */
   remove(connection: Connection<Context>): void {
     this.#silences.delete(connection);
-    if (this.#silences.size === 0) this.stop();
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
-  }
-
-  #checkLater(): void {
-    if (this.#timer !== undefined || this.#silences.size === 0) return;
-    this.#timer = this.#clock.after(keepAliveEveryMs, () => {
-      this.#timer = undefined;
-      for (const [connection, silence] of [...this.#silences]) check(connection, silence);
-      this.#checkLater();
-    });
+    if (this.#silences.size === 0) this.#checks.cancel();
   }
 }
 

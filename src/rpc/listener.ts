@@ -1,6 +1,7 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import { beginsTls } from "../env/crypto/tls.ts";
 import type { Acceptor, Net, Socket, SocketHandler } from "../env/net/net.ts";
+import { Scope, Task } from "../env/tasks/scope.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
@@ -135,13 +136,13 @@ export class Listener<Context = unknown> {
   readonly #memberAccount: Account;
   readonly #clientTurns: ReadTurns | undefined;
   readonly #peerTurns: ReadTurns | undefined;
-  #sweep: Timer | undefined;
+  readonly #scope: Scope;
   /**
    * The number of garbage collections that the listener still has to trigger. After connections have freed a lot of memory,
    * it triggers a few collections, with a pause before each.
    */
   #collections = 0;
-  #collection: Timer | undefined = undefined;
+  readonly #collection: Task;
   /**
    * The connection limits that were reached and already logged, so that they are not logged again. A limit leaves this set
    * when the number of connections falls below half of that limit.
@@ -165,7 +166,12 @@ export class Listener<Context = unknown> {
     this.#owner = owner;
     this.#guard = new PortGuard(options.security ?? {});
     this.#lines = new RateLimitedLog(env.clock, (line) => owner.log(line));
-    this.#keepAlive = new KeepAlive(env.clock);
+    this.#scope = new Scope(env.clock);
+    this.#keepAlive = new KeepAlive(this.#scope);
+    this.#collection = new Task(this.#scope, () => {
+      options.collect?.();
+      return --this.#collections > 0 ? collectAfterMs : undefined;
+    });
     const { clientTurn, peerTurn } = options;
     this.#clientTurns = clientTurn && new ReadTurns(env.clock, clientTurn);
     this.#peerTurns = peerTurn && new ReadTurns(env.clock, peerTurn);
@@ -180,7 +186,7 @@ export class Listener<Context = unknown> {
     const { host, port = 0 } = options;
     this.#acceptor =
       host === undefined ? undefined : env.net.listen(host, port, (socket) => this.accept(socket));
-    this.#sweepLater();
+    this.#scope.every(frameProgressMs, () => this.#sweep());
   }
 
   get port(): number {
@@ -222,9 +228,7 @@ export class Listener<Context = unknown> {
     if (this.#closing === undefined) {
       this.#closing = Promise.withResolvers<void>();
       this.#acceptor?.close();
-      this.#keepAlive.stop();
-      this.#sweep?.cancel();
-      this.#collection?.cancel();
+      this.#scope.close();
       for (const connection of this.#connections.keys()) connection.close("the node is stopping");
       this.#maybeClosed();
     }
@@ -387,24 +391,13 @@ export class Listener<Context = unknown> {
 
   #collectSoon(): void {
     this.#collections = collections;
-    if (this.#collection === undefined && this.#closing === undefined) this.#collectLater();
+    this.#collection.start(collectAfterMs);
   }
 
-  #collectLater(): void {
-    this.#collection = this.#env.clock.after(collectAfterMs, () => {
-      this.#collection = undefined;
-      this.#options.collect?.();
-      if (--this.#collections > 0) this.#collectLater();
-    });
-  }
-
-  #sweepLater(): void {
-    this.#sweep = this.#env.clock.after(frameProgressMs, () => {
-      this.#sweepLater();
-      this.#lines.check();
-      for (const [connection, helloTimer] of [...this.#connections])
-        if (helloTimer === undefined) connection.checkProgress(frameProgressBytesMin);
-    });
+  #sweep(): void {
+    this.#lines.check();
+    for (const [connection, helloTimer] of [...this.#connections])
+      if (helloTimer === undefined) connection.checkProgress(frameProgressBytesMin);
   }
 
   /**

@@ -2,11 +2,12 @@ import packageJson from "kvraft/package.json" with { type: "json" };
 import type { Limits, LogLevel, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
 import { readResetMark } from "../directory/reset-mark.ts";
-import type { Timer } from "../env/clock.ts";
 import { appendTo } from "../env/disk/appended-file.ts";
 import type { Env } from "../env/env.ts";
 import { Prng } from "../env/prng.ts";
 import { realEnv } from "../env/real-env.ts";
+import { Scope } from "../env/tasks/scope.ts";
+import { pollUntil, withTimeout } from "../env/tasks/waits.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { supportedLevel } from "../kv/feature-level.ts";
 import type { Address } from "../lib/address.ts";
@@ -83,8 +84,9 @@ export class KVServer {
   readonly #otherPortsClosed: Promise<void>[] = [];
   readonly #drains: (() => Promise<void>)[] = [];
   readonly #audit: AuditLog | undefined;
+  /** The work that outlasts a node. It ends when the server disconnects. */
+  readonly #scope: Scope;
   #isStopping = false;
-  #folderWatch: Timer | undefined;
 
   /** @internal */
   static start(config: ServerConfig, options: KVServerOptions): KVServer {
@@ -113,6 +115,7 @@ export class KVServer {
     this.#config = { ...config, limits: { ...config.limits }, history: { ...config.history } };
     this.#level = level;
     this.#env = env;
+    this.#scope = new Scope(env.clock);
     this.#log = log;
     this.#lifecycle = new NodeLifecycle({
       env,
@@ -154,7 +157,7 @@ export class KVServer {
     try {
       this.#lifecycle.begin();
       this.#ports.checkPeerPort();
-      this.#watchFolder();
+      this.#scope.every(watchFolderEveryMs, () => this.#watchFolder());
       const { version } = packageJson;
       this.monitor = new Monitor({
         env,
@@ -167,7 +170,7 @@ export class KVServer {
         revocationListEnds: () => security.revocationListEnds(),
         certificates: () => security.expiries(),
       });
-      security.start({
+      security.start(this.#scope, {
         members: () => this.#node?.replica.members.inForce.list ?? [],
         each: (role, visit) => this.#ports.each(role, visit),
       });
@@ -212,7 +215,8 @@ export class KVServer {
         this.#node?.stop();
         // The flush blocks the event loop. Disconnect first, so that no client waits for the disk of this server.
         await this.#disconnect();
-        await this.#writesEnded();
+        // A write that outlasts the lock of the folder could overwrite one of the next server there.
+        await pollUntil(this.#env.clock, () => !this.#lifecycle.isWriting, 1, lastWritesMsMax);
         await this.#end(this.#closeStore());
       }
     }
@@ -293,22 +297,18 @@ export class KVServer {
     }
   }
 
-  /** Periodically measures the free disk space, and looks whether the data folder was removed or replaced. */
+  /** Measures the free disk space, and looks whether the data folder was removed or replaced. */
   #watchFolder(): void {
-    this.#folderWatch = this.#env.clock.after(watchFolderEveryMs, () => {
-      this.monitor.measureDisk();
-      const gone = this.#lifecycle.whyGone;
-      this.#watchFolder();
-      if (gone !== undefined) this.#lifecycle.fail(gone);
-    });
+    this.monitor.measureDisk();
+    const gone = this.#lifecycle.whyGone;
+    if (gone !== undefined) this.#lifecycle.fail(gone);
   }
 
   /** Ends all that a failed start has begun. The caller gets no server, so nobody else could stop it. */
   #abandon(): void {
     this.#isStopping = true;
     this.#router.ignoresFrames = true;
-    this.#folderWatch?.cancel();
-    this.security.stop();
+    this.#scope.close();
     this.#lifecycle.stop();
     this.#node?.abandon();
     void this.#ports.close();
@@ -355,22 +355,10 @@ export class KVServer {
 
   /** Sends the last replies, and closes all ports. Resolves soon, even if a native connection is still closing. */
   async #disconnect(): Promise<void> {
-    this.#folderWatch?.cancel();
-    this.security.stop();
-    const late = Promise.withResolvers<void>();
-    const timer = this.#env.clock.after(disconnectMsMax, late.resolve);
-    await Promise.race([this.#closeConnections(), late.promise]);
-    timer.cancel();
+    this.#scope.close();
+    await withTimeout(this.#env.clock, disconnectMsMax, this.#closeConnections());
     this.#portsClosed.resolve();
     await Promise.all(this.#otherPortsClosed);
-  }
-
-  /** A write that outlasts the lock of the folder could overwrite one of the next server there. */
-  async #writesEnded(): Promise<void> {
-    const { clock } = this.#env;
-    const untilMs = clock.monotonicMs() + lastWritesMsMax;
-    while (this.#lifecycle.isWriting && clock.monotonicMs() < untilMs)
-      await new Promise<void>((resolve) => clock.after(1, resolve));
   }
 
   /** Closes the native ports and the connections to the peers. Safe to call more than once. */

@@ -1,8 +1,10 @@
 /** Connects the room `standby` to a server. */
+
 import type { ServerConfig } from "../config/config.ts";
 import { TlsFiles } from "../env/crypto/tls-files.ts";
 import { readGivenFile } from "../env/disk/read-given-file.ts";
 import type { Env } from "../env/env.ts";
+import { Scope } from "../env/tasks/scope.ts";
 import { clusterLogin } from "../kv/users/login.ts";
 import { passwordBytesMax } from "../kv/users/user-messages.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -25,21 +27,20 @@ export function standbyHostOf(
   replica: Replica,
   db: KeyValues,
 ): StandbyHost {
-  let isGone = false;
-  replica.jobs.add({ stop: () => (isGone = true) });
+  const scope = new Scope(replica.jobs);
   const callerOf = (timeoutMs: number) => ({
     ...{ source: ownSource, login: clusterLogin, timeoutMs },
     get isGone() {
-      return isGone;
+      return scope.isClosed;
     },
   });
   const [writer, reader] = [callerOf(commandMs), callerOf(readMs)];
   const call = <Answer>(begin: () => Promise<Answer>): Promise<Answer> =>
-    isGone
+    scope.isClosed
       ? Promise.reject(new StandbyRefusal("ErrWrongLeader", "This node stops"))
       : begin().catch(asRefusal);
   return {
-    ...{ env, config, log, replica },
+    ...{ env, config, log, replica, scope },
     propose: (command) => call(() => db.proposeAsServer(writer, command)),
     catchUp: () => call(() => db.catchUp(reader)),
     range: (read) => call(() => db.range(reader, read)),

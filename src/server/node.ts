@@ -1,5 +1,5 @@
 import { defaultSlowRequestMs } from "../config/config.ts";
-import type { Timer } from "../env/clock.ts";
+import { Task } from "../env/tasks/scope.ts";
 import type { Address } from "../lib/address.ts";
 import type { BackupStatus } from "../lib/backup-status.ts";
 import { inDialect, KvraftError } from "../lib/error.ts";
@@ -85,7 +85,6 @@ export class Node implements Answerer {
   readonly #options: NodeOptions;
   readonly #garbage: GarbagePacer;
   readonly #ownAddress: OwnAddress;
-  #timer: Timer | undefined;
 
   /** Throws a KvraftError if the Raft log or the store is damaged, or if they are inconsistent with each other. */
   constructor(options: NodeOptions) {
@@ -137,7 +136,7 @@ export class Node implements Answerer {
       if (problem !== undefined) throw new KvraftError("CONFIG", problem);
       this.#ownAddress.check(members.inForce.list);
       jobs.add({ tick: () => this.#ownAddress.publish(replica) });
-      this.#tick();
+      new Task(jobs, () => this.#tick()).run();
     } catch (error) {
       this.abandon();
       throw error;
@@ -171,8 +170,7 @@ export class Node implements Answerer {
 
   /** Stops the node and answers the waiting requests. The store stays open, and the caller must close it. */
   stop(): void {
-    this.#timer?.cancel();
-    this.replica.jobs.stop();
+    this.replica.jobs.close();
   }
 
   /** Sends the waiting clients to other members. Call it after the driver has retired. */
@@ -315,13 +313,12 @@ export class Node implements Answerer {
     this.#ownAddress.check(this.replica.members.inForce.list);
   }
 
-  #tick(): void {
-    const { env, config } = this.#options;
-    const restMs = this.replica.driver.isResting
-      ? Math.min(restingJobsMsMax, config.timings.electionMinMs / 5)
-      : 0;
-    this.#timer = env.clock.after(Math.max(jobsEveryMs, restMs), () => this.#tick());
-    this.replica.jobs.tick();
+  /** Returns the pause before the next tick. */
+  #tick(): number {
+    const { jobs, driver } = this.replica;
+    jobs.tick();
+    const restMs = Math.min(restingJobsMsMax, this.#options.config.timings.electionMinMs / 5);
+    return driver.isResting ? Math.max(jobsEveryMs, restMs) : jobsEveryMs;
   }
 
   #status(): Record<string, unknown> {

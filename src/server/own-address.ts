@@ -1,6 +1,7 @@
 import type { ListedServer } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Net } from "../env/net/net.ts";
+import { Backoff } from "../env/tasks/backoff.ts";
 import { type FeatureLevel, wideLevel } from "../kv/feature-level.ts";
 import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
@@ -24,7 +25,7 @@ import { method } from "../rpc/method.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
 import { Joining } from "./start/joining.ts";
 
-const publishMsMax = 5_000;
+const [publishMsMin, publishMsMax] = [10, 5_000];
 
 export interface OwnAddressOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
@@ -63,8 +64,7 @@ export class OwnAddress {
   #loggedMembers = "";
   /** If the list has had this process's peer URL, then another one there is newer than the settings. */
   #wasListed = false;
-  #publishAtMs = 0;
-  #publishCount = 0;
+  readonly #backoff = new Backoff(publishMsMin, publishMsMax);
 
   constructor(options: OwnAddressOptions) {
     this.#options = options;
@@ -97,8 +97,8 @@ export class OwnAddress {
     if (known === undefined) return;
     if (isSameProfile({ ...known, level }, { ...this.#own, level }) || this.#hasMoved(known)) return;
     if (raft.leader === undefined || raft.leader === nodeId || machine.featureLevel < wideLevel) return;
-    if (env.clock.monotonicMs() < this.#publishAtMs) return;
-    this.#publishAtMs = env.clock.monotonicMs() + Math.min(publishMsMax, 10 * 2 ** this.#publishCount++);
+    if (env.clock.monotonicMs() < this.#backoff.untilMs) return;
+    this.#backoff.pause(env.clock.monotonicMs());
     const write = (body: ByteWriter): void => {
       encodeRequestHead(body, publishMsMax);
       encodeJoin(body, { nodeId, ...this.#own });

@@ -1,4 +1,6 @@
 import type { Clock } from "../env/clock.ts";
+import { backoffMs } from "../env/tasks/backoff.ts";
+import { sleep, withTimeout } from "../env/tasks/waits.ts";
 import {
   backupsCommand,
   bytesOfCommand,
@@ -295,12 +297,8 @@ export class KeyValues {
     const asAsked = (): Promise<Given> => this.#repeat(caller, (remainingMs) => begin(remainingMs, isStale));
     if (!isStale || this.#machine.revision >= this.#answeredRevision) return asAsked();
     const timeoutMs = Math.min(ownWriteMsMax, caller.timeoutMs / 2);
-    const { promise, resolve } = Promise.withResolvers<Given | undefined>();
-    const timer = this.#clock.after(timeoutMs, () => resolve(undefined));
-    this.#repeat({ timeoutMs, isGone: false }, (remainingMs) => begin(remainingMs, false)).then(resolve, () =>
-      resolve(undefined),
-    );
-    return promise.finally(() => timer.cancel()).then((answer) => answer ?? asAsked());
+    const fresh = this.#repeat({ timeoutMs, isGone: false }, (remainingMs) => begin(remainingMs, false));
+    return withTimeout(this.#clock, timeoutMs, fresh).then((answer) => answer ?? asAsked(), asAsked);
   }
 
   #page(caller: AsyncCaller, read: RangeRead): PageAttempt["answer"] {
@@ -339,11 +337,7 @@ export class KeyValues {
     isHarmlessTwice = false,
   ): Promise<Given> {
     const deadlineMs = this.#clock.monotonicMs() + caller.timeoutMs;
-    for (
-      let remainingMs = caller.timeoutMs, pauseMs = pauseMsMin;
-      ;
-      pauseMs = Math.min(2 * pauseMs, pauseMsMax)
-    ) {
+    for (let remainingMs = caller.timeoutMs, pauses = 0; ; pauses++) {
       try {
         const answer = await begin(remainingMs).answer;
         this.#answeredRevision = Math.max(this.#answeredRevision, answer.revision);
@@ -355,9 +349,10 @@ export class KeyValues {
           status === "ErrWrongLeader" ||
           status === "ErrBusy" ||
           (isHarmlessTwice && status === "CommitTimeout");
+        const pauseMs = backoffMs(pauseMsMin, pauseMsMax, pauses);
         remainingMs = deadlineMs - this.#clock.monotonicMs() - pauseMs;
         if (!mayRepeat || remainingMs <= 0) throw error;
-        await new Promise<void>((resume) => this.#clock.after(pauseMs, resume));
+        await sleep(this.#clock, pauseMs);
         if (caller.isGone) throw error;
       }
     }

@@ -1,6 +1,8 @@
+import { Backoff } from "../env/tasks/backoff.ts";
+import { Scope, Task } from "../env/tasks/scope.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
-import { changeRole, type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
+import { changeRole, notLeading, type StandbyHost, StandbyRefusal } from "./host.ts";
 import type { Reachability } from "./reachability.ts";
 import { SourceError } from "./source.ts";
 
@@ -10,17 +12,22 @@ const [pauseMsMin, pauseMsMax] = [20, 2_000];
 /** A halt lasts until a person acts, and each try costs the source some work. */
 const haltedPauseMsMax = 5_000;
 
-/** What the leader does about the other cluster in one epoch. It repeats `step` until it is stopped. */
+/** What the leader does about the other cluster in one epoch. It repeats `step` until its scope is closed. */
 export abstract class Duty {
   readonly epoch: number;
+  /** It closes with the leadership or the epoch. */
+  readonly scope: Scope;
+  /** It proposes nothing after the scope has closed. */
   protected readonly host: StandbyHost;
-  protected isOver = false;
   protected readonly reachability: Reachability;
+  readonly #backoff = new Backoff(pauseMsMin, pauseMsMax);
   #failingSinceMs: number | undefined;
-  #pauseMs = pauseMsMin;
 
   constructor(host: StandbyHost, reachability: Reachability) {
-    this.host = host;
+    this.scope = new Scope(host.scope);
+    const propose: StandbyHost["propose"] = (command) =>
+      this.scope.isClosed ? Promise.reject(notLeading()) : host.propose(command);
+    this.host = { ...host, propose };
     this.reachability = reachability;
     this.epoch = host.replica.machine.role.epoch;
   }
@@ -30,24 +37,8 @@ export abstract class Duty {
     return [];
   }
 
-  async run(): Promise<void> {
-    const { clock } = this.host.env;
-    while (!this.isOver) {
-      const beganMs = clock.monotonicMs();
-      try {
-        await sleep(clock, await this.step());
-      } catch (error) {
-        if (error instanceof SourceError) await this.#failed(error.trouble, beganMs).catch(ignoreRefusal);
-        else ignoreRefusal(error);
-        await sleep(clock, this.#pauseMs);
-        const isHalted = error instanceof SourceError && error.trouble.kind !== "unreachable";
-        this.#pauseMs = Math.min(2 * this.#pauseMs, isHalted ? haltedPauseMsMax : pauseMsMax);
-      }
-    }
-  }
-
-  stop(): void {
-    this.isOver = true;
+  start(): void {
+    new Task(this.scope, () => this.#attempt()).run();
   }
 
   protected get record(): RoleRecord {
@@ -60,7 +51,7 @@ export abstract class Duty {
   /** Like `changeRole`, but only in this epoch. */
   protected change(change: (record: RoleRecord) => Partial<RoleRecord> | undefined): Promise<void> {
     return changeRole(this.host, (record) =>
-      this.isOver || record.epoch !== this.epoch ? undefined : change(record),
+      this.scope.isClosed || record.epoch !== this.epoch ? undefined : change(record),
     );
   }
 
@@ -72,14 +63,26 @@ export abstract class Duty {
   protected succeeded(): void {
     this.reachability.reached();
     this.#failingSinceMs = undefined;
-    this.#pauseMs = pauseMsMin;
+    this.#backoff.reset();
   }
 
   /** Resolves with true if another voter reaches the other cluster while this one does not, and so takes over. */
   protected transferIfCutOff(): Promise<boolean> {
     const { other } = this.record;
     if (other === undefined) return Promise.resolve(false);
-    return this.reachability.transferIfCutOff(other.clusterId, () => !this.isOver);
+    return this.reachability.transferIfCutOff(other.clusterId, this.scope);
+  }
+
+  async #attempt(): Promise<number> {
+    const beganMs = this.scope.clock.monotonicMs();
+    try {
+      return await this.step();
+    } catch (error) {
+      if (error instanceof SourceError) await this.#failed(error.trouble, beganMs).catch(ignoreRefusal);
+      else ignoreRefusal(error);
+      const isHalted = error instanceof SourceError && error.trouble.kind !== "unreachable";
+      return this.#backoff.next(isHalted ? haltedPauseMsMax : pauseMsMax);
+    }
   }
 
   async #failed(trouble: Trouble, beganMs: number): Promise<void> {

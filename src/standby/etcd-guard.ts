@@ -1,6 +1,7 @@
+import { Task } from "../env/tasks/scope.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import { Duty, isSameTrouble } from "./duty.ts";
-import { type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
+import { type StandbyHost, StandbyRefusal } from "./host.ts";
 import { InheritedLeases } from "./inherited-leases.ts";
 import { troubleWithoutAnswer } from "./probing.ts";
 import type { Reachability } from "./reachability.ts";
@@ -25,21 +26,23 @@ const fallenText = "The fence of etcd has fallen, and was raised again; stop etc
 export class EtcdGuard extends Duty {
   readonly #source: StandbySource | undefined;
   readonly #leases: InheritedLeases;
+  #haveLeasesStarted = false;
   #hasFenceStood = false;
   #hasFenceFallen = false;
 
   constructor(host: StandbyHost, reachability: Reachability, source: StandbySource | undefined) {
     super(host, reachability);
     this.#source = source;
-    this.#leases = new InheritedLeases(host);
+    this.#leases = new InheritedLeases(this.host);
   }
 
   override get warnings(): readonly string[] {
     return this.#hasFenceFallen && this.record.other !== undefined ? [fallenText] : [];
   }
 
-  override async run(): Promise<void> {
-    await Promise.all([super.run(), this.#keepLeases()]);
+  override start(): void {
+    super.start();
+    new Task(this.scope, () => this.#keepLeases()).run();
   }
 
   protected async step(): Promise<number> {
@@ -105,21 +108,19 @@ export class EtcdGuard extends Duty {
     return this.change(({ promotion }) => (promotion === undefined ? { promotion: note } : undefined));
   }
 
-  /** It has a loop of its own, so that a slow check of the fence lets no lease expire. */
-  async #keepLeases(): Promise<void> {
-    let hasStarted = false;
-    for (; !this.isOver; await sleep(this.host.env.clock, checkEveryMs)) {
-      const { record } = this;
-      if (record.other === undefined) return;
-      try {
-        // After a forced promotion no etcd is expected to renew them.
-        if (!hasStarted && wasForced(record)) await this.#leases.startAll();
-        hasStarted = true;
-        const etcd = this.#source?.oldEtcd;
-        if (etcd !== undefined) await this.#leases.extend(etcd, record.other.clusterId);
-      } catch (error) {
-        if (!(error instanceof SourceError || error instanceof StandbyRefusal)) throw error;
-      }
+  /** It is a task of its own, so that a slow check of the fence lets no lease expire. */
+  async #keepLeases(): Promise<number | undefined> {
+    const { record } = this;
+    if (record.other === undefined) return undefined;
+    try {
+      // After a forced promotion no etcd is expected to renew them.
+      if (!this.#haveLeasesStarted && wasForced(record)) await this.#leases.startAll();
+      this.#haveLeasesStarted = true;
+      const etcd = this.#source?.oldEtcd;
+      if (etcd !== undefined) await this.#leases.extend(etcd, record.other.clusterId);
+    } catch (error) {
+      if (!(error instanceof SourceError || error instanceof StandbyRefusal)) throw error;
     }
+    return checkEveryMs;
   }
 }

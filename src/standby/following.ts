@@ -61,12 +61,13 @@ export class Following extends Duty {
     this.#reader = reader;
     this.#spooled = spooled;
     this.#bridgeMs = host.replica.machine.progress.bridgeMs;
-    this.barrier = new SourceBarrier(host.env.clock, async () => {
+    this.barrier = new SourceBarrier(this.scope, async () => {
       const present = await this.#known.present();
       const problem = problemOfSource(this.record, present);
       if (problem !== undefined) throw problem;
       return present.mark;
     });
+    this.scope.onClose(() => (this.#spooled ?? this.#feed)?.close());
   }
 
   override get warnings(): readonly string[] {
@@ -86,25 +87,22 @@ export class Following extends Duty {
     };
   }
 
-  override stop(): void {
-    super.stop();
-    this.#feed?.close();
-    this.#spooled?.close();
-    this.barrier.close("The leader or the role of the standby has changed");
-  }
-
   protected async step(): Promise<number> {
     await this.host.catchUp();
-    if (this.record.withdrawn.length > 0 && this.#spooled === undefined && !this.isOver)
+    if (this.record.withdrawn.length > 0 && this.#spooled === undefined && !this.scope.isClosed)
       await this.#liftWithdrawn(await this.#known.describe());
-    if (this.isOver || this.record.trouble?.kind === "diverged") return divergedPauseMs;
+    if (this.scope.isClosed || this.record.trouble?.kind === "diverged") return divergedPauseMs;
     const { revision, progress } = this.host.replica.machine;
     const from = { clusterId: this.record.other!.clusterId, revision, position: progress.position };
     const feed = this.#spooled ?? this.#known.openFeed(from, this.#reader);
     const mirror = new Mirror(this.host);
     [this.#feed, this.#spooled] = [feed, undefined];
     try {
-      for (let batch = await feed.next(); batch !== undefined && !this.isOver; batch = await feed.next())
+      for (
+        let batch = await feed.next();
+        batch !== undefined && !this.scope.isClosed;
+        batch = await feed.next()
+      )
         await this.#add(mirror, batch);
     } catch (error) {
       if (!(error instanceof OtherIdentity)) throw error;
@@ -149,7 +147,7 @@ export class Following extends Duty {
     if (!isSuccessor(found, other!.clusterId))
       throw found.record?.epoch === 0 ? replacedSource(of, clusterId, other!.clusterId) : mismatch;
     const mayFollow = other!.kind === "kvraft" && this.#unfollowable !== clusterId;
-    if (!mayFollow || !(await continuesHistory(this.host, this.#known, () => !this.isOver))) {
+    if (!mayFollow || !(await continuesHistory(this.host, this.#known, this.scope))) {
       this.#unfollowable = clusterId;
       throw unfollowableSuccessor(of, clusterId, other!.address);
     }
@@ -181,7 +179,7 @@ export class Following extends Duty {
 
   /** Called when the state has all of the source at that moment. */
   async #reached(moment: SourceMoment, clusterId: string): Promise<void> {
-    if (this.isOver || this.record.epoch !== this.epoch) return;
+    if (this.scope.isClosed || this.record.epoch !== this.epoch) return;
     await this.#liftWithdrawn(moment);
     const problem = problemOfSource(this.record, { ...moment, clusterId });
     if (problem !== undefined) throw problem;

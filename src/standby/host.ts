@@ -1,6 +1,6 @@
 import type { LogLevel, ServerConfig } from "../config/config.ts";
-import type { Clock } from "../env/clock.ts";
 import type { Env } from "../env/env.ts";
+import type { Scope } from "../env/tasks/scope.ts";
 import { roleCommand } from "../kv/command.ts";
 import type { PageRow, RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
@@ -12,6 +12,8 @@ import type { Replica } from "../replica/replica.ts";
 
 /** The member on which the parts of this room run. Its calls never ask a source, and reject with a `StandbyRefusal`. */
 export interface StandbyHost {
+  /** It closes when the node stops or retires. */
+  readonly scope: Scope;
   readonly env: Env;
   readonly config: ServerConfig;
   readonly replica: Replica;
@@ -32,6 +34,10 @@ export class StandbyRefusal extends Error {
     super(text);
     this.status = status;
   }
+}
+
+export function notLeading(): StandbyRefusal {
+  return new StandbyRefusal("ErrWrongLeader", "This node does not lead");
 }
 
 /** Four bytes for each of so many characters still fit into the record. */
@@ -83,8 +89,4 @@ export function asPrimary(
   const [{ revision }, wallMs] = [replica.machine, Math.max(0, Math.floor(replica.time.wallMs))];
   const promotion = { isForced, predecessor: other!.clusterId, revision, wallMs };
   return { role: "primary", trouble: undefined, promotion };
-}
-
-export function sleep(clock: Clock, ms: number): Promise<void> {
-  return new Promise((resume) => clock.after(ms, resume));
 }

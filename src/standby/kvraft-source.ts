@@ -6,6 +6,7 @@ import { SnapshotStream } from "../client/reads/snapshot-stream.ts";
 import type { StandbySettings } from "../config/standby-settings.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Env } from "../env/env.ts";
+import { Scope } from "../env/tasks/scope.ts";
 import { standbyLevel, supportedLevel } from "../kv/feature-level.ts";
 import { decodeMirrored } from "../kv/standby/mirrored-changes.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
@@ -44,17 +45,17 @@ export class KvraftSource implements StandbySource {
   readonly #settings: StandbySettings;
   readonly #env: Env;
   readonly #password: () => string;
-  readonly #links = new Set<Link>();
+  readonly #scope: Scope;
   /** Large answers have connections of their own, so that they delay no read. */
   readonly #control: Link;
   readonly #pages: Link;
   #connections = 0;
-  #isClosed = false;
 
   constructor(settings: StandbySettings, env: Env, password: () => string) {
     this.#settings = settings;
     this.#env = env;
     this.#password = password;
+    this.#scope = new Scope(env.clock);
     this.#control = this.#newLink();
     this.#pages = this.#newLink();
   }
@@ -96,13 +97,13 @@ export class KvraftSource implements StandbySource {
           end,
           timeoutMs: 2 * transferMs,
           isFar: true,
-          closed: () => link.close(),
+          closed: () => link.scope.close(),
         };
-        link.alsoCloses = () => void end.close();
+        link.scope.onClose(() => void end.close());
         return SnapshotStream.open(options, true);
       })
       .catch((error: unknown) => {
-        link.close();
+        link.scope.close();
         throw error;
       });
     const { clusterId, revision, index, term, bytes } = stream;
@@ -129,19 +130,11 @@ export class KvraftSource implements StandbySource {
   }
 
   close(): void {
-    this.#isClosed = true;
-    for (const link of this.#links) link.close();
+    this.#scope.close();
   }
 
   #newLink(): Link {
-    const link: Link = new Link(
-      this.#settings,
-      () => this.#connect(),
-      () => this.#links.delete(link),
-    );
-    this.#links.add(link);
-    if (this.#isClosed) link.close();
-    return link;
+    return new Link(new Scope(this.#scope), this.#settings, () => this.#connect());
   }
 
   /** A client keeps to the cluster that answers first. So each begins with another server, in case one address is wrong. */
@@ -157,24 +150,25 @@ export class KvraftSource implements StandbySource {
 
 /** Connections to the source, which are made anew after a failure. The calls under way keep theirs. */
 class Link {
-  alsoCloses: (() => void) | undefined;
+  readonly scope: Scope;
   readonly #settings: StandbySettings;
   readonly #connect: () => ClientCore;
-  readonly #closed: () => void;
   /** How many calls each client has. */
   readonly #openCalls = new Map<ClientCore, number>();
   /** The client for new calls. */
   #core: ClientCore | undefined;
-  #isClosed = false;
 
-  constructor(settings: StandbySettings, connect: () => ClientCore, closed: () => void) {
+  constructor(scope: Scope, settings: StandbySettings, connect: () => ClientCore) {
+    this.scope = scope;
     this.#settings = settings;
     this.#connect = connect;
-    this.#closed = closed;
+    scope.onClose(() => {
+      for (const core of this.#openCalls.keys()) void core.close();
+    });
   }
 
   async use<Answer>(call: (core: ClientCore) => Promise<Answer>): Promise<Answer> {
-    if (this.#isClosed) throw new SourceError("unreachable", "The connection to the source is closed");
+    if (this.scope.isClosed) throw new SourceError("unreachable", "The connection to the source is closed");
     let core = this.#core;
     try {
       core = this.#core ??= this.#connect();
@@ -187,16 +181,8 @@ class Link {
         ? tlsFailure(this.#settings.of, problems)
         : asSourceError(error, this.#settings);
     } finally {
-      if (core !== undefined && !this.#isClosed) this.#count(core, -1);
+      if (core !== undefined && !this.scope.isClosed) this.#count(core, -1);
     }
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    for (const core of this.#openCalls.keys()) void core.close();
-    this.#openCalls.clear();
-    this.alsoCloses?.();
-    this.#closed();
   }
 
   #count(core: ClientCore, change: 1 | -1): void {
@@ -263,7 +249,7 @@ class KvraftFeed implements SourceFeed {
   }
 
   close(): void {
-    this.#link.close();
+    this.#link.scope.close();
   }
 
   async #ask(request: FeedRequest) {
@@ -271,7 +257,7 @@ class KvraftFeed implements SourceFeed {
     let timer: Timer | undefined;
     // The time limit must suit a large batch. The connection tells much sooner that its server is gone or silent.
     const watch = (core: ClientCore, wasReady = true): void => {
-      timer = this.#env.clock.after(checkEveryMs, () => {
+      timer = this.#link.scope.after(checkEveryMs, () => {
         const { isReady } = core.search.current;
         if (isReady || wasReady) watch(core, isReady);
         else lost.abort();

@@ -60,7 +60,7 @@ export class Probing extends Duty {
       await this.change((record) =>
         record.version === version ? { role: "fenced", other, attempt, trouble: undefined } : undefined,
       );
-    } else if (attempt === undefined && !this.isOver) this.#start.isStarting = false;
+    } else if (attempt === undefined && !this.scope.isClosed) this.#start.isStarting = false;
   }
 
   async #explainOwnFence(): Promise<void> {
@@ -108,7 +108,7 @@ export class Probing extends Duty {
       found instanceof SourceError ? troubleWithoutAnswer(record, found) : this.#troubleOf(found);
     const isExplained = follows || record.other !== undefined || trouble !== undefined;
     const warning = isExplained ? undefined : this.#idleSetting(state, record);
-    if (warning !== undefined && this.#idleWarning === undefined && !this.isOver)
+    if (warning !== undefined && this.#idleWarning === undefined && !this.scope.isClosed)
       this.host.log("warn", warning);
     this.#idleWarning = warning;
     if (state !== undefined && trouble !== undefined) await this.#compareSides(state);

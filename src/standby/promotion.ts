@@ -1,9 +1,10 @@
+import { pollUntil } from "../env/tasks/waits.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { SourceProbe, StandbyAnswers } from "../kv/standby/standby-messages.ts";
 import type { OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
 import { newId } from "../replica/folder/ids.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
-import { asPrimary, changeRole, type StandbyHost, StandbyRefusal, sleep, withoutAttempt } from "./host.ts";
+import { asPrimary, changeRole, type StandbyHost, StandbyRefusal, withoutAttempt } from "./host.ts";
 import { hasNoDeadline } from "./inherited-leases.ts";
 import { type MemberProbe, type Reachability, reachingVoter, toProbe } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
@@ -300,12 +301,9 @@ export class Promotion {
       );
       if (this.#record.role !== "primary") throw cannotPromote(error.message);
     }
-    const untilMs = env.clock.monotonicMs() + drainMsMax;
-    while (this.#record.epoch === epoch) {
-      if (!replica.driver.isReady || env.clock.monotonicMs() > untilMs)
-        throw stillUnderWay("The source is fenced, and its last changes have not arrived yet");
-      await sleep(env.clock, 5);
-    }
+    await pollUntil(env.clock, () => this.#record.epoch !== epoch || !replica.driver.isReady, 5, drainMsMax);
+    if (this.#record.epoch === epoch)
+      throw stillUnderWay("The source is fenced, and its last changes have not arrived yet");
   }
 }
 

@@ -1,5 +1,8 @@
+import { Backoff } from "../env/tasks/backoff.ts";
+import type { Scope } from "../env/tasks/scope.ts";
+import { pollUntil } from "../env/tasks/waits.ts";
 import type { SourceProbe } from "../kv/standby/standby-messages.ts";
-import { type StandbyHost, sleep } from "./host.ts";
+import type { StandbyHost } from "./host.ts";
 import { askMembers, type MemberAnswer } from "./members.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 
@@ -19,8 +22,7 @@ export class Reachability {
   readonly #host: StandbyHost;
   readonly #source: StandbySource | undefined;
   #transfer: Promise<boolean> | undefined;
-  #pauseMs = pauseMsMin;
-  #notBeforeMs = Number.NEGATIVE_INFINITY;
+  readonly #backoff = new Backoff(pauseMsMin, pauseMsMax);
 
   constructor(host: StandbyHost, source: StandbySource | undefined) {
     this.#host = host;
@@ -37,7 +39,7 @@ export class Reachability {
 
   /** Called when this member has reached the other cluster. */
   reached(): void {
-    [this.#pauseMs, this.#notBeforeMs] = [pauseMsMin, Number.NEGATIVE_INFINITY];
+    this.#backoff.reset();
   }
 
   /** Resolves with what the other members find. It ends early with a voter that reaches `clusterId`. */
@@ -52,14 +54,13 @@ export class Reachability {
 
   /** Resolves with whether this member has stopped leading. */
   async transferTo({ nodeId, address }: MemberProbe): Promise<boolean> {
-    const { replica, env, log } = this.#host;
+    const { replica, env, log, scope } = this.#host;
     if (replica.driver.transferLeadership(nodeId))
       log(
         "warn",
         `this node cannot reach the cluster of standby.of, so it hands the leadership to ${address}`,
       );
-    const untilMs = env.clock.monotonicMs() + transferMsMax;
-    while (replica.raft.isTransferring && env.clock.monotonicMs() < untilMs) await sleep(env.clock, 5);
+    await pollUntil(env.clock, () => !replica.raft.isTransferring || scope.isClosed, 5, transferMsMax);
     return !replica.raft.isLeader;
   }
 
@@ -67,21 +68,20 @@ export class Reachability {
    * Transfers the leadership if this member does not reach `clusterId` and a voter does, and resolves with whether it has.
    * Both answer the same question, so the leadership does not circle when all fail alike.
    */
-  transferIfCutOff(clusterId: string, isWanted: () => boolean): Promise<boolean> {
-    this.#transfer ??= this.#findAndTransfer(clusterId, isWanted).finally(() => {
+  transferIfCutOff(clusterId: string, leadership: Scope): Promise<boolean> {
+    this.#transfer ??= this.#findAndTransfer(clusterId, leadership).finally(() => {
       this.#transfer = undefined;
     });
     return this.#transfer;
   }
 
-  async #findAndTransfer(clusterId: string, isWanted: () => boolean): Promise<boolean> {
+  async #findAndTransfer(clusterId: string, leadership: Scope): Promise<boolean> {
     const { replica, env } = this.#host;
-    if (replica.members.others.length === 0 || env.clock.monotonicMs() < this.#notBeforeMs) return false;
-    if ((await this.probe()).clusterId === clusterId || !isWanted()) return false;
+    if (replica.members.others.length === 0 || env.clock.monotonicMs() < this.#backoff.untilMs) return false;
+    if ((await this.probe()).clusterId === clusterId || leadership.isClosed) return false;
     const voter = reachingVoter(await this.probeFromMembers(clusterId), clusterId);
-    if (voter === undefined || !isWanted()) return false;
-    this.#notBeforeMs = env.clock.monotonicMs() + this.#pauseMs;
-    this.#pauseMs = Math.min(2 * this.#pauseMs, pauseMsMax);
+    if (voter === undefined || leadership.isClosed) return false;
+    this.#backoff.pause(env.clock.monotonicMs());
     return this.transferTo(voter);
   }
 }

@@ -1,4 +1,6 @@
 import { shareMs } from "../env/scheduler.ts";
+import { Scope } from "../env/tasks/scope.ts";
+import { Wakeup } from "../env/tasks/wakeup.ts";
 import type { ChangeFeed } from "../kv/history/change-feed.ts";
 import type { ChangeSteps } from "../kv/history/history-view.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
@@ -8,7 +10,7 @@ import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { EntryId } from "../raft/types.ts";
 import type { SentBatch, SentMoment } from "./feed-messages.ts";
-import { type StandbyHost, StandbyRefusal, sleep } from "./host.ts";
+import { type StandbyHost, StandbyRefusal } from "./host.ts";
 import type { FeedStart } from "./source.ts";
 
 /** A batch ends at the next revision after so many bytes, and within a revision after twice as many. */
@@ -34,16 +36,19 @@ export class ServedFeed {
   /** The number of the request that it waits for. Undefined while it answers one. */
   expected: number | undefined = 0;
   askedAtMs = 0;
+  readonly scope: Scope;
+  readonly #wakeup: Wakeup;
   readonly #host: StandbyHost;
   readonly #start: FeedStart | undefined;
   readonly #bridgeMs: () => number | undefined;
   #feed: ChangeFeed | undefined;
   #reading: Reading | undefined;
   #read = { index: 0, atMs: Number.NEGATIVE_INFINITY };
-  #wake: (() => void) | undefined;
-  #isClosed = false;
 
   constructor(host: StandbyHost, start: FeedStart | undefined, bridgeMs: () => number | undefined) {
+    this.scope = new Scope(host.scope);
+    this.scope.onClose(() => this.#feed?.close());
+    this.#wakeup = new Wakeup(this.scope);
     this.#host = host;
     this.#start = start;
     this.#bridgeMs = bridgeMs;
@@ -64,25 +69,19 @@ export class ServedFeed {
   }
 
   turnEnds(): void {
-    if (this.#host.replica.driver.applied.index > this.#read.index) this.#wake?.();
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#feed?.close();
-    this.#wake?.();
+    this.#wakeup.wake();
   }
 
   /** Returns a time before which the state of the new reading has every acknowledged write. */
   async #begin(): Promise<number> {
     const { env, replica } = this.#host;
     const { machine, driver } = replica;
-    if (driver.applied.index <= this.#read.index) await this.#hold();
+    await this.#wakeup.until(() => driver.applied.index > this.#read.index, holdMsMax);
     const earlyMs = this.#read.atMs + readEveryMs - env.clock.monotonicMs();
-    if (earlyMs > 0) await sleep(env.clock, earlyMs);
+    if (earlyMs > 0) await this.scope.sleep(earlyMs);
     const atMs = env.clock.monotonicMs();
     await this.#host.catchUp();
-    while (machine.isWriting && !this.#isClosed) await sleep(env.clock, 5);
+    while (machine.isWriting && !this.scope.isClosed) await this.scope.sleep(5);
     this.#checkOpen();
     this.#feed ??= this.#open();
     const { role: record, compactRevision } = machine;
@@ -93,15 +92,6 @@ export class ServedFeed {
       moment: { record, compactRevision, bridgeMs: this.#bridgeMs() ?? 0 },
     };
     return atMs;
-  }
-
-  async #hold(): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = this.#host.env.clock.after(holdMsMax, resolve);
-    this.#wake = resolve;
-    await promise;
-    this.#wake = undefined;
-    timer.cancel();
   }
 
   #open(): ChangeFeed {
@@ -142,7 +132,7 @@ export class ServedFeed {
       if (change !== undefined) encodeMirrored(writer, change);
       if (change !== undefined && (count % changesPerLook > 0 || clock.monotonicMs() < untilMs)) continue;
       const pausedMs = clock.monotonicMs();
-      await (change === undefined ? sleep(clock, 1) : new Promise<void>((resume) => clock.soon(resume)));
+      await (change === undefined ? this.scope.sleep(1) : new Promise<void>((resume) => clock.soon(resume)));
       this.#checkOpen();
       const nowMs = clock.monotonicMs();
       untilMs = nowMs + Math.max(shareMs.longReads, Math.min(nowMs - pausedMs, turnMsMax));
@@ -154,7 +144,7 @@ export class ServedFeed {
   }
 
   #checkOpen(): void {
-    if (this.#isClosed) throw lostFeed();
+    if (this.scope.isClosed) throw lostFeed();
   }
 }
 

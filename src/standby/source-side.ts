@@ -24,7 +24,6 @@ export class SourceSide {
   readonly #feeds = new Map<number, ServedFeed>();
   /** By their addresses, so that a standby that was seeded again takes its own place. The last one has asked last. */
   readonly #seen = new Map<string, Seen>();
-  #isStopped = false;
 
   constructor(host: StandbyHost) {
     this.#host = host;
@@ -91,8 +90,8 @@ export class SourceSide {
     const { clusterId } = identity;
     if (start !== undefined && start.clusterId !== clusterId)
       return { clusterId, level: machine.featureLevel, batch: "" };
-    const feed = number === 0 && !this.#isStopped ? this.#open(request) : this.#feeds.get(token);
-    if (feed?.expected !== number) throw lostFeed();
+    const feed = number === 0 ? this.#open(request) : this.#feeds.get(token);
+    if (feed?.expected !== number || feed.scope.isClosed) throw lostFeed();
     feed.expected = undefined;
     this.#note(feed, request);
     try {
@@ -125,11 +124,6 @@ export class SourceSide {
     this.#seen.clear();
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    for (const token of this.#feeds.keys()) this.#close(token);
-  }
-
   get #wallMs(): number {
     return Math.max(0, this.#host.replica.time.wallMs);
   }
@@ -152,7 +146,7 @@ export class SourceSide {
   }
 
   #close(token: number): void {
-    this.#feeds.get(token)?.close();
+    this.#feeds.get(token)?.scope.close();
     this.#feeds.delete(token);
   }
 }

@@ -1,10 +1,10 @@
 import type { DiskFile } from "../env/disk/disk.ts";
 import type { Env } from "../env/env.ts";
+import { Scope } from "../env/tasks/scope.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
 import { decodeMirrored, encodeMirrored } from "../kv/standby/mirrored-changes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
-import { sleep } from "./host.ts";
 import {
   type FeedBatch,
   type FeedReader,
@@ -30,6 +30,7 @@ interface Spooled extends Omit<FeedBatch, "changes"> {
 export class SpooledFeed {
   /** Why the spool has stopped growing. */
   failure: SourceError | KvraftError | undefined;
+  readonly #scope: Scope;
   readonly #env: Env;
   readonly #source: StandbySource;
   readonly #reader: FeedReader;
@@ -45,9 +46,9 @@ export class SpooledFeed {
   #seed: Pick<SourceSnapshot, "mark" | "revision"> = { mark: 0, revision: 0 };
   /** Whether the revision that the reader is in is one that the seed has. */
   #isSkipping = true;
-  #isClosed = false;
 
   constructor(env: Env, source: StandbySource, reader: FeedReader, path: string) {
+    this.#scope = new Scope(env.clock);
     this.#env = env;
     this.#source = source;
     this.#reader = reader;
@@ -72,7 +73,7 @@ export class SpooledFeed {
 
   /** Resolves with undefined when nothing is left. */
   async next(): Promise<FeedBatch | undefined> {
-    while (!this.#isClosed && this.#taken < this.#batches.length) {
+    while (!this.#scope.isClosed && this.#taken < this.#batches.length) {
       const { offset, length, ...batch } = this.#batches[this.#taken++]!;
       if (batch.mark < this.#seed.mark) continue;
       try {
@@ -86,8 +87,8 @@ export class SpooledFeed {
   }
 
   close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
+    if (this.#scope.isClosed) return;
+    this.#scope.close();
     this.#feed.close();
     this.#file.close();
     try {
@@ -109,22 +110,22 @@ export class SpooledFeed {
   }
 
   async #pump(): Promise<void> {
-    while (!this.#isClosed && this.failure === undefined)
+    while (!this.#scope.isClosed && this.failure === undefined)
       try {
         const batch = await this.#feed.next();
-        if (!this.#isClosed) this.#append(batch);
+        if (!this.#scope.isClosed) this.#append(batch);
       } catch (error) {
         if (!(error instanceof SourceError || error instanceof KvraftError)) throw error;
         this.#feed.close();
         const mayPass = error instanceof SourceError && error.trouble.kind === "unreachable";
-        if (mayPass) await sleep(this.#env.clock, reopenAfterMs);
+        if (mayPass) await this.#scope.sleep(reopenAfterMs);
         if (!mayPass || !this.#reopen()) this.failure = error;
       }
   }
 
   /** A feed that has told no revision yet cannot go on, because nothing says where it has begun. */
   #reopen(): boolean {
-    if (this.#isClosed || this.#whole === undefined || this.#taken > this.#whole.count) return false;
+    if (this.#scope.isClosed || this.#whole === undefined || this.#taken > this.#whole.count) return false;
     this.#batches.length = this.#whole.count;
     this.#revision = this.#whole.from.revision;
     this.#feed = this.#source.openFeed(this.#whole.from, this.#reader);

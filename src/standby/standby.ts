@@ -16,7 +16,7 @@ import type { Duty } from "./duty.ts";
 import { EtcdGuard } from "./etcd-guard.ts";
 import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { Following } from "./following.ts";
-import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import { notLeading, type StandbyHost, StandbyRefusal } from "./host.ts";
 import { LagClock } from "./lag-clock.ts";
 import { LeaderTransfer } from "./leader-transfer.ts";
 import { Probing } from "./probing.ts";
@@ -43,12 +43,11 @@ export class Standby {
   #duty: Duty | undefined;
   #spooled: SpooledFeed | undefined;
   #seen: RoleRecord;
-  #isStopped = false;
 
   /** `spooled` has the changes that came while this process seeded the cluster. */
   constructor(host: StandbyHost, source: StandbySource | undefined, spooled: SpooledFeed | undefined) {
     this.source = source;
-    this.revisions = new RevisionWaits(host.env.clock);
+    this.revisions = new RevisionWaits(host.scope);
     this.#host = host;
     this.#spooled = spooled;
     this.#seen = this.record;
@@ -63,6 +62,10 @@ export class Standby {
       lagMs: () => (this.#isLagKnown ? this.lagMs : undefined),
       reach: () => this.reach(),
       holdAttempt: () => this.#following?.holdAttempt(),
+    });
+    host.scope.onClose(() => {
+      this.#spooled?.close();
+      source?.close();
     });
   }
 
@@ -186,8 +189,7 @@ export class Standby {
       case "start":
         return { isStarting: this.#start.isStarting };
     }
-    if (!this.#host.replica.driver.isReady)
-      throw new StandbyRefusal("ErrWrongLeader", "This node does not lead");
+    if (!this.#host.replica.driver.isReady) throw notLeading();
     switch (request.type) {
       case "plan":
         return this.#promotion.plan();
@@ -229,16 +231,12 @@ export class Standby {
   }
 
   lostLeadership(): void {
-    this.#duty?.stop();
+    this.#duty?.scope.close();
     this.#duty = undefined;
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.lostLeadership();
-    this.#spooled?.close();
-    this.#sourceSide.stop();
-    this.source?.close();
+    this.#host.scope.close();
   }
 
   get #warningOfRecord(): string | undefined {
@@ -284,10 +282,10 @@ export class Standby {
     const { record } = this;
     const { replica } = this.#host;
     if (this.#duty?.epoch !== record.epoch || !replica.driver.isReady) this.lostLeadership();
-    if (this.#duty === undefined && replica.driver.isReady && !this.#isStopped) {
+    if (this.#duty === undefined && replica.driver.isReady && !this.#host.scope.isClosed) {
       this.#duty = this.#newDuty();
       this.#spooled = undefined;
-      void this.#duty?.run();
+      this.#duty?.start();
     }
     if (record === this.#seen) return;
     this.#logChange(this.#seen, record);

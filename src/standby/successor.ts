@@ -1,7 +1,8 @@
 /** A standby whose setting now names the cluster that has replaced its source. */
+import type { Scope } from "../env/tasks/scope.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import { compareWith } from "./comparison.ts";
-import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import { notLeading, type StandbyHost } from "./host.ts";
 import { SourceError, type SourceState, type StandbySource } from "./source.ts";
 import { replacedClusterId } from "./split-brain.ts";
 
@@ -16,12 +17,12 @@ export function isSuccessor({ record }: SourceState, sourceId: string): boolean 
 export async function continuesHistory(
   host: StandbyHost,
   successor: StandbySource,
-  isWanted: () => boolean,
+  scope: Scope,
 ): Promise<boolean> {
   const { revision } = host.replica.machine;
   try {
     for (let start: Uint8Array | undefined = emptyBytes; start !== undefined; ) {
-      if (!isWanted()) throw new StandbyRefusal("ErrWrongLeader", "This node does not lead");
+      if (scope.isClosed) throw notLeading();
       const range = await compareWith(host, successor.page(revision, start), revision, start);
       if (range.differingCount > 0) return false;
       start = range.next;

@@ -1,8 +1,10 @@
 import { type BackupSettings, defaultTestEveryMs } from "../../config/backup-settings.ts";
 import type { LogLevel } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
-import type { Clock, Timer } from "../../env/clock.ts";
+import type { Clock } from "../../env/clock.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
+import { Backoff } from "../../env/tasks/backoff.ts";
+import { Scope, Task } from "../../env/tasks/scope.ts";
 import { type FeatureLevel, incarnationLevel } from "../../kv/feature-level.ts";
 import type { BackupStatus } from "../../lib/backup-status.ts";
 import { messageOf } from "../../lib/error.ts";
@@ -75,10 +77,10 @@ export class BackupSchedule {
   #newIncarnation: string | undefined;
   #idleLooks = 0;
   #failures = 0;
-  /** Set from a failed shift until some member saves. Its times are on the monotonic clock. */
-  #trouble: { readonly problem: string; readonly pauseMs: number; readonly atMs: number } | undefined;
-  /** Undefined after `stop`. */
-  #timer: Timer | undefined;
+  /** Set from a failed shift until some member saves. `retryAtMs` is on the monotonic clock. */
+  #trouble: { readonly problem: string; readonly retryAtMs: number } | undefined;
+  readonly #backoff = new Backoff(retryMsMin, retryMsMax);
+  readonly #scope: Scope;
 
   constructor(options: ScheduleOptions) {
     this.#options = options;
@@ -88,7 +90,8 @@ export class BackupSchedule {
       Math.ceil(options.settings.everyMs / 4),
     );
     this.#newIncarnation = options.newIncarnation;
-    this.#lookLater();
+    this.#scope = new Scope(options.clock);
+    new Task(this.#scope, () => this.#lookNow()).start(this.#pauseMs());
   }
 
   get status(): BackupStatus {
@@ -125,8 +128,7 @@ export class BackupSchedule {
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#scope.close();
   }
 
   get #recordStatus(): Partial<BackupStatus> {
@@ -151,16 +153,15 @@ export class BackupSchedule {
     };
   }
 
-  #lookLater(): void {
-    const { clock, random } = this.#options;
+  #pauseMs(): number {
     const ms = Math.max(lookMs, this.#others.length > 0 ? this.#roundMs / looksPerRound : 0);
-    this.#timer = clock.after(Math.round(ms * (0.5 + random())), () => void this.#lookNow());
+    return Math.round(ms * (0.5 + this.#options.random()));
   }
 
-  async #lookNow(): Promise<void> {
+  async #lookNow(): Promise<number> {
     await this.#look().catch((error: unknown) => this.#giveWay(error));
     this.#shift = undefined;
-    if (this.#timer !== undefined) this.#lookLater();
+    return this.#pauseMs();
   }
 
   async #look(): Promise<void> {
@@ -170,19 +171,18 @@ export class BackupSchedule {
     if (!this.#isLeftToMe()) return;
     const hasHelp = peers.some(({ problem }) => problem === undefined);
     if (member()?.isLeader && hasHelp && ++this.#idleLooks < leaderPatience) return;
-    const retryAtMs = this.#trouble === undefined ? 0 : this.#trouble.atMs + this.#trouble.pauseMs;
-    if (clock.monotonicMs() < retryAtMs || !(await catchUp())) return;
+    if (clock.monotonicMs() < (this.#trouble?.retryAtMs ?? 0) || !(await catchUp())) return;
     if (this.#others.length > 0) {
       // A saver that fails has changes in its spool. It is relieved only if the storage works, but not for it.
       await tryStorage();
-      await new Promise<void>((resume) => clock.after(2 * this.#roundMs + lookMs, resume));
+      if (!(await this.#scope.sleep(2 * this.#roundMs + lookMs))) return;
     }
     // Claim first, then look. Of two members that do so at the same time, at least one sees the other's claim.
     const hadFailing = this.#others.includes("failing");
     const claim: Claim = { continuousMs: this.#continuousMs };
     this.#shift = claim;
     await this.#askPeers();
-    if (!this.#isLeftToMe() || this.#timer === undefined || (!hadFailing && this.#others.includes("failing")))
+    if (!this.#isLeftToMe() || this.#scope.isClosed || (!hadFailing && this.#others.includes("failing")))
       return;
     this.#idleLooks = 0;
     await record.catchUp();
@@ -283,15 +283,15 @@ export class BackupSchedule {
   #giveWay(error: unknown): void {
     const { clock, settings } = this.#options;
     // A takeover is cheap to try, and a full backup is not.
-    const pauseMsMax =
-      error instanceof NoChain ? Math.min(retryMsMax, settings.everyMs) : Math.max(retryMsMin, this.#roundMs);
-    const pauseMs = Math.min(2 * (this.#trouble?.pauseMs ?? retryMsMin / 2), pauseMsMax, settings.everyMs);
-    this.#trouble = { problem: messageOf(error), pauseMs, atMs: clock.monotonicMs() };
+    const pauseMsMax = error instanceof NoChain ? retryMsMax : Math.max(retryMsMin, this.#roundMs);
+    if (this.#trouble === undefined) this.#backoff.reset();
+    const pauseMs = this.#backoff.next(Math.min(pauseMsMax, settings.everyMs));
+    this.#trouble = { problem: messageOf(error), retryAtMs: clock.monotonicMs() + pauseMs };
     this.#failed(this.#trouble.problem, pauseMs);
   }
 
   #failed(problem: string, pauseMs: number): void {
-    if (this.#timer === undefined) return;
+    if (this.#scope.isClosed) return;
     this.#failures++;
     this.#options.log(
       "warn",

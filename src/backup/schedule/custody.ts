@@ -168,12 +168,12 @@ export class Custody {
 
   /** Resolves with false if there is a fork. */
   async #judge(): Promise<boolean> {
-    const { clock, record, source } = this.#parts;
+    const { record, source } = this.#parts;
     const sightings = [...this.#unjudged];
     if (sightings.length === 0) return true;
     // Another member may have written the file just now, so this one must have all that that one had.
     await record.catchUp();
-    const own = { cluster: this.cluster, record: record.value, source, clock };
+    const own = { cluster: this.cluster, record: record.value, source };
     for (const sighting of sightings) {
       const problem = await forkIn(sighting, own);
       if (problem === undefined) continue;

@@ -1,5 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 import { shareMs, TimeShare } from "../../env/scheduler.ts";
+import { sleep } from "../../env/tasks/waits.ts";
 import { encodeStateChange } from "../../kv/history/change-codec.ts";
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
 import type { ChangeSteps } from "../../kv/history/history-view.ts";
@@ -115,7 +116,7 @@ export class OpenChain {
     const { clock, source } = this.#parts;
     if (this.#pass !== undefined && !((await this.#hasRoom()) && (await this.#continuePass()))) return false;
     if (!(await this.#hasRoom())) return false;
-    while (!source.isReadable) await this.#pause();
+    while (!source.isReadable) await sleep(clock, 1);
     if (this.#feed === undefined) return true;
     this.#pass = {
       steps: this.#feed.read(),
@@ -139,7 +140,7 @@ export class OpenChain {
       if (change?.kind === "users") this.#next.hasUsers = true;
       if (change !== undefined) encodeStateChange(this.#block, change);
       if (isFull && !(await this.#hasRoom())) return false;
-      if (change === undefined) await this.#pause();
+      if (change === undefined) await sleep(clock, 1);
       else if (this.#block.length >= blockBytes) await this.#sendBlock();
       else if (share.hasTime()) continue;
       else await new Promise<void>((resume) => clock.soon(resume));
@@ -160,10 +161,6 @@ export class OpenChain {
   /** One increment may always wait, so that a chain whose files cannot be stored yet holds up no other. */
   async #hasRoom(): Promise<boolean> {
     return this.waiting.length === 0 || this.#parts.writer.hasRoom();
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resume) => this.#parts.clock.after(1, resume));
   }
 
   async #sendBlock(): Promise<void> {

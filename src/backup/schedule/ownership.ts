@@ -1,6 +1,5 @@
 /** Tells the files of this cluster from those of a copy of its disks. */
 
-import type { Clock } from "../../env/clock.ts";
 import { backupRecordLevel } from "../../kv/feature-level.ts";
 import { withoutControls } from "../../lib/text.ts";
 import type { ChangeSource } from "../../replica/history/change-source.ts";
@@ -24,7 +23,6 @@ export interface Sighting {
 export interface OwnState {
   readonly cluster: ClusterName;
   readonly record: BackupRecord;
-  readonly clock: Clock;
   readonly source: Pick<ChangeSource, "mark" | "revision" | "termAt" | "stampOf">;
 }
 
@@ -53,7 +51,7 @@ async function evidenceIn(sighting: Sighting, own: OwnState): Promise<string | u
   // The original's saver has a writer that its copy knows. But the copy has elected a leader since, or has other times.
   if (head.index > source.mark.index || (source.termAt(head.index) ?? head.term) !== head.term)
     return unknownChanges;
-  const stamp = head.stamp === undefined ? undefined : await source.stampOf(head.revision, own.clock);
+  const stamp = head.stamp === undefined ? undefined : await source.stampOf(head.revision);
   return stamp === undefined || stamp === head.stamp ? undefined : unknownChanges;
 }
 

@@ -1,5 +1,9 @@
 import { defaultTestEveryMs } from "../../config/backup-settings.ts";
 import { formatDuration } from "../../config/units.ts";
+import { Backoff } from "../../env/tasks/backoff.ts";
+import { Scope } from "../../env/tasks/scope.ts";
+import { withTimeout } from "../../env/tasks/waits.ts";
+import { Wakeup } from "../../env/tasks/wakeup.ts";
 import { messageOf } from "../../lib/error.ts";
 import { roundedAge } from "../../lib/text.ts";
 import { type BackupName, formatBackupName, lastBackupOf } from "../backup-name.ts";
@@ -9,7 +13,7 @@ import { ChangeSaver } from "./change-saver.ts";
 import { Custody, type CustodyParts } from "./custody.ts";
 import type { ChainParts } from "./open-chain.ts";
 import type { TestOrder, TestResult } from "./restore-test.ts";
-import { Task } from "./task.ts";
+import { SaverJob } from "./saver-job.ts";
 
 /** See `BackupStatus.saver`. */
 export type SaverRole = "starting" | "saving" | "failing" | "relieved";
@@ -49,7 +53,7 @@ export class Saver {
   readonly #parts: SaverParts;
   readonly #custody: Custody;
   readonly #changes: ChangeSaver;
-  readonly #tasks: Readonly<Record<"store" | "backup" | "check" | "rotation" | "test" | "look", Task>>;
+  readonly #jobs: Readonly<Record<"store" | "backup" | "check" | "rotation" | "test" | "look", SaverJob>>;
   #hasSaved = false;
   /** Whether another member has become the saver. This one then only stores what it has read. */
   #isRelieved = false;
@@ -61,7 +65,9 @@ export class Saver {
   #needsBackup = false;
   /** A chain that has ended, until its gap is counted. The spool of another saver may close that. */
   #ended: { readonly chain: BackupName; readonly problem: string; mayBeClosed: boolean } | undefined;
-  #unscheduled = { atMs: -Infinity, pauseMs: 0 };
+  /** Spaces the full backups that the schedule has not asked for. */
+  readonly #unscheduled: Backoff;
+  #unscheduledAtMs = -Infinity;
   /**
    * This may be a copy, so its first full backup must be there long enough for the original to see it, before it removes
    * anything. The original checks at the pace of the last saver.
@@ -70,7 +76,7 @@ export class Saver {
   #rotatesFromMs: number | undefined;
   #roundAtMs = 0;
   /** Ends the pause after the present turn. */
-  #woken = Promise.withResolvers<void>();
+  readonly #wakeup: Wakeup;
 
   constructor(parts: SaverParts) {
     const { clock, shift, settings, log, record } = parts;
@@ -95,46 +101,48 @@ export class Saver {
     });
     const failed = (problem: string, pauseMs: number) => this.#isFinishing || shift.failed(problem, pauseMs);
     const pauseMsMax = Math.min(retryMsMax, settings.everyMs);
-    this.#tasks = {
+    this.#unscheduled = new Backoff(shift.checkMs / 2, pauseMsMax);
+    this.#wakeup = new Wakeup(new Scope(clock));
+    this.#jobs = {
       // An increment is cheap to try, and changes wait for it. So its pauses do not grow beyond one round.
-      store: new Task(clock, Math.min(shift.continuousMs ?? 0, shift.checkMs), failed),
-      backup: new Task(clock, pauseMsMax, (problem, pauseMs) => {
+      store: new SaverJob(clock, Math.min(shift.continuousMs ?? 0, shift.checkMs), failed),
+      backup: new SaverJob(clock, pauseMsMax, (problem, pauseMs) => {
         if (this.#changes.hasWaiting || (this.#changes.hasChain && shift.continuousMs !== undefined))
           failed(problem, pauseMs);
         else this.#fail(new NoChain(problem));
       }),
-      check: new Task(clock, shift.checkMs, failed),
-      rotation: new Task(
+      check: new SaverJob(clock, shift.checkMs, failed),
+      rotation: new SaverJob(
         clock,
         pauseMsMax,
         (problem) => this.#isFinishing || log("warn", `old backups stay: ${problem}`),
       ),
-      test: new Task(clock, pauseMsMax, () => {}),
-      look: new Task(clock, shift.checkMs, () => {}),
+      test: new SaverJob(clock, pauseMsMax, () => {}),
+      look: new SaverJob(clock, shift.checkMs, () => {}),
     };
-    this.#tasks.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
-    this.#tasks.rotation.notBeforeMs = Infinity;
+    this.#jobs.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
+    this.#jobs.rotation.notBeforeMs = Infinity;
     this.#graceMs = 2 * Math.max(shift.checkMs, record.value.checkMs ?? 0);
   }
 
   get role(): SaverRole {
-    const { store, check } = this.#tasks;
+    const { store, check } = this.#jobs;
     if (this.#isRelieved) return "relieved";
     if (store.problem !== undefined || check.problem !== undefined) return "failing";
     return this.#hasSaved ? "saving" : "starting";
   }
 
   get problem(): string | undefined {
-    const { store, backup, check } = this.#tasks;
+    const { store, backup, check } = this.#jobs;
     return store.problem ?? backup.problem ?? check.problem;
   }
 
   get rotationProblem(): string | undefined {
-    return this.#tasks.rotation.problem;
+    return this.#jobs.rotation.problem;
   }
 
   get isBackingUp(): boolean {
-    return this.#tasks.backup.isRunning;
+    return this.#jobs.backup.isRunning;
   }
 
   /** Resolves when another member should go on, or after `finish`. Rejects if this member cannot save. */
@@ -144,9 +152,7 @@ export class Saver {
       await this.#takeOver();
       while (await this.#turn()) {
         const untilRoundMs = Math.max(0, Math.ceil(this.#roundAtMs - clock.monotonicMs()));
-        const timer = clock.after(Math.min(tickMsMax, shift.checkMs, untilRoundMs), this.#woken.resolve);
-        await this.#woken.promise;
-        timer.cancel();
+        await this.#wakeup.sleep(Math.min(tickMsMax, shift.checkMs, untilRoundMs));
       }
     } finally {
       this.#isFinishing = true;
@@ -166,7 +172,7 @@ export class Saver {
     try {
       const tip = await this.#custody.takeOver();
       await this.#custody.commitWriter();
-      this.#tasks.check.notBeforeMs = clock.monotonicMs() + shift.checkMs;
+      this.#jobs.check.notBeforeMs = clock.monotonicMs() + shift.checkMs;
       if (tip === undefined) return feed?.close();
       this.#changes.continueAfter(tip, feed);
       const name = formatBackupName(tip.full);
@@ -182,8 +188,7 @@ export class Saver {
   /** Returns whether another turn follows. */
   async #turn(): Promise<boolean> {
     const { clock, source } = this.#parts;
-    const [{ store, backup, check, rotation, test, look }, isLast] = [this.#tasks, this.#isFinishing];
-    this.#woken = Promise.withResolvers();
+    const [{ store, backup, check, rotation, test, look }, isLast] = [this.#jobs, this.#isFinishing];
     if (this.#failure !== undefined) throw this.#failure;
     source.checkRunning();
     const isCurrent = clock.monotonicMs() < this.#roundAtMs || (await this.#round());
@@ -222,7 +227,7 @@ export class Saver {
   async #look(): Promise<void> {
     const { clock, shift, record } = this.#parts;
     const custody = this.#custody;
-    this.#tasks.look.notBeforeMs =
+    this.#jobs.look.notBeforeMs =
       clock.monotonicMs() + Math.min(shift.checkMs, shift.continuousMs ?? Infinity);
     const wasSuperseded = custody.isSuperseded;
     const others = await shift.otherSavers();
@@ -237,7 +242,7 @@ export class Saver {
     }
     // A successor that fails gives the work back to one for which the storage works again.
     const { hasChain, hasWaiting } = this.#changes;
-    const isWorking = hasChain && !hasWaiting && this.#tasks.store.problem === undefined;
+    const isWorking = hasChain && !hasWaiting && this.#jobs.store.problem === undefined;
     this.#isRelieved =
       wasSuperseded && others.some((role) => role !== "relieved" && !(role === "failing" && isWorking));
     const needsWriter = wasSuperseded || (custody.writer === undefined && record.isReplicated);
@@ -257,7 +262,7 @@ export class Saver {
 
   async #check(): Promise<void> {
     const { clock, shift } = this.#parts;
-    this.#tasks.check.notBeforeMs = clock.monotonicMs() + shift.checkMs;
+    this.#jobs.check.notBeforeMs = clock.monotonicMs() + shift.checkMs;
     await this.#custody.check();
   }
 
@@ -272,8 +277,8 @@ export class Saver {
   get #isBackupDue(): boolean {
     const { clock, record } = this.#parts;
     if (this.#isScheduled) return true;
-    const [{ tip, hasChain }, { atMs, pauseMs }] = [this.#changes, this.#unscheduled];
-    if (clock.monotonicMs() < atMs + pauseMs) return false;
+    const { tip, hasChain } = this.#changes;
+    if (clock.monotonicMs() < this.#unscheduled.untilMs) return false;
     if (tip === undefined || !hasChain || this.#needsBackup || isBroken(record.value)) return true;
     // A chain of an earlier incarnation, with a date in the future, or under an earlier key is followed by a new one.
     const isDated =
@@ -297,9 +302,11 @@ export class Saver {
       await watch.wrote(tip.full, { name, bytes: tip.bytes });
       await next.stored(tip);
       this.#rotatesFromMs ??= clock.monotonicMs() + this.#graceMs;
-      this.#tasks.rotation.notBeforeMs = this.#rotatesFromMs;
+      this.#jobs.rotation.notBeforeMs = this.#rotatesFromMs;
       if (!isScheduled) this.#pauseUnscheduled();
-      await this.#storeForARound();
+      // The new chain gets its first increment before it is reported, unless the storage is slow.
+      const roundMs = Math.min(shift.checkMs, shift.continuousMs ?? 0);
+      await withTimeout(clock, roundMs, this.#jobs.store.run(this.#store));
       const noted = { last: { name, to: settings.to }, checkMs: shift.checkMs };
       await record.update((old) =>
         this.#custody.cluster.incarnation === tip.full.incarnation ? { ...old, ...noted } : undefined,
@@ -313,30 +320,18 @@ export class Saver {
     }
   }
 
-  /** Lets a new chain get its first increment before it is reported, unless the storage is slow. */
-  async #storeForARound(): Promise<void> {
-    const { clock, shift } = this.#parts;
-    const late = Promise.withResolvers<void>();
-    const timer = clock.after(Math.min(shift.checkMs, shift.continuousMs ?? 0), late.resolve);
-    await Promise.race([this.#tasks.store.run(this.#store), late.promise]);
-    timer.cancel();
-  }
-
   /** A store that loses each backup must not be flooded with new ones. Only the first two come at once. */
   #pauseUnscheduled(): void {
-    const { clock, shift, settings } = this.#parts;
-    const [nowMs, { atMs, pauseMs }] = [clock.monotonicMs(), this.#unscheduled];
-    const pauseMsMax = Math.min(retryMsMax, settings.everyMs);
-    const isRepeated = nowMs - atMs < 2 * pauseMsMax;
-    this.#unscheduled = {
-      atMs: nowMs,
-      pauseMs: isRepeated ? Math.min(pauseMsMax, 2 * pauseMs || shift.checkMs / 2) : 0,
-    };
+    const nowMs = this.#parts.clock.monotonicMs();
+    const isRepeated = nowMs - this.#unscheduledAtMs < 2 * Math.min(retryMsMax, this.#parts.settings.everyMs);
+    if (isRepeated) this.#unscheduled.pause(nowMs);
+    else this.#unscheduled.reset();
+    this.#unscheduledAtMs = nowMs;
   }
 
   async #rotate(): Promise<void> {
     const { clock } = this.#parts;
-    const [{ rotation }, { tip }] = [this.#tasks, this.#changes];
+    const [{ rotation }, { tip }] = [this.#jobs, this.#changes];
     rotation.notBeforeMs = Infinity;
     const waitMs = await this.#custody.rotate(tip && formatBackupName(tip.full));
     if (waitMs === undefined) return;
@@ -382,11 +377,11 @@ export class Saver {
 
   #fail(error: unknown): void {
     if (!this.#isFinishing) this.#failure ??= error;
-    this.#woken.resolve();
+    this.#wakeup.wake();
   }
 
   #wakeForRound(): void {
     this.#roundAtMs = 0;
-    this.#woken.resolve();
+    this.#wakeup.wake();
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "../../env/clock.ts";
+import { Backoff } from "../../env/tasks/backoff.ts";
 
 /** Under steady writes, a run waits at most this many times as long as for a burst to settle. */
 const settlesMax = 10;
@@ -15,6 +16,7 @@ export class ChangeRuns {
   /** When the first and the last of the changes came that no run has seen. */
   #burst: { readonly firstMs: number; readonly lastMs: number } | undefined;
   #state: "new" | "idle" | "running" | "stopped" = "new";
+  readonly #backoff = new Backoff(retryMsMin, retryMsMax);
   /** 0 unless the last run has failed. */
   #retryMs = 0;
   #timer: Timer | undefined;
@@ -55,7 +57,8 @@ export class ChangeRuns {
     const hasSucceeded = await this.#run();
     if (this.#state !== "running") return;
     this.#state = "idle";
-    this.#retryMs = hasSucceeded ? 0 : Math.min(retryMsMax, Math.max(retryMsMin, 2 * this.#retryMs));
+    if (hasSucceeded) this.#backoff.reset();
+    this.#retryMs = hasSucceeded ? 0 : this.#backoff.next();
     this.#schedule();
   }
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from "../../env/tasks/backoff.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { lastMomentMs } from "../client-limits.ts";
@@ -302,7 +303,7 @@ export class LeaderSearch {
    * long list of mostly dead servers does not make the search slow.
    */
   #backOffMs(rounds: number): number {
-    const waitMs = Math.min(backOffMaxMs, backOffMinMs * 2 ** Math.min(rounds, 8));
+    const waitMs = backoffMs(backOffMinMs, backOffMaxMs, rounds);
     return Math.ceil(waitMs * Math.min(1, fewEnds / this.#ends.length));
   }
 

@@ -1,3 +1,4 @@
+import { withTimeout } from "../../env/tasks/waits.ts";
 import { checkTtl } from "../arguments/given-lifetime.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
@@ -80,14 +81,8 @@ export class OwnLeases {
    * A call that fails after it has created a lease revokes that lease, and waits here before it rejects. Without the wait,
    * the program might close the client at once, which would cancel the revocation.
    */
-  awaitBriefly(revocation: Promise<unknown>): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#core.env.clock.after(abandonMsMax, resolve);
-      void revocation.catch(ignoreKVError).finally(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+  async awaitBriefly(revocation: Promise<unknown>): Promise<void> {
+    await withTimeout(this.#core.env.clock, abandonMsMax, revocation).catch(ignoreKVError);
   }
 
   close(): void {

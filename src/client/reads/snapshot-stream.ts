@@ -1,4 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
+import { sleep } from "../../env/tasks/waits.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
@@ -198,7 +199,7 @@ async function ask<T>(
       throw fail("not-done", reply.code, `${reply.text}; open a new snapshot`);
     if (!reply.retryable) throw fail("refused", reply.code, reply.text);
     if (clock.monotonicMs() + pauseMs >= deadlineMs) throw fail("not-done", "Deadline", reply.text);
-    await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
+    await sleep(clock, pauseMs);
   }
 }
 

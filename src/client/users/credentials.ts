@@ -1,4 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
+import { withTimeout } from "../../env/tasks/waits.ts";
 import { statusNumber } from "../../kv/result-status.ts";
 import type { Credential, Grant } from "../../kv/users/user-messages.ts";
 import { ByteWriter } from "../../lib/codec.ts";
@@ -61,22 +62,16 @@ export class Credentials {
   ask(): Promise<void> | undefined {
     const source = this.#source;
     if (source === undefined) return undefined;
-    this.#asking ??= new Promise<void>((resolve) => {
-      const timer = this.#clock.after(passwordAttemptMs, resolve);
-      const take = (given: Credential) => {
-        if (JSON.stringify(given) === JSON.stringify(this.#given)) return;
-        this.#given = given;
-        this.#refusal = undefined;
-      };
-      void source()
-        .then(take, (error: unknown) => {
-          this.#problem = messageOf(error);
-        })
-        .then(() => {
-          timer.cancel();
-          resolve();
-        });
-    }).then(() => {
+    if (this.#asking !== undefined) return this.#asking;
+    const take = (given: Credential) => {
+      if (JSON.stringify(given) === JSON.stringify(this.#given)) return;
+      this.#given = given;
+      this.#refusal = undefined;
+    };
+    const asked = source().then(take, (error: unknown) => {
+      this.#problem = messageOf(error);
+    });
+    this.#asking = withTimeout(this.#clock, passwordAttemptMs, asked).then(() => {
       this.#asking = undefined;
     });
     return this.#asking;

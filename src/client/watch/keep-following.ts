@@ -1,5 +1,7 @@
 /** The loop of `client.cache` and of `kvraft watch --on-change`: load, watch, and load again when the watch has a gap. */
+
 import type { Clock } from "../../env/clock.ts";
+import { sleep } from "../../env/tasks/waits.ts";
 import { hasCode, KVError } from "../kv-error.ts";
 import type { ScanOptions } from "../reads/range-reads.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
@@ -73,7 +75,7 @@ export async function keepFollowing(
       if (hasCode(error, "ErrCompacted")) revision = undefined;
       else if (!hasStarted || isWatching || !isOutage(error)) throw error;
       tell((error as KVError).message);
-      await new Promise<void>((resume) => clock.after(reloadPauseMs, resume));
+      await sleep(clock, reloadPauseMs);
     }
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
+import { backoffMs } from "../../env/tasks/backoff.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import type { TxnOperation } from "../../kv/transaction/transaction.ts";
 import { decodeTransactionResult, type TransactionResult } from "../../kv/transaction/transaction-result.ts";
@@ -120,7 +121,7 @@ export class ReadThenWrite {
         const written = await this.#tryOnce(name, key, withRest, operationsFor);
         if (written?.isTrue !== false) return written;
         const attemptMs = clock.monotonicMs() - startedMs;
-        await this.#pause(name, Math.min(attemptMs * 2 ** conflicts, conflictPauseMsMax), withRest());
+        await this.#pause(name, backoffMs(attemptMs, conflictPauseMsMax, conflicts), withRest());
       }
     } catch (error) {
       const isLate = error instanceof KVError && error.outcome === "not-done" && error.code === "Deadline";

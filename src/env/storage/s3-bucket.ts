@@ -3,6 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { isRegion } from "../../lib/s3-address.ts";
 import { abridged } from "../../lib/text.ts";
+import { backoffMs } from "../tasks/backoff.ts";
 import { AwsFailure, AwsHttp, type AwsResponse } from "./aws-http.ts";
 import { bucketUrlOf, type S3Access } from "./s3-access.ts";
 import { S3Credentials } from "./s3-credentials.ts";
@@ -67,7 +68,7 @@ export class S3Bucket {
         if (isLast || !(error instanceof AwsFailure) || !(this.#learnFrom(error) || error.isPassing))
           throw error;
       }
-      await Bun.sleep(Math.min(pauseMsMax, pauseMsMin * 2 ** (attempt - 1)) * (1 - Math.random() / 2));
+      await Bun.sleep(backoffMs(pauseMsMin, pauseMsMax, attempt - 1) * (1 - Math.random() / 2));
     }
   }
 

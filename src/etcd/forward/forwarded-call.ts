@@ -1,3 +1,4 @@
+import { withTimeout } from "../../env/tasks/waits.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import { ownSource } from "../../service/caller.ts";
@@ -225,13 +226,9 @@ export class ForwardedCall {
   /** Resolves with undefined if the record of the role changes first, or the time ends. */
   #untilChange<Result>(work: Promise<Result> | undefined, ms = Infinity): Promise<Result | undefined> {
     const { promise, resolve, reject } = Promise.withResolvers<Result | undefined>();
-    const timer = this.#call.clock.after(Math.max(0, Math.min(ms, this.#leftMs)), () => resolve(undefined));
     const forget = this.#member.standby.atChange(() => resolve(undefined));
     work?.then(resolve, reject);
-    return promise.finally(() => {
-      timer.cancel();
-      forget();
-    });
+    return withTimeout(this.#call.clock, Math.max(0, Math.min(ms, this.#leftMs)), promise).finally(forget);
   }
 }
 

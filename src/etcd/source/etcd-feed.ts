@@ -1,4 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
+import { Scope } from "../../env/tasks/scope.ts";
+import { Wakeup } from "../../env/tasks/wakeup.ts";
 import type { StateChange } from "../../kv/history/state-change.ts";
 import type { SourcePosition } from "../../kv/standby/progress.ts";
 import { Queue } from "../../lib/queue.ts";
@@ -57,20 +59,19 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
   /** Resolves after the first survey, or when the feed has failed. */
   readonly #surveyed = Promise.withResolvers<void>();
   #wantsSurvey = false;
-  readonly #reader: Sleeper;
-  readonly #beater: Sleeper;
-  readonly #surveyor: Sleeper;
+  /** It closes at the failure. */
+  readonly #scope: Scope;
+  readonly #reader: Wakeup;
+  readonly #surveyor: Wakeup;
 
   constructor(owner: FeedOwner, from: FeedStart | undefined, reader: FeedReader) {
     const { clock } = owner.members;
     this.#owner = owner;
     this.#clock = clock;
     this.#openedAtMs = clock.monotonicMs();
-    [this.#reader, this.#beater, this.#surveyor] = [
-      new Sleeper(clock),
-      new Sleeper(clock),
-      new Sleeper(clock),
-    ];
+    this.#scope = new Scope(clock);
+    this.#reader = new Wakeup(this.#scope);
+    this.#surveyor = new Wakeup(this.#scope);
     this.#opened = this.#watchFrom(from).then(() => {
       if (this.#keys === undefined) return;
       const start = from ?? this.#startAfter(this.#keys);
@@ -140,7 +141,7 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
   }
 
   async #keepBeating(clusterId: string): Promise<void> {
-    for (; this.#failure === undefined; await this.#beater.sleep(beatMs)) {
+    for (; this.#failure === undefined; await this.#scope.sleep(beatMs)) {
       const had = this.#keys!.revision;
       const beat = await this.#owner.members.askCluster(clusterId, async (link) => ({
         atMs: this.#clock.monotonicMs(),
@@ -254,33 +255,6 @@ export class EtcdFeed implements SourceFeed, UsersCheckOwner {
     this.#failure = error;
     this.#keys?.watch.stop();
     this.#surveyed.resolve();
-    for (const sleeper of [this.#reader, this.#beater, this.#surveyor]) sleeper.wake();
-  }
-}
-
-/** A pause that can be cut short. A `wake` without one cuts the next one short. */
-class Sleeper {
-  readonly #clock: Clock;
-  #end: (() => void) | undefined;
-  #isWoken = false;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  async sleep(ms: number): Promise<void> {
-    if (!this.#isWoken) {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      const timer = this.#clock.after(ms, resolve);
-      this.#end = resolve;
-      await promise;
-      timer.cancel();
-    }
-    this.#isWoken = false;
-  }
-
-  wake(): void {
-    this.#isWoken = true;
-    this.#end?.();
+    this.#scope.close();
   }
 }

@@ -2,6 +2,7 @@ import type { StandbySettings } from "../../config/standby-settings.ts";
 import type { Clock } from "../../env/clock.ts";
 import { TlsFiles } from "../../env/crypto/tls-files.ts";
 import type { GrpcDialer } from "../../env/net/grpc.ts";
+import { Scope } from "../../env/tasks/scope.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { otherIdentity, SourceError, tlsFailure } from "../../standby/source.ts";
 import { errors } from "../errors.ts";
@@ -18,7 +19,7 @@ export const firstKey = Uint8Array.of(0);
 export class EtcdMembers {
   readonly clock: Clock;
   readonly settings: StandbySettings;
-  isClosed = false;
+  readonly scope: Scope;
   readonly #dialer: GrpcDialer;
   readonly #password: () => string;
   #files: TlsFiles | undefined;
@@ -31,6 +32,7 @@ export class EtcdMembers {
   constructor(settings: StandbySettings, clock: Clock, dialer: GrpcDialer, password: () => string) {
     this.settings = settings;
     this.clock = clock;
+    this.scope = new Scope(clock);
     this.#dialer = dialer;
     this.#password = password;
   }
@@ -48,7 +50,7 @@ export class EtcdMembers {
     const untilMs = this.clock.monotonicMs() + patienceMs;
     const { length } = this.settings.servers;
     const problems = new Map<string, RemoteError>();
-    for (let tries = 1; !this.isClosed; tries++) {
+    for (let tries = 1; !this.scope.isClosed; tries++) {
       const opening = this.#open();
       const link = this.#link;
       try {
@@ -61,7 +63,7 @@ export class EtcdMembers {
       }
       if (tries % length !== 0) continue;
       if (this.clock.monotonicMs() >= untilMs) break;
-      await new Promise<void>((resume) => this.clock.after(roundPauseMs, resume));
+      await this.scope.sleep(roundPauseMs);
     }
     const refusals = [...problems].flatMap(([name, { end }]) =>
       end.kind !== "status" && end.isTlsRefusal ? `${name}: ${end.text}` : [],
@@ -70,7 +72,7 @@ export class EtcdMembers {
     if (refusals.length > 0 && problems.values().every(({ code }) => code === undefined))
       throw tlsFailure(this.settings.of, refusals);
     const alike = [...Map.groupBy(problems.keys(), (name) => problems.get(name)!.message)];
-    const why = this.isClosed
+    const why = this.scope.isClosed
       ? "the server stops"
       : alike.map(([text, names]) => `${names.join(", ")}: ${text}`).join(". ");
     throw new SourceError(
@@ -104,7 +106,7 @@ export class EtcdMembers {
   }
 
   close(): void {
-    this.isClosed = true;
+    this.scope.close();
     this.#link?.close();
   }
 

@@ -1,6 +1,5 @@
 /** Questions about etcd as a whole. */
 
-import type { Clock } from "../../env/clock.ts";
 import { code, errors } from "../errors.ts";
 import { corruptAlarm, listAlarms, spaceAlarm } from "./alarm-list.ts";
 import { firstKey, hexOf, newestRevision } from "./etcd-members.ts";
@@ -45,26 +44,14 @@ export async function isCompacted(link: MemberLink, revision: number): Promise<b
 }
 
 /** Returns the oldest revision that can be read. It was `known` before. */
-export async function compactRevisionOf(link: MemberLink, known: number, clock: Clock): Promise<number> {
+export async function compactRevisionOf(link: MemberLink, known: number): Promise<number> {
   // Only a watch tells the number. If its start were not compacted, etcd would load its whole history for it.
   if (!(await isCompacted(link, known))) return known;
-  const { promise, resolve, reject } = Promise.withResolvers<number>();
-  const told = (bytes: Uint8Array): void => {
-    try {
-      const { canceled, compactRevision } = responseOf("Watch", bytes);
-      if (compactRevision > 0n) resolve(counted(compactRevision));
-      else if (canceled) silent();
-    } catch (error) {
-      reject(error);
-    }
-  };
-  const silent = (): void =>
-    reject(new RemoteError({ kind: "broken", text: "it does not tell its compacted revision" }));
   const request = { createRequest: { key: firstKey, startRevision: known } };
-  const stream = link.stream("Watch", request, told, (error) => (error ? reject(error) : silent()));
-  const timer = clock.after(answerMsMax, silent);
-  return promise.finally(() => {
-    timer.cancel();
-    stream.close();
+  const revision = await link.probeWatch(request, answerMsMax, (bytes) => {
+    const { canceled, compactRevision } = responseOf("Watch", bytes);
+    return canceled || compactRevision > 0n ? counted(compactRevision) : undefined;
   });
+  if (!revision) throw new RemoteError({ kind: "broken", text: "it does not tell its compacted revision" });
+  return revision;
 }

@@ -1,6 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 import type { TlsContext } from "../../env/crypto/tls.ts";
 import type { GrpcChannel, GrpcDialer, GrpcEnd, GrpcExchange, GrpcMetadata } from "../../env/net/grpc.ts";
+import { withTimeout } from "../../env/tasks/waits.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -186,6 +187,30 @@ export class MemberLink {
       channel.close();
     };
     return { exchange, close };
+  }
+
+  /**
+   * Opens a watch, and resolves with the first answer that `read` finds in a response. Resolves with undefined if the watch
+   * or the time ends first.
+   */
+  probeWatch<Answer>(
+    request: RemoteRequest<"Watch">,
+    timeoutMs: number,
+    read: (response: Bytes) => Answer | undefined,
+    messageBytesMax?: number,
+  ): Promise<Answer | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<Answer | undefined>();
+    const message = (response: Bytes): void => {
+      try {
+        const answer = read(response);
+        if (answer !== undefined) resolve(answer);
+      } catch (error) {
+        reject(error instanceof DecodeError ? unreadable(error) : error);
+      }
+    };
+    const ended = (error: RemoteError | undefined): void => (error ? reject(error) : resolve(undefined));
+    const stream = this.stream("Watch", request, message, ended, messageBytesMax);
+    return withTimeout(this.#options.clock, timeoutMs, promise).finally(stream.close);
   }
 
   logIn(): Promise<void> {

@@ -1,7 +1,9 @@
 /** Fetches and reads the snapshots of a running etcd. */
+
 import { restoredState } from "../../backup/restored-state.ts";
 import type { DiskFile } from "../../env/disk/disk.ts";
 import { runInTurns } from "../../env/in-turns.ts";
+import { Scope, Task } from "../../env/tasks/scope.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ExaminationProgress } from "../../lib/examination.ts";
@@ -184,7 +186,9 @@ function download(members: EtcdMembers, link: MemberLink, file: DiskFile, progre
   let [done, total, heardAtMs] = [0, 0, clock.monotonicMs()];
   /** When the bytes so far would have come at the highest rate. */
   let dueMs = heardAtMs;
-  let pause: ReturnType<typeof clock.after> | undefined;
+  const scope = new Scope(members.scope);
+  const resumption = new Task(scope, () => void stream.exchange.resume());
+  const stalled = (): void => reject(new RemoteError({ kind: "broken", text: "its snapshot has stalled" }));
   const orFail = (work: () => void): void => {
     try {
       work();
@@ -199,29 +203,21 @@ function download(members: EtcdMembers, link: MemberLink, file: DiskFile, progre
     total = done + Number(remainingBytes);
     heardAtMs = clock.monotonicMs();
     dueMs = Math.max(dueMs, heardAtMs) + blob.length / bytesPerMsMax;
-    if (pause !== undefined || dueMs - heardAtMs < burstBytes / bytesPerMsMax) return;
+    if (dueMs - heardAtMs < burstBytes / bytesPerMsMax) return;
     stream.exchange.pause();
-    pause = clock.after(dueMs - heardAtMs, () => {
-      pause = undefined;
-      stream.exchange.resume();
-    });
+    resumption.start(dueMs - heardAtMs);
   };
-  const check = (): void => {
-    if (members.isClosed || clock.monotonicMs() - heardAtMs > silenceMsMax)
-      throw new RemoteError({ kind: "broken", text: "its snapshot has stalled" });
-    if (total > 0) progress("fetching", done, total);
-    timer = clock.after(checkEveryMs, () => orFail(check));
-  };
+  scope.every(checkEveryMs, () => {
+    if (clock.monotonicMs() - heardAtMs > silenceMsMax) stalled();
+    else if (total > 0) orFail(() => progress("fetching", done, total));
+  });
   const stream = link.stream(
     "Snapshot",
     {},
     (bytes) => orFail(() => write(bytes)),
     (error) => (error === undefined ? resolve() : reject(error)),
   );
-  let timer = clock.after(checkEveryMs, () => orFail(check));
-  return promise.finally(() => {
-    timer.cancel();
-    pause?.cancel();
-    stream.close();
-  });
+  scope.onClose(stalled);
+  scope.onClose(stream.close);
+  return promise.finally(() => scope.close());
 }

@@ -57,7 +57,7 @@ export class Surveys {
       await newestRevision(link);
       const [leases, compactRevision] = await Promise.all([
         table && this.leases.read(link, hasNewFence, used),
-        compactRevisionOf(link, this.#compactRevision, clock),
+        compactRevisionOf(link, this.#compactRevision),
       ]);
       // The keys of a lease that has left the list are deleted by this revision.
       return { leases, compactRevision, revision: await newestRevision(link) };

@@ -1,4 +1,4 @@
-import { sleep } from "../../standby/host.ts";
+import { pollUntil } from "../../env/tasks/waits.ts";
 import { SourceError } from "../../standby/source.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { type SnapshotUsers, stampedStateOf, type UsersState, usersStateOf } from "./etcd-users.ts";
@@ -88,19 +88,17 @@ export class UsersReader {
     const isApplied = (): boolean => (appliedStamp() ?? this.#seeded?.stamp ?? 0) >= state.stamp!;
     if (!tellsRevocations(state) || isApplied()) return;
     hurry();
-    const { clock } = this.#members;
-    for (const untilMs = clock.monotonicMs() + answerMsMax; !isApplied(); await sleep(clock, appliedCheckMs))
-      if (clock.monotonicMs() > untilMs)
-        throw new SourceError(
-          "unreachable",
-          "etcd's users have changed, and the standby has not read them yet",
-        );
+    if (!(await pollUntil(this.#members.clock, isApplied, appliedCheckMs, answerMsMax)))
+      throw new SourceError(
+        "unreachable",
+        "etcd's users have changed, and the standby has not read them yet",
+      );
   }
 
   async #ask(clusterId: string): Promise<UsersState> {
     const { clock } = this.#members;
     const pauseMs = this.#nextAtMs - clock.monotonicMs();
-    await (pauseMs > 0 ? sleep(clock, pauseMs) : undefined);
+    await (pauseMs > 0 ? this.#members.scope.sleep(pauseMs) : undefined);
     const nowMs = clock.monotonicMs();
     [this.#next, this.#nextAtMs] = [undefined, nowMs + questionPauseMs];
     const state = await this.#members.askCluster(clusterId, async (link) => {

@@ -1,3 +1,4 @@
+import { withTimeout } from "../../env/tasks/waits.ts";
 import { errorCode } from "../../http2/frames.ts";
 import type { RequestHeaders } from "../../http2/header-fields.ts";
 import { encodeHeaders } from "../../http2/hpack.ts";
@@ -104,11 +105,8 @@ export class PlainStream implements StreamHandler, PlainRequest {
 
   async #answer(): Promise<void> {
     const { status, headers, body } = await answerPlain(this.#connection.calls, this);
-    if (!this.#stream.hasWholeRequest) {
-      const timer = this.#connection.calls.host.env.clock.after(restMsMax, () => this.#read.resolve(false));
-      await this.#read.promise;
-      timer.cancel();
-    }
+    const { clock } = this.#connection.calls.host.env;
+    if (!this.#stream.hasWholeRequest) await withTimeout(clock, restMsMax, this.#read.promise);
     const block = encodeHeaders({ ":status": status, ...headers });
     if (this.method === "HEAD") return this.#stream.end(block);
     this.#stream.respond(block);

@@ -1,3 +1,4 @@
+import { withTimeout } from "../../env/tasks/waits.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
 import { isListedAsLearner } from "../../service/members/listed-role.ts";
@@ -64,8 +65,8 @@ async function isFull(host: Probed["host"]): Promise<boolean> {
   if (host.services.member === undefined) return false;
   const { quota } = host.services.parts;
   if (quota.isExceeded || quota.bytesMax === 0) return quota.isExceeded;
-  const late = new Promise<[]>((resolve) => host.env.clock.after(peersMsMax, () => resolve([])));
-  return (await Promise.race([membersOverQuota(host).catch(() => []), late])).length > 0;
+  const members = await withTimeout(host.env.clock, peersMsMax, membersOverQuota(host)).catch(() => []);
+  return members !== undefined && members.length > 0;
 }
 
 function pagesOf(kind: Kind): [string, ProbePage][] {

@@ -1,4 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
+import { sleep } from "../../env/tasks/waits.ts";
 import { encodeHeaders } from "../../http2/hpack.ts";
 import { Http2Session } from "../../http2/session.ts";
 import type { Http2Stream, StreamHandler } from "../../http2/stream.ts";
@@ -36,7 +37,7 @@ export class RefusedConnections {
   async tell(socket: SocketStream, refusal: HttpError): Promise<void> {
     const seen = this.#note(`${socket.socket.remote.replace(/:\d+$/, "")} ${refusal.message}`);
     if (seen.told >= toldMax) return;
-    if (seen.told > 0) await new Promise<void>((resume) => this.#clock.after(pauseMs, resume));
+    if (seen.told > 0) await sleep(this.#clock, pauseMs);
     const requests: { readonly stream: Http2Stream; readonly isGrpc: boolean }[] = [];
     const session = new Http2Session({
       opened: (stream, headers) => {

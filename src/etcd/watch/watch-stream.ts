@@ -1,4 +1,5 @@
 import type { Timer } from "../../env/clock.ts";
+import { Scope } from "../../env/tasks/scope.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import type { Status } from "../../kv/result-status.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
@@ -28,6 +29,7 @@ const createAgainMs = 100;
 class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
   readonly call: GrpcCall<"WatchResponse">;
   readonly #watches = new Map<bigint, EtcdWatch>();
+  readonly #scope: Scope;
   #nextId = 0n;
   /** The watch whose creation is not answered yet. Later requests wait for it, so that the answers keep their order. */
   #creation: { readonly revision: number; readonly answered: (isAnswered: boolean) => void } | undefined;
@@ -37,9 +39,9 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
 
   constructor(call: GrpcCall<"WatchResponse">) {
     this.call = call;
+    this.#scope = new Scope(call.clock);
     call.atEnd(() => {
-      this.#progress?.cancel();
-      this.#notices?.cancel();
+      this.#scope.close();
       for (const watch of this.#watches.values()) watch.close();
     });
   }
@@ -63,7 +65,7 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     const { revision, answered } = this.#creation!;
     if (watch.request.watchId === 0n) this.#nextId = watch.id + 1n;
     this.call.send({ header: this.call.header(revision), watchId: watch.id, created: true });
-    if (watch.request.progressNotify) this.#notices ??= this.#noticeLater();
+    if (watch.request.progressNotify) this.#notices ??= this.#startNotices();
     answered(true);
   }
 
@@ -150,21 +152,21 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
    * A client takes the answer as the position of all its watches. So it comes when all of them have the same, newest one.
    */
   #askProgress(): void {
-    const { db, clock } = this.call;
+    const { db } = this.call;
     const watches = [...this.#watches.values()];
     this.#progress?.cancel();
     this.#progress = undefined;
     if (watches.length === 0 || watches.some(({ request }) => request.startRevision > db.knownRevision))
       return;
-    this.#progress = clock.after(askAgainMs, () => this.#askProgress());
+    this.#progress = this.#scope.after(askAgainMs, () => this.#askProgress());
     if (db.appliedRevision < db.knownRevision) return;
     this.moved();
     if (this.#progress !== undefined) for (const { watcher } of watches) db.watches.askProgress(watcher!);
   }
 
-  #noticeLater(): Timer {
-    const { clock, db, settings, source } = this.call;
-    return clock.after(settings.progressIntervalMs, () => {
+  #startNotices(): Timer {
+    const { db, settings, source } = this.call;
+    return this.#scope.every(settings.progressIntervalMs, () => {
       const revision = db.appliedRevision;
       for (const watch of this.#watches.values()) {
         const { progressNotify, startRevision } = watch.request;
@@ -173,7 +175,6 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
           this.call.send({ header: this.call.header(revision), watchId: watch.id });
         watch.isQuiet = true;
       }
-      this.#notices = this.#noticeLater();
     });
   }
 

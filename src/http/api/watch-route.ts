@@ -10,6 +10,7 @@
 
 import type { Watch, WatchUpdate } from "../../client/kv-client.ts";
 import type { Timer } from "../../env/clock.ts";
+import { Scope } from "../../env/tasks/scope.ts";
 import { eventJson } from "../../json/records.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { badRequest, HttpError, quoted } from "../../port/http-error.ts";
@@ -45,7 +46,7 @@ class EventStream {
    * after it received some events of that revision.
    */
   readonly #received: number;
-  #keepAlive: Timer | undefined;
+  readonly #scope: Scope;
   #patience: Timer | undefined;
   #failure: HttpError | undefined;
 
@@ -53,6 +54,7 @@ class EventStream {
     const { client, given, headers, exchange } = call;
     const { received, ...position } = positionOf(headers.get("last-event-id") ?? "");
     this.#call = call;
+    this.#scope = new Scope(call.host.env.clock);
     this.#received = received;
     try {
       const onDelay = (reason: string | undefined) => this.#delayed(reason);
@@ -63,15 +65,14 @@ class EventStream {
     }
     exchange.defer(() => {
       this.#watch.close();
-      this.#keepAlive?.cancel();
-      this.#patience?.cancel();
+      this.#scope.close();
     });
   }
 
   async start(): Promise<HttpResponse> {
     const before = await this.#watch.started;
     await this.#checkPosition(before);
-    this.#askForProgressLater();
+    this.#scope.every(streamKeepAliveMs, () => this.#watch.requestProgress());
     // X-Accel-Buffering tells nginx to pass each event on at once.
     const headers = { "Content-Type": "text/event-stream; charset=utf-8", "X-Accel-Buffering": "no" };
     return { status: 200, headers, body: (write) => this.#send(before, write) };
@@ -127,13 +128,6 @@ class EventStream {
     await write(toUtf8(`event: failure\ndata: ${JSON.stringify(this.#failure?.json)}\n\n`));
   }
 
-  #askForProgressLater(): void {
-    this.#keepAlive = this.#call.host.env.clock.after(streamKeepAliveMs, () => {
-      this.#watch.requestProgress();
-      this.#askForProgressLater();
-    });
-  }
-
   /**
    * Called with a `reason` when the watch stalls, and with undefined when it recovers. Ends the stream with an error if the
    * stall lasts `callMsMax`, so that the client does not mistake the silence for "no changes".
@@ -144,7 +138,7 @@ class EventStream {
       this.#patience = undefined;
       return;
     }
-    this.#patience ??= this.#call.host.env.clock.after(callMsMax, () => {
+    this.#patience ??= this.#scope.after(callMsMax, () => {
       const text = `Cannot go on with the watch: ${reason}; connect again with Last-Event-ID, to any server`;
       this.#failure = new HttpError(503, "Unreachable", text, "not-done");
       this.#watch.close();

@@ -1,4 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
+import type { Scope } from "../../env/tasks/scope.ts";
 import { type BootRow, encodeBoots } from "../../kv/admitted-boots.ts";
 import { encodeCommand } from "../../kv/command.ts";
 import { nobody } from "../../kv/command-head.ts";
@@ -20,6 +21,7 @@ import type { ProcessLinks } from "./process-links.ts";
 import { folderAdvice, forceAdvice } from "./set-back-advice.ts";
 
 export interface MemberBootsOptions {
+  readonly scope: Scope;
   readonly clock: Clock;
   readonly nodeId: NodeId;
   readonly dataDir: string;
@@ -417,11 +419,11 @@ export class MemberBoots {
    * reason by dialling this node, but it may not know this node's current address.
    */
   #tellRefusal(nodeId: NodeId, bootId: string, text: string): void {
-    const { clock, links } = this.#options;
+    const { scope, links } = this.#options;
     if (this.#toldProcesses.size >= noticedNodesMax) this.#toldProcesses.clear();
     if (links.send(nodeId, bootId, { kind: "refused", text })) this.#toldProcesses.add(bootId);
     // Delay the disconnect, so that the refused peer has time to read the reason.
-    clock.after(hangUpAfterMs, () =>
+    scope.after(hangUpAfterMs, () =>
       links.hangUp(nodeId, (id) => id === bootId, "its data folder went back in time"),
     );
   }

@@ -1,5 +1,5 @@
 import type { ServerConfig } from "../../config/config.ts";
-import type { Clock } from "../../env/clock.ts";
+import { sleep } from "../../env/tasks/waits.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
 import type { StoredBackupRecord } from "../../kv/stored-backup-record.ts";
@@ -18,11 +18,9 @@ export interface StateMark {
 /** What the automatic backups know of a replica. */
 export class ChangeSource {
   readonly #replica: Replica;
-  #isStopped = false;
 
   constructor(replica: Replica, { backup }: ServerConfig) {
     this.#replica = replica;
-    replica.jobs.add(this);
     if (backup?.continuousMs !== undefined) replica.machine.keepExactTimes();
   }
 
@@ -59,12 +57,13 @@ export class ChangeSource {
   }
 
   checkRunning(): void {
-    if (this.#isStopped) throw new KvraftError("CLOSED", "Cannot read the changes: this member has stopped");
+    if (this.#replica.jobs.isClosed)
+      throw new KvraftError("CLOSED", "Cannot read the changes: this member has stopped");
   }
 
   /** See `ChangeFeed.stampOf`. */
-  async stampOf(revision: number, clock: Clock): Promise<number | undefined> {
-    const pause = () => new Promise<void>((resume) => clock.after(1, resume));
+  async stampOf(revision: number): Promise<number | undefined> {
+    const pause = () => sleep(this.#replica.jobs.clock, 1);
     while (!this.isReadable) await pause();
     using held = new DisposableStack();
     const feed = held.adopt(
@@ -80,9 +79,5 @@ export class ChangeSource {
 
   openFeed(holding: () => void): ChangeFeed {
     return this.#replica.machine.openFeed(holding);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
   }
 }

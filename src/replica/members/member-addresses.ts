@@ -1,15 +1,17 @@
 import { type ListedServer, peerAddressOf } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
+import type { Scope } from "../../env/tasks/scope.ts";
 import { type Address, formatAddress, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { parsePeerUrl } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { AddressBook } from "./address-book.ts";
-import { MemberSearch } from "./member-search.ts";
+import { searchMembers } from "./member-search.ts";
 import type { Member } from "./members.ts";
 import { joinAddressOf, type OwnServer, peerAddressIn } from "./profile.ts";
 
 export interface MemberAddressesOptions {
+  readonly scope: Scope;
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
   readonly nodeId: NodeId;
@@ -41,23 +43,12 @@ export class MemberAddresses {
   readonly #options: MemberAddressesOptions;
   readonly #own: string;
   readonly #book: AddressBook;
-  readonly #search: MemberSearch;
 
   constructor(options: MemberAddressesOptions) {
     this.#options = options;
     this.#own = formatAddress(peerAddressOf(options.address));
     this.#book = new AddressBook(options.env.clock);
-    const { env, clusterId } = options;
-    this.#search = new MemberSearch({
-      env,
-      clusterId,
-      places: () => this.#places(),
-      met: (nodeId, address) => this.met(nodeId, address),
-    });
-  }
-
-  stop(): void {
-    this.#search.stop();
+    searchMembers({ ...options, places: () => this.#places(), met: (id, address) => this.met(id, address) });
   }
 
   addressOf(member: Member): string {

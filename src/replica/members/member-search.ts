@@ -1,11 +1,13 @@
-import type { Clock, Timer } from "../../env/clock.ts";
+import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
+import { Scope } from "../../env/tasks/scope.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 import { type HelloReply, makeHello, noId } from "../../rpc/hello.ts";
 
 export interface MemberSearchOptions {
+  readonly scope: Scope;
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
   /**
@@ -30,49 +32,25 @@ const everyMs = 500;
  * It dials each address, reads the node id from the handshake, and disconnects. The handshake has the purpose `form`
  * (forming a cluster), because every server answers such a handshake with its node id.
  */
-export class MemberSearch {
-  readonly #options: MemberSearchOptions;
-  readonly #ends = new Map<string, ClientEnd>();
-  #timer: Timer | undefined;
-  #isOver = false;
-
-  constructor(options: MemberSearchOptions) {
-    this.#options = options;
-    this.#later();
-  }
-
-  stop(): void {
-    this.#isOver = true;
-    this.#timer?.cancel();
-    for (const end of this.#ends.values()) void end.close();
-    this.#ends.clear();
-  }
-
-  #later(): void {
-    this.#timer = this.#options.env.clock.after(everyMs, () => {
-      for (const address of this.#options.places()) this.#ask(address);
-      this.#later();
-    });
-  }
-
-  #ask(address: Address): void {
+export function searchMembers({ scope, env, clusterId, places, met }: MemberSearchOptions): void {
+  const dials = new Map<string, Scope>();
+  const hello = makeHello({ clusterId, nodeId: noId, role: "peer", purpose: "form" });
+  const ask = (address: Address): void => {
     const name = formatAddress(address);
-    if (this.#ends.has(name)) return;
-    const { env, clusterId } = this.#options;
-    const hello = makeHello({ clusterId, nodeId: noId, role: "peer", purpose: "form" });
+    if (dials.get(name)?.isClosed === false) return;
+    const dial = new Scope(scope);
+    const answered = (reply: HelloReply | undefined): void => {
+      if (dial.isClosed) return;
+      dial.close();
+      if (reply?.clusterId === clusterId) met(reply.nodeId as NodeId, name);
+    };
     const end = new ClientEnd(env, address, hello, {
-      onConnected: (reply) => this.#answered(name, reply),
-      onDialFailed: ({ reply }) => this.#answered(name, reply),
+      onConnected: answered,
+      onDialFailed: ({ reply }) => answered(reply),
     });
-    this.#ends.set(name, end);
+    dial.onClose(() => void end.close());
+    dials.set(name, dial);
     end.connect();
-  }
-
-  #answered(name: string, reply: HelloReply | undefined): void {
-    if (this.#isOver) return;
-    void this.#ends.get(name)?.close();
-    this.#ends.delete(name);
-    if (reply === undefined || reply.clusterId !== this.#options.clusterId) return;
-    this.#options.met(reply.nodeId as NodeId, name);
-  }
+  };
+  scope.every(everyMs, () => places().forEach(ask));
 }

@@ -17,6 +17,7 @@ import type { Env } from "../../env/env.ts";
 import { nodeOs } from "../../env/node-modules.ts";
 import { programVersion } from "../../env/program-version.ts";
 import { type KeyFile, noKeys, readKeyFile } from "../../env/storage/backup-keys.ts";
+import { withTimeout } from "../../env/tasks/waits.ts";
 import { backupRecordLevel } from "../../kv/feature-level.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import { formatAddress } from "../../lib/address.ts";
@@ -200,12 +201,9 @@ class BackupWork {
   async finishShift(): Promise<void> {
     if (this.#shift === undefined) return;
     const { saver, ended } = this.#shift;
-    const late = Promise.withResolvers<void>();
-    const timer = this.#options.env.clock.after(lastRoundMsMax, late.resolve);
     this.#catchUpMsMax = lastCatchUpMsMax;
     saver.finish();
-    await Promise.race([ended.catch(() => {}), late.promise]);
-    timer.cancel();
+    await withTimeout(this.#options.env.clock, lastRoundMsMax, ended).catch(() => {});
   }
 
   stop(): void {

@@ -5,11 +5,11 @@ import {
   type ServerConfig,
   type TlsConfig,
 } from "../../config/config.ts";
-import type { Timer } from "../../env/clock.ts";
 import { type Certificate, problemOfTrust } from "../../env/crypto/tls.ts";
 import { TlsFiles, type TlsSources } from "../../env/crypto/tls-files.ts";
 import { readGivenFile } from "../../env/disk/read-given-file.ts";
 import type { Env } from "../../env/env.ts";
+import type { Scope } from "../../env/tasks/scope.ts";
 import { advice, type Dialect, worded } from "../../lib/advice.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ConnectionInfo } from "../../native/connection-info.ts";
@@ -65,7 +65,6 @@ export class ServerSecurity {
   readonly #problems = new Map<string, { readonly text: string; readonly count: number }>();
   #server: Guarded | undefined;
   #warned: readonly string[] = [];
-  #timer: Timer | undefined;
 
   /** Loads the configured certificates and keys. Throws a KvraftError (CONFIG) if a file cannot be used. */
   constructor(
@@ -112,13 +111,14 @@ export class ServerSecurity {
   }
 
   /** Starts polling the certificate and key files for changes. */
-  start(server: Guarded): void {
+  start(scope: Scope, server: Guarded): void {
     this.#server = server;
-    if (this.tls !== undefined || "credentials" in this.env.net) this.#reloadLater();
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
+    if (this.tls === undefined && !("credentials" in this.env.net)) return;
+    scope.every(reloadEveryMs, () => {
+      for (const link of this.#dialled.keys()) if (!link.isOpen) this.#dialled.delete(link);
+      this.#reload(false);
+      this.#warnOfExpiry();
+    });
   }
 
   /** Returns the TLS settings and cluster keys for a port that accepts `roles`: clients, peers or both. */
@@ -223,15 +223,6 @@ export class ServerSecurity {
     return socket.isInProcess || !socket.isEncrypted
       ? undefined
       : problemOfTrust(this.tls, socket.certificate);
-  }
-
-  #reloadLater(): void {
-    this.#timer = this.env.clock.after(reloadEveryMs, () => {
-      this.#reloadLater();
-      for (const link of this.#dialled.keys()) if (!link.isOpen) this.#dialled.delete(link);
-      this.#reload(false);
-      this.#warnOfExpiry();
-    });
   }
 
   #reload(isAsked: boolean): void {

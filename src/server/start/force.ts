@@ -7,6 +7,7 @@ import { finishInterrupted, openDirectory } from "../../directory/open.ts";
 import type { RejoinMark } from "../../directory/set-aside.ts";
 import { StoppedNode } from "../../directory/stopped-node.ts";
 import type { Env } from "../../env/env.ts";
+import { sleep } from "../../env/tasks/waits.ts";
 import { supportedLevel } from "../../kv/feature-level.ts";
 import { type Address, formatAddress, formatAddresses, parseAddress } from "../../lib/address.ts";
 import { isDamage } from "../../lib/damage.ts";
@@ -152,14 +153,11 @@ async function forceRestored(forcing: Forcing, origin: Origin): Promise<string> 
 
 async function checkNoLeader(forcing: Forcing, clusterId: string, others: readonly Address[]): Promise<void> {
   const { config, log, readFile } = forcing;
-  using held = new DisposableStack();
-  const { env } = held.adopt(new ServerSecurity(forcing.env, config, () => {}, readFile), (each) =>
-    each.stop(),
-  );
+  const { env } = new ServerSecurity(forcing.env, config, () => {}, readFile);
   if ((await runningMembers(env, clusterId, others)).length === 0) return;
   // This server may have led a moment ago. The others need time to miss a leader, and to elect one.
   log("info", "forcing a new cluster: other members answer; waiting to see whether they have a leader");
-  await new Promise<void>((resume) => env.clock.after(2 * config.timings.electionMaxMs, resume));
+  await sleep(env.clock, 2 * config.timings.electionMaxMs);
   const running = await runningMembers(env, clusterId, others);
   const led = running.find(({ leader }) => leader !== "");
   if (led !== undefined)

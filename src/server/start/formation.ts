@@ -1,7 +1,8 @@
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import type { MembershipSettings } from "../../config/membership-settings.ts";
-import type { Clock, Timer } from "../../env/clock.ts";
+import type { Clock } from "../../env/clock.ts";
 import type { Net } from "../../env/net/net.ts";
+import { Scope, Task } from "../../env/tasks/scope.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { addAgain, advice, type Dialect, joined, worded } from "../../lib/advice.ts";
@@ -107,10 +108,8 @@ export class Formation {
   readonly #options: FormationOptions;
   readonly #ends = new Map<number, ClientEnd>();
   readonly #done = Promise.withResolvers<Identity>();
+  readonly #scope: Scope;
   #identity: Identity;
-  #timer: Timer | undefined;
-  #isAsking = false;
-  #isOver = false;
   #waitingFor = "";
   /** When this process has first seen its present state, in monotonic ms. */
   #sinceMs: number;
@@ -129,6 +128,7 @@ export class Formation {
     this.#options = options;
     this.#identity = options.identity;
     const { env, servers, identity } = options;
+    this.#scope = new Scope(env.clock);
     this.#sinceMs = env.clock.monotonicMs();
     const hello = makeHello({ clusterId: noId, nodeId: identity.nodeId, role: "peer", purpose: "form" });
     servers.forEach((server, place) => {
@@ -144,7 +144,7 @@ export class Formation {
     const { state, origin } = this.#identity;
     const isDecided = isSeeded(this.#identity) || (origin === undefined && this.#options.hasLog);
     if (state === "forming" && isDecided) this.#finish();
-    else this.#ask();
+    else new Task(this.#scope, () => this.#round().then(() => askEveryMs)).run();
     return this.#done.promise;
   }
 
@@ -160,8 +160,7 @@ export class Formation {
 
   /** Stops sending requests and closes the connections. Does not settle the promise that `run` returned. */
   stop(): void {
-    this.#isOver = true;
-    this.#timer?.cancel();
+    this.#scope.close();
     for (const end of this.#ends.values()) void end.close();
   }
 
@@ -221,15 +220,6 @@ export class Formation {
     return undefined;
   }
 
-  #ask(): void {
-    if (this.#isOver || this.#isAsking) return;
-    this.#isAsking = true;
-    void this.#round().finally(() => {
-      this.#isAsking = false;
-      if (!this.#isOver) this.#timer = this.#options.env.clock.after(askEveryMs, () => this.#ask());
-    });
-  }
-
   async #round(): Promise<void> {
     const [before, { servers }] = [this.#identity, this.#options];
     const { place, nodeId, clusterId, members } = before;
@@ -242,7 +232,7 @@ export class Formation {
     const replies = await Promise.all(
       places.map((each) => this.#askOne(each, { ...request, prepare: prepareOf(each) })),
     );
-    if (this.#isOver) return;
+    if (this.#scope.isClosed) return;
     try {
       const given = replies.flatMap((reply, at) =>
         reply === undefined ? [] : [[places[at]!, reply] as const],
@@ -287,7 +277,7 @@ export class Formation {
     const nowMs = this.#options.env.clock.monotonicMs();
     const dueMs = this.#explainAtMs.get(place);
     if (dueMs === undefined) this.#explainAtMs.set(place, nowMs + explainAfterMs);
-    else if (nowMs >= dueMs && !this.#isOver && this.#mayForm) {
+    else if (nowMs >= dueMs && !this.#scope.isClosed && this.#mayForm) {
       this.#explainAtMs.set(place, nowMs + explainEveryMs);
       const needed = this.#options.majority === undefined ? "all" : "a majority";
       this.#options.log(`A new cluster needs ${needed} of its servers. ${reason}`);

@@ -1,4 +1,5 @@
-import type { Clock, Timer } from "../../env/clock.ts";
+import type { Clock } from "../../env/clock.ts";
+import { Scope, Task } from "../../env/tasks/scope.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import { statusOf } from "../../kv/result-status.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
@@ -77,12 +78,12 @@ export class Joining {
   #learned: readonly Address[] = [];
   /** The index of the server that `#nextServer` chose last, among the known servers. */
   #at = 0;
-  #timer: Timer | undefined;
-  #isOver = false;
+  readonly #scope: Scope;
   readonly obstacles: Obstacles;
 
   constructor(options: JoiningOptions) {
     this.#options = options;
+    this.#scope = new Scope(options.env.clock);
     this.obstacles = options.obstacles ?? new Obstacles();
     this.#asked = options.via()[0]!;
     this.#end = this.#endAt(this.#asked);
@@ -90,14 +91,13 @@ export class Joining {
 
   /** Rejects with a KvraftError when the cluster refuses this node for good. */
   run(): Promise<Joined> {
-    void this.#ask();
+    new Task(this.#scope, () => this.#ask().then(() => joinRetryMs)).run();
     return this.#done.promise;
   }
 
   /** Stops sending requests and closes the connection. Does not settle the promise that `run` returned. */
   stop(): void {
-    this.#isOver = true;
-    this.#timer?.cancel();
+    this.#scope.close();
     void this.#end.close();
   }
 
@@ -113,7 +113,7 @@ export class Joining {
       },
       askTimeoutMs,
     );
-    if (this.#isOver) return;
+    if (this.#scope.isClosed) return;
     if (end !== this.#end) return this.#ask(); // The port for peers is known now.
     try {
       if (result.ok && this.#isLocating) this.#failed("it has answered without proof that it is a member");
@@ -126,7 +126,6 @@ export class Joining {
         this.#done.reject(error);
       }
     }
-    if (!this.#isOver) this.#timer = this.#options.env.clock.after(joinRetryMs, () => void this.#ask());
   }
 
   /**

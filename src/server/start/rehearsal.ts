@@ -21,7 +21,7 @@ export function checkSecurity(
   const checked = { ...config };
   for (const key of ["tls", "peerTls"] as const)
     if (config[key]?.selfSignedMs !== undefined) delete checked[key];
-  new ServerSecurity(env, checked, log, readFile).stop();
+  new ServerSecurity(env, checked, log, readFile);
   checkStandbyFiles(config, readFile);
 }
 

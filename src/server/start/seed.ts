@@ -4,6 +4,8 @@ import { names } from "../../directory/layout.ts";
 import { installState } from "../../directory/restore.ts";
 import { beginSeed } from "../../directory/seed-files.ts";
 import type { Env } from "../../env/env.ts";
+import { Backoff } from "../../env/tasks/backoff.ts";
+import { Scope } from "../../env/tasks/scope.ts";
 import { standbyLevel } from "../../kv/feature-level.ts";
 import { eventPrefix, leasePrefix, usersPrefix } from "../../kv/keys.ts";
 import { decodeLeaseTimes, encodeLeaseTimes, noDeadlineMs } from "../../kv/lease/lease-rows.ts";
@@ -21,7 +23,6 @@ import { KvraftError } from "../../lib/error.ts";
 import type { Origin } from "../../replica/folder/identity.ts";
 import { noId } from "../../rpc/hello.ts";
 import { checkSizes, openPortProblemOf } from "../../standby/admission.ts";
-import { sleep } from "../../standby/host.ts";
 import { SourceError, type SourceSnapshot, type StandbySource } from "../../standby/source.ts";
 import { SpooledFeed } from "../../standby/spooled-feed.ts";
 import { ownCluster } from "../../standby/standby.ts";
@@ -41,7 +42,7 @@ export class Seed {
   readonly #config: ServerConfig;
   readonly #source: StandbySource;
   readonly #log: (level: LogLevel, line: string) => void;
-  readonly #stopped = new AbortController();
+  readonly #scope: Scope;
   #spooled: SpooledFeed | undefined;
   #copiedBytes = 0;
 
@@ -52,6 +53,7 @@ export class Seed {
     log: (level: LogLevel, line: string) => void,
   ) {
     this.#env = env;
+    this.#scope = new Scope(env.clock);
     this.#config = config;
     this.#source = source;
     this.#log = log;
@@ -61,7 +63,7 @@ export class Seed {
   /** Resolves when the store is durable, or with undefined after `stop`. Rejects with a KvraftError. */
   async run(): Promise<Origin | undefined> {
     let told = "";
-    for (let pauseMs = pauseMsMin; !this.#stopped.signal.aborted; pauseMs = Math.min(2 * pauseMs, pauseMsMax))
+    for (const backoff = new Backoff(pauseMsMin, pauseMsMax); !this.#scope.isClosed; )
       try {
         await this.#copy();
         return {
@@ -71,7 +73,7 @@ export class Seed {
         };
       } catch (error) {
         this.#spooled?.close();
-        if (this.#stopped.signal.aborted) break;
+        if (this.#scope.isClosed) break;
         if (!(error instanceof SourceError || error instanceof DecodeError)) throw error;
         const why =
           error instanceof DecodeError ? `The snapshot is damaged: ${error.message}` : error.message;
@@ -83,7 +85,9 @@ export class Seed {
         const kind = isUnreachable ? "unreachable" : why;
         if (kind !== told) this.#log("warn", this.stage);
         told = kind;
-        await sleep(this.#env.clock, this.#copiedBytes > costlyBytes ? costlyPauseMs : pauseMs);
+        await this.#scope.sleep(
+          Math.max(backoff.next(), this.#copiedBytes > costlyBytes ? costlyPauseMs : 0),
+        );
       }
     return undefined;
   }
@@ -94,7 +98,7 @@ export class Seed {
   }
 
   stop(): void {
-    this.#stopped.abort();
+    this.#scope.close();
     this.#spooled?.close();
     this.#source.close();
   }
@@ -110,7 +114,7 @@ export class Seed {
         `The source ${of} is ${state.role === "fenced" ? "fenced" : "a standby itself"}, so it may lack writes; set ` +
           `standby.of to the primary${state.other === undefined ? "" : `, ${state.other.address}`}`,
       );
-    this.#stopped.signal.throwIfAborted();
+    this.#checkOpen();
     const folder = beginSeed(env, config.dataDir);
     const [beganMs, beganWallMs] = [env.clock.monotonicMs(), env.clock.wallMs()];
     const reader = {
@@ -147,14 +151,19 @@ export class Seed {
     this.#log("info", `seeded the standby from ${of} at revision ${snapshot.revision}`);
   }
 
+  #checkOpen(): void {
+    if (this.#scope.isClosed) throw new SourceError("unreachable", "The seed was stopped");
+  }
+
   #progress(spooled: SpooledFeed): (stage: string, done: number, total: number) => void {
     const doing = `seeding the standby from ${this.#config.standby!.of}`;
     const logged = startProgress(
       this.#env.clock,
       (line) => this.#log("info", `${doing}: ${line}`),
-      this.#stopped.signal,
+      undefined,
     );
     return (stage, done, total) => {
+      this.#checkOpen();
       if (spooled.failure !== undefined) throw spooled.failure;
       logged(stage)({ done, total });
       this.stage = `This server is ${doing}: ${stage}, ${Math.floor((100 * done) / Math.max(1, done, total))} %`;

@@ -1,3 +1,4 @@
+import { backoffMs } from "../../env/tasks/backoff.ts";
 import {
   delayMsMax,
   delayMsMin,
@@ -30,7 +31,7 @@ export class LoginDelays {
   waitMs(pair: string, nowMs: number): number {
     const { count = 0, atMs = 0 } = this.#failures.get(pair) ?? {};
     if (count <= freeFailures) return 0;
-    return atMs + Math.min(delayMsMin * 2 ** (count - freeFailures - 1), delayMsMax) - nowMs;
+    return atMs + backoffMs(delayMsMin, delayMsMax, count - freeFailures - 1) - nowMs;
   }
 
   /** Counts a failure. `digest` is that of the wrong password, or undefined if the check itself has failed. */

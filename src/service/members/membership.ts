@@ -1,3 +1,4 @@
+import { sleep } from "../../env/tasks/waits.ts";
 import { reservationLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { newId } from "../../replica/folder/ids.ts";
@@ -129,7 +130,7 @@ export class Membership {
         if (!(error instanceof ServiceError)) throw error;
         if (error.status === "CommitTimeout") unknown = error;
         else if (error.status !== "ErrWrongLeader" && error.status !== "ErrBusy") throw error;
-        await new Promise<void>((resume) => clock.after(pauseMs, resume));
+        await sleep(clock, pauseMs);
         if (caller.isGone || clock.monotonicMs() >= deadlineMs) throw unknown ?? error;
       }
     }

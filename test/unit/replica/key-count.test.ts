@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
+import { Scope } from "../../../src/env/tasks/scope.ts";
 import { KeyCount } from "../../../src/replica/key-count.ts";
 import { put, TimedReplica } from "../kv/timed-replica.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
 test("few keys are counted at once, and many in the background", () => {
   const [replica, clock] = [new TimedReplica(5), new ManualClock()];
-  const keys = new KeyCount(clock, replica.machine);
+  const keys = new KeyCount(new Scope(clock), replica.machine);
   expect(keys.ask()).toBe(0);
   replica.run(put(""), put("a"));
   expect(keys.ask()).toBe(2);

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { Scope } from "../../../src/env/tasks/scope.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { MemberAddresses } from "../../../src/replica/members/member-addresses.ts";
 import type { Member } from "../../../src/replica/members/members.ts";
@@ -8,6 +9,7 @@ const [own, one, two] = ["1", "2", "3"].map((digit) => digit.repeat(16)) as [Nod
 
 class World {
   readonly clock = new ManualClock();
+  readonly scope = new Scope(this.clock);
   members: Member[] = [own, one, two].map((nodeId, at) => ({
     nodeId,
     address: `a:${at + 1}`,
@@ -18,6 +20,7 @@ class World {
   changes = 0;
   readonly places: string[] = [];
   readonly book = new MemberAddresses({
+    scope: this.scope,
     env: {
       clock: this.clock,
       net: {
@@ -56,7 +59,7 @@ test("a member is dialled at the address that it announces, unless it answers at
   world.book.met(one, "no address");
   expect(world.addresses()).toEqual(["a:9", "a:8", "a:3"]);
   expect(world.changes).toBe(1);
-  world.book.stop();
+  world.scope.close();
 });
 
 test("a node that answers a dial for another node is found there, and the missed node is dialled where it announced", () => {
@@ -66,7 +69,7 @@ test("a node that answers a dial for another node is found there, and the missed
   expect(world.addresses()).toEqual(["a:9", "a:3", "a:2"]);
   world.book.missed(one, "a:3", undefined);
   expect(world.addresses()).toEqual(["a:9", "a:2", "a:2"]);
-  world.book.stop();
+  world.scope.close();
 });
 
 test("while a member is missed, addresses at which no member is dialled are searched", () => {
@@ -78,7 +81,7 @@ test("while a member is missed, addresses at which no member is dialled are sear
   world.clock.run(600);
   // a:1 is this node's former address, and a:7 stands only in the configuration file.
   expect(world.places.toSorted()).toEqual(["a:1", "a:7"]);
-  world.book.stop();
+  world.scope.close();
 });
 
 test("a member that has dialled from a new address is not dead when its old address is empty", () => {
@@ -88,5 +91,5 @@ test("a member that has dialled from a new address is not dead when its old addr
   expect(world.book.hasMoved(one, "a:2")).toBe(false);
   world.said.set(one, "a:8");
   expect(world.book.hasMoved(one, "a:2")).toBe(true);
-  world.book.stop();
+  world.scope.close();
 });

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { Scope } from "../../../src/env/tasks/scope.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { NodeId, RaftMessage } from "../../../src/raft/types.ts";
 import { encodeBootMessage } from "../../../src/replica/boots/boot-messages.ts";
@@ -31,7 +32,7 @@ function newMember() {
   };
   const configuration = { incoming: [n1, n2, n3], outgoing: [], learners: [n4] };
   const options = {
-    ...{ clock, nodeId: n1, dataDir: "data", silenceMs: 1000 },
+    ...{ clock, scope: new Scope(clock), nodeId: n1, dataDir: "data", silenceMs: 1000 },
     folder: { boots: { boot: boot(1, "a"), holds: () => true }, memory, condemn: () => {} },
     raft: {
       ...{ configuration, progress: new Map(), isLeader: false, term: 5, forget: () => {} },

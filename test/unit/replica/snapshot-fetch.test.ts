@@ -2,6 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { Prng } from "../../../src/env/prng.ts";
+import { Scope } from "../../../src/env/tasks/scope.ts";
 import { statusNumber } from "../../../src/kv/result-status.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import { answerSnapshot } from "../../../src/native/snapshot-requests.ts";
@@ -23,7 +24,7 @@ function fetching(write: (number: number, body: ByteWriter) => void) {
   const lines: string[] = [];
   const events: string[] = [];
   const fetch = new SnapshotFetch({
-    clock,
+    scope: new Scope(clock),
     level: 1,
     store: {
       sequence: 50,
@@ -144,7 +145,7 @@ function slowFetching(pieceMs: number, pieceCount: number) {
     return body.take();
   };
   const fetch = new SnapshotFetch({
-    clock,
+    scope: new Scope(clock),
     level: 1,
     silentMs: electionMs,
     store: {
@@ -297,7 +298,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
   });
   const driver = { applied: { index: 5 }, beginInstall: () => true };
   new SnapshotFetch({
-    clock,
+    scope: new Scope(clock),
     level,
     call,
     driver,

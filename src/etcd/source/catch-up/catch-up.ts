@@ -1,4 +1,4 @@
-import { sleep } from "../../../standby/host.ts";
+import { Scope } from "../../../env/tasks/scope.ts";
 import { SourceError } from "../../../standby/source.ts";
 import type { EtcdMembers } from "../etcd-members.ts";
 import { compactRevisionOf, type EtcdState, isCompacted, stateOf } from "../etcd-state.ts";
@@ -11,7 +11,6 @@ import { isSmall, provesSmall } from "./watch-cost.ts";
 
 /** A standby that cannot apply its backlog spends at most one part in so many of its time fetching it again. */
 const pauseFactor = 30;
-const pauseStepMs = 250;
 
 /** Where a stream of revisions begins. */
 export interface StreamStart {
@@ -61,15 +60,16 @@ class CatchUp implements RevisionStream {
   isPreparing = true;
   readonly #streams: RevisionStreams;
   readonly #start: StreamStart;
+  readonly #scope: Scope;
   #history: SnapshotHistory | undefined;
   #watch: KeyWatch | undefined;
   #failure: SourceError | undefined;
-  #isStopped = false;
 
   constructor(streams: RevisionStreams, start: StreamStart) {
     this.link = start.link;
     this.#streams = streams;
     this.#start = start;
+    this.#scope = new Scope(streams.members.scope);
     void this.#prepare().then(
       () => {
         this.isPreparing = false;
@@ -113,7 +113,7 @@ class CatchUp implements RevisionStream {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#scope.close();
     this.#watch?.stop();
   }
 
@@ -130,23 +130,21 @@ class CatchUp implements RevisionStream {
     const { from, compactedAt, mayFetch, wake } = this.#start;
     const { clusterId } = this.link;
     const checkOpen = (): void => {
-      if (this.#isStopped) throw new SourceError("unreachable", "The feed of etcd's changes is closed");
+      if (this.#scope.isClosed) throw new SourceError("unreachable", "The feed of etcd's changes is closed");
     };
     await mayFetch;
     const isRepeated = fetched?.from === from;
-    for (checkOpen(); isRepeated && clock.monotonicMs() < fetched.untilMs; checkOpen())
-      await sleep(clock, pauseStepMs);
+    const pauseMs = isRepeated ? fetched.untilMs - clock.monotonicMs() : 0;
+    if (pauseMs > 0) await this.#scope.sleep(pauseMs);
+    checkOpen();
     const beganMs = clock.monotonicMs();
     const last = await members.askCluster(clusterId, async (link) => {
       this.link = link;
       const state = await stateOf(link);
       const oldest = compactedAt ?? from;
-      if (await isCompacted(link, oldest))
-        throw compactedBeyond(await compactRevisionOf(link, oldest, clock));
+      if (await isCompacted(link, oldest)) throw compactedBeyond(await compactRevisionOf(link, oldest));
       const mayWatch = !streams.needsSnapshot && compactedAt === undefined;
-      return mayWatch && (await provesSmall(link, from, state, clock, checkOpen))
-        ? undefined
-        : state.revision;
+      return mayWatch && (await provesSmall(link, from, state, checkOpen)) ? undefined : state.revision;
     });
     checkOpen();
     streams.needsSnapshot = false;

@@ -4,11 +4,9 @@
  * Every 100 ms, etcd reads the whole backlog of such a watch into memory, while all writes wait, and sends its first 1,000
  * revisions as one message. etcd tells nothing about a backlog's size but the number of its revisions.
  */
-import type { Clock } from "../../../env/clock.ts";
-import { DecodeError } from "../../../lib/codec.ts";
 import { firstKey } from "../etcd-members.ts";
 import type { EtcdState } from "../etcd-state.ts";
-import { counted, type MemberLink, RemoteError, unreadable } from "../member-link.ts";
+import { counted, type MemberLink, RemoteError } from "../member-link.ts";
 import { splitResponse } from "../revisions.ts";
 
 /** etcd reads such a backlog in about 30 ms. */
@@ -40,7 +38,6 @@ export async function provesSmall(
   link: MemberLink,
   from: number,
   { revision, fileBytes }: EtcdState,
-  clock: Clock,
   progress: () => void,
 ): Promise<boolean> {
   const count = revision - from;
@@ -49,7 +46,7 @@ export async function provesSmall(
   const sums: number[] = [];
   for (let start = revision - probeRevisions; start > from; start -= probeRevisions) {
     progress();
-    const { bytes, newest = revision } = await probe(link, start, clock);
+    const { bytes, newest = revision } = await probe(link, start);
     const sum = bytes + (sums.at(-responseRevisions / probeRevisions) ?? 0);
     sums.push(sum);
     // The rest is probably like the part that is known.
@@ -61,30 +58,20 @@ export async function provesSmall(
 }
 
 /** Resolves with the size of the first events from `start` on. It is infinite if they are compacted, or too many. */
-function probe(link: MemberLink, start: number, clock: Clock): Promise<{ bytes: number; newest?: number }> {
-  const { promise, resolve, reject } = Promise.withResolvers<{ bytes: number; newest?: number }>();
-  const tooMuch = (): void => resolve({ bytes: Number.POSITIVE_INFINITY });
-  const silent = (): void => reject(new RemoteError({ kind: "broken", text: "its watch brings nothing" }));
-  const message = (response: Uint8Array): void => {
-    try {
-      const { head, events } = splitResponse(response);
-      if (head.canceled) tooMuch();
-      else if (events.length > 0)
-        resolve({ bytes: events.length, newest: counted(head.header?.revision ?? 0n) });
-    } catch (error) {
-      reject(error instanceof DecodeError ? unreadable(error) : error);
-    }
+async function probe(link: MemberLink, start: number): Promise<{ bytes: number; newest?: number }> {
+  const tooMuch = { bytes: Number.POSITIVE_INFINITY };
+  const read = (response: Uint8Array): { bytes: number; newest?: number } | undefined => {
+    const { head, events } = splitResponse(response);
+    if (head.canceled) return tooMuch;
+    return events.length > 0
+      ? { bytes: events.length, newest: counted(head.header?.revision ?? 0n) }
+      : undefined;
   };
   const request = { createRequest: { key: firstKey, rangeEnd: firstKey, startRevision: start } };
-  const ended = (error: RemoteError | undefined): void => {
-    if (error === undefined) silent();
-    else if (error.isOversized) tooMuch();
-    else reject(error);
-  };
-  const stream = link.stream("Watch", request, message, ended, backlogBytesMax);
-  const timer = clock.after(probeMsMax, silent);
-  return promise.finally(() => {
-    timer.cancel();
-    stream.close();
+  const size = await link.probeWatch(request, probeMsMax, read, backlogBytesMax).catch((error: unknown) => {
+    if (error instanceof RemoteError && error.isOversized) return tooMuch;
+    throw error;
   });
+  if (size === undefined) throw new RemoteError({ kind: "broken", text: "its watch brings nothing" });
+  return size;
 }

@@ -11,8 +11,8 @@ export const canaries = {
   "a standby is promoted without its source's last changes": {
     ...edit(
       "standby/promotion",
-      "const untilMs = env.clock.monotonicMs() + drainMsMax;",
-      'const untilMs = Infinity; await changeRole(this.#host, (record) => record.epoch === epoch ? { role: "primary" } : undefined);',
+      "await pollUntil(",
+      'await changeRole(this.#host, (record) => record.epoch === epoch ? { role: "primary" } : undefined); await pollUntil(',
     ),
     seed: 8,
     noticed: /^a promotion loses nothing/,
@@ -32,7 +32,7 @@ export const canaries = {
     noticed: /^only one cluster takes writes|^a promotion loses nothing/,
   },
   "a linearizable read does not ask the source": {
-    ...edit("standby/source-barrier", "if (this.#closedText !== undefined) return", "if (true) return"),
+    ...edit("standby/source-barrier", "this.#unasked.push(resolve);", "resolve(undefined);"),
     seed: 1,
     noticed: /^the history is linearizable/,
   },

@@ -62,7 +62,8 @@ export class Machine {
       readFile: () => Buffer.from(login.password),
     };
     const ended = (error) => {
-      if (!process.isAlive || error instanceof PowerCut) return;
+      if (!process.isAlive || error instanceof PowerCut || (error === undefined && this.server === undefined))
+        return;
       site.world.fail(`${name} ends: ${error?.stack}`);
     };
     tell(`${name} starts`);
@@ -76,6 +77,14 @@ export class Machine {
       }
     };
     process.soon(() => void run());
+  }
+
+  /** Stops the server in order. Its process stays, as that of a program which embeds it does. */
+  stop(): Promise<unknown> {
+    const { process, server } = this;
+    this.server = undefined;
+    process.soon(() => void server.stop());
+    return server.stopped;
   }
 
   crash(how = this.site.world.prng.pick(["kill", "lost", "kept", "torn"])): void {

@@ -43,7 +43,7 @@ export const canaries = {
     ...inStory(2, /^a lock has one holder/),
   },
   "no lease ends after a forced promotion": {
-    ...edit("standby/etcd-guard", "!hasStarted && wasForced(record)", "false"),
+    ...edit("standby/etcd-guard", "!this.#haveLeasesStarted && wasForced(record)", "false"),
     ...inStory(7, /^the lease of a dead holder ends/),
   },
   "a halted member is ready": {

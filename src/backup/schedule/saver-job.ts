@@ -1,23 +1,23 @@
 import type { Clock } from "../../env/clock.ts";
+import { Backoff } from "../../env/tasks/backoff.ts";
 import { messageOf } from "../../lib/error.ts";
 
 const pauseMsMin = 2_000;
 
-/** Work that runs again and again, one run at a time. After a failure it pauses, each time twice as long. */
-export class Task {
+/** One kind of the saver's work, which its turns begin when it is due. After a failure it backs off. */
+export class SaverJob {
   /** Why the last run failed. */
   problem: string | undefined;
   /** No run begins before this monotonic time. */
   notBeforeMs = 0;
   readonly #clock: Clock;
-  readonly #pauseMsMax: number;
+  readonly #backoff: Backoff;
   readonly #failed: (problem: string, pauseMs: number) => void;
-  #pauseMs = 0;
   #running: Promise<void> | undefined;
 
   constructor(clock: Clock, pauseMsMax: number, failed: (problem: string, pauseMs: number) => void) {
     this.#clock = clock;
-    this.#pauseMsMax = pauseMsMax;
+    this.#backoff = new Backoff(pauseMsMin, pauseMsMax);
     this.#failed = failed;
   }
 
@@ -42,9 +42,9 @@ export class Task {
   #ended(problem: string | undefined): void {
     this.#running = undefined;
     this.problem = problem;
-    this.#pauseMs = problem === undefined ? 0 : Math.min(this.#pauseMsMax, 2 * this.#pauseMs || pauseMsMin);
-    if (problem === undefined) return;
-    this.notBeforeMs = this.#clock.monotonicMs() + this.#pauseMs;
-    this.#failed(problem, this.#pauseMs);
+    if (problem === undefined) return this.#backoff.reset();
+    const pauseMs = this.#backoff.next();
+    this.notBeforeMs = this.#clock.monotonicMs() + pauseMs;
+    this.#failed(problem, pauseMs);
   }
 }
