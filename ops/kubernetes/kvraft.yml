@@ -115,8 +115,9 @@ spec:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
+          # Without the check "role", so that the pods of a fenced cluster can be restarted one by one.
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: http, httpHeaders: [{name: Prefer, value: exclude=role}]}
             periodSeconds: 2
           # There is no processor limit: a throttled leader misses its heartbeats.
           resources:

@@ -12,6 +12,7 @@
  * @module
  */
 
+import type { NodeStatus } from "../api/status.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import { type Address, parseAddress } from "../lib/address.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
@@ -31,7 +32,6 @@ import { type Activity, askActivity, type LoadRates } from "./cluster/activity.t
 import { statusOfAll } from "./cluster/cluster-status.ts";
 import { MemberCalls, type MemberChange, type MemberReference } from "./cluster/member-calls.ts";
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
-import type { NodeStatus } from "./cluster/node-status.ts";
 import { StandbyControl } from "./cluster/standby-control.ts";
 import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
 import { getClientEnds } from "./configured-ends.ts";
@@ -80,18 +80,16 @@ import type {
   ThenResult,
 } from "./writes/transaction-builder.ts";
 
+export type { BackupStatus, HealthCondition, SeenStandby, StandbyStatus } from "../api/status.ts";
 export type { CountedMember, RequestSender, SlowFacts } from "../kv/reports/activity-report.ts";
 export type { Access } from "../kv/users/user-change.ts";
 export type { Address } from "../lib/address.ts";
-export type { BackupStatus } from "../lib/backup-status.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
 export type {
   ClusterRole,
   DifferingKey,
   OtherCluster,
   PromotionPlan,
-  SeenStandby,
-  StandbyStatus,
   Trouble,
 } from "../lib/standby-status.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";

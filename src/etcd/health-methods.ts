@@ -1,10 +1,22 @@
+import type { Probe } from "../api/conditions.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "./call.ts";
 import { code, EtcdError } from "./errors.ts";
 
 const [serving, notServing, unknownService] = [1, 2, 3];
 const checkEveryMs = 500;
 
-/** gRPC's own health service. Only the server as a whole, which has the empty name, is known. */
+/**
+ * The probe of each service. A client that watches the empty name avoids a member that fails it, and older deployments
+ * restart one. So an election, which calls wait for, does not count there.
+ */
+const probes: ReadonlyMap<string, Probe> = new Map([
+  ["", "live"],
+  ["liveness", "live"],
+  ["readiness", "ready"],
+  ["primary", "primary"],
+]);
+
+/** gRPC's own health service. */
 export const healthMethods: readonly GrpcMethod[] = [
   grpcMethod({
     name: "grpc.health.v1.Health/Check",
@@ -14,8 +26,9 @@ export const healthMethods: readonly GrpcMethod[] = [
     isPublic: true,
     use: "request",
     async answer(call, { service }) {
-      if (service !== "") throw new EtcdError(code.notFound, "unknown service");
-      return { status: statusOf(call) };
+      const status = statusOf(call, service);
+      if (status === unknownService) throw new EtcdError(code.notFound, "unknown service");
+      return { status };
     },
   }),
   grpcMethod({
@@ -26,7 +39,7 @@ export const healthMethods: readonly GrpcMethod[] = [
     isPublic: true,
     async stream(call, { service }) {
       for (let told = 0; ; await call.room()) {
-        const status = service === "" ? statusOf(call) : unknownService;
+        const status = statusOf(call, service);
         if (status !== told) call.send({ status });
         told = status;
         await call.pause(checkEveryMs);
@@ -35,7 +48,8 @@ export const healthMethods: readonly GrpcMethod[] = [
   }),
 ];
 
-/** A client that obeys this service avoids the member. So an election, which calls wait for, does not count. */
-function statusOf({ host }: GrpcCall): number {
-  return host.monitor.checks("live").every(({ isOk }) => isOk) ? serving : notServing;
+function statusOf({ host }: GrpcCall, service: string): number {
+  const probe = probes.get(service);
+  if (probe === undefined) return unknownService;
+  return host.monitor.checks(probe).every(({ isOk }) => isOk) ? serving : notServing;
 }

@@ -1,8 +1,9 @@
+import type { HealthCheck, Probe } from "../api/conditions.ts";
 import type { LogLevel } from "../config/config.ts";
 import { type Scope, Task } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
 import { roleRefusalOf } from "../kv/standby/refusal.ts";
-import type { EtcdHost, PortMonitor } from "../service/port-host.ts";
+import type { EtcdHost } from "../service/port-host.ts";
 import { forwards } from "./forward/forwarded-call.ts";
 import { ForwardingHealth } from "./forward/forwarding-health.ts";
 
@@ -69,9 +70,9 @@ export class Readiness {
   }
 
   /** The checks of the probes. */
-  checks(kind: "live" | "ready"): ReturnType<PortMonitor["checks"]> {
-    const checks = this.#host.monitor.checks(kind);
-    if (kind === "live" || this.isReady || checks.some(({ isOk }) => !isOk)) return checks;
+  checks(probe: Probe): readonly HealthCheck[] {
+    const checks = this.#host.monitor.checks(probe);
+    if (probe === "live" || this.isReady || checks.some(({ isOk }) => !isOk)) return checks;
     return [
       ...checks,
       { name: "published", isOk: false, reason: "The list of members does not name this port yet" },

@@ -26,34 +26,6 @@ export interface Trouble {
   readonly text: string;
 }
 
-/** A standby, as the member of the source that it last asked knows it. */
-export interface SeenStandby {
-  readonly clusterId: string;
-  readonly address: string;
-  /** What it last reported, plus the time since then. */
-  readonly lagMs: number;
-  /** The time since its last request. */
-  readonly silentMs: number;
-}
-
-/** What a member reports of its cluster's role. A cluster that has never had to do with a standby reports none. */
-export interface StandbyStatus {
-  readonly role: ClusterRole;
-  /** Rises with each change of the role, and with each abort. */
-  readonly epoch: number;
-  /** The source of a standby, the successor of a fenced cluster, or the old primary until it follows or is detached. */
-  readonly other?: OtherCluster;
-  /** A standby has every write that its source acknowledged longer ago than this. */
-  readonly lagMs?: number;
-  /** About how long the link may be cut before the source has compacted what a standby needs. Absent if unknown. */
-  readonly bridgeMs?: number;
-  /** Present while a planned promotion is under way. */
-  readonly isPromoting?: true;
-  readonly trouble?: Trouble;
-  /** Those that follow this cluster through this member. */
-  readonly standbys?: readonly SeenStandby[];
-}
-
 /** What a promotion would do now. */
 export interface PromotionPlan {
   readonly role: ClusterRole;

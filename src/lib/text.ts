@@ -1,5 +1,4 @@
 /** Puts text of users into messages and printed commands. */
-import type { Bytes } from "./bytes.ts";
 
 /** Returns the first `lengthMax` UTF-16 units of a text, or one less if the cut would split a character. */
 export function startOfText(text: string, lengthMax: number): string {
@@ -7,7 +6,7 @@ export function startOfText(text: string, lengthMax: number): string {
 }
 
 /** Returns the first `bytesMax` bytes, or up to three less if the cut would split a character of UTF-8. */
-export function startOfBytes(bytes: Bytes, bytesMax: number): Bytes {
+export function startOfBytes(bytes: Uint8Array, bytesMax: number): Uint8Array {
   let end = bytesMax;
   while (end > Math.max(0, bytesMax - 3) && (bytes[end] ?? 0) >> 6 === 2) end--;
   return bytes.subarray(0, (bytes[end] ?? 0) >= 0xc0 ? end : bytesMax);
@@ -51,6 +50,11 @@ export function roundedAge(ms: number): string {
   if (seconds < 120) return `${seconds}s`;
   if (seconds < 7_200) return `${Math.floor(seconds / 60)}m`;
   return seconds < 172_800 ? `${Math.floor(seconds / 3_600)}h` : `${Math.floor(seconds / 86_400)}d`;
+}
+
+/** Formats the lag of a standby. It rounds up, because a lag is a bound. */
+export function lagText(ms: number): string {
+  return ms < 10_000 ? `${(Math.ceil(ms / 100) / 10).toFixed(1)}s` : roundedAge(ms + 999);
 }
 
 /**

@@ -7,7 +7,7 @@ import { DecodeError } from "../lib/codec.ts";
 import type { ConnectionInfo } from "../native/connection-info.ts";
 import { answerUnformed } from "../native/unformed-requests.ts";
 import type { NodeId } from "../raft/types.ts";
-import { ownProfile, profileOf } from "../replica/members/profile.ts";
+import { profileOf } from "../replica/members/profile.ts";
 import type { Closing } from "../rpc/byte-link.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { type Frame, frameKind } from "../rpc/frame.ts";
@@ -44,6 +44,7 @@ export interface ConnectionRouterOptions {
   readonly lifecycle: NodeLifecycle;
   /** Answers a server that wants to form a cluster. Without a reply, that server gets no answer. */
   readonly formReply: (request: FormRequest) => FormReply | undefined;
+  readonly statusJson: () => string;
 }
 
 /**
@@ -228,12 +229,12 @@ export class ConnectionRouter implements Router {
   }
 
   #request(connection: Connection<ConnectionInfo>, frame: Frame): void {
-    const { security, lifecycle, config, level } = this.#options;
+    const { security, lifecycle, statusJson } = this.#options;
     if (isOfJoin(frame.method) && refusesJoin(security, connection, frame)) return;
     const node = lifecycle.servingNode;
     if (node !== undefined) return node.native.handle(connection, frame);
     if (frame.method === method.formCluster) lifecycle.allowFormation();
-    answerUnformed(connection, frame, lifecycle.identity, ownProfile(config, level), lifecycle);
+    answerUnformed(connection, frame, statusJson, lifecycle.refusal);
   }
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {

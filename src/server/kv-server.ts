@@ -147,6 +147,7 @@ export class KVServer {
         security,
         lifecycle: this.#lifecycle,
         formReply: (request) => this.#formReply(request),
+        statusJson: () => this.monitor.statusJson(),
       });
       this.#ports = this.#router.ports;
       this.gateway = new Services(this.#router);
@@ -164,11 +165,10 @@ export class KVServer {
         config,
         version,
         ports: this.#ports,
-        node: () => this.#node,
-        rejoinProblem: () => this.#lifecycle.problem,
+        level,
+        lifecycle: this.#lifecycle,
+        security,
         isStopping: () => this.#isStopping,
-        revocationListEnds: () => security.revocationListEnds(),
-        certificates: () => security.expiries(),
       });
       security.start(this.#scope, {
         members: () => this.#node?.replica.members.inForce.list ?? [],
@@ -272,15 +272,12 @@ export class KVServer {
       ...(join && { join }),
       prng: new Prng(this.#env.random32()),
       audit: this.#audit,
-      securityWarnings: () => this.security.warnings,
-      backupStatus: () => this.monitor.backups?.status,
-      forwardingProblem: () => this.monitor.forwarding?.problem,
+      statusJson: () => this.monitor.statusJson(),
       resetMark: readResetMark(this.#env, this.#config.dataDir),
       eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,
       membersChanged: (removed) => this.#router.membersChanged(removed),
       accepted: this.#router.acceptedPeers,
-      rejoinProblem: () => this.#lifecycle.problem,
     });
   }
 
@@ -297,9 +294,10 @@ export class KVServer {
     }
   }
 
-  /** Measures the free disk space, and looks whether the data folder was removed or replaced. */
+  /** Measures the free disk space, judges the health, and looks whether the data folder was removed or replaced. */
   #watchFolder(): void {
     this.monitor.measureDisk();
+    this.monitor.health.conditions();
     const gone = this.#lifecycle.whyGone;
     if (gone !== undefined) this.#lifecycle.fail(gone);
   }

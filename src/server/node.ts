@@ -1,8 +1,7 @@
 import { defaultSlowRequestMs } from "../config/config.ts";
 import { Task } from "../env/tasks/scope.ts";
 import type { Address } from "../lib/address.ts";
-import type { BackupStatus } from "../lib/backup-status.ts";
-import { inDialect, KvraftError } from "../lib/error.ts";
+import { KvraftError } from "../lib/error.ts";
 import { defaultKeySeparators } from "../lib/key-separators.ts";
 import { Forwarder } from "../native/forwarder.ts";
 import { NativeRequests } from "../native/native-requests.ts";
@@ -10,7 +9,6 @@ import type { EachClient } from "../native/unauthenticated-clients.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Answerer } from "../replica/driver.ts";
 import { ChangeSource } from "../replica/history/change-source.ts";
-import { lateVoterProblemOf } from "../replica/members/late-voters.ts";
 import { ownProfile, ownServer } from "../replica/members/profile.ts";
 import { rejoinsOf } from "../replica/members/succession.ts";
 import { Replica, type ReplicaOptions } from "../replica/replica.ts";
@@ -25,7 +23,6 @@ import { Membership } from "../service/members/membership.ts";
 import { ReplicaStatus } from "../service/replica-status.ts";
 import { RequestMeter } from "../service/request-meter.ts";
 import { RequestProcessor } from "../service/request-processor.ts";
-import { summaryOf } from "../service/request-summary.ts";
 import type { MemberServices } from "../service/services.ts";
 import { Snapshots } from "../service/snapshots.ts";
 import { openPortProblemOf } from "../standby/admission.ts";
@@ -34,15 +31,13 @@ import type { SpooledFeed } from "../standby/spooled-feed.ts";
 import { Standby } from "../standby/standby.ts";
 import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
-import { ageProblemOf } from "./monitor/health-checks.ts";
 import { OutageDetector } from "./monitor/outage-detector.ts";
 import { noteSlowRequests } from "./monitor/slow-request.ts";
-import { StallDetector, stallParts } from "./monitor/stall-detector.ts";
+import { StallDetector } from "./monitor/stall-detector.ts";
 import { standbyHostOf } from "./node-standby.ts";
 import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { sidePortTitles } from "./side-ports.ts";
-import { countersOf, statusReportOf } from "./status-report.ts";
 
 /** How often the background jobs run, in ms. Requests time out with this precision. */
 const jobsEveryMs = 50;
@@ -50,14 +45,9 @@ const restingJobsMsMax = 200;
 
 export interface NodeOptions extends Omit<ReplicaOptions, "heldIndex">, NodeUsersOptions {
   readonly eachClient: EachClient;
-  readonly backupStatus?: () => BackupStatus | undefined;
-  /** See `ForwardingReport.problem`. */
-  readonly forwardingProblem?: () => string | undefined;
-  readonly securityWarnings: () => readonly string[];
+  readonly statusJson: () => string;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
-  /** Says how far a rejoin has got, if one is under way. */
-  readonly rejoinProblem: () => string | undefined;
   /** The way to the cluster of `standby.of`, and the changes that came during a seed. The node closes both. */
   readonly source: StandbySource | undefined;
   readonly spooled: SpooledFeed | undefined;
@@ -124,7 +114,7 @@ export class Node implements Answerer {
         services: this.services,
 
         level,
-        statusJson: () => JSON.stringify(this.#status()),
+        statusJson: options.statusJson,
         eachClient: options.eachClient,
       }),
     );
@@ -256,11 +246,11 @@ export class Node implements Answerer {
       meter: this.requestMeter,
       etcdTraffic: this.#etcdTraffic,
       activity: new ClusterActivity(replica, this.requestMeter.activity),
-      usage: new UsagePages(env.clock, replica, db, service.authorizer, this.#keySeparators),
+      usage: new UsagePages(env.clock, replica, db, service.authorizer, this.keySeparators),
     };
   }
 
-  get #keySeparators(): string {
+  get keySeparators(): string {
     return this.#options.config.keySeparators ?? defaultKeySeparators;
   }
 
@@ -286,7 +276,7 @@ export class Node implements Answerer {
   #makeRequestMeter(): RequestMeter {
     const { env, config, log, level } = this.#options;
     const { driver, jobs, machine } = this.replica;
-    const activity = jobs.add(new ActivityCounter(env.clock, machine.users, this.#keySeparators));
+    const activity = jobs.add(new ActivityCounter(env.clock, machine.users, this.keySeparators));
     const { name, address } = ownProfile(config, level);
     return new RequestMeter({
       activity,
@@ -319,50 +309,5 @@ export class Node implements Answerer {
     jobs.tick();
     const restMs = Math.min(restingJobsMsMax, this.#options.config.timings.electionMinMs / 5);
     return driver.isResting ? Math.max(jobsEveryMs, restMs) : jobsEveryMs;
-  }
-
-  #status(): Record<string, unknown> {
-    const { replica } = this;
-    const { config, level } = this.#options;
-    const { standby } = this.services;
-    this.stalls.tick();
-    const { passes, progress, damage } = replica.scrub;
-    const stalls = stallParts.map((part) => this.stalls.problemOf(part));
-    const problems = [
-      ...stalls,
-      replica.quota.problem,
-      replica.boots.problem,
-      lateVoterProblemOf(replica),
-      damage === undefined ? "" : inDialect(damage, config.dialect).message,
-      this.#options.rejoinProblem() ?? "",
-      standby.problem,
-    ].filter((text) => text !== "");
-    // The cause of a halt is a problem already.
-    const forwardingProblem = standby.problem === "" ? this.#options.forwardingProblem?.() : undefined;
-    const warnings = [
-      ...this.services.snapshots.warnings,
-      ...this.#options.securityWarnings(),
-      ...standby.warnings,
-      ...(forwardingProblem === undefined ? [] : [forwardingProblem]),
-    ];
-    const behind = ageProblemOf(replica, config.timings);
-    return {
-      ...statusReportOf(ownProfile(config, level), replica),
-      keySeparators: this.#keySeparators,
-      ...(this.rejoins.length > 0 && { rejoinedAtMs: 1000 * this.rejoins.at(-1)! }),
-      scrubs: passes,
-      ...(progress && { scrubbedBytes: progress.done, scrubBytes: progress.total }),
-      ...(damage && { isDamaged: true }),
-      watches: this.service.watches.count,
-      ...(problems.length > 0 && { problems }),
-      ...(warnings.length > 0 && { warnings }),
-      ...(behind !== "" && { behind }),
-      backup: this.#options.backupStatus?.(),
-      standby: standby.status(),
-      reserved: this.services.members.reserved,
-      requests: summaryOf(this.requestMeter),
-      counters: countersOf(replica, this.clientTraffic),
-      ...(replica.raft.isLeader ? { followers: this.services.members.followers() } : {}),
-    };
   }
 }

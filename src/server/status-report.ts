@@ -1,25 +1,60 @@
+/** The values of a server's status, which api/status.ts declares. */
+import { messagesOf } from "../api/conditions.ts";
+import type { Sent } from "../api/shape.ts";
+import type { BackupStatus, HealthCondition, ServerStatus } from "../api/status.ts";
+import type { Identity } from "../replica/folder/identity.ts";
 import type { Profile } from "../replica/members/profile.ts";
-import type { Replica } from "../replica/replica.ts";
-import type { Traffic } from "../rpc/traffic.ts";
+import { type RequestSummary, summaryOf } from "../service/request-summary.ts";
+import type { Node } from "./node.ts";
 
-/** Collects the status of this member's components, for `kvraft status`. */
-export function statusReportOf(
-  { level: supportedLevel = 1, ...profile }: Profile,
-  replica: Replica,
-): Record<string, unknown> {
-  const { identity, raft, driver, machine, log, store, time, members } = replica;
-  const { role, term, commit, last, firstIndex } = raft.getState();
-  return {
+/** Only other members read `requests`, for the figures of the whole cluster. */
+type StatusReport = Sent<ServerStatus> & { readonly requests?: RequestSummary };
+
+interface Reporter {
+  readonly version: string;
+  readonly profile: Profile;
+  readonly identity: Identity;
+  readonly conditions: readonly HealthCondition[];
+  /** Undefined while the server belongs to no cluster. */
+  readonly node: Node | undefined;
+  readonly backup: BackupStatus | undefined;
+}
+
+export function statusReportOf({
+  version,
+  profile,
+  identity,
+  conditions,
+  node,
+  backup,
+}: Reporter): StatusReport {
+  const report: StatusReport = {
     ...profile,
+    version,
     nodeId: identity.nodeId,
-    clusterId: identity.clusterId,
     state: identity.state,
+    role: "waiting",
+    conditions,
+    problems: messagesOf(conditions, "error"),
+    warnings: messagesOf(conditions, "warning"),
+  };
+  if (node === undefined) return report;
+  const behind = conditions.find(({ code }) => code === "Behind")?.message;
+  return { ...report, ...reportMember(node), supportedLevel: profile.level ?? 1, behind, backup };
+}
+
+function reportMember(node: Node): StatusReport {
+  const { identity, raft, driver, machine, log, store, time, members, scrub, peers } = node.replica;
+  const { role, term, commit, last, firstIndex } = raft.getState();
+  const { turns, logWrites, logEntries, appends } = driver.meter;
+  const rejoinedAt = node.rejoins.at(-1);
+  return {
+    clusterId: identity.clusterId,
     role,
     term,
     commit,
     applied: driver.applied.index,
     level: machine.featureLevel,
-    supportedLevel,
     revision: machine.revision,
     leases: machine.leases.size,
     firstIndex,
@@ -29,22 +64,28 @@ export function statusReportOf(
     leaseTimeMs: time.leaseMs,
     wallTimeMs: time.wallMs,
     memberCount: members.inForce.list.length,
-    leader: replica.leaderAddress,
-    ...replica.delays.values,
-    ...(replica.quota.isExceeded && { isOverQuota: true }),
-  };
-}
-
-/** Returns the counters that show how well a member batches its work, for `kvraft status --debug`. */
-export function countersOf({ driver, peers }: Replica, clients: Traffic): Record<string, number> {
-  const { turns, logWrites, logEntries, appends } = driver.meter;
-  return {
-    turns,
-    logWrites,
-    logEntries,
-    appends,
-    socketWrites: clients.writes + peers.traffic.writes,
-    socketBytes: clients.sentBytes + peers.traffic.sentBytes,
-    peerSocketWrites: peers.traffic.writes,
+    leader: node.replica.leaderAddress,
+    ...node.replica.delays.values,
+    isOverQuota: node.replica.quota.isExceeded || undefined,
+    keySeparators: node.keySeparators,
+    rejoinedAtMs: rejoinedAt && 1000 * rejoinedAt,
+    scrubs: scrub.passes,
+    scrubbedBytes: scrub.progress?.done,
+    scrubBytes: scrub.progress?.total,
+    isDamaged: scrub.damage && true,
+    watches: node.service.watches.count,
+    standby: node.services.standby.status(),
+    reserved: node.services.members.reserved,
+    followers: raft.isLeader ? node.services.members.followers() : undefined,
+    requests: summaryOf(node.requestMeter),
+    counters: {
+      turns,
+      logWrites,
+      logEntries,
+      appends,
+      socketWrites: node.clientTraffic.writes + peers.traffic.writes,
+      socketBytes: node.clientTraffic.sentBytes + peers.traffic.sentBytes,
+      peerSocketWrites: peers.traffic.writes,
+    },
   };
 }

@@ -1,3 +1,4 @@
+import type { HealthCheck, Probe } from "../api/conditions.ts";
 import type { Limits, LogLevel, Timings } from "../config/config.ts";
 import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
@@ -34,9 +35,7 @@ export type HttpHost = PortHost<HttpSettings>;
 /** The server's metrics and health checks. */
 export interface PortMonitor {
   scrape(accept?: string, withEtcdNames?: boolean): { readonly contentType: string; readonly body: string };
-  checks(
-    kind: "live" | "ready",
-  ): readonly { readonly name: string; readonly isOk: boolean; readonly reason: string }[];
+  checks(probe: Probe): readonly HealthCheck[];
   readonly isWorking: boolean;
   etcdCalls: readonly CallCounts[];
   forwarding: ForwardingReport | undefined;

@@ -1,5 +1,5 @@
+import type { SeenStandby } from "../api/status.ts";
 import type { DescribedCluster, StandbyRequest } from "../kv/standby/standby-messages.ts";
-import type { SeenStandby } from "../lib/standby-status.ts";
 import { printable } from "../rpc/printable.ts";
 import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { HistoryReach } from "./history-reach.ts";

@@ -1,12 +1,12 @@
+import type { StandbyStatus } from "../api/status.ts";
 import type { StandbySettings } from "../config/standby-settings.ts";
 import { standbyLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
-import { roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { StandbyAnswer, StandbyRequest } from "../kv/standby/standby-messages.ts";
 import { formatAddress } from "../lib/address.ts";
 import { unreachable } from "../lib/assert.ts";
-import type { OtherCluster, StandbyStatus } from "../lib/standby-status.ts";
+import type { OtherCluster } from "../lib/standby-status.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Age } from "../replica/freshness.ts";
 import { ownServer } from "../replica/members/profile.ts";
@@ -128,15 +128,6 @@ export class Standby {
     return (
       `This cluster has standby.forward but is no standby, so ${this.settings.of} would never get its writes. To seed ` +
       "it, stop all its servers, empty their data directories, and start them. To keep its data, remove standby.forward"
-    );
-  }
-
-  /** What makes the cluster unhealthy. */
-  get problem(): string {
-    return (
-      this.misconfiguration ??
-      this.record.trouble?.text ??
-      (this.record.role === "fenced" ? roleRefusalOf(this.record).text : "")
     );
   }
 

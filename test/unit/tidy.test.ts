@@ -81,7 +81,7 @@ const layers: Record<string, readonly string[]> = {
   ],
   client: ["api", "lib", "env", "rpc", "kv", "config"],
   "cluster-level": ["lib", "env", "client"],
-  backup: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
+  backup: ["api", "lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
   json: ["api", "lib", "env", "kv", "config", "client"],
   http: ["api", "backup", "lib", "env", "rpc", "kv", "config", "client", "service", "port", "json"],
   cli: [

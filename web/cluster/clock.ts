@@ -1,6 +1,8 @@
 /** Keys expire by the wall clock of the leader. The browser's clock may differ from it by hours. */
+
+import { leaderOf } from "../../src/api/cluster-health.ts";
 import { read } from "../api.ts";
-import { leaderOf, type Status } from "./health.ts";
+import type { Status } from "./health.ts";
 
 let offsetMs: number | undefined;
 
@@ -8,7 +10,7 @@ let offsetMs: number | undefined;
 export async function readStatus(): Promise<Status> {
   const askedMs = Date.now();
   const status = await read<Status>("status");
-  const { wallTimeMs } = leaderOf(status) ?? {};
+  const { wallTimeMs } = leaderOf(status.nodes) ?? {};
   if (wallTimeMs) offsetMs = wallTimeMs - askedMs;
   return status;
 }

@@ -1,20 +1,13 @@
+import { isError, judgeCluster, judgeMember, leaderOf } from "../../src/api/cluster-health.ts";
+import { type NodeStatus, versionOf } from "../../src/api/status.ts";
 import { request } from "../api.ts";
 import { Button, useAction } from "../parts/controls.tsx";
 import { download } from "../parts/download.ts";
 import { Badge, Card, Facts, PageHead, Problem, Table } from "../parts/layout.tsx";
 import { count, size } from "../quantities.ts";
 import { Chart } from "./chart.tsx";
-import {
-  backupHealthOf,
-  backupIncidentsOf,
-  backupLagOf,
-  leaderOf,
-  type Node,
-  nodeHealthOf,
-  progressOf,
-  restoreTestOf,
-  type Status,
-} from "./health.ts";
+import { describeCondition, SharedConditions } from "./conditions.tsx";
+import { backupHealthOf, backupLagOf, progressOf, restoreTestOf, type Status } from "./health.ts";
 import { RoleCard } from "./role.tsx";
 import type { Cluster, Size } from "./use-cluster.ts";
 
@@ -43,7 +36,7 @@ export function ClusterPage({ data, error }: Cluster) {
             <Chart title="Latency" unit="ms" lines={{ median: "medianMs", p99: "p99Ms" }} points={points} />
           </div>
           <Members status={data.status} />
-          {leaderOf(data.status)?.reserved?.map(({ nodeId, address, role }) => (
+          {leaderOf(data.status.nodes)?.reserved?.map(({ nodeId, address, role }) => (
             <p class="note" key={nodeId}>
               {address} is reserved for a {role} ({nodeId}), and has not started.
             </p>
@@ -64,10 +57,10 @@ async function downloadBackup(): Promise<void> {
 }
 
 const delay = (ms: number | undefined) => (ms === undefined ? "–" : `${ms}\u00a0ms`);
-const nameOf = ({ name, address }: Node) => name ?? address;
+const nameOf = ({ name, address }: NodeStatus) => name ?? address;
 
 function Summary({ status, held }: { status: Status; held: Size }) {
-  const leader = leaderOf(status);
+  const { leader, shared } = judgeCluster(status.nodes);
   if (leader === undefined)
     return (
       <p class="note bad">
@@ -95,22 +88,20 @@ function Summary({ status, held }: { status: Status; held: Size }) {
           "Cluster id": clusterId,
         }}
       />
-      {backupIncidentsOf(status).map((text) => (
-        <p class="note bad" key={text}>
-          {text}
-        </p>
-      ))}
+      <SharedConditions of={shared} topic="backup" />
     </div>
   );
 }
 
 function Members({ status }: { status: Status }) {
-  const leader = leaderOf(status);
-  const health = (node: Node) => {
-    const { tone, text } = nodeHealthOf(status, node);
+  const cluster = judgeCluster(status.nodes);
+  const { leader } = cluster;
+  const health = (node: NodeStatus) => {
+    const { conditions, own } = judgeMember(node, cluster);
+    const error = conditions.find(isError);
     return (
       <>
-        <Badge tone={tone}>{text}</Badge>
+        <Badge tone={error ? "bad" : "good"}>{error?.code ?? "Healthy"}</Badge>
         {node.findings && (
           <>
             {" "}
@@ -120,15 +111,13 @@ function Members({ status }: { status: Status }) {
         {node.findings?.map((finding) => (
           <small key={finding}>{finding}</small>
         ))}
-        <small>
-          {node.error ?? node.problems?.filter((text) => text !== node.standby?.trouble?.text).join("; ")}
-        </small>
-        {node.backup?.problem && <small>The backup failed: {node.backup.problem}</small>}
-        {node.backup?.rotationProblem && <small>Old backups stay: {node.backup.rotationProblem}</small>}
+        {own.map((condition) => (
+          <small key={condition.message}>{describeCondition(condition)}</small>
+        ))}
       </>
     );
   };
-  const role = (node: Node) => {
+  const role = (node: NodeStatus) => {
     if (node === leader) return <Badge tone="accent">leader</Badge>;
     return (
       <Badge>{progressOf(status, node)?.role === "learner" ? "learner" : (node.role ?? "unknown")}</Badge>
@@ -159,6 +148,7 @@ function Members({ status }: { status: Status }) {
           Sync: (node) => delay(node.syncMs),
           "Round trip": (node) => delay(node.roundTripMs),
           "Loop delay": (node) => delay(node.loopDelayMs),
+          Version: (node) => versionOf(node) ?? "–",
         }}
       />
     </Card>

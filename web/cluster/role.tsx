@@ -1,11 +1,11 @@
-import { clusterRoleOf } from "../../src/client/cluster/cluster-role.ts";
-import type { StandbyStatus } from "../../src/lib/standby-status.ts";
+import { judgeCluster } from "../../src/api/cluster-health.ts";
+import { clusterRoleOf } from "../../src/api/cluster-role.ts";
+import { isStandbyLagging } from "../../src/api/conditions.ts";
+import type { StandbyStatus } from "../../src/api/status.ts";
 import { Badge, Card, Facts, Table } from "../parts/layout.tsx";
 import { duration } from "../quantities.ts";
+import { SharedConditions } from "./conditions.tsx";
 import type { Status } from "./health.ts";
-
-/** The lag at which the alert begins to count. */
-const lagMsMax = 30_000;
 
 const roleTitles = { primary: "Primary", following: "Standby", fenced: "Fenced" };
 const otherTitles = { primary: "Old primary", following: "Source", fenced: "Successor" };
@@ -18,13 +18,13 @@ export function refusalOf(status: Status | undefined): string | undefined {
 }
 
 function Lag({ ms }: { ms: number }) {
-  return <Badge tone={ms > lagMsMax ? "warn" : "good"}>{duration(ms)}</Badge>;
+  return <Badge tone={isStandbyLagging(ms) ? "warn" : "good"}>{duration(ms)}</Badge>;
 }
 
 export function RoleCard({ status }: { status: Status }) {
   const standby: StandbyStatus | undefined = clusterRoleOf(status.nodes);
   if (standby === undefined) return null;
-  const { role, other, lagMs, bridgeMs, isPromoting, trouble, standbys = [] } = standby;
+  const { role, other, lagMs, bridgeMs, isPromoting, standbys = [] } = standby;
   return (
     <Card title="Sites">
       <Facts
@@ -35,7 +35,7 @@ export function RoleCard({ status }: { status: Status }) {
           "History bridges a cut of": bridgeMs === undefined ? undefined : duration(bridgeMs),
         }}
       />
-      {trouble && <p class={`note ${trouble.kind === "unreachable" ? "warn" : "bad"}`}>{trouble.text}</p>}
+      <SharedConditions of={judgeCluster(status.nodes).shared} topic="standby" />
       {standbys.length > 0 && (
         <Table
           rows={standbys}

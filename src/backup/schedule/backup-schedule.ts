@@ -1,3 +1,4 @@
+import type { BackupStatus } from "../../api/status.ts";
 import { type BackupSettings, defaultTestEveryMs } from "../../config/backup-settings.ts";
 import type { LogLevel } from "../../config/config.ts";
 import { formatDuration } from "../../config/units.ts";
@@ -6,7 +7,6 @@ import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { Backoff } from "../../env/tasks/backoff.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
 import { type FeatureLevel, incarnationLevel } from "../../kv/feature-level.ts";
-import type { BackupStatus } from "../../lib/backup-status.ts";
 import { messageOf } from "../../lib/error.ts";
 import { type ClusterName, lastBackupOf } from "../backup-name.ts";
 import { begunAnew, isBroken, type SharedRecord } from "./backup-record.ts";

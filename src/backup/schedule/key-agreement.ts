@@ -1,7 +1,8 @@
 /** Which key encrypts the backups. The cluster has one, so that no member writes what the others cannot read. */
+
+import type { BackupStatus } from "../../api/status.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { backupRecordLevel } from "../../kv/feature-level.ts";
-import type { BackupStatus } from "../../lib/backup-status.ts";
 import type { SharedRecord } from "./backup-record.ts";
 
 /** Returns why a member with these keys must not save, or undefined if it may. */

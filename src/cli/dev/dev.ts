@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { leaderOf } from "../../api/cluster-health.ts";
 import { defaultTimeoutMs } from "../../config/config.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
 import { formatAddress } from "../../lib/address.ts";
@@ -12,7 +13,6 @@ import { jsonLine } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { runRepl } from "../prompt/repl.ts";
 import { verdictOn } from "../status/health.ts";
-import { leaderOf } from "../status/status.ts";
 import { detach, isDetached, stopCluster, stopOnRequest } from "./background.ts";
 import { clusterOf, DevCluster, lockFolder } from "./dev-cluster.ts";
 import {

@@ -1,8 +1,9 @@
+import { leaderOf } from "../../api/cluster-health.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
 import { jsonLine } from "../output/output.ts";
-import { leaderOf, problemsOf } from "../status/status.ts";
+import { problemsOf } from "../status/condition-lines.ts";
 import { withClient } from "../with-client.ts";
 
 const askEveryMs = 200;

@@ -1,3 +1,4 @@
+import { type NodeStatus, versionOf } from "../../api/status.ts";
 import type { MemberList, MemberStatus } from "../../client/cluster/member-list.ts";
 import { memberListJson } from "../../json/records.ts";
 import type { Command } from "../context.ts";
@@ -17,9 +18,10 @@ export const memberListCommand: Command = {
   details: [
     "The columns (- when there is no leader to ask):",
     "",
-    "  MATCH  the last log entry that is known to be on the member's disk",
-    "  LAG    how many entries the leader has after that one",
-    "  NAME   the name of the server; only when a member has one",
+    "  MATCH    the last log entry that is known to be on the member's disk",
+    "  LAG      how many entries the leader has after that one",
+    "  NAME     the name of the server; only when a member has one",
+    "  VERSION  the version of kvraft; - when the member does not answer",
     "",
     "The roles:",
     "",
@@ -33,16 +35,26 @@ export const memberListCommand: Command = {
   run: (context, call) =>
     withClient(context, call.settings, async (client) => {
       const list = await client.members();
+      // Only a member itself knows its version.
+      const nodes = await client.status();
+      const withVersions = (tell: (node: NodeStatus) => string | undefined) =>
+        list.members.map((member) => {
+          const node = nodes.find(({ nodeId }) => nodeId === member.nodeId);
+          return { ...member, version: node && tell(node) };
+        });
       context.stdout.write(
         call.settings.format === "json"
-          ? jsonLine(memberListJson(list))
-          : narrowTable(columns, rowsOf(list), notesOf(list)),
+          ? jsonLine(memberListJson({ ...list, members: withVersions(({ version }) => version) }))
+          : narrowTable(columns, rowsOf({ ...list, members: withVersions(versionOf) }), notesOf(list)),
       );
       return exitStatus.done;
     }),
 };
 
-type Row = Partial<Omit<MemberStatus, "role">> & { readonly role: string };
+type Row = Partial<Omit<MemberStatus, "role">> & {
+  readonly role: string;
+  readonly version?: string | undefined;
+};
 
 function rowsOf({ members, reserved = [] }: MemberList): Row[] {
   return [...members, ...reserved.map((member) => ({ ...member, role: "reserved" }))];
@@ -57,6 +69,7 @@ const columns: readonly Column<Row>[] = [
   { title: "MATCH", meaning: "the last log entry on its disk", cell: ({ match }) => match },
   { title: "LAG", meaning: "how many entries it lacks", cell: ({ lag }) => lag },
   { title: "NAME", isOptional: true, isLong: true, cell: ({ name }) => name },
+  { title: "VERSION", mayOverhang: true, cell: ({ version }) => version },
 ];
 
 function notesOf({ leader, members }: MemberList): string[] {

@@ -1,7 +1,8 @@
+import { leaderOf } from "../../api/cluster-health.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
 import { messageOf } from "../../lib/error.ts";
 import { failedOutcomeOf } from "../exit-status.ts";
-import { leaderOf, problemsOf } from "../status/status.ts";
+import { problemsOf } from "../status/condition-lines.ts";
 
 /** The cluster state that the prompt shows before `>>`, such as "(not connected)", and a warning to print with it. */
 export interface ClusterLabel {

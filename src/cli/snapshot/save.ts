@@ -1,7 +1,8 @@
 import { basename, dirname } from "node:path";
+import { judgeCluster } from "../../api/cluster-health.ts";
+import { ruleFor } from "../../api/conditions.ts";
 import type { Backup } from "../../backup/backup.ts";
 import type { SaveOptions } from "../../backup/save.ts";
-import { clusterRoleOf } from "../../client/cluster/cluster-role.ts";
 import type { EntryRange, StoppedNode } from "../../directory/stopped-node.ts";
 import { runInTurns } from "../../env/in-turns.ts";
 import { programVersion } from "../../env/program-version.ts";
@@ -15,7 +16,6 @@ import { exitStatus } from "../exit-status.ts";
 import { tellProblem, tellWarning } from "../output/messages.ts";
 import { jsonLine, keysText, roundedSize } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
-import { troubleLines } from "../status/standby-lines.ts";
 import { withClient } from "../with-client.ts";
 import { forceExportFlag, wantsEtcdFormat, writeEtcdFormat } from "./etcd-format.ts";
 import { accessOf, type StorageAccess, splitAddress, storageFlags, withStorage } from "./places.ts";
@@ -186,8 +186,9 @@ async function saveRunning(
   await withClient(context, call.settings, async (client) => {
     const open = () => client.snapshot({ fresh: true, ...(server && { from: server }) });
     backup = await saving(context, (options) => saveSnapshot(path, open, options));
-    for (const line of troubleLines(clusterRoleOf(await client.status().catch(() => []))))
-      tellWarning(context, `the backup may lack writes of the other site. ${line}`);
+    for (const { code, message } of judgeCluster(await client.status().catch(() => [])).shared)
+      if (ruleFor(code).topic === "standby" && code !== "StandbyIncomplete")
+        tellWarning(context, `the backup may lack writes of the other site. ${message}`);
     return exitStatus.done;
   });
   return backup!;

@@ -1,6 +1,7 @@
 /** What `standby promote` says before it asks, and when it is done. */
 import type { PromotionPlan } from "../../client/kv-client.ts";
-import { clusterTitle, lagText } from "../status/standby-lines.ts";
+import { lagText } from "../../lib/text.ts";
+import { clusterTitle } from "../status/standby-lines.ts";
 
 export function planText(plan: PromotionPlan, isForced: boolean): string {
   return linesOf([

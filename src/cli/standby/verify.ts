@@ -1,4 +1,4 @@
-import { clusterRoleOf } from "../../client/cluster/cluster-role.ts";
+import { clusterRoleOf } from "../../api/cluster-role.ts";
 import type { Verification } from "../../client/kv-client.ts";
 import { KVError } from "../../client/kv-error.ts";
 import type { Client, Command, Context, Settings } from "../context.ts";

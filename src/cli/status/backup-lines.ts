@@ -1,6 +1,7 @@
+import { hasRecentGap, isLagging, isOverdue } from "../../api/conditions.ts";
+import type { BackupStatus } from "../../api/status.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
 import { formatDuration } from "../../config/units.ts";
-import { type BackupStatus, hasRecentGap, isLagging, isOverdue } from "../../lib/backup-status.ts";
 import { roundedAge } from "../../lib/text.ts";
 
 /** Returns the lines of `kvraft status` about automatic backups. There are none if no server has the setting. */

@@ -1,4 +1,4 @@
-import type { NodeStatus } from "../../client/cluster/node-status.ts";
+import type { NodeStatus } from "../../api/status.ts";
 import { type Column, narrowTable } from "../output/narrow-table.ts";
 
 type Counter = keyof NonNullable<NodeStatus["counters"]>;

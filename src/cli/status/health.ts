@@ -1,13 +1,13 @@
-import { clusterRoleOf } from "../../client/cluster/cluster-role.ts";
-import type { NodeStatus } from "../../client/kv-client.ts";
+import { type ClusterHealth, isError, judgeCluster } from "../../api/cluster-health.ts";
+import { clusterRoleOf } from "../../api/cluster-role.ts";
+import type { HealthCondition, NodeStatus } from "../../api/status.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { durationWithUnit } from "../kv/lifetime-flags.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
-import { troubleLines } from "./standby-lines.ts";
-import { leaderOf, problemsOf, slowPartsOf } from "./status.ts";
+import { ownLines, slowPartsOf } from "./condition-lines.ts";
 
 /** With --wait, the pause between two checks. */
 const pollMs = 50;
@@ -26,6 +26,7 @@ interface Verdict {
   readonly problems: readonly string[];
   /** Slow parts, which do not change `health`. Absent if there are none. */
   readonly findings?: readonly string[];
+  readonly conditions: readonly (HealthCondition & { readonly address: string })[];
 }
 
 export const healthCommand: Command = {
@@ -39,6 +40,7 @@ export const healthCommand: Command = {
   details: [
     "Prints a line that begins with one of four words, and then a line for each problem.",
     "A slow disk, network or event loop gets a line too, but does not change the word or the exit status.",
+    "With -o json, the field conditions has the code, the remedy and the start of each problem and warning.",
     "",
     "Exit status:",
     "  0  healthy: every member answers, has caught up with the leader, and reports no problem",
@@ -76,50 +78,33 @@ function waitOf({ flags }: Call): number {
   throw usageError(problem, healthCommand);
 }
 
-/**
- * Determines the cluster's health from the servers' statuses. If there is a leader, servers not in its member list are
- * ignored.
- */
 export function verdictOn(nodes: readonly NodeStatus[]): Verdict {
-  const leader = leaderOf(nodes);
+  const cluster = judgeCluster(nodes);
+  const { health, leader, members, shared } = cluster;
   const findings = nodes.flatMap(slowPartsOf);
-  const slow = findings.length > 0 && { findings };
-  if (leader === undefined) {
-    const answered = nodes.filter(({ reachable }) => reachable).length;
-    return {
-      health: answered === 0 ? "unreachable" : "unavailable",
-      leader: null,
-      summary: `${answered} of ${nodes.length} servers answer${answered === 0 ? "" : ", and none of them leads"}`,
-      problems: nodes.flatMap(problemsOf),
-      ...slow,
-    };
-  }
-  const members = [leader, ...(leader.followers ?? [])].map(({ nodeId, address = "", role }) => {
-    const node = nodes.find((each) => each.nodeId === nodeId) ??
-      nodes.find((each) => each.address === address) ?? { address, reachable: false };
-    return { node, isVoter: role !== "learner", follows: node.term === leader.term && Boolean(node.leader) };
-  });
-  const problems = members.flatMap(({ node, follows }) => [
-    ...problemsOf(node),
-    ...(node.reachable && !follows ? [`${node.address}: does not follow the leader`] : []),
-    ...(follows && node.behind ? [`${node.address}: ${node.behind}`] : []),
-  ]);
+  return {
+    health,
+    leader: leader?.address ?? null,
+    summary: summarize(cluster),
+    problems: [
+      ...members.flatMap((member) => ownLines(member, isError)),
+      ...shared.filter(isError).map(({ message }) => message),
+    ],
+    ...(findings.length > 0 && { findings }),
+    conditions: members.flatMap(({ node: { address }, conditions }) =>
+      conditions.map((each) => ({ address, ...each })),
+    ),
+  };
+}
+
+function summarize({ leader, members }: ClusterHealth): string {
+  const nodes = members.map(({ node }) => node);
+  const answered = nodes.filter(({ reachable }) => reachable).length;
+  if (leader === undefined)
+    return `${answered} of ${nodes.length} servers answer${answered === 0 ? "" : ", and none of them leads"}`;
   const standby = clusterRoleOf(nodes);
-  problems.push(...troubleLines(standby));
-  // A standby begins with one voter, and its seed is complete when the others have the data.
-  for (const { address } of standby?.role === "following" ? (leader.reserved ?? []) : [])
-    problems.push(`${address}: has not joined the standby yet`);
-  const voters = members.filter(({ isVoter }) => isVoter);
-  const hasMajority = 2 * voters.filter(({ follows }) => follows).length > voters.length;
-  const answered = members.filter(({ node }) => node.reachable).length;
   const reserved =
     leader.reserved === undefined ? "" : `, ${leader.reserved.length} reserved and not started`;
   const source = standby?.role === "following" ? `; standby of ${standby.other?.address}` : "";
-  return {
-    health: !hasMajority ? "unavailable" : problems.length > 0 ? "degraded" : "healthy",
-    leader: leader.address,
-    summary: `${answered} of ${members.length} members answer, ${leader.address} leads${reserved}${source}`,
-    problems,
-    ...slow,
-  };
+  return `${answered} of ${nodes.length} members answer, ${leader.address} leads${reserved}${source}`;
 }

@@ -5,7 +5,7 @@ import { alignColumns } from "../output/columns.ts";
 import { jsonLine, roundedSize } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
-import { problemsOf } from "./status.ts";
+import { problemsOf } from "./condition-lines.ts";
 
 const askEveryMs = 100;
 

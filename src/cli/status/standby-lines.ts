@@ -1,27 +1,13 @@
-import type { OtherCluster, SeenStandby, StandbyStatus } from "../../lib/standby-status.ts";
-import { roundedAge } from "../../lib/text.ts";
+import type { SeenStandby, StandbyStatus } from "../../api/status.ts";
+import type { OtherCluster } from "../../lib/standby-status.ts";
+import { lagText, roundedAge } from "../../lib/text.ts";
 
 /** A standby that works asks its source at least twice in a second. */
 const silentMsMin = 5_000;
-/** Elections at both sites take less. */
-const lagMsMax = 10_000;
 
 export function standbyLines(status: StandbyStatus | undefined): string[] {
   if (status === undefined) return [];
-  return [
-    ...roleLines(status),
-    ...troubleLines(status),
-    ...(status.standbys ?? []).map((seen) => seenLine(seen, status.bridgeMs)),
-  ];
-}
-
-export function troubleLines(status: StandbyStatus | undefined): string[] {
-  const { trouble, lagMs = 0, isPromoting } = status ?? {};
-  const lag = lagMs > lagMsMax ? `The standby is ${lagText(lagMs)} behind its source` : undefined;
-  const promotion =
-    isPromoting &&
-    'A promotion is under way, so the source may be fenced; run "kvraft standby promote" again, or with --abort';
-  return [trouble?.text ?? lag, promotion].filter((line) => line !== undefined);
+  return [...roleLines(status), ...(status.standbys ?? []).map((seen) => seenLine(seen, status.bridgeMs))];
 }
 
 function roleLines({ role, other, lagMs, bridgeMs, isPromoting, trouble }: StandbyStatus): string[] {
@@ -48,9 +34,4 @@ function seenLine(
 
 export function clusterTitle({ address, clusterId }: Pick<OtherCluster, "address" | "clusterId">): string {
   return `${address} (cluster ${clusterId})`;
-}
-
-/** Rounds up, because a lag is a bound. */
-export function lagText(ms: number): string {
-  return ms < 10_000 ? `${(Math.ceil(ms / 100) / 10).toFixed(1)}s` : roundedAge(ms + 999);
 }

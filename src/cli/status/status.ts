@@ -1,4 +1,7 @@
-import { clusterRoleOf } from "../../client/cluster/cluster-role.ts";
+import { judgeCluster, judgeMember, leaderOf } from "../../api/cluster-health.ts";
+import { clusterRoleOf } from "../../api/cluster-role.ts";
+import { ruleFor } from "../../api/conditions.ts";
+import { type HealthCondition, versionOf } from "../../api/status.ts";
 import type { NodeStatus } from "../../client/kv-client.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
@@ -8,6 +11,7 @@ import { type Column, narrowTable } from "../output/narrow-table.ts";
 import { jsonLine, roundedSize } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { backupLines } from "./backup-lines.ts";
+import { ownLines, slowPartsOf } from "./condition-lines.ts";
 import { counterTable } from "./counter-table.ts";
 import { standbyLines } from "./standby-lines.ts";
 
@@ -41,8 +45,8 @@ export const statusCommand: Command = {
     { name: "debug", summary: "show how well each server batches its work" },
   ],
   details: [
-    "Prints a table with a row for each server, then their problems, and what the columns mean. An unknown value is",
-    "shown as -. NAME appears when a server has a name, and LEVEL during an upgrade. The roles:",
+    "Prints a table with a row for each server, their conditions with the remedies, and what the columns mean. An",
+    "unknown value is shown as -. NAME appears when a server has a name, and LEVEL during an upgrade. The roles:",
     "",
     "  leader       orders all writes",
     "  follower     copies the log of the leader",
@@ -93,16 +97,6 @@ async function watchStatus(context: Context, client: Client, call: Call): Promis
   return exitStatus.done;
 }
 
-/**
- * Returns the leader, or undefined when there is none. After an election, two nodes may both report that they lead. The
- * node with the higher term is the leader.
- */
-export function leaderOf(nodes: readonly NodeStatus[]): NodeStatus | undefined {
-  return nodes
-    .filter((node) => node.reachable && node.role === "leader")
-    .toSorted((a, b) => (b.term ?? 0) - (a.term ?? 0))[0];
-}
-
 function statusOf(nodes: readonly NodeStatus[]): number {
   if (leaderOf(nodes) !== undefined) return exitStatus.done;
   return nodes.some((node) => node.reachable) ? exitStatus.negative : exitStatus.notDone;
@@ -143,10 +137,18 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
     },
     { title: "NAME", isOptional: true, isLong: true, cell: (node) => node.name ?? atLeader(node)?.name },
     ...(nodes.some((node) => delayColumns.some(({ cell }) => cell(node) !== undefined)) ? delayColumns : []),
+    { title: "VERSION", mayOverhang: true, cell: versionOf },
   ];
+  const cluster = judgeCluster(nodes);
+  const members = nodes.map((node) => judgeMember(node, cluster));
+  // `backupLines` has the conditions of the backups.
+  const isListed = ({ code }: HealthCondition): boolean => ruleFor(code).topic !== "backup";
+  const shared = cluster.shared.filter(isListed);
+  const remedies = [...members.flatMap(({ own }) => own.filter(isListed)), ...shared].map(
+    ({ code, remedy }) => `${code}: ${remedy}`,
+  );
   return narrowTable(columns, nodes, [
-    ...nodes.flatMap(problemsOf),
-    ...nodes.flatMap(({ address, warnings = [] }) => warnings.map((warning) => `${address}: ${warning}`)),
+    ...members.flatMap((member) => ownLines(member, isListed)),
     ...nodes.flatMap(slowPartsOf),
     ...nodes.flatMap(rejoinOf),
     ...(leaderOf(nodes)?.reserved ?? []).map(
@@ -154,27 +156,12 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
     ),
     ...backupLines(nodes),
     ...standbyLines(clusterRoleOf(nodes)),
+    ...shared.map(({ message }) => message),
+    ...new Set(remedies),
   ]);
-}
-
-export function slowPartsOf({ address, name = address, findings = [] }: NodeStatus): string[] {
-  return findings.map((finding) => `${name}: ${finding}`);
 }
 
 function rejoinOf({ address, rejoinedAtMs }: NodeStatus): string[] {
   if (rejoinedAtMs === undefined) return [];
   return [`${address}: had lost its data folder, and rejoined at ${new Date(rejoinedAtMs).toISOString()}`];
-}
-
-/** Returns a sentence for each problem of a server. Each sentence has the address of the server. */
-export function problemsOf(node: NodeStatus): string[] {
-  const { address, error = "no answer" } = node;
-  if (!node.reachable) return [error.includes(address) ? error : `${address}: ${error}`];
-  const problems =
-    node.role === "waiting" && node.problems === undefined
-      ? ["is in no cluster yet; its log names the servers that it waits for"]
-      : [];
-  // All members report the trouble between the sites, and `standbyLines` tells it once.
-  const own = (node.problems ?? []).filter((problem) => problem !== node.standby?.trouble?.text);
-  return [...problems, ...own].map((problem) => `${address}: ${problem}`);
 }

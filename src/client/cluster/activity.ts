@@ -1,3 +1,4 @@
+import type { NodeStatus } from "../../api/status.ts";
 import {
   type ClusterLoad,
   type CountedMember,
@@ -17,7 +18,6 @@ import { encodeRequestHead } from "../../rpc/request.ts";
 import type { ClientCore } from "../client-core.ts";
 import { KVError } from "../kv-error.ts";
 import { isDenial, replyOf } from "../leader/call-reply.ts";
-import type { NodeStatus } from "./node-status.ts";
 
 /** The averages of the last 10 to 15 seconds. Each key of a transaction and each page of a scan counts once. */
 export interface LoadRates {

@@ -1,3 +1,5 @@
+import { conditionsOf } from "../../api/conditions.ts";
+import { type NodeStatus, nodeStatusOf } from "../../api/status.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
@@ -11,7 +13,6 @@ import { encodeRequestHead } from "../../rpc/request.ts";
 import { KVError } from "../kv-error.ts";
 import { isDenial, replyOf } from "../leader/call-reply.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
-import { displacedOf, type NodeStatus, nodeStatusOf, withoutKnown } from "./node-status.ts";
 
 /**
  * Asks every known server for its status. `timeoutMs` is the time limit of each request. Other methods than `status` do
@@ -56,10 +57,36 @@ export function statusOfReply(address: string, result: CallResult, denials: KVEr
     denials.push(new KVError("refused", reply.code, reply.text));
   if (reply.kind === "failure") return { address, reachable: false, error: reply.text };
   try {
-    return nodeStatusOf(address, reply.status === "OK" ? reply.payload : "{}");
+    const node = nodeStatusOf(address, reply.status === "OK" ? reply.payload : "{}");
+    return { ...node, conditions: conditionsOf(node) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     const text = `The status of the node cannot be read: ${printable(messageOf(error))}`;
     return { address, reachable: false, error: text };
   }
+}
+
+/**
+ * Returns `others` without the nodes that `known` already contains. Compares the node ids, because the same node can
+ * answer at two addresses, for example also at localhost.
+ */
+function withoutKnown(others: readonly NodeStatus[], known: readonly NodeStatus[]): NodeStatus[] {
+  const knownIds = new Set(known.map(({ nodeId }) => nodeId));
+  return others.filter(({ nodeId }) => nodeId === undefined || !knownIds.has(nodeId));
+}
+
+/**
+ * Returns an "unreachable" status for each member whose address now belongs to a different node. Example: the leader
+ * reports node 1 at a:5001, but the status from a:5001 is that of node 2. Then the result has an entry for node 1.
+ */
+export function displacedOf(nodes: readonly NodeStatus[]): NodeStatus[] {
+  const known = new Set(nodes.map(({ nodeId }) => nodeId));
+  const followers = nodes.flatMap((node) => node.followers ?? []);
+  return followers.flatMap(({ nodeId, address }): NodeStatus[] => {
+    const other = nodes.find((node) => node.reachable && node.address === address);
+    if (nodeId === undefined || address === undefined || known.has(nodeId) || other?.nodeId === undefined)
+      return [];
+    const error = `node ${nodeId} is expected at this address, but node ${other.nodeId} answers there`;
+    return [{ address, reachable: false, nodeId, error }];
+  });
 }

@@ -1,3 +1,4 @@
+import type { ReservedMember } from "../../api/status.ts";
 import { printable } from "../../rpc/printable.ts";
 
 /** The members of the cluster, as one node knows them. */
@@ -12,15 +13,6 @@ export interface MemberList {
   readonly removed: readonly RemovedNode[];
   /** Absent if there are none. */
   readonly reserved?: readonly ReservedMember[];
-}
-
-/** A member that was added through etcd's API, and whose server has not started. It counts for no quorum. */
-export interface ReservedMember {
-  readonly nodeId: string;
-  /** The peer address at which its server is expected. */
-  readonly address: string;
-  /** What it was added as. */
-  readonly role: "voter" | "learner";
 }
 
 export interface RemovedNode {
@@ -127,7 +119,7 @@ function removedOf(value: unknown): RemovedNode[] {
   });
 }
 
-export function reservedOf(value: unknown): Pick<MemberList, "reserved"> {
+function reservedOf(value: unknown): Pick<MemberList, "reserved"> {
   if (!Array.isArray(value)) return {};
   const members = value.flatMap((each: unknown) => memberOf(each) ?? []);
   return {

@@ -1,3 +1,4 @@
+import { isStandbyLagging, thresholds } from "../../api/conditions.ts";
 import type { EtcdHost, ForwardingReport, SourceAlarm } from "../../service/port-host.ts";
 import type { MemberServices } from "../../service/services.ts";
 import { SourceError } from "../../standby/source.ts";
@@ -11,8 +12,6 @@ import { followsEtcd, hasHalted, isTooOld, tooOldText, usersAreOnText } from "./
 const probeEveryMs = 1_000;
 /** An election of etcd is over sooner. */
 const silenceMsMax = 5_000;
-/** A promotion waits as long for etcd's last changes, and its clients should notice nothing. */
-const lagMsMax = 10_000;
 const seeStatus = '"kvraft status" has the cause and the remedy';
 
 /**
@@ -44,8 +43,8 @@ export class ForwardingHealth implements ForwardingReport {
       return "This member cannot reach etcd, so it forwards nothing; check etcd, the network, and standby.of";
     if (answer === undefined) return "This member has not reached etcd yet";
     if (answer.isTooOld) return tooOldText;
-    if (standby.lagMs! > lagMsMax)
-      return `The standby is over ${lagMsMax / 1000} s behind etcd; ${seeStatus}`;
+    if (isStandbyLagging(standby.lagMs!))
+      return `The standby is over ${thresholds.standbyLagMs / 1000} s behind etcd; ${seeStatus}`;
     return undefined;
   }
 

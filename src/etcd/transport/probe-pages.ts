@@ -1,3 +1,4 @@
+import type { HealthCheck } from "../../api/conditions.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import { type HttpResponse, jsonResponse } from "../../port/response.ts";
 import type { TurnBudget } from "../../port/turn-budget.ts";
@@ -18,7 +19,6 @@ type ProbePage = (
 ) => HttpResponse | Promise<HttpResponse>;
 
 type Kind = "live" | "ready";
-type Check = ReturnType<PortMonitor["checks"]>[number];
 
 /** Of kvraft's checks of /readyz, only these concern a serializable read. */
 const localChecks = ["running", "member", "loop", "store"];
@@ -33,6 +33,7 @@ export const probePages: ReadonlyMap<string, ProbePage> = new Map<string, ProbeP
   ["/health", health],
   ...pagesOf("live"),
   ...pagesOf("ready"),
+  ["/readyz/primary", primary],
 ]);
 
 /** A probe waits at most this many ms for the other members. */
@@ -80,8 +81,14 @@ function pagesOf(kind: Kind): [string, ProbePage][] {
   ];
 }
 
+/** Adds one check to those of this port's /readyz. */
+function primary(probed: Probed, query: URLSearchParams): HttpResponse {
+  const own = probed.readiness.checks("primary").filter(({ name }) => name === "primary");
+  return checksPage([...allChecks(probed, "ready", query.getAll("exclude")), ...own], query);
+}
+
 /** One of kvraft's checks is also excluded with all of etcd's that it is a part of. */
-function allChecks({ host, readiness }: Probed, kind: Kind, excluded: readonly string[]): Check[] {
+function allChecks({ host, readiness }: Probed, kind: Kind, excluded: readonly string[]): HealthCheck[] {
   const names = etcdChecks[kind].filter((name) => !excluded.includes(name));
   const own = readiness
     .checks(kind)
@@ -91,12 +98,12 @@ function allChecks({ host, readiness }: Probed, kind: Kind, excluded: readonly s
 }
 
 /** `data_corruption` has no part: it stands for a state that differs from the others', with which a member stops. */
-function isPartOf(check: Check, kind: Kind, etcdName: string): boolean {
+function isPartOf(check: HealthCheck, kind: Kind, etcdName: string): boolean {
   if (etcdName === "serializable_read") return kind === "live" || localChecks.includes(check.name);
   return etcdName === "linearizable_read";
 }
 
-function etcdCheck(host: Probed["host"], kind: Kind, name: string, own: readonly Check[]): Check {
+function etcdCheck(host: Probed["host"], kind: Kind, name: string, own: readonly HealthCheck[]): HealthCheck {
   if (name === "non_learner" && isLearner(host))
     return { name, isOk: false, reason: "not supported for learner" };
   const failed = own.find((check) => !check.isOk && isPartOf(check, kind, name));
@@ -111,7 +118,7 @@ function isLearner({ services }: Probed["host"]): boolean {
   );
 }
 
-function checksPage(checks: readonly Check[], query: URLSearchParams): HttpResponse {
+function checksPage(checks: readonly HealthCheck[], query: URLSearchParams): HttpResponse {
   const isOk = checks.every((check) => check.isOk);
   const lines = checks.map(({ name, isOk, reason }) =>
     isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`,

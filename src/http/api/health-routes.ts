@@ -16,7 +16,7 @@ export const healthRoutes: readonly Route[] = [
       path: `/${kind}z`,
       name: kind,
       summary: `Check ${questions[kind]}`,
-      query: ["verbose"],
+      query: ["verbose", "exclude"],
       responses: { 200: "text/plain", 503: "text/plain" },
       isPublic: true,
       counts: "nothing",
@@ -24,7 +24,12 @@ export const healthRoutes: readonly Route[] = [
     };
     return [
       all,
-      { ...all, path: `${all.path}/{check}`, name: `${kind}Check`, summary: `Run one check of ${all.path}` },
+      {
+        ...all,
+        path: `${all.path}/{check}`,
+        name: `${kind}Check`,
+        summary: `Run one check of ${all.path}${kind === "ready" ? '. "primary" also runs all others' : ""}`,
+      },
     ];
   }),
   {
@@ -53,17 +58,24 @@ export const healthRoutes: readonly Route[] = [
 ];
 
 /** Answers a liveness or readiness probe. The body lists checks in the format of Kubernetes, such as `[+]name ok`. */
-function probe(kind: "live" | "ready", { host, given }: ApiCall): HttpResponse {
-  const all = host.monitor.checks(kind);
-  const checks = all.filter(({ name }) => given.check === undefined || name === given.check);
-  if (checks.length === 0) {
+function probe(kind: "live" | "ready", { host, given, headers }: ApiCall): HttpResponse {
+  const isPrimary = kind === "ready" && given.check === "primary";
+  const all = host.monitor.checks(isPrimary ? "primary" : kind);
+  const wanted = isPrimary ? undefined : given.check;
+  const excluded = given.exclude?.split(",") ?? [];
+  const unknown = [wanted, ...excluded].find(
+    (name) => name !== undefined && !all.some((check) => check.name === name),
+  );
+  if (unknown !== undefined) {
     const names = all.map(({ name }) => name).join(", ");
-    throw new HttpError(
-      404,
-      "NoPath",
-      `There is no check ${JSON.stringify(abridged(given.check!))}; wanted one of ${names}`,
-    );
+    const text = `There is no check ${JSON.stringify(abridged(unknown))}; wanted one of ${names}`;
+    throw new HttpError(404, "NoPath", text);
   }
+  // Servers before 0.10.0 refuse the parameter but ignore this header (RFC 7240), so a probe with it survives a rollback.
+  const preferred = /(?:^|,) *exclude *= *"?([\w-]+)/i.exec(headers.get("prefer") ?? "")?.[1];
+  const checks = all.filter(
+    ({ name }) => name === (wanted ?? name) && name !== preferred && !excluded.includes(name),
+  );
   const passes = checks.every(({ isOk }) => isOk);
   const lines = checks
     .filter(({ isOk }) => given.verbose || !isOk)

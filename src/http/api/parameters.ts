@@ -107,6 +107,7 @@ export const parameters = {
   authors: flag("Adds the time and the user of each change."),
   verbose: flag("Lists the checks that pass, too."),
   check: name("The name of one check.", "leader"),
+  exclude: name("The names of checks to leave out, separated by commas.", "role"),
   holder: name("Tells others who holds the lock. It becomes the value of the lock's key.", "worker-1"),
   user: name("The name of the user.", "alice"),
   role: name("The name of the role.", "readers"),

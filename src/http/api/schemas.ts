@@ -104,6 +104,10 @@ export const schemas = {
             term: whole,
             applied: whole,
             revision: whole,
+            version: text,
+            conditions: listOf(
+              open({ code: text, severity: text, message: text, remedy: text }, { sinceMs: whole }),
+            ),
             warnings: listOf(text),
             findings: listOf(text),
           },

@@ -1,4 +1,4 @@
-import type { BackupStatus } from "../../lib/backup-status.ts";
+import type { BackupStatus } from "../../api/status.ts";
 import type { Exposition } from "./exposition.ts";
 
 /** `status` is undefined on a server without the setting `backup`. */

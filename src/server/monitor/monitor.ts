@@ -1,36 +1,32 @@
-import type { ServerConfig } from "../../config/config.ts";
+import { conditionCodes, type HealthCheck, type Probe } from "../../api/conditions.ts";
+import type { BackupStatus, HealthCondition } from "../../api/status.ts";
 import type { Env } from "../../env/env.ts";
 import type { ProcessUsage } from "../../env/process-usage.ts";
-import type { BackupStatus } from "../../lib/backup-status.ts";
+import type { FeatureLevel } from "../../kv/feature-level.ts";
+import { ownProfile } from "../../replica/members/profile.ts";
 import type { CallCounts } from "../../service/call-counts.ts";
 import type { ForwardingReport } from "../../service/port-host.ts";
 import { type RequestSummary, summaryOf } from "../../service/request-summary.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { type SidePortName, sidePortTitles } from "../side-ports.ts";
+import { statusReportOf } from "../status-report.ts";
 import { writeBackupMetrics } from "./backup-metrics.ts";
 import { writeEtcdMetrics } from "./etcd-metrics.ts";
 import { by, Exposition } from "./exposition.ts";
-import { type HealthCheck, liveChecks, readyChecks } from "./health-checks.ts";
+import { HealthObserver, type HealthSources } from "./health-observer.ts";
 import { writeNodeMetrics } from "./node-metrics.ts";
 import { writeStandbyMetrics } from "./standby-metrics.ts";
 
-export interface MonitorOptions {
+export interface MonitorOptions extends HealthSources {
   readonly env: Env;
-  readonly config: ServerConfig;
   readonly version: string;
+  /** The highest feature level that this server supports. */
+  readonly level: FeatureLevel;
   readonly ports: Pick<ServerPorts, "usage" | "budget">;
-  /** Returns the running `Node`, or undefined while the server belongs to no cluster. */
-  readonly node: () => Node | undefined;
-  readonly isStopping: () => boolean;
-  /** Says how far a rejoin has got, if one is under way. */
-  readonly rejoinProblem: () => string | undefined;
-  readonly revocationListEnds: () => Record<string, number>;
-  /** Returns the certificates in use, each with its expiry time in ms since 1970. */
-  readonly certificates: () => readonly { readonly use: string; readonly notAfterMs: number }[];
 }
 
-/** Provides a server's metrics and health checks. No method waits for the disk or for another member. */
+/** Provides a server's status, metrics and health checks. No method waits for the disk or for another member. */
 export class Monitor {
   /** Set if the server has the setting `backup`. */
   backups: { readonly status: BackupStatus } | undefined;
@@ -38,6 +34,7 @@ export class Monitor {
   etcdCalls: readonly CallCounts[] = [];
   /** Set by the etcd port. */
   forwarding: ForwardingReport | undefined;
+  readonly health: HealthObserver;
   readonly #options: MonitorOptions;
   readonly #responses: Record<SidePortName, Record<number, number>> = { http: { 200: 0 }, etcd: { 0: 0 } };
   readonly #openPorts = new Map<SidePortName, { readonly connectionCount: number }>();
@@ -46,6 +43,7 @@ export class Monitor {
 
   constructor(options: MonitorOptions) {
     this.#options = options;
+    this.health = new HealthObserver(options.env.clock, options, this);
     this.measureDisk();
   }
 
@@ -68,10 +66,10 @@ export class Monitor {
   /** Returns all metrics. `accept` is the HTTP `Accept` header, which selects Prometheus text or OpenMetrics. */
   scrape(accept?: string, withEtcdNames = false): { readonly contentType: string; readonly body: string } {
     const out = new Exposition(accept);
-    const node = this.#checkedNode();
+    const conditions = this.health.conditions();
+    const { node, servingNode: serving } = this.#options.lifecycle;
     const usage = this.#options.env.usage?.();
-    this.#writeServer(out, node);
-    const serving = node?.replica.driver.isRetired === true ? undefined : node;
+    this.#writeServer(out, node, conditions);
     if (serving !== undefined) writeNodeMetrics(out, serving);
     writeBackupMetrics(out, this.backups?.status);
     writeStandbyMetrics(out, serving?.services.standby.status());
@@ -82,13 +80,16 @@ export class Monitor {
     return { contentType: out.contentType, body: out.body };
   }
 
-  /** Runs the checks of /livez or /readyz. Each endpoint always lists the same checks, whatever state the server is in. */
-  checks(kind: "live" | "ready"): readonly HealthCheck[] {
-    const { isStopping, config, rejoinProblem } = this.#options;
-    const node = this.#checkedNode();
-    return kind === "live"
-      ? liveChecks(node)
-      : readyChecks(node, isStopping(), config.timings, rejoinProblem(), this.forwarding?.problem);
+  statusJson(): string {
+    const { version, config, level, lifecycle } = this.#options;
+    const { identity, servingNode: node } = lifecycle;
+    const [profile, conditions] = [ownProfile(config, level), this.health.conditions()];
+    const backup = this.backups?.status;
+    return JSON.stringify(statusReportOf({ version, profile, identity, conditions, node, backup }));
+  }
+
+  checks(probe: Probe): readonly HealthCheck[] {
+    return this.health.checks(probe);
   }
 
   /** Whether the server has started and caught up. A fenced or halted one has, although it is not ready. */
@@ -97,7 +98,7 @@ export class Monitor {
   }
 
   summary(): RequestSummary {
-    return summaryOf(this.#options.node()?.requestMeter);
+    return summaryOf(this.#options.lifecycle.node?.requestMeter);
   }
 
   /** Counts a response of a side port by its status of HTTP, or its code of gRPC. */
@@ -106,27 +107,22 @@ export class Monitor {
     responses[code] = (responses[code] ?? 0) + 1;
   }
 
-  /**
-   * Updates the node's stall detector, and returns the node. Normally a timer updates the detector. But after the event loop
-   * was blocked, a health probe may run before that timer fires. Without this update, the probe would miss the stall.
-   */
-  #checkedNode(): Node | undefined {
-    const node = this.#options.node();
-    if (!this.#options.isStopping()) node?.stalls.tick();
-    return node;
-  }
-
-  #writeServer(out: Exposition, node: Node | undefined): void {
-    const { env, version, ports, certificates } = this.#options;
+  #writeServer(out: Exposition, node: Node | undefined, conditions: readonly HealthCondition[]): void {
+    const { env, version, ports, security, lifecycle } = this.#options;
     const replica = node?.replica;
     const ids = { node: replica?.identity.nodeId ?? "", cluster_id: replica?.identity.clusterId ?? "" };
     out.gauge("server_info", "The version and the ids of this server.", [[{ version, ...ids }, 1]]);
     const hasLeader = replica?.raft.leader !== undefined;
     out.gauge("has_leader", "1 if this node knows a leader.", Number(hasLeader));
     out.gauge("is_leader", "1 if this node is the leader.", Number(replica?.raft.isLeader === true));
-    const isReady = this.checks("ready").every(({ isOk }) => isOk);
+    const isReady = this.health.checks("ready", conditions).every(({ isOk }) => isOk);
     out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
-    const isRejoining = this.#options.rejoinProblem() !== undefined;
+    out.gauge(
+      "condition",
+      "1 while this member has the condition.",
+      conditionCodes.map((code) => [{ code }, Number(conditions.some((each) => each.code === code))]),
+    );
+    const isRejoining = lifecycle.problem !== undefined;
     out.gauge(
       "rejoining",
       "1 while this server replaces a lost data folder, or waits for a cluster.",
@@ -181,10 +177,10 @@ export class Monitor {
     }
     out.gauge("disk_free_bytes", "Free space on the disk of the data folder.", this.#freeDiskBytes);
     const ends: Record<string, number> = {};
-    for (const { use, notAfterMs } of certificates())
+    for (const { use, notAfterMs } of security.expiries())
       ends[use] = Math.min(ends[use] ?? Number.POSITIVE_INFINITY, notAfterMs / 1000);
     out.gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", by("use", ends));
-    const listEnds = by("use", this.#options.revocationListEnds());
+    const listEnds = by("use", security.revocationListEnds());
     out.gauge(
       "crl_expiry_timestamp_seconds",
       "The date of the next update of the revocation list.",

@@ -1,10 +1,10 @@
+import { stallParts } from "../../api/conditions.ts";
 import { isDecided, statuses } from "../../kv/result-status.ts";
 import { fileBytesOf } from "../../leveldb/properties.ts";
 import { voters } from "../../raft/quorum.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { Node } from "../node.ts";
 import { by, type Exposition } from "./exposition.ts";
-import { stallParts } from "./stall-detector.ts";
 
 /** Writes the metrics of a member. All values come from memory, so a scrape works while the disk hangs. */
 export function writeNodeMetrics(out: Exposition, node: Node): void {

@@ -1,14 +1,7 @@
-import { defaultTimeoutMs } from "../../config/config.ts";
+import { describeStall, type StallPart, thresholds } from "../../api/conditions.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { DriverMeter } from "../../replica/driver-meter.ts";
 
-export const stallParts = ["loop", "log", "store", "apply"] as const;
-export type StallPart = (typeof stallParts)[number];
-
-/** The event loop, the log or the store is reported as stalled after this many ms without progress. */
-const stallMsMin = 1_000;
-/** A large deletion takes seconds, on all members at once. It counts as a stall when the requests behind it time out. */
-const commandMsMin = defaultTimeoutMs;
 /**
  * After a stall of the event loop has ended, health probes still report it for this many ms. Otherwise no probe would see
  * the stall, because the server cannot answer during it.
@@ -53,7 +46,7 @@ export class StallDetector {
     const nowMs = clock.monotonicMs();
     const pauseMs = nowMs - this.#checkedMs;
     this.#checkedMs = nowMs;
-    if (pauseMs >= stallMsMin) {
+    if (pauseMs >= thresholds.stallMs) {
       this.#resumedMs = nowMs;
       this.stalledMs.loop = 0;
       this.#update("loop", pauseMs);
@@ -68,20 +61,11 @@ export class StallDetector {
     this.#update("apply", nowMs - meter.commandBeganMs);
   }
 
-  /** Returns a message that describes the current stall of `part`, or "" if it is not stalled. */
-  problemOf(part: StallPart): string {
-    const ms = this.stalledMs[part];
-    if (ms === 0) return "";
-    if (part === "loop") return `The event loop stood still for ${ms} ms`;
-    if (part === "log") return `A write of the log has not finished for ${ms} ms`;
-    if (part === "apply") return `One command has been running for ${ms} ms, and all later ones wait for it`;
-    return `The store has done nothing for ${ms} ms, and committed entries wait for it`;
-  }
-
   #update(part: StallPart, measuredMs: number): void {
     const { log, dataDir } = this.#options;
     const beforeMs = this.stalledMs[part];
-    const ms = measuredMs >= (part === "apply" ? commandMsMin : stallMsMin) ? Math.round(measuredMs) : 0;
+    const msMin = part === "apply" ? thresholds.commandStallMs : thresholds.stallMs;
+    const ms = measuredMs >= msMin ? Math.round(measuredMs) : 0;
     this.stalledMs[part] = ms;
     this.sumsMs[part] += Math.max(0, ms - beforeMs);
     if (beforeMs > 0 && ms === 0)
@@ -96,6 +80,6 @@ export class StallDetector {
       store: ofDisk,
       apply: `a restart would only repeat it; divide large transactions and deletions, and ${disk}`,
     };
-    log("warn", `${this.problemOf(part)}: ${advice[part]}`);
+    log("warn", `${describeStall(part, ms)}: ${advice[part]}`);
   }
 }

@@ -1,4 +1,5 @@
-import type { ClusterRole, StandbyStatus, TroubleKind } from "../../lib/standby-status.ts";
+import type { StandbyStatus } from "../../api/status.ts";
+import type { ClusterRole, TroubleKind } from "../../lib/standby-status.ts";
 import type { Exposition } from "./exposition.ts";
 
 const roles: readonly ClusterRole[] = ["primary", "following", "fenced"];

@@ -1,3 +1,4 @@
+import { formingMessage, type Messages } from "../../api/conditions.ts";
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { setForceSpent } from "../../directory/forced-swap.ts";
 import { names } from "../../directory/layout.ts";
@@ -144,11 +145,26 @@ export class NodeLifecycle {
     return stage !== undefined && obstacle ? `${stage}: ${obstacle}` : stage;
   }
 
-  /** What the status says while no node serves. */
-  get statusProblem(): string | undefined {
-    if (this.#seed !== undefined) return this.#seed.stage;
+  /** What this server does to become a voter. Empty if it is a member, and has nothing to wait for. */
+  get startCondition(): Messages {
+    const { problem } = this;
+    if (this.#seed !== undefined) return { Seeding: this.#seed.stage };
+    if (this.servingNode !== undefined) return { Rejoining: problem };
     const obstacle = !this.#formation?.obstacle && this.#joinObstacles.main;
-    return this.problem ?? (obstacle ? `This server waits to join its cluster: ${obstacle}` : undefined);
+    if (problem === undefined && obstacle)
+      return { Joining: `This server waits to join its cluster: ${obstacle}` };
+    if (this.#formation !== undefined) return { Forming: problem ?? formingMessage };
+    return problem === undefined ? { Joining: formingMessage } : { Rejoining: problem };
+  }
+
+  /**
+   * The answer to clients while no node serves. Waiting servers ask each other, so a text that quoted the last refusal would
+   * grow without end.
+   */
+  get refusal(): string {
+    if (this.#seed !== undefined)
+      return 'This server is seeding a standby; "kvraft status" shows the progress';
+    return this.stage ?? "The cluster is not formed yet: this server waits for the others";
   }
 
   /** Says how far a rejoin has got; undefined if none is under way. The text names no file, because anybody may read it. */

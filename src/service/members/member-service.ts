@@ -1,3 +1,4 @@
+import type { FollowerStatus } from "../../api/status.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
@@ -169,12 +170,15 @@ export class MemberService {
   }
 
   /** Returns every member except this node, with its replication progress, for `kvraft status`. */
-  followers(): Record<string, unknown>[] {
+  followers(): FollowerStatus[] {
     const { raft } = this.#context.replica;
     const { nodeId } = this.#context.replica.identity;
     return progressOfMembers(this.#context)
       .filter((member) => member.nodeId !== nodeId)
-      .map((member) => ({ ...member, state: raft.progress.get(member.nodeId)?.state }));
+      .map((member) => {
+        const state = raft.progress.get(member.nodeId)?.state;
+        return { ...member, ...(state && { state }) };
+      });
   }
 
   get clusterId(): string {

@@ -79,6 +79,7 @@ function library(): string[] {
   for (const file of [
     ...files,
     "dist/library/kv/key-record.d.ts",
+    "dist/library/api/status.d.ts",
     "dist/library/lib/standby-status.d.ts",
     "dist/library/kv/reports/activity-report.d.ts",
   ])
@@ -88,6 +89,21 @@ function library(): string[] {
           name!,
           text.replace(/^ +#private;\n/m, "").replace(/^(export )?declare |^export /m, ""),
         );
+  // A reader wants the fields of a report, and not the table of parsers that declares them.
+  for (const [name, text] of declarations)
+    declarations.set(
+      name,
+      text.replace(/ extends Shape<typeof (\w+)> \{\n\}/, (_, table) =>
+        declarations
+          .get(table)!
+          .replace(/^const \w+:|;$/g, "")
+          .replace(
+            /^( +)(\w+): (?:import\(.*?\)\.)?(Optional|Present)<(.*)>;$/gm,
+            (_, indent, field, kind, type) =>
+              `${indent}readonly ${field}${kind === "Optional" ? "?" : ""}: ${type};`,
+          ),
+      ),
+    );
   const entry = read("dist/library/client/kv-client.d.ts");
   const exported = [...entry.matchAll(/^export (?:(?:type )?\{([^}]*)\}|(?:declare )?\w+ (\w+))/gm)];
   const names = new Set([

@@ -3,9 +3,9 @@
 import { expect } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { clusterRoleOf } from "../../../src/client/cluster/cluster-role.ts";
+import { clusterRoleOf } from "../../../src/api/cluster-role.ts";
+import type { StandbyStatus } from "../../../src/api/status.ts";
 import { Prng } from "../../../src/env/prng.ts";
-import type { StandbyStatus } from "../../../src/lib/standby-status.ts";
 import { frameKind } from "../../../src/rpc/frame.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { Cluster, type ClusterOptions } from "../cluster.ts";

@@ -2,7 +2,8 @@
  * A client with a server that answers hellos and requests with any data. Every call must end in time with a value or a
  * KVError. After `close`, no connection and no timer may be left.
  */
-import { leaderOf, statusTable } from "../../../src/cli/status/status.ts";
+import { leaderOf } from "../../../src/api/cluster-health.ts";
+import { statusTable } from "../../../src/cli/status/status.ts";
 import { clientEndsOf, KVClient, KVError } from "../../../src/client/kv-client.ts";
 import type { Socket, SocketHandler } from "../../../src/env/net/net.ts";
 import type { Prng } from "../../../src/env/prng.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
+import { nodeStatusOf } from "../../../src/api/status.ts";
 import { verdictOn } from "../../../src/cli/status/health.ts";
 import { statusTable } from "../../../src/cli/status/status.ts";
-import { nodeStatusOf } from "../../../src/client/cluster/node-status.ts";
 
 const other = { kind: "kvraft", clusterId: "c1", address: "kvraft://a:1" };
 const following = { role: "following", epoch: 0, other, lagMs: 120, bridgeMs: 600_000 };
@@ -16,6 +16,7 @@ test("the leader's lag counts, and a halt is told once", () => {
   expect(notesOf(nodes)).toEqual([
     "standby of kvraft://a:1 (cluster c1): halted, lag 0.2s, its history bridges a cut of 10m",
     "The standby has ?[2Jhalted",
+    "StandbyHalted: See docs/standby.md#after-a-halt",
   ]);
   expect(verdictOn(nodes)).toMatchObject({ health: "degraded", problems: ["The standby has ?[2Jhalted"] });
 });

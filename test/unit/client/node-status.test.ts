@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
+import { nodeStatusOf } from "../../../src/api/status.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
-import { displacedOf, nodeStatusOf } from "../../../src/client/cluster/node-status.ts";
+import { displacedOf } from "../../../src/client/cluster/cluster-status.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { Call, FakeCluster, type FakeServer } from "./fake-cluster.ts";

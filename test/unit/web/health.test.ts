@@ -1,18 +1,6 @@
 import { expect, test } from "bun:test";
-import {
-  backupHealthOf,
-  backupIncidentsOf,
-  backupLagOf,
-  nodeHealthOf,
-  restoreTestOf,
-} from "../../../web/cluster/health.ts";
-
-test("a member that is behind is not healthy, also while the leader does not know its lag", () => {
-  const node = { address: "b:1", reachable: true, leader: "a:1" };
-  const status = { self: "", nodes: [node] };
-  expect(nodeHealthOf(status, node).text).toBe("Healthy");
-  expect(nodeHealthOf(status, { ...node, behind: "It has not caught up" }).text).toBe("Catching up");
-});
+import { judgeCluster } from "../../../src/api/cluster-health.ts";
+import { backupHealthOf, backupLagOf, restoreTestOf } from "../../../web/cluster/health.ts";
 
 test("the last backup is the newest that any member knows", () => {
   const healthOf = (...backups) =>
@@ -59,8 +47,9 @@ test("the restore test and the incidents of the backups are told as the saver kn
     tone: "bad",
     text: expect.stringContaining("Failed, last passed 5"),
   });
-  expect(backupIncidentsOf(failed)).toEqual([
+  const leader = { ...failed.nodes[1], reachable: true, role: "leader" };
+  expect(judgeCluster([leader]).shared.map(({ message }) => message)).toEqual([
     expect.stringContaining("g is foreign"),
-    "The restore test failed: f is gone.",
+    "The restore test failed: f is gone",
   ]);
 });

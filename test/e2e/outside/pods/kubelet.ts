@@ -84,12 +84,13 @@ export class Kubelet {
   }
 
   /** Sends a request to a named port of a pod. The status is 0 without an answer. */
-  async get(name, { port, path }, timeoutSeconds = 30) {
+  async get(name, { port, path, httpHeaders = [] }, timeoutSeconds = 30) {
     const { address, container } = this.pods.get(name);
     const { containerPort } = container.ports.find((each) => each.name === port);
     const curl = ["curl", "-s", "--noproxy", "*", "-m", `${timeoutSeconds}`, "-w", "%{http_code}"];
+    const headers = httpHeaders.flatMap((header) => ["-H", `${header.name}: ${header.value}`]);
     const url = `http://${address}:${containerPort}${path}`;
-    const { stdout } = await run([...this.#network.on(ownMachine), ...curl, url]);
+    const { stdout } = await run([...this.#network.on(ownMachine), ...curl, ...headers, url]);
     return { status: Number(stdout.slice(-3)), text: stdout.slice(0, -3) };
   }
 

@@ -1,4 +1,4 @@
-import type { SeenStandby, StandbyStatus } from "../../lib/standby-status.ts";
+import type { SeenStandby, StandbyStatus } from "./status.ts";
 
 interface Reporter {
   readonly role?: string | undefined;

@@ -1,0 +1,338 @@
+/**
+ * The one judgement of a member's health. It holds every threshold, and decides which conditions fail which probe.
+ * `health`, `status`, the probes, the metrics and the console only render its result.
+ */
+import type { TroubleKind } from "../lib/standby-status.ts";
+import { lagText, roundedAge } from "../lib/text.ts";
+import type { BackupStatus, HealthCondition, NodeStatus, StandbyStatus } from "./status.ts";
+
+export const thresholds = {
+  /** The event loop, the log or the store has stalled after this time without progress. */
+  stallMs: 1_000,
+  /** A large deletion takes seconds, on all members at once. It is a stall when the requests behind it time out. */
+  commandStallMs: 5_000,
+  /** After a stall of this length, a restart is worth trying. */
+  hangMs: 60_000,
+  /** A member is behind if its data may be older than this, and older than two election timeouts. */
+  ageMs: 5_000,
+  /** Elections at both sites take less, and a promotion waits as long for the source's last changes. */
+  standbyLagMs: 10_000,
+  /** A backup is overdue after this many times `backup.every`, so that one may be missed. */
+  backupIntervals: 2,
+  /** The same for `backup.continuous`. */
+  continuousIntervals: 3,
+  /** A gap in the backups is reported for this long. */
+  backupGapMs: 24 * 3_600_000,
+} as const;
+
+export const stallParts = ["loop", "log", "store", "apply"] as const;
+export type StallPart = (typeof stallParts)[number];
+
+/** Each probe always lists the same checks. */
+const readyChecks = ["running", "member", "leader", "caught-up", ...stallParts, "role"] as const;
+const liveChecks = ["log", "store"] as const;
+
+interface Rule {
+  readonly severity: HealthCondition["severity"];
+  readonly remedy: string;
+  /** The check of /readyz that the condition fails. */
+  readonly ready?: (typeof readyChecks)[number];
+  /** The check of /livez that it fails. Only what a restart may cure has one. */
+  readonly live?: (typeof liveChecks)[number];
+  /** What a probe says in place of the message. Probes need no login, so they name no key and no file. */
+  readonly reason?: string;
+  /** Set if all members of a cluster report the condition alike, so that it is shown once. */
+  readonly isShared?: true;
+  /** The part of `status` and of the console that shows the condition. */
+  readonly topic?: "standby" | "backup";
+  /** Conditions that explain this one, and are shown in its place. */
+  readonly inhibitedBy?: readonly string[];
+  /** Set if `problems` and `warnings` leave the message out, because clients before 0.10.0 read it from other fields. */
+  readonly isImplied?: true;
+}
+
+const error = (remedy: string, more?: Partial<Rule>): Rule => ({ severity: "error", remedy, ...more });
+const warning = (remedy: string, more?: Partial<Rule>): Rule => ({ severity: "warning", remedy, ...more });
+const ofStandby = { topic: "standby", isShared: true } as const;
+const ofBackup = { topic: "backup", isImplied: true } as const;
+const ofAllBackups = { ...ofBackup, isShared: true } as const;
+const checkDisk = "Check the disk of the data directory";
+const starts = ["Forming", "Joining", "Seeding", "Rejoining"];
+
+// `kvraft status | grep leader` must find only the leader's row, so no message or remedy has that word.
+const rules = {
+  Stopping: error("Start the server again", { ready: "running", isImplied: true }),
+  Forming: error("Start the other servers; the log names those that are missing", { ready: "member" }),
+  Joining: error("Check that the cluster runs, and that this server reaches it", { ready: "member" }),
+  Seeding: error("Wait for the seed to finish", {
+    ready: "member",
+    reason: "This server is seeding a standby",
+  }),
+  Rejoining: error("Keep a majority of the voters running; see docs/rejoin.md", { ready: "member" }),
+  NoQuorum: error("Start the missing servers, and check the network between the members", {
+    ready: "leader",
+    reason: "This node knows no leader",
+    inhibitedBy: [...starts, "MembersRefused", "VotersMissing"],
+    isImplied: true,
+  }),
+  TakingOver: error("Wait for the log to be applied", { ready: "leader", isImplied: true }),
+  Behind: error("If this lasts, check the member's disk and network", {
+    ready: "caught-up",
+    inhibitedBy: ["NoQuorum", "TakingOver"],
+    isImplied: true,
+  }),
+  EventLoopStalled: error("Check whether the machine is overloaded, swaps or was suspended", {
+    ready: "loop",
+  }),
+  LogStalled: error(checkDisk, { ready: "log", inhibitedBy: ["LogHung"] }),
+  StoreStalled: error(checkDisk, { ready: "store", inhibitedBy: ["StoreHung"] }),
+  ApplyStalled: error("Divide large transactions and deletions", { ready: "apply" }),
+  LogHung: error(`${checkDisk}, and restart the server`, { live: "log" }),
+  StoreHung: error(`${checkDisk}, and restart the server`, { live: "store" }),
+  // The member stays ready, because clients must be able to delete keys.
+  OverQuota: error("See docs/troubleshooting.md#the-database-is-full"),
+  MembersRefused: error("See docs/recovery.md"),
+  VotersMissing: error("See docs/recovery.md"),
+  Corrupt: error("See docs/operations.md#find-damage-early"),
+  Fenced: error("See docs/standby.md#go-back", {
+    ...ofStandby,
+    ready: "role",
+    reason: "This cluster is fenced",
+  }),
+  CannotForward: error("See docs/etcd.md#2-forward", {
+    ready: "role",
+    inhibitedBy: [
+      "StandbyHalted",
+      "StandbyDiverged",
+      "StandbyLagging",
+      "SourceUnreachable",
+      "StandbyMisconfigured",
+    ],
+  }),
+  StandbyMisconfigured: error("See docs/etcd.md#2-forward"),
+  SourceUnreachable: error("Check the other site, and the link to it", ofStandby),
+  StandbyHalted: error("See docs/standby.md#after-a-halt", ofStandby),
+  StandbyDiverged: error("See docs/standby.md#after-a-halt", ofStandby),
+  SplitBrain: error("See docs/standby.md#split-brain", ofStandby),
+  StandbyLagging: error("Check the link to the source, and the disks of the standby", {
+    ...ofStandby,
+    inhibitedBy: ["SourceUnreachable", "StandbyHalted", "StandbyDiverged"],
+    isImplied: true,
+  }),
+  StandbyIncomplete: error("Start all servers of the standby", { ...ofStandby, isImplied: true }),
+  Promoting: error('Run "kvraft standby promote" again, or with --abort', { ...ofStandby, isImplied: true }),
+  StandbyWarning: warning("See docs/standby.md"),
+  CertificateExpiring: warning("Replace the file, and send SIGHUP to the server"),
+  SnapshotIncomplete: warning("See docs/etcd.md"),
+  BackupFailed: warning("Check the backup storage and the setting backup", ofBackup),
+  RetentionFailed: warning("Let the server delete files in the backup storage", ofBackup),
+  BackupOverdue: warning("Find the member whose backups fail", ofAllBackups),
+  BackupLagging: warning("Find the member whose backups fail", ofAllBackups),
+  BackupGap: warning("Find out who has removed or changed the files", ofAllBackups),
+  BackupForked: warning("Stop the copy of the cluster, or give it another backup.to", ofAllBackups),
+  RestoreTestFailed: warning("Check the backup storage", ofAllBackups),
+  RestoreTestSkipped: warning("See docs/backup.md#the-restore-test", ofAllBackups),
+  /** A server before 0.10.0 reports some causes only as a text. */
+  OtherError: error("See the log of the server"),
+  OtherWarning: warning("See the log of the server"),
+} satisfies Record<string, Rule>;
+
+export type ConditionCode = keyof typeof rules;
+
+/** The codes that a server reports of itself. */
+export const conditionCodes = Object.keys(rules).filter((code) => !code.startsWith("Other"));
+
+/** A code of a newer server has no rule here. */
+export function ruleFor(code: string): Partial<Rule> {
+  return Object.hasOwn(rules, code) ? rules[code as ConditionCode] : {};
+}
+
+/** The messages of conditions, by their codes. An empty or missing one means that the condition does not hold. */
+export type Messages = { readonly [Code in ConditionCode]?: string | readonly string[] | false | undefined };
+
+/** What a member observes of itself. */
+export interface Observations {
+  /** What parts of the server have found out themselves, and so needs no threshold. */
+  readonly found: Messages;
+  readonly knowsLeader: boolean;
+  /** How far the data may be out of date. */
+  readonly age?: { readonly ms: number | "unknown"; readonly electionMaxMs: number };
+  readonly stalledMs?: Readonly<Record<StallPart, number>> | undefined;
+  readonly standby?: Pick<StandbyStatus, "role" | "lagMs" | "trouble" | "isPromoting"> | undefined;
+  readonly reserved?: NodeStatus["reserved"];
+  readonly backup?: BackupStatus | undefined;
+}
+
+/** Returns the conditions of a member, in the order of the rules. */
+export function judge(observed: Observations): HealthCondition[] {
+  const messages: Messages = {
+    NoQuorum:
+      !observed.knowsLeader &&
+      "This member has no quorum: an election is under way, or it cannot reach a majority of the voters",
+    Behind: observed.age && describeAge(observed.age),
+    ...judgeStalls(observed.stalledMs),
+    ...judgeStandby(observed),
+    ...(observed.backup && judgeBackups(observed.backup)),
+    ...observed.found,
+  };
+  return Object.entries(rules).flatMap(([code, { severity, remedy }]) =>
+    [messages[code as ConditionCode] || []].flat().map((message) => ({ code, severity, message, remedy })),
+  );
+}
+
+/** Returns the conditions of a node that has answered. Those of a server before 0.10.0 are derived from its other fields. */
+export function conditionsOf(node: NodeStatus): readonly HealthCondition[] {
+  if (node.conditions !== undefined) return node.conditions;
+  const { standby, reserved, backup } = node;
+  const isWaiting = node.role === "waiting";
+  // Such a server lists its problems in a fixed order, with those of the quota, the files and the role at the end.
+  const problems = (node.problems ?? []).filter((text) => text !== standby?.trouble?.text);
+  const isFenced = standby?.role === "fenced";
+  const found: Messages = {
+    Fenced: isFenced && ((standby.trouble === undefined && problems.pop()) || rules.Fenced.reason),
+    Corrupt: node.isDamaged && problems.pop(),
+    OverQuota: node.isOverQuota && problems.pop(),
+    Forming: isWaiting && problems.length === 0 && formingMessage,
+    Behind: node.behind,
+    OtherError: problems,
+    OtherWarning: node.warnings,
+  };
+  return judge({ found, knowsLeader: !isWaiting && node.leader !== "", standby, reserved, backup });
+}
+
+export const formingMessage = "This server is no member of a cluster yet";
+
+/** Leaves out the conditions that another one explains. */
+export function withoutInhibited(conditions: readonly HealthCondition[]): HealthCondition[] {
+  return conditions.filter(
+    ({ code }) => !conditions.some((other) => ruleFor(code).inhibitedBy?.includes(other.code)),
+  );
+}
+
+/** Returns the field `problems` or `warnings` of a status. */
+export function messagesOf(
+  conditions: readonly HealthCondition[],
+  wanted: HealthCondition["severity"],
+): string[] | undefined {
+  const listed = withoutInhibited(conditions).filter(
+    ({ code, severity }) => severity === wanted && !ruleFor(code).isImplied,
+  );
+  return listed.length === 0 ? undefined : listed.map(({ message }) => message);
+}
+
+/** `live` fails if the server needs a restart, `ready` if clients should go elsewhere, and `primary` if writers should. */
+export type Probe = "live" | "ready" | "primary";
+
+/** The result of one check of a probe. */
+export interface HealthCheck {
+  readonly name: string;
+  readonly isOk: boolean;
+  /** Why the check fails; empty if it passes. */
+  readonly reason: string;
+}
+
+export function checksOf(
+  probe: Probe,
+  conditions: readonly HealthCondition[],
+  role: StandbyStatus["role"],
+): HealthCheck[] {
+  const kind = probe === "live" ? "live" : "ready";
+  const checks = (probe === "live" ? liveChecks : readyChecks).map((name) => {
+    const failed = conditions.find(({ code }) => ruleFor(code)[kind] === name);
+    return check(name, failed && (ruleFor(failed.code).reason ?? failed.message));
+  });
+  if (probe !== "primary") return checks;
+  const takesWrites = role === "primary" && !conditions.some(({ code }) => code === "StandbyMisconfigured");
+  return [...checks, check("primary", takesWrites ? undefined : "This cluster takes no writes")];
+}
+
+function check(name: string, reason: string | undefined): HealthCheck {
+  return { name, isOk: reason === undefined, reason: reason ?? "" };
+}
+
+function describeAge({ ms, electionMaxMs }: NonNullable<Observations["age"]>): string | false {
+  if (ms === "unknown") return "This node has not caught up with its cluster yet";
+  const isTooOld = ms > Math.max(thresholds.ageMs, 2 * electionMaxMs);
+  return isTooOld && `The data of this node may be ${Math.round(ms)} ms out of date`;
+}
+
+export function describeStall(part: StallPart, ms: number): string {
+  if (part === "loop") return `The event loop stood still for ${ms} ms`;
+  if (part === "log") return `A write of the log has not finished for ${ms} ms`;
+  if (part === "apply") return `One command has been running for ${ms} ms, and all later ones wait for it`;
+  return `The store has done nothing for ${ms} ms, and committed entries wait for it`;
+}
+
+function judgeStalls(stalledMs: Observations["stalledMs"]): Messages {
+  const after = (part: StallPart, msMin: number = 1): string | false =>
+    stalledMs !== undefined && stalledMs[part] >= msMin && describeStall(part, stalledMs[part]);
+  return {
+    EventLoopStalled: after("loop"),
+    LogStalled: after("log"),
+    StoreStalled: after("store"),
+    ApplyStalled: after("apply"),
+    LogHung: after("log", thresholds.hangMs),
+    StoreHung: after("store", thresholds.hangMs),
+  };
+}
+
+const troubleCodes: Readonly<Partial<Record<TroubleKind, ConditionCode>>> = {
+  unreachable: "SourceUnreachable",
+  diverged: "StandbyDiverged",
+  "two primaries": "SplitBrain",
+};
+
+export function isStandbyLagging(lagMs: number): boolean {
+  return lagMs > thresholds.standbyLagMs;
+}
+
+function judgeStandby({ standby, reserved = [] }: Observations): Messages {
+  const { role, trouble, lagMs = 0, isPromoting } = standby ?? {};
+  const isFollowing = role === "following";
+  return {
+    ...(trouble && { [troubleCodes[trouble.kind] ?? "StandbyHalted"]: trouble.text }),
+    StandbyLagging:
+      isFollowing && isStandbyLagging(lagMs) && `The standby is ${lagText(lagMs)} behind its source`,
+    // A standby begins with one voter, and its seed is complete when the others have the data.
+    StandbyIncomplete:
+      isFollowing && reserved.map(({ address }) => `${address}: has not joined the standby yet`),
+    Promoting: isPromoting && "A promotion is under way, so the source may be fenced",
+  };
+}
+
+export function isOverdue({ ageMs, everyMs }: BackupStatus): boolean {
+  return ageMs > thresholds.backupIntervals * everyMs;
+}
+
+export function isLagging({ lagMs = 0, continuousMs = 0 }: BackupStatus): boolean {
+  return lagMs > thresholds.continuousIntervals * continuousMs;
+}
+
+export function hasRecentGap({ gapAgeMs = Infinity }: BackupStatus): boolean {
+  return gapAgeMs < thresholds.backupGapMs;
+}
+
+function judgeBackups(backup: BackupStatus): Messages {
+  const {
+    problem,
+    rotationProblem,
+    gap,
+    gapAgeMs = 0,
+    fork,
+    forkAgeMs = 0,
+    testFailure,
+    testSkipped,
+  } = backup;
+  return {
+    BackupFailed: problem && `The backup failed: ${problem}`,
+    RetentionFailed: rotationProblem && `Old backups stay: ${rotationProblem}`,
+    BackupOverdue: isOverdue(backup) && `No backup has succeeded for ${roundedAge(backup.ageMs)}`,
+    BackupLagging: isLagging(backup) && `No changes have been saved for ${roundedAge(backup.lagMs ?? 0)}`,
+    BackupGap: hasRecentGap(backup) && `The backups got a gap ${roundedAge(gapAgeMs)} ago: ${gap}`,
+    BackupForked:
+      fork &&
+      `The backups forked ${roundedAge(forkAgeMs)} ago: ${fork}. A restore will ask which side is meant`,
+    RestoreTestFailed: testFailure && `The restore test failed: ${testFailure}`,
+    RestoreTestSkipped: testSkipped && `The restore test was skipped: ${testSkipped}`,
+  };
+}

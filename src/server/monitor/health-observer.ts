@@ -1,0 +1,108 @@
+import {
+  checksOf,
+  type HealthCheck,
+  judge,
+  type Messages,
+  type Observations,
+  type Probe,
+} from "../../api/conditions.ts";
+import type { BackupStatus, HealthCondition } from "../../api/status.ts";
+import type { ServerConfig } from "../../config/config.ts";
+import type { Clock } from "../../env/clock.ts";
+import { roleRefusalOf } from "../../kv/standby/refusal.ts";
+import { inDialect } from "../../lib/error.ts";
+import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
+import type { ForwardingReport } from "../../service/port-host.ts";
+import type { Node } from "../node.ts";
+import type { ServerSecurity } from "../security/server-security.ts";
+import type { NodeLifecycle } from "../start/node-lifecycle.ts";
+
+export interface HealthSources {
+  readonly config: ServerConfig;
+  readonly lifecycle: Pick<NodeLifecycle, "identity" | "node" | "servingNode" | "problem" | "startCondition">;
+  readonly security: ServerSecurity;
+  readonly isStopping: () => boolean;
+}
+
+/** The parts of a server that start after its member, and only with their settings. */
+interface OptionalParts {
+  readonly backups: { readonly status: BackupStatus } | undefined;
+  readonly forwarding: ForwardingReport | undefined;
+}
+
+/** Observes a server for api/conditions.ts, which judges it. No method waits for the disk or for another member. */
+export class HealthObserver {
+  readonly #clock: Clock;
+  readonly #sources: HealthSources;
+  readonly #parts: OptionalParts;
+  #sinceMs = new Map<string, number>();
+
+  constructor(clock: Clock, sources: HealthSources, parts: OptionalParts) {
+    this.#clock = clock;
+    this.#sources = sources;
+    this.#parts = parts;
+  }
+
+  /** Judges the server now. A timer calls it each second too, so that `sinceMs` does not depend on who asks. */
+  conditions(): HealthCondition[] {
+    const nowMs = Math.floor(this.#clock.wallMs());
+    const conditions = judge(this.#observe()).map((condition) => ({
+      ...condition,
+      sinceMs: this.#sinceMs.get(condition.code) ?? nowMs,
+    }));
+    this.#sinceMs = new Map(conditions.map(({ code, sinceMs }) => [code, sinceMs]));
+    return conditions;
+  }
+
+  checks(probe: Probe, conditions: readonly HealthCondition[] = this.conditions()): HealthCheck[] {
+    return checksOf(probe, conditions, this.#sources.lifecycle.node?.replica.machine.role.role ?? "primary");
+  }
+
+  #observe(): Observations {
+    const { config, lifecycle, security, isStopping } = this.#sources;
+    const { node, servingNode } = lifecycle;
+    // After the event loop was blocked, a probe may run before the timer of the detector, and would miss the stall.
+    if (!isStopping()) node?.stalls.tick();
+    const standby = servingNode?.services.standby;
+    const { role = "primary", trouble, attempt } = standby?.record ?? {};
+    return {
+      found: {
+        Stopping: isStopping() && "This server is stopping",
+        ...lifecycle.startCondition,
+        ...(servingNode && this.#foundIn(servingNode)),
+        CannotForward: this.#parts.forwarding?.problem,
+        CertificateExpiring: security.warnings,
+      },
+      knowsLeader: servingNode?.replica.raft.leader !== undefined,
+      age: {
+        ms: servingNode?.replica.freshness.ageMs ?? "unknown",
+        electionMaxMs: config.timings.electionMaxMs,
+      },
+      stalledMs: node?.stalls.stalledMs,
+      standby: {
+        role,
+        lagMs: standby?.lagMs ?? 0,
+        ...(trouble && { trouble }),
+        ...(role === "following" && attempt !== undefined && { isPromoting: true }),
+      },
+      reserved: servingNode?.services.members.reserved,
+      backup: this.#parts.backups?.status,
+    };
+  }
+
+  #foundIn({ replica, services: { standby, snapshots } }: Node): Messages {
+    const { raft, driver, scrub, machine } = replica;
+    return {
+      TakingOver:
+        raft.isLeader && !driver.isReady && "This node was elected, and has not applied its log yet",
+      OverQuota: replica.quota.problem,
+      MembersRefused: replica.boots.problem,
+      VotersMissing: lateVoterProblemOf(replica),
+      Corrupt: scrub.damage && inDialect(scrub.damage, this.#sources.config.dialect).message,
+      Fenced: machine.role.role === "fenced" && roleRefusalOf(machine.role).text,
+      StandbyMisconfigured: standby.misconfiguration,
+      StandbyWarning: standby.warnings,
+      SnapshotIncomplete: snapshots.warnings,
+    };
+  }
+}
