@@ -1,6 +1,6 @@
+import { adminCalls } from "../api/admin-calls.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
-import { method } from "../rpc/method.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
 import { type GivenBytes, type KeptBytes, keepBytes } from "./arguments/given-bytes.ts";
@@ -16,10 +16,8 @@ import {
   type WriteOptions,
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
-import { attemptTimeoutMs } from "./client-limits.ts";
 import { jsonOf, parseJson } from "./json-values.ts";
-import { hasCode, KVError } from "./kv-error.ts";
-import type { LeaderRequest } from "./leader/leader-call.ts";
+import { KVError } from "./kv-error.ts";
 import { type ChangesOptions, changesOf, type RevisionChanges } from "./reads/changes.ts";
 import {
   type RangeOptions,
@@ -386,24 +384,7 @@ export class KeyClient {
     const name = "find the revision of that time";
     checkOptions(name, options, optionsOf.call);
     checkWhole("ageMs", ageMs, 0);
-    const request: LeaderRequest<number> = {
-      name,
-      method: method.revisionBefore,
-      attemptMs: attemptTimeoutMs,
-      write: (body) => body.varint(ageMs),
-      read: (payload) => payload.varint(),
-    };
-    try {
-      return (await this.#core.calls.call(request, timeoutOf(options, this.#core.timeoutMs), options.signal))
-        .payload;
-    } catch (error) {
-      if (!hasCode(error, "NoKeyValue")) throw error;
-      throw new KVError(
-        "refused",
-        "ErrLevel",
-        `Cannot ${name}: a server is older than version 0.6.0; give a revision`,
-      );
-    }
+    return this.#core.calls.ask(name, adminCalls.revisionBefore, ageMs, options);
   }
 
   #read<T>(

@@ -12,12 +12,14 @@
  * @module
  */
 
+import { adminCalls } from "../api/admin-calls.ts";
+import type { AdminCall } from "../api/call.ts";
 import type { NodeStatus } from "../api/status.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import { type Address, parseAddress } from "../lib/address.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
-import { type Method, method } from "../rpc/method.ts";
+import { method } from "../rpc/method.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
 import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
@@ -402,7 +404,7 @@ export class KVClient extends KeyClient {
    * when the client is closed, or when most servers that answer refuse its login.
    */
   status(): Promise<NodeStatus[]> {
-    return this.#askAll(method.status);
+    return this.#askAll(adminCalls.status, false);
   }
 
   /**
@@ -410,7 +412,7 @@ export class KVClient extends KeyClient {
    * `scrubbedBytes`, and the result as `isDamaged`. Needs the role `admin`.
    */
   scrub(): Promise<NodeStatus[]> {
-    return this.#askAll(method.scrub);
+    return this.#askAll(adminCalls.scrub, undefined);
   }
 
   /**
@@ -432,7 +434,7 @@ export class KVClient extends KeyClient {
     return measureUsage(this.#core, options);
   }
 
-  async #askAll(number: Method): Promise<NodeStatus[]> {
+  async #askAll<Request>(call: AdminCall<Request, string>, request: Request): Promise<NodeStatus[]> {
     this.#core.checkOpen("ask for the status");
     const { search, credentials, env, timeoutMs } = this.#core;
     const needsHash =
@@ -441,7 +443,8 @@ export class KVClient extends KeyClient {
     const nodes = await statusOfAll(
       search,
       Math.min(needsHash ? passwordAttemptMs : statusTimeoutMs, timeoutMs),
-      number,
+      call,
+      request,
     );
     this.#core.checkOpen("ask for the status");
     return nodes;
@@ -452,7 +455,7 @@ export class KVClient extends KeyClient {
    * empty. A server that has a cluster does nothing. Repeat the call until `status` shows a leader.
    */
   async allowFormation(): Promise<void> {
-    await this.#askAll(method.formCluster);
+    await this.#askAll(adminCalls.formCluster, undefined);
   }
 
   /**

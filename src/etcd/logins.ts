@@ -1,7 +1,7 @@
+import { type Credential, tokenBytesMax } from "../api/calls/users.ts";
 import { defaultTokenTtlMs } from "../config/etcd-settings.ts";
 import type { Socket } from "../env/net/net.ts";
 import type { Login } from "../kv/users/login.ts";
-import { type Credential, tokenBytesMax } from "../kv/users/user-messages.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Admitted } from "../service/access/logins.ts";
 import type { EtcdHost } from "../service/port-host.ts";

@@ -1,5 +1,5 @@
+import { type Credential, passwordBytesMax, tokenBytesMax } from "../api/calls/users.ts";
 import { nameBytesMax } from "../kv/users/user-change.ts";
-import { type Credential, passwordBytesMax, tokenBytesMax } from "../kv/users/user-messages.ts";
 import { fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
 import { HttpError } from "../port/http-error.ts";
 

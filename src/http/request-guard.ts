@@ -1,6 +1,6 @@
+import type { Credential } from "../api/calls/users.ts";
 import { withTimeout } from "../env/tasks/waits.ts";
 import type { Login } from "../kv/users/login.ts";
-import type { Credential } from "../kv/users/user-messages.ts";
 import type { Exchange } from "../port/exchange.ts";
 import { HttpError } from "../port/http-error.ts";
 import type { HttpRequestHead } from "../port/request-head.ts";

@@ -1,13 +1,13 @@
 import { decodeCommand, type LogCommand, levelOfType } from "../kv/command.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
-import { leaseLevel, standbyLevel } from "../kv/feature-level.ts";
+import { leaseLevel } from "../kv/feature-level.ts";
 import { encodeKeyRecord, endless, type KeyRecord, withoutLifetimes } from "../kv/key-record.ts";
 import { decodePage, decodeRangeRead, isList, type RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import { isDecided, type Status } from "../kv/result-status.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import { decodeTransactionResult } from "../kv/transaction/transaction-result.ts";
-import { clusterLogin, type Login } from "../kv/users/login.ts";
+import type { Login } from "../kv/users/login.ts";
 import { type Bytes, emptyBytes, ownedBytes } from "../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Connection } from "../rpc/connection.ts";
@@ -24,34 +24,22 @@ import {
 import type { MeteredRequest } from "../service/activity/metered-request.ts";
 import type { Caller, IndexRead, KeyRead, PageRead, ReadHead, RefusalFacts } from "../service/caller.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
-import type { ConnectionInfo } from "./connection-info.ts";
-import type { Forwarder } from "./forwarder.ts";
-import { auditDetailsOf, senderOf, typesOfMethods } from "./login-requests.ts";
+import { type ConnectionInfo, senderOf } from "./connection-info.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
 export interface ClientRequestsOptions {
   readonly service: RequestProcessor;
-  readonly forwarder: Forwarder;
   readonly replies: Replies;
   /** The highest feature level that this node supports. Commands that need a higher one are refused. */
   readonly level: FeatureLevel;
-  readonly clusterLevel: () => FeatureLevel;
   /** Whether this node leads and has applied all entries of earlier leaders. */
   readonly isReady: () => boolean;
-  /** `host:port` of the leader. Empty when this node knows no leader. */
-  readonly leaderAddress: () => string;
-  /**
-   * Handles requests about members, snapshots, logins and watches, which this class does not handle itself. Returns false
-   * for an unknown method.
-   */
-  readonly others: (replyTo: ReplyTo, reader: ByteReader, head: RequestHead) => boolean;
-  /** Returns the status of this node as JSON. */
-  readonly statusJson: () => string;
-  readonly beginScrub: () => void;
+  /** Handles the requests that are not about keys. Throws DecodeError. */
+  readonly others: (replyTo: ReplyTo, head: RequestHead, reader: ByteReader) => void;
 }
 
 /**
- * Decodes the requests of the kvraft protocol, calls the service for them, and encodes the answers. The requests come from
+ * Decodes the requests for keys, calls the service for them, and encodes the answers. The requests come from
  * clients, and from members that forward requests of their clients.
  */
 export class ClientRequests {
@@ -120,7 +108,7 @@ export class ClientRequests {
         return;
       }
       default:
-        this.#dispatchOther({ connection, method: number, requestId }, head, reader);
+        this.#options.others({ connection, method: number, requestId }, head, reader);
     }
   }
 
@@ -151,113 +139,7 @@ export class ClientRequests {
   #countsHere({ connection, mayForward }: ClientRequest): boolean {
     return connection.context?.series !== undefined && (mayForward || this.#options.isReady());
   }
-
-  #dispatchOther(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): void {
-    const { isReady, leaderAddress, statusJson, others } = this.#options;
-    // A leader of an earlier release would close the connection.
-    const mayRelay =
-      forTheLeader.has(replyTo.method) ||
-      (replyTo.method === method.standby && this.#options.clusterLevel() >= standbyLevel);
-    if (mayRelay && !isReady() && this.#relay(replyTo, head, reader)) return;
-    // Skip the permission check for watch requests: `Watches` checks each watch separately.
-    if (replyTo.method !== method.watch && !this.#permit(replyTo, head, reader)) return;
-    // A member asks for the load with a further byte (service/activity/cluster-activity.ts).
-    if (
-      replyTo.method === method.status &&
-      reader.remaining > 0 &&
-      senderOf(replyTo.connection, head) === clusterLogin
-    ) {
-      const load = this.#replies.meter.activity.report();
-      return this.#replies.answer(replyTo, "OK", (body) => body.text(JSON.stringify({ load })));
-    }
-    switch (replyTo.method) {
-      case method.isLeader:
-        this.#replies.answer(replyTo, "OK", (body) => {
-          body.u8(Number(isReady()));
-          body.text(leaderAddress());
-        });
-        return;
-      case method.formCluster:
-      case method.scrub:
-      case method.status:
-        if (replyTo.method === method.scrub) this.#options.beginScrub();
-        this.#replies.answer(replyTo, "OK", (body) => body.text(statusJson()));
-        return;
-      default:
-        if (others(replyTo, reader, head)) return;
-        throw new DecodeError(`method ${replyTo.method} is no request of clients`);
-    }
-  }
-
-  /**
-   * Checks the login and the permission for a request. Returns true if the request is allowed. Otherwise sends a refusal and
-   * returns false. Reads and writes of keys do not come here, because `RequestProcessor` checks them itself.
-   */
-  #permit(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): boolean {
-    const {
-      service: { authorizer },
-      isReady,
-    } = this.#options;
-    const type = typesOfMethods.get(replyTo.method);
-    if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
-    if ((type === "snapshot" || type === "activity" || type === "standby") && authorizer.isJoining) {
-      this.#replies.refuse(replyTo, "ErrWrongLeader", "This node has just joined, and is still catching up");
-      return false;
-    }
-    const caller = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
-    // This node's copy of the permissions may be stale. So for two kinds of request, check only the login here:
-    // - A request that goes to the leader. The leader checks the permission.
-    // - `hash-password` and `usage`. Their services check the permission once this node is up to date.
-    const isForLeader = !isReady() && type !== "members" && forTheLeader.has(replyTo.method);
-    const isCheckedLater = isForLeader || type === "hash-password" || type === "usage";
-    const problem = isCheckedLater
-      ? authorizer.earlyRefusalOf(caller, { type })
-      : authorizer.refusalOf(caller, { type });
-    if (problem !== undefined) this.#replies.refuse(replyTo, problem.status, problem.text);
-    const details = problem === undefined && !isCheckedLater && auditDetailsOf(replyTo.method, reader);
-    if (details) authorizer.record(caller, type, details);
-    return problem === undefined;
-  }
-
-  /** Forwards a request to the leader. Returns false when the request may not be forwarded, or no leader is known. */
-  #relay(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): boolean {
-    if ((head.options & mayForward) === 0 || !this.#options.forwarder.knowsLeader) return false;
-    const login = senderOf(replyTo.connection, head);
-    const type = typesOfMethods.get(replyTo.method)!;
-    const problem = this.#options.service.authorizer.earlyRefusalOf(
-      { source: replyTo.connection, login },
-      { type },
-    );
-    if (problem !== undefined) {
-      this.#replies.refuse(replyTo, problem.status, problem.text);
-      return true;
-    }
-    const isChange = replyTo.method !== method.members;
-    return this.#options.forwarder.relay(
-      replyTo.method,
-      reader.rest(),
-      head.remainingMs,
-      (result) => {
-        if (result.ok) this.#replies.pass(replyTo, result.body);
-        else if (result.wasSent && isChange)
-          this.#replies.unknown(replyTo, `The leader did not answer: ${result.text}`);
-        else this.#replies.refuse(replyTo, "ErrWrongLeader", `The leader did not answer: ${result.text}`);
-      },
-      login,
-    );
-  }
 }
-
-/**
- * The RPC methods about membership and leadership, which a follower forwards to the leader. A follower could answer
- * `members` itself, but only the leader knows each member's replication progress.
- */
-const forTheLeader: ReadonlySet<number> = new Set([
-  method.members,
-  method.changeMembers,
-  method.transferLeader,
-  method.join,
-]);
 
 /**
  * Decodes the command in a request. `number` is the request's RPC method. Throws DecodeError if the command is malformed

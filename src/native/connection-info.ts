@@ -1,8 +1,10 @@
 import type { FeatureLevel } from "../kv/feature-level.ts";
-import type { Login } from "../kv/users/login.ts";
+import { clusterLogin, type Login } from "../kv/users/login.ts";
 import type { NodeId } from "../raft/types.ts";
+import type { Connection } from "../rpc/connection.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
+import { isForwarded, type RequestHead } from "../rpc/request.ts";
 import type { RequestSeries, SeriesByKind } from "../service/request-meter.ts";
 
 /** The latency metrics of the native protocol, indexed by RPC method number. */
@@ -53,4 +55,16 @@ export interface ConnectionInfo {
   login?: Login | undefined;
   /** Whether all reads are stale reads. Only a connection of the HTTP port has this. */
   readsStale?: boolean;
+}
+
+/**
+ * Returns the login under which a request runs, or undefined if the request is anonymous.
+ * - A client's request uses the login of its connection. A user named in the request's header is ignored.
+ * - A peer's own request uses `clusterLogin`.
+ * - A request that a peer forwards for a client uses the user named in the header (`head`).
+ */
+export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestHead): Login | undefined {
+  if (context?.peer === undefined) return context?.login;
+  if ((head.options & isForwarded) === 0) return clusterLogin;
+  return head.principal === 0 ? undefined : head;
 }

@@ -1,18 +1,17 @@
+import type { AdminCall } from "../api/call.ts";
+import { adminReplyOf, type Failure, replyOf } from "../api/call-reply.ts";
 import { decodeKeyRecord } from "../kv/key-record.ts";
 import { encodeRangeRead } from "../kv/range-read.ts";
-import { type DecidedStatus, isDecided, isRetryable, type Status, statusOf } from "../kv/result-status.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { AssertionError } from "../lib/assert.ts";
 import { type Bytes, copyBytes, ownedBytes } from "../lib/bytes.ts";
-import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
+import { type ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { messageOf } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
-import { type ChangeMembers, encodeChangeMembers, reasonOfOlderLeader } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
 import type { CallResult, PendingCall } from "../rpc/pending-calls.ts";
-import { decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
 import { encodeRequestHead, isForwarded, withLife } from "../rpc/request.ts";
-import type { Caller, KeyRead, PageRead, Read, ReadHead, RefusalFacts } from "../service/caller.ts";
+import type { Caller, KeyRead, PageRead, Read, ReadHead } from "../service/caller.ts";
 import type { Forwarding, OnIndex } from "../service/forwarding.ts";
 import type { MemberCaller, MemberLeader } from "../service/members/member-caller.ts";
 
@@ -84,45 +83,20 @@ export class Forwarder implements Forwarding, MemberLeader {
     this.#send(leader, new IndexCall(this, onResult, skipsSource));
   }
 
-  /**
-   * Forwards a request to the leader, and passes the reply unchanged to `onResult`. `number` identifies the RPC method.
-   * Returns false when no leader is known.
-   */
-  relay(
-    number: number,
-    body: Bytes,
-    remainingMs: number,
-    onResult: (result: CallResult) => void,
-    login?: Login,
-  ): boolean {
-    const leader = this.#options.leader();
-    if (leader === undefined) return false;
-    this.#send(leader, new RelayedCall(this, number, copyBytes(body), remainingMs, onResult, login));
-    return true;
+  /** Forwards a call to the leader, and passes the reply unchanged to `onResult`. The leader must be known. */
+  relay(number: number, body: Bytes, caller: RelayedCaller, onResult: (result: CallResult) => void): void {
+    this.#send(this.#options.leader()!, new RelayedCall(this, number, copyBytes(body), caller, onResult));
   }
 
-  change(caller: MemberCaller, change: ChangeMembers): void {
-    this.#askLeader(caller, method.changeMembers, (body) => encodeChangeMembers(body, change));
-  }
-
-  transferLeadership(caller: MemberCaller, to: string): void {
-    this.#askLeader(caller, method.transferLeader, (body) => body.id(to));
-  }
-
-  #askLeader(caller: MemberCaller, number: number, write: (body: ByteWriter) => void): void {
+  askLeader<Request>(caller: MemberCaller, call: AdminCall<Request, void>, request: Request): void {
+    if (!this.knowsLeader) return caller.refused("ErrWrongLeader", "No leader is known");
     const body = new ByteWriter();
-    write(body);
-    const onResult = (result: CallResult): void => {
-      const reply = replyOf(result);
+    call.request.write(body, request);
+    this.relay(call.id, body.view(), caller, (result) => {
+      const reply = replyOf(result, unread);
       if (reply.kind === "answer") caller.answered();
-      else if (reply.kind === "unknown") caller.unknown(reply.text);
-      else
-        caller.refused(reply.status, reply.text, {
-          reason: reply.facts.reason ?? reasonOfOlderLeader(reply.text),
-        });
-    };
-    if (!this.relay(number, body.view(), caller.remainingMs, onResult, caller.login))
-      caller.refused("ErrWrongLeader", "No leader is known");
+      else passFailure(caller, reply);
+    });
   }
 
   /** Decrements `count`. Called when a forwarded request has received its reply or has failed. */
@@ -187,44 +161,20 @@ abstract class ForwardedCall implements PendingCall {
   protected abstract answered(result: CallResult): void;
 }
 
-/**
- * The outcome of a forwarded request:
- *
- * - `answer`: the leader has carried out the request.
- * - `refusal`: the leader has refused the request, or the request was not sent.
- * - `unknown`: the leader may have proposed the command, and its result is not known.
- */
-type Reply =
-  | {
-      readonly kind: "answer";
-      readonly status: DecidedStatus;
-      readonly revision: number;
-      readonly payload: ByteReader;
-    }
-  | {
-      readonly kind: "refusal";
-      readonly status: Status;
-      readonly text: string;
-      readonly facts: RefusalFacts;
-    }
-  | { readonly kind: "unknown"; readonly text: string };
+type RelayedCaller = Pick<Caller, "remainingMs" | "login">;
 
-/** Decodes the reply of the leader. Throws DecodeError when the reply is not valid. */
-function replyOf(result: CallResult): Reply {
-  if (!result.ok) {
-    const text = `The leader did not answer: ${result.text}`;
-    return result.wasSent
-      ? { kind: "unknown", text }
-      : { kind: "refusal", status: "ErrWrongLeader", text, facts: {} };
-  }
-  const payload = new ByteReader(result.body);
-  const status = statusOf(payload.u8());
-  if (status === undefined) throw new DecodeError("it has an unknown status");
-  if (isDecided(status))
-    return { kind: "answer", status, revision: decodeAnswerHead(payload).revision, payload };
-  const { text, wasProposed, timeMs, oldestRevision, reason } = decodeRefusal(payload);
-  if (wasProposed) return { kind: "unknown", text };
-  return { kind: "refusal", status, text, facts: { leaseMs: timeMs, oldestRevision, reason } };
+/** Leaves the payload of an answer to its receiver. */
+const unread = { read: (payload: ByteReader): ByteReader => payload };
+
+function textOf({ code, text }: Failure): string {
+  return code === "Unreachable" ? `The leader did not answer: ${text}` : text;
+}
+
+function passFailure(caller: Pick<Caller, "refused" | "unknown">, failure: Failure): void {
+  const { code, mayBeProposed, timeMs: leaseMs, oldestRevision, reason } = failure;
+  const status = code === "Unreachable" ? "ErrWrongLeader" : code;
+  if (mayBeProposed) caller.unknown(textOf(failure));
+  else caller.refused(status, textOf(failure), { leaseMs, oldestRevision, reason });
 }
 
 class CommandCall extends ForwardedCall {
@@ -243,11 +193,14 @@ class CommandCall extends ForwardedCall {
   }
 
   protected answered(result: CallResult): void {
-    const reply = replyOf(result);
-    if (reply.kind === "answer")
-      this.#caller.done({ status: reply.status, revision: reply.revision, payload: reply.payload.rest() });
-    else if (reply.kind === "refusal") this.#caller.refused(reply.status, reply.text, reply.facts);
-    else this.#caller.unknown(reply.text);
+    const reply = replyOf(result, unread);
+    if (reply.kind === "failure") return passFailure(this.#caller, reply);
+    const { status, revision } = reply;
+    this.#caller.done({
+      status,
+      revision,
+      payload: reply.status === "OK" ? reply.payload.rest() : reply.rest,
+    });
   }
 }
 
@@ -261,17 +214,17 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   }
 
   protected answered(result: CallResult): void {
-    const reply = replyOf(result);
-    if (reply.kind === "answer") return this.found(reply.status, reply.payload, { revision: reply.revision });
+    const reply = replyOf(result, unread);
+    if (reply.kind === "answer")
+      return this.found(reply.status === "OK" ? reply.payload : undefined, { revision: reply.revision });
     // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries.
     // A retry can help after NoKeyValue: this leader could not decode the read, but the next leader may run a newer release.
-    const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
-    if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
-    else this.read.refused("ErrWrongLeader", reply.text);
+    if (!reply.retryable && reply.code !== "NoKeyValue") passFailure(this.read, reply);
+    else this.read.refused("ErrWrongLeader", textOf(reply));
   }
 
-  /** Relays the leader's answer to the client that sent the read. */
-  protected abstract found(status: DecidedStatus, payload: ByteReader, head: ReadHead): void;
+  /** Relays the leader's answer to the client that sent the read. A key that does not exist has no payload. */
+  protected abstract found(payload: ByteReader | undefined, head: ReadHead): void;
 }
 
 class KeyCall extends ReadCall<KeyRead> {
@@ -282,9 +235,9 @@ class KeyCall extends ReadCall<KeyRead> {
     body.bytes(this.read.key);
   }
 
-  protected found(status: DecidedStatus, payload: ByteReader, head: ReadHead): void {
+  protected found(payload: ByteReader | undefined, head: ReadHead): void {
     const { read } = this;
-    if (status === "ErrNoKey") read.value(undefined, head);
+    if (payload === undefined) read.value(undefined, head);
     else if (read.wantsRecord) read.record(decodeKeyRecord(payload), head);
     else read.value(payload.bytes(), head);
   }
@@ -297,7 +250,8 @@ class PageCall extends ReadCall<PageRead> {
     encodeRangeRead(body, this.read.range);
   }
 
-  protected found(_: DecidedStatus, payload: ByteReader, head: ReadHead): void {
+  protected found(payload: ByteReader | undefined, head: ReadHead): void {
+    if (payload === undefined) throw new DecodeError("it has no page");
     this.read.page(head, (answer) => answer.raw(payload.rest()));
   }
 }
@@ -318,9 +272,14 @@ class IndexCall extends ForwardedCall {
   }
 
   protected answered(result: CallResult): void {
-    const reply = replyOf(result);
-    if (reply.kind !== "answer")
-      return this.#onResult(undefined, reply.text, 0, reply.kind === "refusal" ? reply.status : undefined);
+    const reply = adminReplyOf(result, unread);
+    if (reply.kind === "failure")
+      return this.#onResult(
+        undefined,
+        textOf(reply),
+        0,
+        reply.code === "Unreachable" ? undefined : reply.code,
+      );
     const { payload } = reply;
     this.#onResult(payload.varint(), "", payload.remaining > 0 ? payload.varint() : 0);
   }
@@ -335,9 +294,8 @@ class RelayedCall extends ForwardedCall {
     forwarder: Forwarder,
     number: number,
     body: Bytes,
-    remainingMs: number,
+    { remainingMs, login }: RelayedCaller,
     onResult: (result: CallResult) => void,
-    login: Login | undefined,
   ) {
     super(forwarder, remainingMs, login);
     this.method = number;

@@ -2,19 +2,16 @@ import type { Clock } from "../env/clock.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
+import { method } from "../rpc/method.ts";
 import type { RequestProcessor } from "../service/request-processor.ts";
 import type { MemberServices } from "../service/services.ts";
 import { ClientRequests } from "./client-requests.ts";
 import { type ConnectionInfo, type SeriesByMethod, seriesByMethod } from "./connection-info.ts";
 import { DirtyConnections } from "./dirty-connections.ts";
+import { type DispatcherOptions, dispatchCall } from "./dispatch.ts";
 import type { Forwarder } from "./forwarder.ts";
-import { answerRevisionBefore } from "./history-requests.ts";
-import { LoginRequests } from "./login-requests.ts";
-import { dispatchMemberRequest } from "./member-requests.ts";
+import { adminHandlersOf } from "./handlers.ts";
 import { Replies } from "./replies.ts";
-import { answerReport } from "./report-requests.ts";
-import { answerSnapshot } from "./snapshot-requests.ts";
-import { answerStandby } from "./standby-requests.ts";
 import { type EachClient, UnauthenticatedClients } from "./unauthenticated-clients.ts";
 import { WatchRequests } from "./watch-requests.ts";
 
@@ -25,7 +22,7 @@ export interface NativeRequestsOptions {
   readonly service: RequestProcessor;
   readonly forwarder: Forwarder;
   readonly services: MemberServices;
-
+  readonly refusalOfLevel: DispatcherOptions["refusalOfLevel"];
   /** The highest feature level that this node supports. */
   readonly level: FeatureLevel;
   readonly statusJson: () => string;
@@ -35,7 +32,7 @@ export interface NativeRequestsOptions {
 /**
  * The native protocol of one member.
  *
- *     a request --> ClientRequests --> RequestProcessor, or LoginRequests, WatchRequests, MemberService, Snapshots
+ *     a request --> ClientRequests --> RequestProcessor, or WatchRequests, or dispatchCall --> its handler
  *     an answer --> Replies --> its connection, at the end of the turn
  */
 export class NativeRequests {
@@ -50,32 +47,22 @@ export class NativeRequests {
     this.#options = options;
     const { clock, service, services } = options;
     const { meter, status } = services;
-    const leaderAddress = () => status.leaderAddress;
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     this.series = seriesByMethod(meter.byProtocol.get("native")!);
     this.#dirty = new DirtyConnections(options.scheduleTurn);
     const replies = new Replies(meter, status, this.#dirty);
     this.strangers = new UnauthenticatedClients(clock, service.authorizer, replies);
     this.#watches = new WatchRequests({ watches: service.watches, replies, freshness: status, markDirty });
-    const logins = new LoginRequests(services.logins, replies);
+    const dispatcher = { ...options, replies, handlers: adminHandlersOf(services, options.statusJson) };
     this.#clients = new ClientRequests({
       service,
-      forwarder: options.forwarder,
       replies,
-      leaderAddress,
       level: options.level,
-      clusterLevel: () => services.db.featureLevel,
       isReady: () => status.isLeading,
-      others: (replyTo, reader, head) =>
-        logins.dispatch(replyTo, reader, head) ||
-        this.#watches.dispatch(replyTo, reader) ||
-        answerReport(services, replies, replyTo, reader, head) ||
-        answerStandby(services.standby, replies, replyTo, reader) ||
-        answerRevisionBefore(status, replies, replyTo, reader) ||
-        dispatchMemberRequest(services.members, replies, replyTo, reader, head) ||
-        answerSnapshot(services.snapshots, replies, replyTo, reader, head.remainingMs),
-      statusJson: options.statusJson,
-      beginScrub: () => services.scrub.begin("asked"),
+      others: (replyTo, head, reader) =>
+        replyTo.method === method.watch
+          ? this.#watches.dispatch(replyTo, reader)
+          : dispatchCall(dispatcher, replyTo, head, reader),
     });
   }
 

@@ -53,23 +53,18 @@ export class WatchRequests {
     this.#options = options;
   }
 
-  /**
-   * Handles a watch request: a list of instructions such as "open watch 3". Returns false for any other RPC method. Throws
-   * DecodeError if the request is malformed.
-   */
-  dispatch(replyTo: ReplyTo, reader: ByteReader): boolean {
-    if (replyTo.method !== method.watch) return false;
+  /** Handles a watch request: a list of instructions such as "open watch 3". Throws DecodeError if it is malformed. */
+  dispatch(replyTo: ReplyTo, reader: ByteReader): void {
     const { replies, freshness, markDirty } = this.#options;
     const { connection } = replyTo;
     const notices = this.#notices.get(connection) ?? new Notices(connection, this.#shared, markDirty);
     this.#notices.set(connection, notices);
     for (const order of decodeOrders(reader)) if (connection.isOpen) this.#carryOut(notices, order);
     const body = replies.beginRead(replyTo, "OK", { ageMs: freshness.ageMs });
-    if (body === undefined) return true;
+    if (body === undefined) return;
     body.varint(++notices.requestCount);
     body.varint(notices.count);
     replies.end(replyTo);
-    return true;
   }
 
   /** Writes the buffered pages of events to their connections. Called at the end of each turn of the event loop. */

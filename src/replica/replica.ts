@@ -592,7 +592,7 @@ export class Replica {
       scope: this.jobs,
       store: this.store,
       driver: this.driver,
-      call: (from, method, write, timeoutMs) => this.peers.call(from, method, write, timeoutMs),
+      ask: (...asked) => this.peers.ask(...asked),
       silentMs: this.#options.config.timings.electionMinMs,
       log: (line) => this.#options.log("info", line),
       level: this.#options.level,

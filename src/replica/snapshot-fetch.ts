@@ -1,39 +1,26 @@
+import { adminCalls } from "../api/admin-calls.ts";
+import type { AdminCall } from "../api/call.ts";
+import { type AdminReply, type Failure, lostReplyOf } from "../api/call-reply.ts";
+import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../api/calls/snapshots.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import { allowFilesOf, askAheadLevel, problemOfFeatureLevel } from "../kv/feature-level.ts";
-import { statusOf } from "../kv/result-status.ts";
 import type { Install } from "../leveldb/install/install.ts";
 import type { Store } from "../leveldb/store.ts";
 import { crc32 } from "../lib/checksum.ts";
-import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
-import { method } from "../rpc/method.ts";
-import type { CallResult } from "../rpc/pending-calls.ts";
-import { decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
-import { encodeRequestHead } from "../rpc/request.ts";
-import {
-  decodeSnapshotHead,
-  decodeSnapshotPiece,
-  type SnapshotHead,
-  type SnapshotPiece,
-  snapshotIdleMsMax,
-} from "../rpc/snapshot-messages.ts";
 import type { Driver } from "./driver.ts";
+import type { Peers } from "./peers/peers.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "./replica-limits.ts";
 
 export interface SnapshotFetchOptions {
   readonly scope: Scope;
   readonly store: Store;
   readonly driver: Driver;
-  readonly call: (
-    from: NodeId,
-    method: number,
-    write: (body: ByteWriter) => void,
-    timeoutMs: number,
-  ) => Promise<CallResult>;
+  readonly ask: Peers["ask"];
   /**
    * If a new leader offers a snapshot during a download, this node aborts the download only if the current sender has not
    * answered for at least this many ms.
@@ -143,7 +130,7 @@ class Transfer {
   #waitingBytes = 0;
   #crc = 0;
   /** The requests under way, from that for the next piece on. */
-  #ahead: Promise<CallResult>[] = [];
+  #ahead: Promise<AdminReply<SnapshotPiece>>[] = [];
   #loggedAtMs: number;
   readonly #wakeup: Wakeup;
   #isInstalled = false;
@@ -157,7 +144,7 @@ class Transfer {
   /**
    * Stops waiting for the reply to the current request for the snapshot. The request then resolves with `result` instead.
    */
-  #giveUp: (result: CallResult) => void = () => {};
+  #giveUp: (result: Failure) => void = () => {};
   /** Whether the last request got no answer, for example because the connection was lost. */
   #isGone = false;
   /** True if this transfer was aborted because its sender stopped answering, and a new leader offered a snapshot. */
@@ -190,7 +177,7 @@ class Transfer {
     const patienceMs = this.#isGone ? silentMs : Math.max(silentMs, slowPieces * this.#slowestMs);
     if (waitedMs < patienceMs) return;
     this.#isReplaced = true;
-    this.#giveUp({ ok: false, reason: "unreachable", wasSent: true, text: replacedText });
+    this.#giveUp(lostReplyOf({ ok: false, reason: "unreachable", wasSent: true, text: replacedText }));
   }
 
   /**
@@ -199,11 +186,9 @@ class Transfer {
    */
   async run(): Promise<string | undefined> {
     const { driver, store, log, level, tooOld } = this.#options;
-    const head = decodeReply(
-      await this.#replyTo(this.#ask(method.openSnapshot, (body) => body.u8(0))),
-      decodeSnapshotHead,
-    );
-    if (typeof head === "string") return head;
+    const opened = await this.#replyTo(this.#ask(adminCalls.openSnapshot, false));
+    if (opened.kind === "failure") return textOf(opened);
+    const head = opened.payload;
     const problem = problemOfFeatureLevel("the state of the cluster", head.level, level);
     if (problem !== undefined) {
       tooOld(problem);
@@ -279,15 +264,11 @@ class Transfer {
     for (let wanted = window; ; wanted = 1) {
       while (this.#ahead.length < wanted) {
         const next = number + this.#ahead.length;
-        this.#ahead.push(
-          this.#ask(method.readSnapshot, (body) => {
-            body.varint(token);
-            body.varint(next);
-          }),
-        );
+        this.#ahead.push(this.#ask(adminCalls.readSnapshot, { token, number: next, scale: undefined }));
       }
-      const result = await this.#replyTo(this.#ahead.shift()!);
-      if (result.ok) return decodeReply(result, decodeSnapshotPiece);
+      const reply = await this.#replyTo(this.#ahead.shift()!);
+      if (reply.kind === "answer") return reply.payload;
+      if (reply.lost === undefined) return textOf(reply);
       // The sender refuses the later requests if it never got this one.
       this.#ahead = [];
       if (this.#isReplaced) return replacedText;
@@ -297,24 +278,23 @@ class Transfer {
     }
   }
 
-  #ask(number: number, write: (body: ByteWriter) => void): Promise<CallResult> {
-    const encode = (body: ByteWriter): void => {
-      encodeRequestHead(body, snapshotPieceMsMax);
-      write(body);
-    };
-    return this.#options.call(this.#from, number, encode, snapshotPieceMsMax);
+  #ask<Request, Response>(
+    call: AdminCall<Request, Response>,
+    request: Request,
+  ): Promise<AdminReply<Response>> {
+    return this.#options.ask(this.#from, call, request, snapshotPieceMsMax);
   }
 
   /** Waits for a reply, unless `replaceBy` gives it up, and notes how long the sender took. */
-  async #replyTo(request: Promise<CallResult>): Promise<CallResult> {
+  async #replyTo<Response>(request: Promise<AdminReply<Response>>): Promise<AdminReply<Response>> {
     const { clock } = this.#scope;
     this.#askedAtMs ??= clock.monotonicMs();
-    const result = await new Promise<CallResult>((resolve, reject) => {
+    const result = await new Promise<AdminReply<Response>>((resolve, reject) => {
       this.#giveUp = resolve;
       request.then(resolve, reject);
     });
-    this.#isGone = !result.ok;
-    if (!result.ok) return result;
+    this.#isGone = result.kind === "failure" && result.lost !== undefined;
+    if (this.#isGone) return result;
     this.#slowestMs = Math.max(this.#slowestMs, clock.monotonicMs() - this.#askedAtMs);
     this.#askedAtMs = undefined;
     return result;
@@ -354,19 +334,7 @@ class Transfer {
   }
 }
 
-/** Returns the decoded answer, or an error text. */
-function decodeReply<T>(result: CallResult, decode: (reader: ByteReader) => T): T | string {
-  if (!result.ok) return result.text;
-  try {
-    const reader = new ByteReader(result.body);
-    const status = statusOf(reader.u8());
-    // The source's text is about its own folder. In this node's log, its advice would hit the wrong member.
-    if (status === "ErrLevelDB") return "that member cannot read its own files, and its log says why";
-    if (status !== "OK") return decodeRefusal(reader).text;
-    decodeAnswerHead(reader);
-    return decode(reader);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    return `the answer cannot be read: ${error.message}`;
-  }
+/** With ErrLevelDB, the source's text is about its own folder. In this node's log, its advice would hit the wrong member. */
+function textOf({ code, text }: Failure): string {
+  return code === "ErrLevelDB" ? "that member cannot read its own files, and its log says why" : text;
 }

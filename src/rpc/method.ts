@@ -3,7 +3,7 @@
  *
  * - 1 to 15 (KVServer): called by clients, and by servers that forward a client's request.
  * - 16 to 47 (Raft): called only by servers.
- * - 48 and above: called by clients, and never forwarded, except for Standby.
+ * - 48 and above: called by clients, and by servers only where api/calls says so.
  */
 export const method = {
   get: 1,
@@ -55,54 +55,12 @@ export const clientMethodMax = 15;
 
 export type Method = (typeof method)[keyof typeof method];
 
-const names: { readonly [number: number]: string | undefined } = {
-  [method.get]: "KVServer.Get",
-  [method.put]: "KVServer.Put",
-  [method.delete]: "KVServer.Delete",
-  [method.isLeader]: "KVServer.IsLeader",
-  [method.status]: "KVServer.Status",
-  [method.members]: "KVServer.Members",
-  [method.changeMembers]: "KVServer.ChangeMembers",
-  [method.transferLeader]: "KVServer.TransferLeader",
-  [method.openSnapshot]: "KVServer.OpenSnapshot",
-  [method.readSnapshot]: "KVServer.ReadSnapshot",
-  [method.join]: "KVServer.Join",
-  [method.servers]: "KVServer.Servers",
-  [method.propose]: "KVServer.Propose",
-  [method.readIndex]: "KVServer.ReadIndex",
-  [method.range]: "KVServer.Range",
-  [method.requestVote]: "Raft.RequestVote",
-  [method.requestVoteReply]: "Raft.RequestVoteReply",
-  [method.appendEntries]: "Raft.AppendEntries",
-  [method.appendEntriesReply]: "Raft.AppendEntriesReply",
-  [method.heartbeat]: "Raft.Heartbeat",
-  [method.heartbeatReply]: "Raft.HeartbeatReply",
-  [method.installSnapshot]: "Raft.InstallSnapshot",
-  [method.timeoutNow]: "Raft.TimeoutNow",
-  [method.stateHash]: "Raft.StateHash",
-  [method.boots]: "Raft.Boots",
-  [method.logFull]: "Raft.LogFull",
-  [method.form]: "Raft.Form",
-  [method.challenge]: "Raft.Challenge",
-  [method.proof]: "Raft.Proof",
-  [method.watch]: "KVServer.Watch",
-  [method.watchNotice]: "KVServer.WatchNotice",
-  [method.login]: "KVServer.Login",
-  [method.hashPassword]: "KVServer.HashPassword",
-  [method.users]: "KVServer.Users",
-  [method.permit]: "KVServer.Permit",
-  [method.formCluster]: "KVServer.FormCluster",
-  [method.scrub]: "KVServer.Scrub",
-  [method.revisionBefore]: "KVServer.RevisionBefore",
-  [method.activity]: "KVServer.Activity",
-  [method.usage]: "KVServer.Usage",
-  [method.standby]: "KVServer.Standby",
-  [method.feed]: "KVServer.Feed",
-};
-
 /**
  * Returns the name of a method for log lines. For a method that this version does not know, the name contains its number.
  */
 export function methodName(number: number): string {
-  return names[number] ?? `method ${number}`;
+  const name = Object.entries(method).find(([, each]) => each === number)?.[0];
+  if (name === undefined) return `method ${number}`;
+  const service = number > clientMethodMax && number < method.watch ? "Raft" : "KVServer";
+  return `${service}.${name[0]!.toUpperCase()}${name.slice(1)}`;
 }

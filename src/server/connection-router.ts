@@ -1,3 +1,4 @@
+import { adminCallsById } from "../api/admin-calls.ts";
 import type { LogLevel, ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
@@ -218,10 +219,7 @@ export class ConnectionRouter implements Router {
     const info = connection.context!;
     if (frame.kind === frameKind.message && info.peer !== undefined && this.node !== undefined)
       this.node.replica.message(info.peer, info.bootId, frame, "accepted");
-    else if (frame.kind === frameKind.request && info.purpose === "client") this.#request(connection, frame);
-    else if (frame.kind === frameKind.request && info.peer !== undefined && isForPeers(frame.method))
-      this.#request(connection, frame);
-    else if (frame.kind === frameKind.request && info.purpose === "join" && isOfJoin(frame.method))
+    else if (frame.kind === frameKind.request && maySend(info, frame.method))
       this.#request(connection, frame);
     else if (frame.kind === frameKind.request && frame.method === method.form)
       this.#formRequest(connection, frame);
@@ -257,14 +255,14 @@ export class ConnectionRouter implements Router {
   }
 }
 
-/**
- * Whether a peer may send a request with this method number. Peers may use the client methods up to `clientMethodMax`. They
- * need these methods to forward clients' requests and to download snapshots.
- */
-function isForPeers(number: number): boolean {
-  return number <= clientMethodMax || number === method.standby;
+/** Apart from the calls that name them, members may send the methods of keys, to forward the requests of clients. */
+function maySend({ purpose, peer }: ConnectionInfo, number: number): boolean {
+  if (purpose === "client") return true;
+  if (peer === undefined) return purpose === "join" && isOfJoin(number);
+  const call = adminCallsById.get(number);
+  return call === undefined ? number <= clientMethodMax : call.servers?.includes("member") === true;
 }
 
 function isOfJoin(number: number): boolean {
-  return number === method.join || number === method.permit;
+  return adminCallsById.get(number)?.servers?.includes("joiner") === true;
 }

@@ -1,12 +1,12 @@
 /** Connects the room `standby` to a server. */
 
+import { passwordBytesMax } from "../api/calls/users.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { TlsFiles } from "../env/crypto/tls-files.ts";
 import { readGivenFile } from "../env/disk/read-given-file.ts";
 import type { Env } from "../env/env.ts";
 import { Scope } from "../env/tasks/scope.ts";
 import { clusterLogin } from "../kv/users/login.ts";
-import { passwordBytesMax } from "../kv/users/user-messages.ts";
 import { KvraftError } from "../lib/error.ts";
 import { savedText } from "../lib/saved-text.ts";
 import type { Replica } from "../replica/replica.ts";

@@ -112,7 +112,8 @@ export class Node implements Answerer {
         service: this.service,
         forwarder,
         services: this.services,
-
+        refusalOfLevel: (needed) =>
+          replica.machine.featureLevel < needed ? replica.levelRaiser.refusalOf(needed) : undefined,
         level,
         statusJson: options.statusJson,
         eachClient: options.eachClient,

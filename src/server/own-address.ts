@@ -1,12 +1,12 @@
+import { adminCalls } from "../api/admin-calls.ts";
+import type { JoinAnswer } from "../api/calls/members.ts";
 import type { ListedServer } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
 import type { Net } from "../env/net/net.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
 import { type FeatureLevel, wideLevel } from "../kv/feature-level.ts";
-import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { advice, type Dialect, worded } from "../lib/advice.ts";
-import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Member } from "../replica/members/members.ts";
@@ -20,9 +20,6 @@ import {
   updatedProfile,
 } from "../replica/members/profile.ts";
 import type { Replica } from "../replica/replica.ts";
-import { encodeJoin } from "../rpc/member-messages.ts";
-import { method } from "../rpc/method.ts";
-import { encodeRequestHead } from "../rpc/request.ts";
 import { Joining } from "./start/joining.ts";
 
 const [publishMsMin, publishMsMax] = [10, 5_000];
@@ -56,7 +53,7 @@ export interface OwnAddressOptions {
 export class OwnAddress {
   readonly #options: OwnAddressOptions;
   readonly #own: Profile;
-  #asking: Joining | undefined;
+  #asking: Joining<JoinAnswer> | undefined;
   /**
    * The members' addresses at the time of the last warning that they differ from the setting `servers`. Prevents the same
    * warning from being logged twice.
@@ -99,12 +96,8 @@ export class OwnAddress {
     if (raft.leader === undefined || raft.leader === nodeId || machine.featureLevel < wideLevel) return;
     if (env.clock.monotonicMs() < this.#backoff.untilMs) return;
     this.#backoff.pause(env.clock.monotonicMs());
-    const write = (body: ByteWriter): void => {
-      encodeRequestHead(body, publishMsMax);
-      encodeJoin(body, { nodeId, ...this.#own });
-    };
-    void peers.call(raft.leader, method.join, write, publishMsMax).then((result) => {
-      if (!result.ok || statusOf(result.body[0]!) !== "OK") return;
+    void peers.ask(raft.leader, adminCalls.join, { nodeId, ...this.#own }, publishMsMax).then((reply) => {
+      if (reply.kind === "failure") return;
       this.#asking?.stop();
       this.#asking = undefined;
     });
@@ -170,7 +163,7 @@ export class OwnAddress {
   #ask(via: () => readonly Address[]): void {
     const { env, clusterId, nodeId, address, level, log, failed } = this.#options;
     if (this.#asking !== undefined) return;
-    this.#asking = new Joining({
+    this.#asking = new Joining(adminCalls.join, {
       env,
       via,
       clusterId,

@@ -1,5 +1,5 @@
+import type { SnapshotHead, SnapshotPiece } from "../api/calls/snapshots.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import type { SnapshotHead, SnapshotPiece } from "../rpc/snapshot-messages.ts";
 import type { AsyncCaller } from "./attempts.ts";
 import { ServiceError } from "./service-error.ts";
 import type { MemberServices } from "./services.ts";

@@ -1,20 +1,19 @@
+import { adminCalls } from "../api/admin-calls.ts";
+import type { AdminReply } from "../api/call-reply.ts";
 import type { ChangeOrigin } from "../kv/history/origin.ts";
-import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Age } from "../replica/freshness.ts";
 import type { Member } from "../replica/members/members.ts";
 import type { Replica } from "../replica/replica.ts";
-import { method } from "../rpc/method.ts";
-import type { CallResult } from "../rpc/pending-calls.ts";
-import { encodeRequestHead } from "../rpc/request.ts";
 import { ServiceError } from "./service-error.ts";
 
 const peerStatusMs = 1_000;
 
 export interface PeerAnswer {
   readonly member: Member;
-  readonly result: CallResult;
+  /** The status as JSON. */
+  readonly result: AdminReply<string>;
 }
 
 /** What a port may know of its replica. No answer here needs a leader. */
@@ -123,12 +122,11 @@ export class ReplicaStatus {
 
   async #askAll(): Promise<PeerAnswer[]> {
     const replica = this.#replica;
-    const write = (body: ByteWriter) => encodeRequestHead(body, peerStatusMs);
     const others = replica.members.inForce.list.filter(({ nodeId }) => nodeId !== replica.identity.nodeId);
     return Promise.all(
       others.map(async (member) => ({
         member,
-        result: await replica.peers.call(member.nodeId, method.status, write, peerStatusMs),
+        result: await replica.peers.ask(member.nodeId, adminCalls.status, false, peerStatusMs),
       })),
     );
   }

@@ -1,3 +1,4 @@
+import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../api/calls/snapshots.ts";
 import type { Limits } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 import { type FeatureLevel, historyLevel, lastEventsLevel } from "../kv/feature-level.ts";
@@ -11,7 +12,6 @@ import type { SentState } from "../replica/members/caught-up.ts";
 import { rowsAtLevel } from "../replica/older-client-rows.ts";
 import type { Replica } from "../replica/replica.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "../replica/replica-limits.ts";
-import { type SnapshotHead, type SnapshotPiece, snapshotIdleMsMax } from "../rpc/snapshot-messages.ts";
 import {
   clientPiecesMax,
   clientSnapshotsMax,

@@ -1,6 +1,6 @@
+import type { RecordPage } from "../api/calls/standby.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import type { RangeRead } from "../kv/range-read.ts";
-import type { RecordPage } from "../kv/standby/standby-messages.ts";
 import { type Bytes, compareBytes, equalBytes, successorOf } from "../lib/bytes.ts";
 import type { ComparedRange, DifferingKey } from "../lib/standby-status.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";

@@ -1,3 +1,6 @@
+import { adminCalls } from "../api/admin-calls.ts";
+import type { FeedAnswer, FeedRequest, FeedStart } from "../api/calls/feed.ts";
+import type { SideSummary } from "../api/calls/standby.ts";
 import { ClientCore } from "../client/client-core.ts";
 import { clientEndsOf } from "../client/client-ends.ts";
 import { askStandby } from "../client/cluster/standby-calls.ts";
@@ -10,18 +13,14 @@ import { Scope } from "../env/tasks/scope.ts";
 import { standbyLevel, supportedLevel } from "../kv/feature-level.ts";
 import { decodeMirrored } from "../kv/standby/mirrored-changes.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
-import type { SideSummary } from "../kv/standby/standby-messages.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { OtherCluster } from "../lib/standby-status.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";
-import { method } from "../rpc/method.ts";
-import { decodeFeedAnswer, encodeFeedRequest, type FeedRequest } from "./feed-messages.ts";
 import {
   divergence,
   type FeedBatch,
   type FeedReader,
-  type FeedStart,
   otherIdentity,
   SourceError,
   type SourceFeed,
@@ -76,7 +75,7 @@ export class KvraftSource implements StandbySource {
   summarize(): Promise<SideSummary | undefined> {
     return this.#control.use(({ calls }) =>
       askStandby(calls, { type: "summary" }).catch((error: unknown) => {
-        if (!hasCode(error, "NoKeyValue")) throw error;
+        if (!hasCode(error, "ErrLevel")) throw error;
         return undefined;
       }),
     );
@@ -116,7 +115,9 @@ export class KvraftSource implements StandbySource {
   }
 
   page(revision: number, start: Bytes): Promise<SourcePage> {
-    return this.#pages.use(({ calls }) => askStandby(calls, { type: "page", revision, start }, transferMs));
+    return this.#pages.use(({ calls }) =>
+      askStandby(calls, { type: "page", revision, start }, { timeoutMs: transferMs }),
+    );
   }
 
   async fence(attempt: string, successor: OtherCluster, clusterId: string): Promise<void> {
@@ -263,27 +264,20 @@ class KvraftFeed implements SourceFeed {
         else lost.abort();
       });
     };
-    const { payload } = await this.#link
+    const parse = (answer: FeedAnswer) => ({
+      ...answer,
+      changes: typeof answer.batch === "string" ? [] : decodeMirrored(answer.batch.changes),
+    });
+    const options = { timeoutMs: request.number === 0 ? 2 * callMs : transferMs, signal: lost.signal };
+    return this.#link
       .use((core) => {
         if (request.number > 0) watch(core);
-        return core.calls.call(
-          {
-            name: "read the changes",
-            method: method.feed,
-            attemptMs: transferMs,
-            write: (body) => encodeFeedRequest(body, request),
-            read(reader) {
-              const answer = decodeFeedAnswer(reader, supportedLevel);
-              const { batch } = answer;
-              return { ...answer, changes: typeof batch === "string" ? [] : decodeMirrored(batch.changes) };
-            },
-          },
-          request.number === 0 ? 2 * callMs : transferMs,
-          lost.signal,
-        );
+        return core.calls.ask("read the changes", adminCalls.feed, request, options, {
+          attemptMs: transferMs,
+          parse,
+        });
       })
       .finally(() => timer?.cancel());
-    return payload;
   }
 }
 
@@ -314,7 +308,6 @@ function asSourceError(error: unknown, { of }: StandbySettings): unknown {
       `The source ${of} refuses the standby: ${message}. Name a user with the role admin in standby.user and ` +
         "standby.passwordFile, or in the certificate standby.cert",
     );
-  // An earlier release does not know the methods.
   if (code === "ErrLevel" || code === "NoKeyValue")
     return new SourceError(
       "halted",

@@ -1,15 +1,7 @@
-import { statusOf } from "../kv/result-status.ts";
-import {
-  decodeStandbyAnswer,
-  encodeStandbyRequest,
-  type StandbyAnswers,
-} from "../kv/standby/standby-messages.ts";
-import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { adminCalls } from "../api/admin-calls.ts";
+import type { StandbyAnswers } from "../api/calls/standby.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { Replica } from "../replica/replica.ts";
-import { method } from "../rpc/method.ts";
-import { decodeAnswerHead } from "../rpc/reply.ts";
-import { encodeRequestHead } from "../rpc/request.ts";
 
 type Question = "probe" | "start";
 
@@ -27,27 +19,12 @@ export function askMembers<Type extends Question>(
   type: Type,
   timeoutMs: number,
 ): Promise<MemberAnswer<Type>>[] {
-  const write = (body: ByteWriter): void => {
-    encodeRequestHead(body, timeoutMs);
-    encodeStandbyRequest(body, { type });
-  };
   return members.inForce.list
     .filter(({ nodeId }) => nodeId !== identity.nodeId)
-    .map(async ({ nodeId, address, role }) => {
-      const result = await peers.call(nodeId, method.standby, write, timeoutMs);
-      const answer = result.ok ? decodeAnswer(new ByteReader(result.body), type) : "silent";
-      return { nodeId, address, isVoter: role === "voter", answer };
+    .map(async ({ nodeId, address, role }): Promise<MemberAnswer<Type>> => {
+      const reply = await peers.ask(nodeId, adminCalls.standby, { type }, timeoutMs);
+      const member = { nodeId, address, isVoter: role === "voter" };
+      if (reply.kind === "answer") return { ...member, answer: reply.payload as StandbyAnswers[Type] };
+      return { ...member, answer: reply.code === "NoKeyValue" ? "too old" : "silent" };
     });
-}
-
-function decodeAnswer<Type extends Question>(reader: ByteReader, type: Type): MemberAnswer<Type>["answer"] {
-  try {
-    const status = statusOf(reader.u8());
-    if (status !== "OK") return status === "NoKeyValue" ? "too old" : "silent";
-    decodeAnswerHead(reader);
-    return decodeStandbyAnswer(reader, type) as StandbyAnswers[Type];
-  } catch (error) {
-    if (error instanceof DecodeError) return "silent";
-    throw error;
-  }
 }

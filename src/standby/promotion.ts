@@ -1,6 +1,6 @@
+import type { SourceProbe, StandbyAnswers } from "../api/calls/standby.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
-import type { SourceProbe, StandbyAnswers } from "../kv/standby/standby-messages.ts";
 import type { OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
 import { newId } from "../replica/folder/ids.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";

@@ -1,7 +1,7 @@
+import type { SourceProbe } from "../api/calls/standby.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
-import type { SourceProbe } from "../kv/standby/standby-messages.ts";
 import type { StandbyHost } from "./host.ts";
 import { askMembers, type MemberAnswer } from "./members.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";

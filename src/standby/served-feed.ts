@@ -1,3 +1,4 @@
+import type { FeedStart, SentBatch, SentMoment } from "../api/calls/feed.ts";
 import { shareMs } from "../env/scheduler.ts";
 import { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
@@ -9,9 +10,7 @@ import type { SourcePosition } from "../kv/standby/progress.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { EntryId } from "../raft/types.ts";
-import type { SentBatch, SentMoment } from "./feed-messages.ts";
 import { type StandbyHost, StandbyRefusal } from "./host.ts";
-import type { FeedStart } from "./source.ts";
 
 /** A batch ends at the next revision after so many bytes, and within a revision after twice as many. */
 const batchBytes = 1024 * 1024;

@@ -1,7 +1,7 @@
+import type { FeedAnswer, FeedRequest } from "../api/calls/feed.ts";
+import type { DescribedCluster, StandbyRequest } from "../api/calls/standby.ts";
 import type { SeenStandby } from "../api/status.ts";
-import type { DescribedCluster, StandbyRequest } from "../kv/standby/standby-messages.ts";
 import { printable } from "../rpc/printable.ts";
-import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { HistoryReach } from "./history-reach.ts";
 import { changeRole, type StandbyHost, StandbyRefusal, withoutAttempt } from "./host.ts";
 import { lostFeed, ServedFeed } from "./served-feed.ts";

@@ -1,10 +1,11 @@
+import type { FeedStart } from "../api/calls/feed.ts";
+import type { RecordPage, SideSummary } from "../api/calls/standby.ts";
 import type { StandbySettings } from "../config/standby-settings.ts";
 import type { Env } from "../env/env.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
 import type { SourcePosition } from "../kv/standby/progress.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
-import type { RecordPage, SideSummary } from "../kv/standby/standby-messages.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ClusterRole, OtherCluster, Trouble, TroubleKind } from "../lib/standby-status.ts";
@@ -81,13 +82,6 @@ export interface SourceState {
   readonly record?: RoleRecord | undefined;
   /** Only kvraft: its wall time, in ms since 1970. */
   readonly wallMs?: number | undefined;
-}
-
-/** The feed begins after `revision`. It halts as `diverged` if the source contradicts `position`, or has a gap. */
-export interface FeedStart {
-  readonly clusterId: string;
-  readonly revision: number;
-  readonly position: SourcePosition;
 }
 
 /** The standby, as its feed sees it. */

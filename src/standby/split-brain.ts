@@ -1,8 +1,9 @@
 /** What two clusters know of each other after a forced promotion. */
+
+import type { SideSummary } from "../api/calls/standby.ts";
 import { revisionsAhead } from "../kv/history/restored-revision.ts";
 import { selfFenceId } from "../kv/standby/promotion-note.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
-import type { SideSummary } from "../kv/standby/standby-messages.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { SourceState } from "./source.ts";

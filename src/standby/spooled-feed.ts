@@ -1,3 +1,4 @@
+import type { FeedStart } from "../api/calls/feed.ts";
 import type { DiskFile } from "../env/disk/disk.ts";
 import type { Env } from "../env/env.ts";
 import { Scope } from "../env/tasks/scope.ts";
@@ -8,7 +9,6 @@ import { KvraftError } from "../lib/error.ts";
 import {
   type FeedBatch,
   type FeedReader,
-  type FeedStart,
   SourceError,
   type SourceFeed,
   type SourceSnapshot,

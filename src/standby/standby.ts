@@ -1,9 +1,9 @@
+import type { FeedAnswer, FeedRequest } from "../api/calls/feed.ts";
+import type { StandbyAnswer, StandbyRequest } from "../api/calls/standby.ts";
 import type { StandbyStatus } from "../api/status.ts";
 import type { StandbySettings } from "../config/standby-settings.ts";
-import { standbyLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
-import type { StandbyAnswer, StandbyRequest } from "../kv/standby/standby-messages.ts";
 import { formatAddress } from "../lib/address.ts";
 import { unreachable } from "../lib/assert.ts";
 import type { OtherCluster } from "../lib/standby-status.ts";
@@ -14,7 +14,6 @@ import { ClusterStart } from "./cluster-start.ts";
 import { compareRecords, readRecordPage } from "./comparison.ts";
 import type { Duty } from "./duty.ts";
 import { EtcdGuard } from "./etcd-guard.ts";
-import type { FeedAnswer, FeedRequest } from "./feed-messages.ts";
 import { Following } from "./following.ts";
 import { notLeading, type StandbyHost, StandbyRefusal } from "./host.ts";
 import { LagClock } from "./lag-clock.ts";
@@ -162,7 +161,6 @@ export class Standby {
 
   /** Rejects with a StandbyRefusal. */
   async ask(request: StandbyRequest): Promise<StandbyAnswer> {
-    this.#checkLevel();
     switch (request.type) {
       case "describe":
         return this.#sourceSide.describe();
@@ -204,7 +202,6 @@ export class Standby {
 
   /** Rejects with a StandbyRefusal. */
   async feed(request: FeedRequest): Promise<FeedAnswer> {
-    this.#checkLevel();
     return this.#sourceSide.feed(request);
   }
 
@@ -259,13 +256,6 @@ export class Standby {
   get #own(): OtherCluster {
     const { replica, config } = this.#host;
     return ownCluster(replica.identity.clusterId, config);
-  }
-
-  #checkLevel(): void {
-    const { machine, levelRaiser } = this.#host.replica;
-    if (machine.featureLevel >= standbyLevel) return;
-    const { status, text } = levelRaiser.refusalOf(standbyLevel);
-    throw new StandbyRefusal(status, text);
   }
 
   /** Gives the leader the duty of the present epoch. */

@@ -1,6 +1,6 @@
+import { passwordBytesMax } from "../../api/calls/users.ts";
 import type { LoginOptions, Secret } from "../../client/client-options.ts";
 import { nameBytesMax } from "../../kv/users/user-change.ts";
-import { passwordBytesMax } from "../../kv/users/user-messages.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context, Settings } from "../context.ts";

@@ -1,4 +1,4 @@
-import { passwordBytesMax } from "../../kv/users/user-messages.ts";
+import { passwordBytesMax } from "../../api/calls/users.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import { changingCommand } from "../auth/admin-command.ts";

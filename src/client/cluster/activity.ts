@@ -1,3 +1,6 @@
+import { adminCalls } from "../../api/admin-calls.ts";
+import { askOnce } from "../../api/call.ts";
+import { isDenial } from "../../api/call-reply.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import {
   type ClusterLoad,
@@ -11,13 +14,8 @@ import {
 } from "../../kv/reports/activity-report.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { emptyBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
-import { type ByteReader, DecodeError } from "../../lib/codec.ts";
-import { messageOf } from "../../lib/error.ts";
-import { method } from "../../rpc/method.ts";
-import { encodeRequestHead } from "../../rpc/request.ts";
 import type { ClientCore } from "../client-core.ts";
 import { KVError } from "../kv-error.ts";
-import { isDenial, replyOf } from "../leader/call-reply.ts";
 
 /** The averages of the last 10 to 15 seconds. Each key of a transaction and each page of a scan counts once. */
 export interface LoadRates {
@@ -65,10 +63,10 @@ export interface Activity {
 
 /** The server itself waits a second for the other members. */
 const attemptMs = 3_000;
+const action = "ask for the activity";
 
 /** Asks the first server that can tell. The leader comes first, because it reaches a majority. */
 export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]): Promise<Activity> {
-  const action = "ask for the activity";
   const timeoutMs = Math.min(attemptMs, core.timeoutMs);
   let error = new KVError(
     "not-done",
@@ -78,31 +76,37 @@ export async function askActivity(core: ClientCore, nodes: readonly NodeStatus[]
   for (const node of nodes.toSorted((a, b) => Number(b.role === "leader") - Number(a.role === "leader"))) {
     const end = core.search.ends.find(({ address }) => formatAddress(address) === node.address);
     if (end === undefined || !node.reachable) continue;
-    const reply = replyOf(
-      await end.call(method.activity, (body) => encodeRequestHead(body, timeoutMs), timeoutMs),
-      { read },
-    );
+    const reply = await askOnce(end, adminCalls.activity, undefined, timeoutMs);
     core.checkOpen(action);
-    if (reply.kind === "answer" && reply.status === "OK") return reply.payload;
-    if (reply.kind === "answer") continue;
+    const activity = reply.kind === "answer" ? parse(reply.payload) : undefined;
+    if (activity !== undefined) return activity;
+    if (reply.kind === "answer") {
+      error = new KVError(
+        "not-done",
+        "Unreachable",
+        `Cannot ${action}: the answer of ${node.address} has a wrong form`,
+      );
+      continue;
+    }
     if (isDenial(reply)) throw new KVError("refused", reply.code, `Cannot ${action}: ${reply.text}`);
     error =
       reply.code === "NoKeyValue"
         ? new KVError(
             "refused",
             "ErrLevel",
-            `Cannot ${action}: ${node.address} is older than version 0.7.0; upgrade it`,
+            `Cannot ${action}: ${node.address} is older than version ${adminCalls.activity.since}; upgrade it`,
           )
         : new KVError("not-done", reply.code, `Cannot ${action}: ${reply.text}`);
   }
   throw error;
 }
 
-function read(payload: ByteReader): Activity {
+/** Returns undefined if the answer has a wrong form. */
+function parse(json: string): Activity | undefined {
   try {
-    return activityOf(withOtherPrefixes(JSON.parse(fromUtf8(payload.bytes()))));
-  } catch (error) {
-    throw new DecodeError(`the activity has a wrong form: ${messageOf(error)}`);
+    return activityOf(withOtherPrefixes(JSON.parse(json)));
+  } catch {
+    return undefined;
   }
 }
 

@@ -1,34 +1,33 @@
+import { type AdminCall, askOnce } from "../../api/call.ts";
+import { type AdminReply, isDenial } from "../../api/call-reply.ts";
 import { conditionsOf } from "../../api/conditions.ts";
 import { type NodeStatus, nodeStatusOf } from "../../api/status.ts";
 import { formatAddress } from "../../lib/address.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
-import type { ByteWriter } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
 import { withFindings } from "../../lib/findings.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
-import { type Method, method } from "../../rpc/method.ts";
-import type { CallResult } from "../../rpc/pending-calls.ts";
 import { printable } from "../../rpc/printable.ts";
-import { encodeRequestHead } from "../../rpc/request.ts";
 import { KVError } from "../kv-error.ts";
-import { isDenial, replyOf } from "../leader/call-reply.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 
 /**
- * Asks every known server for its status. `timeoutMs` is the time limit of each request. Other methods than `status` do
+ * Asks every known server for its status. `timeoutMs` is the time limit of each request. Other calls than `status` do
  * something first, and then give the same answer.
  */
-export async function statusOfAll(
+export async function statusOfAll<Request>(
   search: LeaderSearch,
   timeoutMs: number,
-  number: Method = method.status,
+  call: AdminCall<Request, string>,
+  request: Request,
 ): Promise<NodeStatus[]> {
   const { ends } = search;
   const denials: KVError[] = [];
-  const nodes = await Promise.all(ends.map((end) => statusOf(end, number, timeoutMs, denials)));
+  const statusOf = async (end: ClientEnd): Promise<NodeStatus> =>
+    statusOfReply(formatAddress(end.address), await askOnce(end, call, request, timeoutMs), denials);
+  const nodes = await Promise.all(ends.map(statusOf));
   for (const end of ends) search.heard(end);
   const others = search.ends.filter((end) => !ends.includes(end));
-  const more = await Promise.all(others.map((end) => statusOf(end, number, timeoutMs, denials)));
+  const more = await Promise.all(others.map(statusOf));
   const all = [...nodes, ...withoutKnown(more, nodes)];
   // A server that is behind may not know a new user yet, and may wrongly deny access. So throw only if more servers denied
   // access than returned a status.
@@ -36,28 +35,20 @@ export async function statusOfAll(
   return [...withFindings(all), ...displacedOf(all)];
 }
 
-async function statusOf(
-  end: ClientEnd,
-  number: Method,
-  timeoutMs: number,
-  denials: KVError[],
-): Promise<NodeStatus> {
-  const address = formatAddress(end.address);
-  const encode = (body: ByteWriter) => encodeRequestHead(body, timeoutMs);
-  return statusOfReply(address, await end.call(number, encode, timeoutMs), denials);
-}
-
 /**
  * Decodes a node's reply to a status request. If the request failed, the result has `reachable: false`. If the cause was a
  * missing login or permission, also appends an error to `denials`.
  */
-export function statusOfReply(address: string, result: CallResult, denials: KVError[] = []): NodeStatus {
-  const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
+export function statusOfReply(
+  address: string,
+  reply: AdminReply<string>,
+  denials: KVError[] = [],
+): NodeStatus {
   if (reply.kind === "failure" && isDenial(reply))
     denials.push(new KVError("refused", reply.code, reply.text));
   if (reply.kind === "failure") return { address, reachable: false, error: reply.text };
   try {
-    const node = nodeStatusOf(address, reply.status === "OK" ? reply.payload : "{}");
+    const node = nodeStatusOf(address, reply.payload);
     return { ...node, conditions: conditionsOf(node) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;

@@ -1,15 +1,13 @@
+import { adminCalls } from "../../api/admin-calls.ts";
+import type { AdminCall } from "../../api/call.ts";
+import type { ChangeMembers, NamedMember } from "../../api/calls/members.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
-import type { ByteWriter } from "../../lib/codec.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { noId } from "../../rpc/hello.ts";
-import { type ChangeMembers, encodeChangeMembers, type NamedMember } from "../../rpc/member-messages.ts";
-import { type Method, method } from "../../rpc/method.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
-import { attemptTimeoutMs, membersPatienceMs } from "../client-limits.ts";
+import { membersPatienceMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
-import type { LeaderRequest } from "../leader/leader-call.ts";
 import type { LeaderCalls } from "../leader/leader-calls.ts";
 import { isToldByLeader, type MemberList, memberListOf } from "./member-list.ts";
 
@@ -29,14 +27,6 @@ export interface MemberChange {
   readonly replace?: readonly { readonly old: MemberReference; readonly new: MemberReference }[];
 }
 
-const listRequest: LeaderRequest<MemberList> = {
-  name: "list the members",
-  method: method.members,
-  write: () => {},
-  read: (body) => memberListOf(fromUtf8(body.bytes())),
-  attemptMs: attemptTimeoutMs,
-};
-
 /** Sends the requests that list the members, change them, and transfer the leadership. */
 export class MemberCalls {
   readonly #calls: LeaderCalls;
@@ -50,7 +40,16 @@ export class MemberCalls {
 
   /** Returns the leader's list of members. If the client does not find the leader in time, returns another member's list. */
   async list(options: CallOptions): Promise<MemberList> {
-    checkOptions("list the members", options, optionsOf.call);
+    const name = "list the members";
+    checkOptions(name, options, optionsOf.call);
+    const ask = (timeoutMs: number, attempts = {}): Promise<MemberList> =>
+      this.#calls.ask(
+        name,
+        adminCalls.members,
+        undefined,
+        { ...options, timeoutMs },
+        { ...attempts, parse: memberListOf },
+      );
     let listFromFollower: MemberList | undefined;
     const redirect = (list: MemberList, end: ClientEnd): { leader: Address | undefined } | undefined => {
       if (isToldByLeader(list) || list.leader === formatAddress(end.address)) return undefined;
@@ -60,13 +59,13 @@ export class MemberCalls {
     const timeoutMs = timeoutOf(options, this.#timeoutMs);
     const patienceMs = Math.min(timeoutMs, membersPatienceMs);
     try {
-      return (await this.#calls.call({ ...listRequest, redirect }, patienceMs, options.signal)).payload;
+      return await ask(patienceMs, { redirect });
     } catch (error) {
       if (this.#calls.isClosed || options.signal?.aborted) throw error;
       if (listFromFollower !== undefined) return listFromFollower;
       if (timeoutMs === patienceMs || !(error instanceof KVError) || error.code !== "Deadline") throw error;
     }
-    return (await this.#calls.call(listRequest, timeoutMs - patienceMs, options.signal)).payload;
+    return ask(timeoutMs - patienceMs);
   }
 
   async change(
@@ -78,34 +77,24 @@ export class MemberCalls {
       remove: remove.map(namedMember),
       replace: replace.map((pair) => ({ old: namedMember(pair.old), new: namedMember(pair.new) })),
     };
-    await this.#change("change the members", method.changeMembers, options, (body) =>
-      encodeChangeMembers(body, change),
-    );
+    await this.#change("change the members", adminCalls.changeMembers, change, options);
   }
 
   async transferLeadership(to: string | undefined, options: CallOptions): Promise<void> {
     const name = "transfer the leadership";
     const id = to === undefined ? noId : checkNodeId(name, to);
-    await this.#change(name, method.transferLeader, options, (body) => body.id(id));
+    await this.#change(name, adminCalls.transferLeader, id, options);
   }
 
-  async #change(
+  #change<Request>(
     name: string,
-    number: Method,
+    call: AdminCall<Request, void>,
+    request: Request,
     options: CallOptions,
-    write: (body: ByteWriter) => void,
   ): Promise<void> {
     checkOptions(name, options, optionsOf.call);
-    const timeoutMs = timeoutOf(options, this.#timeoutMs);
-    const request = {
-      name,
-      method: number,
-      write,
-      read: () => {},
-      attemptMs: timeoutMs,
-      isChange: true,
-    } as const;
-    await this.#calls.call(request, timeoutMs, options.signal);
+    const attemptMs = timeoutOf(options, this.#timeoutMs);
+    return this.#calls.ask(name, call, request, options, { attemptMs });
   }
 }
 

@@ -58,7 +58,7 @@ export interface MemberStatus {
 const roles = ["voter", "incoming", "outgoing", "learner"] as const;
 
 /**
- * Parses a node's member list (rpc/member-messages.ts). Throws SyntaxError if `json` is not JSON. Tolerates bad content:
+ * Parses a node's member list (api/calls/members.ts). Throws SyntaxError if `json` is not JSON. Tolerates bad content:
  *
  * - A member without an id, an address or a known role is skipped.
  * - Any other field of the wrong type counts as absent.

@@ -1,11 +1,6 @@
-import {
-  changesRole,
-  decodeStandbyAnswer,
-  encodeStandbyRequest,
-  type StandbyAnswers,
-  type StandbyRequest,
-} from "../../kv/standby/standby-messages.ts";
-import { method } from "../../rpc/method.ts";
+import { adminCalls } from "../../api/admin-calls.ts";
+import type { StandbyAnswers, StandbyRequest } from "../../api/calls/standby.ts";
+import type { CallOptions } from "../call-options.ts";
 import type { LeaderCalls } from "../leader/leader-calls.ts";
 
 const names: Record<StandbyRequest["type"], string> = {
@@ -31,22 +26,11 @@ const silentMs = 1_000;
 export async function askStandby<Request extends StandbyRequest>(
   calls: LeaderCalls,
   request: Request,
-  timeoutMs?: number,
-  signal?: AbortSignal,
+  options: CallOptions = {},
 ): Promise<StandbyAnswers[Request["type"]]> {
-  const { type } = request;
-  const { payload } = await calls.call(
-    {
-      name: names[type],
-      method: method.standby,
-      attemptMs,
-      silentMs,
-      ...(changesRole(request) && { isChange: true }),
-      write: (body) => encodeStandbyRequest(body, request),
-      read: (reader) => decodeStandbyAnswer(reader, type),
-    },
-    timeoutMs,
-    signal,
-  );
-  return payload as StandbyAnswers[Request["type"]];
+  const answer = await calls.ask(names[request.type], adminCalls.standby, request, options, {
+    attemptMs,
+    silentMs,
+  });
+  return answer as StandbyAnswers[Request["type"]];
 }

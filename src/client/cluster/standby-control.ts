@@ -1,4 +1,4 @@
-import type { StandbyAnswers, StandbyRequest } from "../../kv/standby/standby-messages.ts";
+import type { StandbyAnswers, StandbyRequest } from "../../api/calls/standby.ts";
 import type { ComparedRange, DifferingKey, PromotionPlan } from "../../lib/standby-status.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
@@ -53,7 +53,7 @@ export class StandbyControl {
   /** Tells what a promotion would do now, and changes nothing. */
   async plan(options: CallOptions = {}): Promise<PromotionPlan> {
     checkOptions("plan the promotion", options, optionsOf.call);
-    return this.#ask({ type: "plan" }, this.#timeoutOf(options), options.signal);
+    return this.#ask({ type: "plan" }, options);
   }
 
   /**
@@ -67,8 +67,7 @@ export class StandbyControl {
     if (typeof force !== "boolean" || (given !== undefined && !(Number.isSafeInteger(given) && given >= 0)))
       throw new TypeError("Cannot promote the standby: wanted a boolean as force, and the epoch of a plan");
     const epoch = given ?? (await this.plan(call)).epoch;
-    const timeoutMs = this.#timeoutOf(call, promotionMs);
-    return this.#ask({ type: "promote", epoch, isForced: force }, timeoutMs, call.signal);
+    return this.#ask({ type: "promote", epoch, isForced: force }, call, promotionMs);
   }
 
   /**
@@ -77,11 +76,7 @@ export class StandbyControl {
    */
   async abort(options: CallOptions = {}): Promise<boolean> {
     checkOptions("abort the promotion", options, optionsOf.call);
-    const { wasPromoting, liftProblem } = await this.#ask(
-      { type: "abort" },
-      this.#timeoutOf(options),
-      options.signal,
-    );
+    const { wasPromoting, liftProblem } = await this.#ask({ type: "abort" }, options);
     if (liftProblem === undefined) return wasPromoting;
     const text =
       "No promotion is under way any more, but the source may still be fenced. " +
@@ -100,7 +95,7 @@ export class StandbyControl {
     const { force = false } = options;
     if (typeof force !== "boolean")
       throw new TypeError("Cannot detach the old primary: wanted a boolean as force");
-    return this.#ask({ type: "detach", isForced: force }, this.#timeoutOf(options), options.signal);
+    return this.#ask({ type: "detach", isForced: force }, options);
   }
 
   /**
@@ -122,7 +117,7 @@ export class StandbyControl {
     let soFar: Verification = { revision: 0, keys: 0, bytes: 0, differingCount: 0, differing: [] };
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
       const request = { type: "compare", revision: soFar.revision, start } as const;
-      const range: ComparedRange = await this.#ask(request, this.#timeoutOf(options), options.signal);
+      const range: ComparedRange = await this.#ask(request, options);
       soFar = {
         revision: range.revision,
         keys: soFar.keys + range.keys,
@@ -138,20 +133,10 @@ export class StandbyControl {
 
   #ask<Request extends StandbyRequest>(
     request: Request,
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
+    options: CallOptions,
+    leastMs = requestMs,
   ): Promise<StandbyAnswers[Request["type"]]> {
-    return askStandby(this.#core.calls, request, timeoutMs, signal).catch((error: unknown) => {
-      if (!hasCode(error, "NoKeyValue")) throw error;
-      throw new KVError(
-        "refused",
-        "ErrLevel",
-        "This cluster is no standby: a server is older than version 0.9.0",
-      );
-    });
-  }
-
-  #timeoutOf(options: CallOptions, leastMs = requestMs): number {
-    return timeoutOf(options, Math.max(leastMs, this.#core.timeoutMs));
+    const timeoutMs = timeoutOf(options, Math.max(leastMs, this.#core.timeoutMs));
+    return askStandby(this.#core.calls, request, { ...options, timeoutMs });
   }
 }

@@ -1,7 +1,6 @@
+import { adminCalls } from "../../api/admin-calls.ts";
 import {
   addSize,
-  decodeUsagePage,
-  encodeUsageRequest,
   largestKeysMax,
   type NamedSize,
   slashByte,
@@ -11,15 +10,11 @@ import {
   usageDepthMax,
 } from "../../kv/reports/usage-page.ts";
 import { compareBytes, equalBytes, fromUtf8 } from "../../lib/bytes.ts";
-import { method } from "../../rpc/method.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
 import { checkWhole } from "../arguments/given-numbers.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
-import { type CallOptions, timeoutOf } from "../call-options.ts";
+import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { attemptTimeoutMs } from "../client-limits.ts";
-import { hasCode, KVError } from "../kv-error.ts";
-import type { LeaderRequest } from "../leader/leader-call.ts";
 
 export interface UsageOptions extends CallOptions {
   /** Measures only the keys that begin with these bytes. Default: all keys. */
@@ -66,23 +61,7 @@ export async function measureUsage(core: ClientCore, options: UsageOptions): Pro
   const [bySlash, byOthers] = [new FolderSums(prefix.length), new FolderSums(prefix.length)];
   let largest: NamedSize[] = [];
   for (let place: UsagePlace | undefined; ; ) {
-    const request: LeaderRequest<UsagePage> = {
-      name: action,
-      method: method.usage,
-      attemptMs: attemptTimeoutMs,
-      write: (body) => encodeUsageRequest(body, { prefix, depth, place }),
-      read: decodeUsagePage,
-    };
-    const { payload: page } = await core.calls
-      .call(request, timeoutOf(options, core.timeoutMs), options.signal)
-      .catch((error: unknown) => {
-        if (!hasCode(error, "NoKeyValue")) throw error;
-        throw new KVError(
-          "refused",
-          "ErrLevel",
-          `Cannot ${action}: a server is older than version 0.7.0; upgrade it`,
-        );
-      });
+    const page: UsagePage = await core.calls.ask(action, adminCalls.usage, { prefix, depth, place }, options);
     for (const folder of page.folders) {
       addSize(total, folder);
       (folder.name.at(-1) === slashByte ? bySlash : byOthers).add(folder);

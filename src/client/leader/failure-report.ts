@@ -1,6 +1,6 @@
+import type { Failure } from "../../api/call-reply.ts";
 import { formatAddress } from "../../lib/address.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
-import type { Failure } from "./call-reply.ts";
 
 /** Maps each server's connection to the most recent failure of a request on it. */
 export type FailureByEnd = ReadonlyMap<ClientEnd, Pick<Failure, "code" | "text">>;

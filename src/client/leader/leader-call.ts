@@ -1,3 +1,4 @@
+import { type Failure, type Reply, replyOf } from "../../api/call-reply.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Address } from "../../lib/address.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
@@ -9,7 +10,6 @@ import type { AnswerHead } from "../../rpc/reply.ts";
 import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
 import { connectPatienceMs, lastMomentMs, noneAsked } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
-import { type Failure, type Reply, replyOf } from "./call-reply.ts";
 import type { LeaderSearch, SearchFailure } from "./leader-search.ts";
 
 /** A request for the leader. It must be safe to execute more than once, because the client retries it. */

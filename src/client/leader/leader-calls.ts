@@ -1,7 +1,9 @@
+import { type AdminCall, responseCodecOf } from "../../api/call.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
-import { abortable } from "../call-options.ts";
-import { KVError } from "../kv-error.ts";
+import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
+import { attemptTimeoutMs } from "../client-limits.ts";
+import { hasCode, KVError } from "../kv-error.ts";
 import {
   LeaderCall,
   type LeaderCallContext,
@@ -15,6 +17,13 @@ export interface LeaderCallsOptions {
   readonly search: LeaderSearch;
   /** The default time limit of a request, in ms. */
   readonly timeoutMs: number;
+}
+
+/** How the attempts of an administrative call differ from the usual ones. */
+export interface AskOptions<Response, Result>
+  extends Partial<Pick<LeaderRequest<Result>, "attemptMs" | "silentMs" | "redirect">> {
+  /** Turns the answer into the result. If it throws DecodeError, the attempt counts as lost. */
+  parse?(response: Response): Result;
 }
 
 /** Sends reads and other safely repeatable requests to the leader, in no fixed order. Writes use `WriteQueue` instead. */
@@ -60,6 +69,32 @@ export class LeaderCalls {
       const call = this.start(request, limitMs, { found, missing, failed });
       return () => call.abort();
     });
+  }
+
+  /** Like `call`, for an administrative call. `name` says in errors what was attempted. */
+  async ask<Request, Response, Result = Response>(
+    name: string,
+    call: AdminCall<Request, Response>,
+    request: Request,
+    options: CallOptions,
+    { parse = (response: unknown) => response as Result, ...attempts }: AskOptions<Response, Result> = {},
+  ): Promise<Result> {
+    const asked: LeaderRequest<Result> = {
+      name,
+      method: call.id,
+      attemptMs: attemptTimeoutMs,
+      ...attempts,
+      ...(call.isChange?.(request) && { isChange: true }),
+      write: (body) => call.request.write(body, request),
+      read: (payload) => parse(responseCodecOf(call, request).read(payload)),
+    };
+    try {
+      return (await this.call(asked, timeoutOf(options, this.#options.timeoutMs), options.signal)).payload;
+    } catch (error) {
+      if (call.since === undefined || !hasCode(error, "NoKeyValue")) throw error;
+      const text = `Cannot ${name}: a server is older than version ${call.since}; upgrade the servers`;
+      throw new KVError("refused", "ErrLevel", text);
+    }
   }
 
   /** Does the same as `call`, but passes the result to `receiver` instead of returning a promise. */

@@ -1,24 +1,15 @@
+import { adminCalls } from "../../api/admin-calls.ts";
+import { type AdminCall, askOnce } from "../../api/call.ts";
+import { pieceScaleMax, type SnapshotHead, type SnapshotPiece } from "../../api/calls/snapshots.ts";
 import type { Clock } from "../../env/clock.ts";
 import { sleep } from "../../env/tasks/waits.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { noId } from "../../rpc/hello.ts";
-import { type Method, method } from "../../rpc/method.ts";
-import { encodeRequestHead } from "../../rpc/request.ts";
-import {
-  decodeSnapshotHead,
-  decodeSnapshotPiece,
-  freshSnapshot,
-  pieceScaleMax,
-  type SnapshotHead,
-  type SnapshotPiece,
-} from "../../rpc/snapshot-messages.ts";
 import { snapshotTriesMin } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
-import { replyOf } from "../leader/call-reply.ts";
 
 /** The pause before a failed snapshot request is retried on the same server, in ms. */
 const pauseMs = 100;
@@ -63,8 +54,7 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
    */
   static async open(options: SnapshotStreamOptions, isFresh: boolean): Promise<SnapshotStream> {
     try {
-      const write = (body: ByteWriter) => body.u8(isFresh ? freshSnapshot : 0);
-      const head = await ask(options, method.openSnapshot, write, decodeSnapshotHead, options.timeoutMs);
+      const head = await ask(options, adminCalls.openSnapshot, isFresh, options.timeoutMs);
       return new SnapshotStream(options, head, options.end.helloReply?.clusterId ?? noId);
     } catch (error) {
       void options.end.close();
@@ -149,15 +139,11 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
   async #read(number: number): Promise<SnapshotPiece> {
     const { token } = this.#head;
     const { timeoutMs, clock, isFar } = this.#options;
-    const write = (body: ByteWriter) => {
-      body.varint(token);
-      body.varint(number);
-      if (isFar) body.u8(this.#scale);
-    };
+    const request = { token, number, scale: isFar ? this.#scale : undefined };
     // Give each attempt only a part of the timeout, so that there is time to retry after a lost reply.
     const tryMs = timeoutMs / snapshotTriesMin;
     const askedMs = clock.monotonicMs();
-    const piece = await ask(this.#options, method.readSnapshot, write, decodeSnapshotPiece, tryMs);
+    const piece = await ask(this.#options, adminCalls.readSnapshot, request, tryMs);
     const isQuick = clock.monotonicMs() - askedMs < quickPieceMs;
     this.#scale = isQuick ? Math.min(2 * this.#scale, pieceScaleMax) : Math.ceil(this.#scale / 2);
     return piece;
@@ -174,11 +160,10 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
 }
 
 /** Repeats a request to one node until the node answers or the time is up. */
-async function ask<T>(
+async function ask<Request, T>(
   { clock, end, timeoutMs }: SnapshotStreamOptions,
-  what: Method,
-  write: (body: ByteWriter) => void,
-  read: (payload: ByteReader) => T,
+  call: AdminCall<Request, T>,
+  request: Request,
   tryMs: number,
 ): Promise<T> {
   const deadlineMs = clock.monotonicMs() + timeoutMs;
@@ -186,15 +171,9 @@ async function ask<T>(
     new KVError(outcome, code, `Cannot read the snapshot of ${formatAddress(end.address)}: ${text}`);
   for (;;) {
     const attemptMs = Math.min(tryMs, deadlineMs - clock.monotonicMs());
-    const encode = (body: ByteWriter) => {
-      encodeRequestHead(body, attemptMs);
-      write(body);
-    };
-    const result = await end.call(what, encode, attemptMs);
-    if (!result.ok && result.reason === "closed") throw fail("not-done", "Closed", "the client is closed");
-    const reply = replyOf(result, { read });
-    if (reply.kind === "answer" && reply.status === "OK") return reply.payload;
-    if (reply.kind === "answer") throw fail("refused", reply.status, `it answered ${reply.status}`);
+    const reply = await askOnce(end, call, request, attemptMs);
+    if (reply.kind === "answer") return reply.payload;
+    if (reply.lost === "closed") throw fail("not-done", "Closed", "the client is closed");
     if (reply.code === "ErrSnapshot")
       throw fail("not-done", reply.code, `${reply.text}; open a new snapshot`);
     if (!reply.retryable) throw fail("refused", reply.code, reply.text);

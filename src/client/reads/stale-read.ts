@@ -1,3 +1,4 @@
+import { type Failure, isDenial, replyOf } from "../../api/call-reply.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { method } from "../../rpc/method.ts";
@@ -7,7 +8,6 @@ import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
 import type { CallOptions } from "../call-options.ts";
 import { attemptTimeoutMs, connectPatienceMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
-import { type Failure, isDenial, replyOf } from "../leader/call-reply.ts";
 import { reportFailures } from "../leader/failure-report.ts";
 
 export interface StaleOptions extends CallOptions {

@@ -1,11 +1,11 @@
-import { decodeGrant, encodeCredential } from "../../kv/users/user-messages.ts";
-import { method } from "../../rpc/method.ts";
+import { adminCalls } from "../../api/admin-calls.ts";
+import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { passwordAttemptMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { passwordCredential } from "./given-users.ts";
-import { askAboutUsers, readUsers, sendUserChange } from "./user-calls.ts";
+import { readUsers, sendUserChange } from "./user-calls.ts";
 import type { AuthStatus } from "./user-list.ts";
 
 export interface Token {
@@ -45,17 +45,12 @@ export class Auth {
    */
   async login(user: string, password: string, options: CallOptions = {}): Promise<Token> {
     const credential = passwordCredential(user, password);
-    const request = { name: "log in", method: method.login, read: decodeGrant, attemptMs: passwordAttemptMs };
-    const { timeoutMs } = this.#core;
-    this.#core.checkOpen(request.name);
+    this.#core.checkOpen("log in");
+    checkOptions("log in", options, optionsOf.call);
     // Use temporary connections: logging in on a shared one would make this client's other calls run as `user`.
     const ask = () =>
       this.#core.onOwnConnections((calls) =>
-        askAboutUsers(
-          { calls, timeoutMs },
-          { ...request, write: (body) => encodeCredential(body, credential) },
-          options,
-        ),
+        calls.ask("log in", adminCalls.login, credential, options, { attemptMs: passwordAttemptMs }),
       );
     let { token, lifeMs } = await ask();
     // A member that has not applied the users yet gives no token. The status comes only from a member that is up to date.

@@ -1,6 +1,8 @@
+import { adminCalls } from "../../api/admin-calls.ts";
+import { replyOf } from "../../api/call-reply.ts";
+import { grantCodec } from "../../api/calls/users.ts";
 import type { Clock } from "../../env/clock.ts";
 import { statusNumber } from "../../kv/result-status.ts";
-import { decodeGrant, encodeCredential } from "../../kv/users/user-messages.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import type { CallGate } from "../../rpc/call-gate.ts";
@@ -10,7 +12,6 @@ import { method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
 import { passwordAttemptMs } from "../client-limits.ts";
-import { replyOf } from "../leader/call-reply.ts";
 import type { Credentials } from "./credentials.ts";
 
 const unauthenticated = statusNumber("ErrUnauthenticated");
@@ -92,11 +93,11 @@ export class ConnectionLogin implements CallGate {
     const write = (body: ByteWriter) => {
       connection = this.#end.helloReply;
       encodeRequestHead(body, passwordAttemptMs);
-      encodeCredential(body, credential);
+      adminCalls.login.request.write(body, credential);
     };
     const result = await this.#end.call(method.login, write, passwordAttemptMs);
     if (!result.ok) return { ...result, wasSent: false };
-    const reply = replyOf(result, { read: decodeGrant });
+    const reply = replyOf(result, grantCodec);
     const code = reply.kind === "answer" ? reply.status : reply.code;
     const grant = reply.kind === "answer" && reply.status === "OK" ? reply.payload : undefined;
     if (grant !== undefined) this.#credentials.granted(grant, nowMs);

@@ -1,7 +1,7 @@
+import type { Credential, Grant } from "../../api/calls/users.ts";
 import type { Clock } from "../../env/clock.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import { statusNumber } from "../../kv/result-status.ts";
-import type { Credential, Grant } from "../../kv/users/user-messages.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";

@@ -1,6 +1,7 @@
 /** Validates user names, role names, passwords and tokens. The error messages never contain a password or token. */
+
+import { type Credential, passwordBytesMax, tokenBytesMax } from "../../api/calls/users.ts";
 import { nameBytesMax } from "../../kv/users/user-change.ts";
-import { type Credential, passwordBytesMax, tokenBytesMax } from "../../kv/users/user-messages.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import type { LoginOptions, Secret } from "../client-options.ts";
 

@@ -1,15 +1,14 @@
 /** The requests behind `client.users`, `client.roles` and `client.auth`. */
 
-import { decodeHash, type UserChange } from "../../kv/users/user-change.ts";
-import { method } from "../../rpc/method.ts";
+import { adminCalls } from "../../api/admin-calls.ts";
+import type { UserChange } from "../../kv/users/user-change.ts";
 import { checkOptions, optionsOf, refusalOf } from "../arguments/unknown-options.ts";
-import { type CallOptions, timeoutOf } from "../call-options.ts";
+import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { attemptTimeoutMs, passwordAttemptMs } from "../client-limits.ts";
-import { hasCode, KVError } from "../kv-error.ts";
-import type { LeaderRequest } from "../leader/leader-call.ts";
+import { passwordAttemptMs } from "../client-limits.ts";
+import { KVError } from "../kv-error.ts";
 import { checkPassword } from "./given-users.ts";
-import { readUserList, type UserList } from "./user-list.ts";
+import { type UserList, userListOf } from "./user-list.ts";
 
 export function sendUserChange(
   core: ClientCore,
@@ -37,14 +36,14 @@ export async function hashOf(
 ): Promise<string> {
   if (password === null) return "";
   checkPassword(password);
-  const request = { name, method: method.hashPassword, read: decodeHash, attemptMs: passwordAttemptMs };
-  return askAboutUsers(core, { ...request, write: (body) => body.text(password) }, options);
+  checkOptions(name, options, optionsOf.call);
+  return core.calls.ask(name, adminCalls.hashPassword, password, options, { attemptMs: passwordAttemptMs });
 }
 
 /** Reads the users and roles that the caller may see. */
-export function readUsers(core: ClientCore, name: string, options: CallOptions): Promise<UserList> {
-  const request = { name, method: method.users, read: readUserList, attemptMs: attemptTimeoutMs };
-  return askAboutUsers(core, { ...request, write: () => {} }, options);
+export async function readUsers(core: ClientCore, name: string, options: CallOptions): Promise<UserList> {
+  checkOptions(name, options, optionsOf.call);
+  return core.calls.ask(name, adminCalls.users, undefined, options, { parse: userListOf });
 }
 
 /**
@@ -77,22 +76,4 @@ export function checkComplete(list: UserList, name: string): UserList {
     "ErrPermission",
     `Cannot ${name}: the user ${JSON.stringify(list.user)} does not have the role "admin"`,
   );
-}
-
-export async function askAboutUsers<T>(
-  core: Pick<ClientCore, "calls" | "timeoutMs">,
-  request: LeaderRequest<T>,
-  options: CallOptions,
-): Promise<T> {
-  checkOptions(request.name, options, optionsOf.call);
-  try {
-    return (await core.calls.call(request, timeoutOf(options, core.timeoutMs), options.signal)).payload;
-  } catch (error) {
-    if (!hasCode(error, "NoKeyValue")) throw error;
-    throw new KVError(
-      "refused",
-      "ErrLevel",
-      `Cannot ${request.name}: a server is older than version 0.5.0; upgrade the servers`,
-    );
-  }
 }

@@ -1,8 +1,8 @@
+import type { UsersView } from "../../api/calls/users.ts";
 import { rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Access, accesses } from "../../kv/users/user-change.ts";
-import type { UsersView } from "../../kv/users/user-messages.ts";
-import { type Bytes, compareBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
-import { type ByteReader, DecodeError } from "../../lib/codec.ts";
+import { type Bytes, compareBytes, fromHex } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
 
 export interface User {
   readonly name: string;
@@ -44,9 +44,9 @@ export interface UserList extends AuthStatus {
 }
 
 /** Decodes the server's JSON list of users and roles. Throws DecodeError if it is malformed. */
-export function readUserList(payload: ByteReader): UserList {
+export function userListOf(json: string): UserList {
   try {
-    const view: UsersView = JSON.parse(fromUtf8(payload.bytes()));
+    const view: UsersView = JSON.parse(json);
     return {
       isEnabled: view.isEnabled === true,
       isComplete: view.isComplete === true,

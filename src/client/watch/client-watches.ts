@@ -1,3 +1,4 @@
+import type { Failure } from "../../api/call-reply.ts";
 import type { Timer } from "../../env/clock.ts";
 import { clientWatchesMax, tooManyWatchesText, type WatchOrder } from "../../kv/history/watch-messages.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
@@ -8,7 +9,6 @@ import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { hasCode, KVError } from "../kv-error.ts";
-import type { Failure } from "../leader/call-reply.ts";
 import type { LeaderRequest } from "../leader/leader-call.ts";
 import { OpenWatch, type Watch, type WatchOwner } from "./open-watch.ts";
 import { type Notice, WatchConnection, type WatchConnectionOwner } from "./watch-connection.ts";

@@ -1,3 +1,4 @@
+import { type Failure, isDenial, replyOf } from "../../api/call-reply.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import { encodeOrder, noticeType, ordersMax, type WatchOrder } from "../../kv/history/watch-messages.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
@@ -7,7 +8,6 @@ import { method } from "../../rpc/method.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
 import type { ClientCore } from "../client-core.ts";
-import { type Failure, isDenial, replyOf } from "../leader/call-reply.ts";
 import { readEventPage, type UpdatePage } from "./watch-event.ts";
 
 /** At this interval, in ms, the client checks the server that runs its watches: it asks how old the server's data is. */

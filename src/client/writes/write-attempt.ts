@@ -1,3 +1,4 @@
+import { type Failure, type Reply, replyOf } from "../../api/call-reply.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import type { Linked } from "../../lib/linked-list.ts";
@@ -7,7 +8,6 @@ import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { connectPatienceMs } from "../client-limits.ts";
 import type { KVError } from "../kv-error.ts";
-import { type Failure, type Reply, replyOf } from "../leader/call-reply.ts";
 import { type Change, methodOf } from "./change.ts";
 
 /** A pending write in `WriteQueue`. The same object is used for all attempts to send it. */

@@ -1,8 +1,11 @@
+import type { Failure, Reply } from "../../api/call-reply.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
+import { printableQuote } from "../../rpc/printable.ts";
 import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
 import {
   attemptTimeoutMs,
@@ -14,7 +17,6 @@ import {
 } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { failureOf, KVError, resultGone, unchanged } from "../kv-error.ts";
-import type { Failure, Reply } from "../leader/call-reply.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 import { encodeChange, onlyReads, sizeOf } from "./change.ts";
 import { type QueuedWrite, type Sender, type Session, WriteAttempt } from "./write-attempt.ts";
@@ -454,8 +456,15 @@ function answer(write: QueuedWrite, reply: Reply<unknown> & { kind: "answer" }):
   const { name, change, resolve, reject } = write;
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
-  else if (reply.status === "ErrResultGone") answerWithoutResult(write, reply.revision, reply.branches!);
-  else reject(failureOf(name, reply.status, reply.reason));
+  else if (reply.status === "ErrResultGone") answerWithoutResult(write, reply.revision, reply.rest);
+  else
+    reject(
+      failureOf(
+        name,
+        reply.status,
+        reply.status === "ErrUsers" ? printableQuote(fromUtf8(reply.rest)) : undefined,
+      ),
+    );
 }
 
 /** An earlier attempt has applied the write. The call succeeds if it needs no more than the revision and the branches. */

@@ -1,5 +1,5 @@
+import { passwordBytesMax } from "../../api/calls/users.ts";
 import { adminRole, nameBytesMax } from "../../kv/users/user-change.ts";
-import { passwordBytesMax } from "../../kv/users/user-messages.ts";
 import { messageOf } from "../../lib/error.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";

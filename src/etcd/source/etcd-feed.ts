@@ -1,3 +1,4 @@
+import type { FeedStart } from "../../api/calls/feed.ts";
 import type { Clock } from "../../env/clock.ts";
 import { Scope } from "../../env/tasks/scope.ts";
 import { Wakeup } from "../../env/tasks/wakeup.ts";
@@ -7,7 +8,6 @@ import { Queue } from "../../lib/queue.ts";
 import {
   type FeedBatch,
   type FeedReader,
-  type FeedStart,
   SourceError,
   type SourceFeed,
   type SourceMoment,

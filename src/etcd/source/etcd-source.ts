@@ -1,10 +1,10 @@
+import type { FeedStart } from "../../api/calls/feed.ts";
 import type { StandbySettings } from "../../config/standby-settings.ts";
 import type { Env } from "../../env/env.ts";
 import { NodeGrpc } from "../../env/net/node-grpc.ts";
 import { type Bytes, successorOf } from "../../lib/bytes.ts";
 import {
   type FeedReader,
-  type FeedStart,
   SourceError,
   type SourceFeed,
   type SourcePage,

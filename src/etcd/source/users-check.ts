@@ -1,6 +1,7 @@
+import type { FeedStart } from "../../api/calls/feed.ts";
 import type { StateChange } from "../../kv/history/state-change.ts";
 import type { UserRow } from "../../kv/users/user-rows.ts";
-import { type FeedReader, type FeedStart, SourceError } from "../../standby/source.ts";
+import { type FeedReader, SourceError } from "../../standby/source.ts";
 import {
   mergeUsers,
   metaOf,

@@ -1,6 +1,4 @@
-import { replyOf } from "../../client/leader/call-reply.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
-import type { CallResult } from "../../rpc/pending-calls.ts";
+import type { AdminReply } from "../../api/call-reply.ts";
 import type { HttpHost } from "../../service/port-host.ts";
 import type { RequestSummary } from "../../service/request-summary.ts";
 
@@ -27,12 +25,9 @@ export async function figuresOfCluster({
 }
 
 /** Extracts the request statistics from a peer's status reply, without validating them. Peers before 0.5.0 send none. */
-function figuresIn(result: CallResult): Partial<RequestSummary> | undefined {
-  const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
+function figuresIn(reply: AdminReply<string>): Partial<RequestSummary> | undefined {
   try {
-    return reply.kind !== "failure" && reply.status === "OK"
-      ? { ...JSON.parse(reply.payload).requests }
-      : undefined;
+    return reply.kind === "answer" ? { ...JSON.parse(reply.payload).requests } : undefined;
   } catch {
     return undefined;
   }

@@ -3,7 +3,7 @@
  * of a request is impossible, the whole request is refused.
  */
 
-import type { ChangeMembers, NamedMember } from "../../rpc/member-messages.ts";
+import type { ChangeMembers, NamedMember } from "../../api/calls/members.ts";
 import { type Members, recordsOf, wasRemoved } from "./members.ts";
 import type { VoterChange } from "./membership.ts";
 import { titleOf } from "./profile.ts";

@@ -1,8 +1,9 @@
 /** The changes of the members by which an id is reserved for a peer URL, and later claimed by a server. */
+
+import type { PeerUrlChange } from "../../api/calls/members.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { parsePeerUrl } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
-import type { PeerUrlChange } from "../../rpc/member-messages.ts";
 import { type Member, type Members, withLists } from "./members.ts";
 import { type Profile, sharesPeerUrl, updatedProfile } from "./profile.ts";
 

@@ -1,3 +1,5 @@
+import { type AdminCall, askOnce } from "../../api/call.ts";
+import type { AdminReply } from "../../api/call-reply.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
 import type { NodeId, RaftMessage } from "../../raft/types.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
@@ -125,6 +127,16 @@ export class Peers {
     const peer = this.#peers.get(nodeId);
     if (peer !== undefined) return peer.call(method, write, timeoutMs);
     return Promise.resolve(notConnected(`Node ${nodeId} is no peer`));
+  }
+
+  /** Like `call()`, for an administrative call. */
+  ask<Request, Response>(
+    nodeId: NodeId,
+    call: AdminCall<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<AdminReply<Response>> {
+    return askOnce({ call: (...attempt) => this.call(nodeId, ...attempt) }, call, request, timeoutMs);
   }
 
   /** Like `call()`, but passes the result to `call.resolve` and returns no promise. */

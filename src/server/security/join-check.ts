@@ -1,8 +1,8 @@
+import { adminCalls } from "../../api/admin-calls.ts";
 import { statusNumber } from "../../kv/result-status.ts";
 import type { ConnectionInfo } from "../../native/connection-info.ts";
 import type { Connection } from "../../rpc/connection.ts";
 import { type Frame, frameKind } from "../../rpc/frame.ts";
-import { decodeJoin } from "../../rpc/member-messages.ts";
 import { encodeRefusal } from "../../rpc/reply.ts";
 import { decodeRequestHead } from "../../rpc/request.ts";
 import type { ServerSecurity } from "./server-security.ts";
@@ -23,7 +23,7 @@ export function refusesJoin(
   if (security.takesPeers && connection.hello?.role === "peer") {
     const reader = frame.reader();
     decodeRequestHead(reader);
-    const { nodeId, ...profile } = decodeJoin(reader);
+    const { nodeId, ...profile } = adminCalls.join.request.read(reader);
     text = security.problemOfClaim(connection, nodeId, profile);
   }
   if (text === undefined) return false;

@@ -1,21 +1,18 @@
+import { type AdminCall, askOnce } from "../../api/call.ts";
+import type { Failure } from "../../api/call-reply.ts";
+import type { Join, Rejoin } from "../../api/calls/members.ts";
 import type { Clock } from "../../env/clock.ts";
 import { Scope, Task } from "../../env/tasks/scope.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { statusOf } from "../../kv/result-status.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { etcdLines } from "../../lib/advice.ts";
-import type { Bytes } from "../../lib/bytes.ts";
-import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import { KvraftError, LostFolder } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { joinAddressOf, type OwnServer, profileOf } from "../../replica/members/profile.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 import { type SecuredDialer, withCredentials } from "../../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../../rpc/hello.ts";
-import { encodeJoin, type Rejoin, reasonOfOlderLeader } from "../../rpc/member-messages.ts";
 import { method } from "../../rpc/method.ts";
-import { decodeAnswerHead, decodeRefusal } from "../../rpc/reply.ts";
-import { encodeRequestHead } from "../../rpc/request.ts";
 import { Obstacles } from "./obstacles.ts";
 
 export interface JoiningOptions {
@@ -35,20 +32,10 @@ export interface JoiningOptions {
   readonly log: (line: string) => void;
   /** Present if the server claims the place of its earlier member. */
   readonly rejoin?: Rejoin | undefined;
-  /** If true, the server asks for the permit to set its folder aside, and does not join. */
-  readonly asksPermit?: boolean;
   /** If true, the server joins only if a member is reserved for it. */
   readonly needsReservation?: boolean;
   /** What an earlier attempt has met, and logged. */
   readonly obstacles?: Obstacles;
-}
-
-export interface Joined {
-  readonly clusterId: string;
-  /** The bytes of the answer after the id. rpc/member-messages.ts names them. */
-  readonly flags: Bytes;
-  /** The id of the reserved member that the server has claimed. */
-  readonly claimedId: NodeId | undefined;
 }
 
 /** The delay before an unsuccessful join request is retried, in ms. */
@@ -58,9 +45,10 @@ const askTimeoutMs = 5_000;
 
 /**
  * Asks a cluster's leader to add this server as a learner, or to update its address if it is already a member. The request
- * is idempotent, and is retried until it succeeds or is refused permanently.
+ * is idempotent, and is retried until it succeeds or is refused permanently. The call `permit` is sent in the same way.
  */
-export class Joining {
+export class Joining<Joined> {
+  readonly #call: AdminCall<Join, Joined>;
   readonly #options: JoiningOptions;
   readonly #done = Promise.withResolvers<Joined>();
   /** The address of the server to which this node currently sends its join request. */
@@ -81,7 +69,8 @@ export class Joining {
   readonly #scope: Scope;
   readonly obstacles: Obstacles;
 
-  constructor(options: JoiningOptions) {
+  constructor(call: AdminCall<Join, Joined>, options: JoiningOptions) {
+    this.#call = call;
     this.#options = options;
     this.#scope = new Scope(options.env.clock);
     this.obstacles = options.obstacles ?? new Obstacles();
@@ -102,29 +91,18 @@ export class Joining {
   }
 
   async #ask(): Promise<void> {
-    const { nodeId, address, level, rejoin, asksPermit, needsReservation = false } = this.#options;
+    const { nodeId, address, level, rejoin, needsReservation = false } = this.#options;
     const request = { nodeId, ...profileOf(address, level), ...(rejoin && { rejoin }), needsReservation };
     const end = this.#end;
-    const result = await end.call(
-      asksPermit === true ? method.permit : method.join,
-      (body) => {
-        encodeRequestHead(body, askTimeoutMs);
-        encodeJoin(body, request);
-      },
-      askTimeoutMs,
-    );
+    const reply = await askOnce(end, this.#call, request, askTimeoutMs);
     if (this.#scope.isClosed) return;
     if (end !== this.#end) return this.#ask(); // The port for peers is known now.
-    try {
-      if (result.ok && this.#isLocating) this.#failed("it has answered without proof that it is a member");
-      else if (result.ok) this.#answered(new ByteReader(result.body));
-      else this.#failed(result.text);
-    } catch (error) {
-      if (error instanceof DecodeError) this.#tell(`the answer cannot be read: ${error.message}`);
-      else {
-        this.stop();
-        this.#done.reject(error);
-      }
+    if (reply.kind === "failure" && reply.code === "Unreachable") this.#failed(reply.text);
+    else if (this.#isLocating) this.#failed("it has answered without proof that it is a member");
+    else if (reply.kind === "failure") this.#refused(reply);
+    else {
+      this.stop();
+      this.#done.resolve(reply.payload);
     }
   }
 
@@ -136,28 +114,18 @@ export class Joining {
     this.#follow(undefined);
   }
 
-  #answered(reader: ByteReader): void {
-    const status = statusOf(reader.u8());
-    if (status === "OK") {
-      decodeAnswerHead(reader);
-      const clusterId = reader.id();
-      const flags = reader.rest();
-      const claimedId = flags.length > 8 ? (new ByteReader(flags, 1).id() as NodeId) : undefined;
-      this.stop();
-      this.#done.resolve({ clusterId, flags, claimedId });
-      return;
-    }
-    const { leader, retryable, text, reason = reasonOfOlderLeader(text) } = decodeRefusal(reader);
-    // A server of 0.5.0 does not know the request for a permit.
-    if (!retryable && !(this.#options.asksPermit === true && status === "NoKeyValue")) {
+  #refused({ code, leader, retryable, text, reason }: Failure): void {
+    // A leader that is too old for the call may be upgraded.
+    if (!retryable && !(this.#call.since !== undefined && code === "NoKeyValue")) {
       const message = `Cannot join the cluster: ${text}`;
-      if (reason === "removed") throw new LostFolder(`${message} (${etcdLines.removed})`);
-      throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", message);
+      this.stop();
+      if (reason === "removed") return this.#done.reject(new LostFolder(`${message} (${etcdLines.removed})`));
+      return this.#done.reject(new KvraftError(code === "ErrLevel" ? "LEVEL" : "IDENTITY", message));
     }
     this.#tell(text, true);
     // After ErrWrongLeader, switch to another server. Any other refusal comes from the leader, so the retry goes to the same
     // server.
-    if (status === "ErrWrongLeader") this.#follow(parseAddress(leader));
+    if (code === "ErrWrongLeader") this.#follow(leader);
   }
 
   /**
@@ -174,8 +142,7 @@ export class Joining {
     const own = this.#options.address;
     const isUseless = (address: Address) =>
       formatAddress(address) === asked ||
-      (this.#options.asksPermit === true &&
-        formatAddress(address) === formatAddress(joinAddressOf(own, own)));
+      (this.#call.id === method.permit && formatAddress(address) === formatAddress(joinAddressOf(own, own)));
     const leader = named !== undefined && !isUseless(named) ? named : undefined;
     const next = leader ?? this.#nextServer();
     if (formatAddress(next) === asked && this.#options.env.net.credentials === undefined) return;
@@ -233,8 +200,7 @@ export class Joining {
   #tell(line: string, isAnswer = false): void {
     const asked = formatAddress(this.#asked);
     if (!this.obstacles.note(asked, line, isAnswer)) return;
-    const aim =
-      this.#options.asksPermit === true ? "for the permit to set the data folder aside," : "to join";
+    const aim = this.#call.id === method.permit ? "for the permit to set the data folder aside," : "to join";
     this.#options.log(`waiting ${aim} through ${asked}: ${line}`);
   }
 }

@@ -1,3 +1,6 @@
+import { adminCalls } from "../../api/admin-calls.ts";
+import type { AdminCall } from "../../api/call.ts";
+import type { Join } from "../../api/calls/members.ts";
 import { formingMessage, type Messages } from "../../api/conditions.ts";
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
 import { setForceSpent } from "../../directory/forced-swap.ts";
@@ -34,7 +37,7 @@ import { Formation, foundingServers } from "./formation.ts";
 import { answerFormed, formatServer, isSeeded, reservedFor } from "./formation-answers.ts";
 import { Majority } from "./formation-majority.ts";
 import type { FormReply, FormRequest } from "./formation-messages.ts";
-import { type Joined, Joining, type JoiningOptions, joinRetryMs } from "./joining.ts";
+import { Joining, type JoiningOptions, joinRetryMs } from "./joining.ts";
 import { Obstacles } from "./obstacles.ts";
 import { Seed } from "./seed.ts";
 
@@ -474,6 +477,7 @@ export class NodeLifecycle {
           : "Cannot join: --join is this server's own address, and the list of servers has no other; name a member",
       );
     this.#ask(
+      adminCalls.join,
       {
         via: () => via,
         nodeId: this.identity.nodeId,
@@ -482,24 +486,23 @@ export class NodeLifecycle {
         rejoin,
         ...(clusterId && { clusterId }),
       },
-      ({ clusterId, flags, claimedId }) => {
+      ({ clusterId, hasPredecessor, claimedId }) => {
         if (isLate && claimedId === undefined)
           throw new LostFolder({
             action: "join",
             problem: `"${config.dataDir}" is a copy from before its node became a member`,
             advice: advice.replaceNode,
           });
-        const identity = folder.joined(clusterId, claimedId);
+        const identity = folder.joined(clusterId, claimedId as NodeId | undefined);
         if (claimedId !== undefined) {
           log("info", `this server has claimed the reserved member ${claimedId} of cluster ${clusterId}`);
           return this.#startNode(identity);
         }
-        const next =
-          flags[0] === 1
-            ? "it replaces its earlier member when it has caught up"
-            : rejoin !== undefined && flags.length === 0
-              ? `the leader is too old to replace its earlier member, so run "kvraft member replace OLD=${identity.nodeId}"`
-              : 'make it a voter with "member add" or "member replace"';
+        const next = hasPredecessor
+          ? "it replaces its earlier member when it has caught up"
+          : rejoin !== undefined && hasPredecessor === undefined
+            ? `the leader is too old to replace its earlier member, so run "kvraft member replace OLD=${identity.nodeId}"`
+            : 'make it a voter with "member add" or "member replace"';
         log(
           rejoin === undefined ? "info" : "warn",
           `this server is a learner of cluster ${clusterId} now; ${next}`,
@@ -540,23 +543,17 @@ export class NodeLifecycle {
       const { nodeId: oldId = noId, clusterId = noId } =
         this.node?.replica.identity ?? this.#oldIdentity ?? {};
       const rejoin = { ...config.rejoin!, oldId, mayBeNew: false };
-      const asked = {
-        via: () => this.#others,
-        nodeId: this.identity.nodeId,
-        rejoin,
-        asksPermit: true,
-        clusterId,
-      };
+      const asked = { via: () => this.#others, nodeId: this.identity.nodeId, rejoin, clusterId };
       const askLater = (): void => {
         this.#timer = env.clock.after(joinRetryMs, () => this.#orFail(ask));
       };
       const ask = (): void => {
         const before = this.node?.replica.members.inForce;
-        this.#ask(asked, ({ clusterId, flags: [wasVoter, allHold] }) => {
+        this.#ask(adminCalls.permit, asked, ({ clusterId, wasVoter, allHold }) => {
           const now = this.node?.replica.members.inForce;
-          if (wasVoter === 1 && mayBeWithdrawn(oldId, before, now)) return askLater();
-          const folder = wasVoter === 1 ? names.setAside : names.setAsideLearner;
-          this.#setAside({ stage: "clearing", why, oldId, clusterId, folder, isSpare: allHold === 1 });
+          if (wasVoter && mayBeWithdrawn(oldId, before, now)) return askLater();
+          const folder = wasVoter ? names.setAside : names.setAsideLearner;
+          this.#setAside({ stage: "clearing", why, oldId, clusterId, folder, isSpare: allHold });
         });
       };
       ask();
@@ -582,12 +579,13 @@ export class NodeLifecycle {
     this.#reopen();
   }
 
-  #ask(
+  #ask<Joined>(
+    call: AdminCall<Join, Joined>,
     asked: Omit<JoiningOptions, "env" | "address" | "level" | "log">,
     answered: (joined: Joined) => void,
   ): void {
     const { env, config, level, log } = this.#options;
-    const joining = new Joining({
+    const joining = new Joining(call, {
       ...asked,
       env,
       address: ownServer(config),

@@ -1,6 +1,6 @@
+import type { Credential, Grant, UsersView } from "../../api/calls/users.ts";
 import type { Login } from "../../kv/users/login.ts";
 import { isPermitted } from "../../kv/users/permissions.ts";
-import type { Credential, Grant, UsersView } from "../../kv/users/user-messages.ts";
 import type { StoredUser } from "../../kv/users/user-rows.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
 import { abridged } from "../../lib/text.ts";

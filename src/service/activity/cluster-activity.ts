@@ -1,3 +1,4 @@
+import { adminCalls } from "../../api/admin-calls.ts";
 import {
   type ClusterLoad,
   type CountedMember,
@@ -6,15 +7,9 @@ import {
   slowRequestsMax,
   withOtherPrefixes,
 } from "../../kv/reports/activity-report.ts";
-import { statusOf } from "../../kv/result-status.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
-import { ByteReader, type ByteWriter } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Replica } from "../../replica/replica.ts";
-import { method } from "../../rpc/method.ts";
-import { decodeAnswerHead, decodeRefusal } from "../../rpc/reply.ts";
-import { encodeRequestHead } from "../../rpc/request.ts";
 import type { ActivityCounter } from "./activity-counter.ts";
 import { operationsIn } from "./heavy-hitters.ts";
 import { addLoad, eachLoadTable, pastLoadOf, trimmedLoad } from "./load-history.ts";
@@ -65,17 +60,9 @@ export class ClusterActivity {
   async #ask(nodeId: NodeId): Promise<MemberLoad | string> {
     const { identity, peers } = this.#replica;
     if (nodeId === identity.nodeId) return this.#own.report();
-    // An older member would close the connection at a new method. It ignores a further byte in a request for its status.
-    const write = (body: ByteWriter): void => {
-      encodeRequestHead(body, answerMsMax);
-      body.u8(1);
-    };
-    const result = await peers.call(nodeId, method.status, write, answerMsMax);
-    if (!result.ok) return `it does not answer: ${result.text}`;
-    const reader = new ByteReader(result.body);
-    if (statusOf(reader.u8()) !== "OK") return decodeRefusal(reader).text;
-    decodeAnswerHead(reader);
-    const { load, role } = JSON.parse(fromUtf8(reader.bytes())) as { load?: MemberLoad; role?: string };
+    const reply = await peers.ask(nodeId, adminCalls.status, true, answerMsMax);
+    if (reply.kind === "failure") return reply.lost ? `it does not answer: ${reply.text}` : reply.text;
+    const { load, role } = JSON.parse(reply.payload) as { load?: MemberLoad; role?: string };
     // The sum throws at a wrong form, here and not among the sound answers.
     if (load !== undefined) return sumOf([withOtherPrefixes(load)]);
     return role === "waiting" ? "it waits to join the cluster" : "it is older than version 0.7.0; upgrade it";

@@ -1,3 +1,4 @@
+import type { Join, JoinAnswer } from "../../api/calls/members.ts";
 import { isServerUrl, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -14,7 +15,6 @@ import {
 } from "../../replica/members/profile.ts";
 import { reservationFor, withClaim } from "../../replica/members/reservation.ts";
 import { membersMax } from "../../replica/replica-limits.ts";
-import type { Join } from "../../rpc/member-messages.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import type { MemberCaller, MemberRefusal } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";
@@ -24,12 +24,6 @@ import type { Successions } from "./successions.ts";
 
 /** A release below this level cannot read a list of members with a name such as 10.0.0.7. */
 const anyNameLevel = 6;
-
-export interface JoinAnswer {
-  /** The id of the member. After a claim, it is not the one of the request. */
-  readonly nodeId: NodeId;
-  readonly hasPredecessor: boolean;
-}
 
 /** Handles join requests. A new server sends one to become a learner; a member sends one to update its address or name. */
 export class Joins {
@@ -55,7 +49,7 @@ export class Joins {
    * already a member, the leader updates its profile. Answers once the list of members is committed.
    */
   join(caller: MemberCaller<JoinAnswer>, request: Join, deadlineMs: number): void {
-    const { members, raft } = this.#context.replica;
+    const { members, raft, identity } = this.#context.replica;
     const profile = profileIn(request);
     const askerId = request.nodeId as NodeId;
     const own = members.inForce.list.find(
@@ -80,7 +74,10 @@ export class Joins {
     if (!isKnown() && !this.#configurations.propose(caller, wanted)) return;
     const settle = () => {
       if (!raft.isSettled || !isKnown()) return false;
-      caller.answered({ nodeId, hasPredecessor: found()!.rejoins !== undefined });
+      const claimedId = nodeId === askerId ? undefined : nodeId;
+      const hasPredecessor =
+        (claimedId ?? request.rejoin) === undefined ? undefined : found()!.rejoins !== undefined;
+      caller.answered({ clusterId: identity.clusterId, hasPredecessor, claimedId });
       return true;
     };
     const lost = () => caller.unknown("This node lost the leadership before the change was complete");

@@ -1,4 +1,4 @@
-import type { ChangeMembers } from "../../rpc/member-messages.ts";
+import type { AdminCall } from "../../api/call.ts";
 import type { RefusalReason } from "../../rpc/reply.ts";
 import type { Caller } from "../caller.ts";
 
@@ -7,10 +7,9 @@ export interface MemberCaller<Answer = void> extends Omit<Caller, "done" | "mayF
   answered(answer: Answer): void;
 }
 
-/** The calls that only the leader answers: this member's own service, or the way to another one's. */
+/** How a member that does not lead passes a call to the leader. */
 export interface MemberLeader {
-  change(caller: MemberCaller, change: ChangeMembers): void;
-  transferLeadership(caller: MemberCaller, to: string): void;
+  askLeader<Request>(caller: MemberCaller, call: AdminCall<Request, void>, request: Request): void;
 }
 
 /** After ErrBusy the caller asks again. The other statuses are final. */

@@ -1,12 +1,12 @@
+import type { ChangeMembers, Join, JoinAnswer, PermitAnswer, Rejoin } from "../../api/calls/members.ts";
 import type { FollowerStatus } from "../../api/status.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { lateVoterProblemOf } from "../../replica/members/late-voters.ts";
-import type { ChangeMembers, Join, Rejoin } from "../../rpc/member-messages.ts";
 import { ownSource } from "../caller.ts";
 import { memberWaitersMax } from "../service-limits.ts";
 import { ConfigurationChanges } from "./configuration-changes.ts";
-import { type JoinAnswer, Joins, problemOfProfile } from "./joins.ts";
+import { Joins, problemOfProfile } from "./joins.ts";
 import { transferLeadership } from "./leadership-transfer.ts";
 import { type MemberCaller, refuseAsBusy, refuseAsFollower } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";
@@ -14,10 +14,10 @@ import { silenceMsOf } from "./member-context.ts";
 import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
 import { PendingRequests } from "./pending-requests.ts";
 import { Reservations } from "./reservations.ts";
-import { type PermitAnswer, Successions } from "./successions.ts";
+import { Successions } from "./successions.ts";
 import { VoterChanges } from "./voter-changes.ts";
 
-/** The members as one node knows them. rpc/member-messages.ts describes the fields. */
+/** The members as one node knows them. api/calls/members.ts describes the fields. */
 export interface MemberReport {
   readonly clusterId: string;
   readonly leader: string;

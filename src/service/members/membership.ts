@@ -1,3 +1,6 @@
+import { adminCalls } from "../../api/admin-calls.ts";
+import type { AdminCall } from "../../api/call.ts";
+import type { ChangeMembers, PeerUrlChange } from "../../api/calls/members.ts";
 import { sleep } from "../../env/tasks/waits.ts";
 import { reservationLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -5,7 +8,6 @@ import { newId } from "../../replica/folder/ids.ts";
 import type { Member } from "../../replica/members/members.ts";
 import { recordsOf } from "../../replica/members/members.ts";
 import { reservationOf } from "../../replica/members/reservation.ts";
-import type { ChangeMembers, PeerUrlChange } from "../../rpc/member-messages.ts";
 import { type AsyncCaller, Attempt } from "../attempts.ts";
 import { ServiceError } from "../service-error.ts";
 import type { MemberCaller, MemberLeader } from "./member-caller.ts";
@@ -92,22 +94,22 @@ export class Membership {
 
   change(caller: AsyncCaller, wanted: Partial<ChangeMembers>): Promise<void> {
     const change = { promote: [], remove: [], replace: [], ...wanted };
-    return this.#repeat(caller, "change-members", { change }, (leader, attempt) =>
-      leader.change(attempt, change),
+    return this.#repeat(caller, adminCalls.changeMembers, change, (attempt) =>
+      this.#service.change(attempt, change),
     );
   }
 
   transferLeadership(caller: AsyncCaller, to: string): Promise<void> {
-    return this.#repeat(caller, "transfer-leader", { to }, (leader, attempt) =>
-      leader.transferLeadership(attempt, to),
+    return this.#repeat(caller, adminCalls.transferLeader, to, (attempt) =>
+      this.#service.transferLeadership(attempt, to),
     );
   }
 
-  async #repeat(
+  async #repeat<Request>(
     caller: AsyncCaller,
-    type: "change-members" | "transfer-leader",
-    details: object,
-    ask: (leader: MemberLeader, attempt: MemberCaller) => void,
+    call: AdminCall<Request, void>,
+    request: Request,
+    askSelf: (attempt: MemberCaller) => void,
   ): Promise<void> {
     const { clock, replica, authorizer } = this.#context;
     const deadlineMs = clock.monotonicMs() + caller.timeoutMs;
@@ -118,12 +120,13 @@ export class Membership {
       const { isReady } = replica.driver;
       // The leader audits a forwarded call when it arrives.
       if (isReady && !isAudited) {
-        const problem = authorizer.refusalOf(caller, { type });
+        const problem = authorizer.refusalOf(caller, { type: call.permission });
         if (problem !== undefined) throw new ServiceError(problem.status, problem.text);
-        authorizer.record(caller, type, details);
+        authorizer.record(caller, call.permission, call.audit!(request)!);
         isAudited = true;
       }
-      ask(isReady ? this.#service : this.#forwarder, attempt);
+      if (isReady) askSelf(attempt);
+      else this.#forwarder.askLeader(attempt, call, request);
       try {
         return await attempt.answer;
       } catch (error) {

@@ -1,3 +1,4 @@
+import type { PeerUrlChange } from "../../api/calls/members.ts";
 import { reservationLevel } from "../../kv/feature-level.ts";
 import { isPeerless } from "../../lib/member-url.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -5,7 +6,6 @@ import { type Member, recordsOf, wasRemoved } from "../../replica/members/member
 import { sharesPeerUrl } from "../../replica/members/profile.ts";
 import { reservationOf, staysLearner, withPeerUrls } from "../../replica/members/reservation.ts";
 import { membersMax } from "../../replica/replica-limits.ts";
-import type { PeerUrlChange } from "../../rpc/member-messages.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import type { MemberCaller, MemberRefusal } from "./member-caller.ts";
 import { type MemberContext, silenceMsOf } from "./member-context.ts";

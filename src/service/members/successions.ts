@@ -1,3 +1,4 @@
+import type { PermitAnswer, Rejoin } from "../../api/calls/members.ts";
 import { permitLevel } from "../../kv/feature-level.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -15,18 +16,11 @@ import {
   withSuccession,
   withSuccessor,
 } from "../../replica/members/succession.ts";
-import type { Rejoin } from "../../rpc/member-messages.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberCaller, type MemberRefusal, refuseAsFollower } from "./member-caller.ts";
 import { type MemberContext, silenceMsOf } from "./member-context.ts";
 import { progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
-
-export interface PermitAnswer {
-  readonly wasVoter: boolean;
-  /** Whether every other voter has the whole log up to the permit. */
-  readonly allHold: boolean;
-}
 
 /** A member that goes on running loses its permit after this many ms, so that another one can have it. */
 const unusedPermitMs = 5_000;
@@ -73,7 +67,9 @@ export class Successions {
     const { members, raft } = this.#context.replica;
     const place = this.#placeOf(nodeId, profile, rejoin);
     if ("status" in place) return caller.refused(place.status, place.text);
-    const grant = (wasVoter: boolean, allHold: boolean): void => caller.answered({ wasVoter, allHold });
+    const { clusterId } = this.#context.replica.identity;
+    const grant = (wasVoter: boolean, allHold: boolean): void =>
+      caller.answered({ clusterId, wasVoter, allHold });
     // A learner has promised nothing.
     if (place.role === "learner" || members.inForce.learners.includes(rejoin.oldId as NodeId))
       return grant(false, true);

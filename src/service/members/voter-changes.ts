@@ -1,8 +1,8 @@
+import type { ChangeMembers } from "../../api/calls/members.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { planChange } from "../../replica/members/change-plan.ts";
 import { afterJoint, type VoterChange, withVoters } from "../../replica/members/membership.ts";
 import { titleOf } from "../../replica/members/profile.ts";
-import type { ChangeMembers } from "../../rpc/member-messages.ts";
 import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberCaller, refuseAsFollower } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";

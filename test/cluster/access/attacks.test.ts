@@ -1,11 +1,12 @@
 /** Goal: requests that no client of kvraft sends neither stop a node nor show forbidden data. */
+
 import { expect, test } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { usersCommand } from "../../../src/kv/command.ts";
 import { rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import { decodePage, decodeRangeRead, type RangeRead } from "../../../src/kv/range-read.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
-import { encodeChangeMembers } from "../../../src/rpc/member-messages.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { isStale } from "../../../src/rpc/request.ts";
 import { prefix, put, UsersStage } from "./users-stage.ts";
@@ -89,7 +90,9 @@ test("a change of the members that still waits is refused when its administrator
   // The leader waits for a sign of life from the learner before it makes the change.
   learner.mute(true);
   const change = { promote: [{ nodeId, address: "" }], remove: [], replace: [] };
-  const promotion = ann.call(method.changeMembers, 5000, (body) => encodeChangeMembers(body, change));
+  const promotion = ann.call(method.changeMembers, 5000, (body) =>
+    adminCalls.changeMembers.request.write(body, change),
+  );
   await world.run(20);
   await stage.change({ type: "delete-user", user: "ann" });
   expect(promotion.status).toBeUndefined();

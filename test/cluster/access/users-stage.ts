@@ -1,4 +1,6 @@
 import { expect } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
+import type { Credential } from "../../../src/api/calls/users.ts";
 import { clientEndsOf, KVClient } from "../../../src/client/kv-client.ts";
 import type { ServerConfig } from "../../../src/config/config.ts";
 import { encodeCommand, usersCommand } from "../../../src/kv/command.ts";
@@ -6,7 +8,6 @@ import { nobody, type SessionStamp } from "../../../src/kv/command-head.ts";
 import { type KeyRange, rangeOfPrefix } from "../../../src/kv/key-range.ts";
 import type { PutOperation, Transaction, TxnOperation } from "../../../src/kv/transaction/transaction.ts";
 import type { Access, UserChange } from "../../../src/kv/users/user-change.ts";
-import { type Credential, decodeGrant, encodeCredential } from "../../../src/kv/users/user-messages.ts";
 import { type Bytes, toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteReader } from "../../../src/lib/codec.ts";
 import { method } from "../../../src/rpc/method.ts";
@@ -103,12 +104,12 @@ export class UsersStage {
   }
 
   login(credential: Credential, client = this.stranger()): RawReply {
-    return client.call(method.login, 5000, (body) => encodeCredential(body, credential));
+    return client.call(method.login, 5000, (body) => adminCalls.login.request.write(body, credential));
   }
 
   async tokenOf(user: string): Promise<Credential & { type: "token" }> {
     const { payload } = await this.answered(this.login(passwordOf(user)));
-    return { type: "token", token: decodeGrant(new ByteReader(payload)).token };
+    return { type: "token", token: adminCalls.login.response.read(new ByteReader(payload)).token };
   }
 
   /** Returns a new connection on which a user has logged in. */

@@ -119,7 +119,7 @@ class Matrix {
     const other = world.machines.find(
       (each) => each.isRunning && each.server !== server && each !== world.leader,
     );
-    const peers = nodes.get(other?.server!.gateway.member)?.replica.peers;
+    const peers = nodes.get(other?.server?.gateway.member)?.replica.peers;
     const { principal, generation } = member?.users.byName.get(forwarded) ?? {};
     const cells: string[] = [];
     for (const [, number, hex, more = 0] of requests) {

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { statusNumber } from "../../../src/kv/result-status.ts";
 import { type Address, formatAddress } from "../../../src/lib/address.ts";
@@ -52,7 +53,7 @@ class World {
 
   join(address: Address, via: () => readonly Address[]): Joining {
     const log = (line: string) => void this.lines.push(line);
-    return new Joining({ env: this, clusterId, nodeId, address, level: 1, via, log });
+    return new Joining(adminCalls.join, { env: this, clusterId, nodeId, address, level: 1, via, log });
   }
 
   async run(ms: number): Promise<void> {

@@ -152,7 +152,7 @@ test("an updated peer URL outlives the member's own setting, and the others look
   start(follower, { peerListen: { host: "sim", port: 9000 } });
   await world.run(3000);
   const answers = await world.wait(leader.server!.gateway.askPeersForStatus());
-  expect(answers.map(({ result }) => result.ok)).toEqual([true, true]);
+  expect(answers.map(({ result }) => result.kind)).toEqual(["answer", "answer"]);
   expect(recordOf(id)?.peerUrls).toEqual(["https://SIM:9000"]);
   expect(follower.lines.join("\n")).toContain("is ignored; at its next start, change membership.peerUrls");
 });

@@ -85,13 +85,10 @@ class Scene {
   });
   readonly requests = new ClientRequests({
     service: this.service,
-    forwarder: this.forwarder,
     replies: this.replies,
     level: 1,
     isReady: () => this.driver.isReady,
-    leaderAddress: () => "",
-    others: () => false,
-    statusJson: () => "{}",
+    others: () => {},
   });
   readonly #end: ClientEnd;
 

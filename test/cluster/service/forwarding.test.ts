@@ -132,7 +132,9 @@ test("a request that cannot be encoded for the leader is answered as not sent, a
   const forwarder = new Forwarder({ leader, request: (_, call) => call.reject(error) });
   const results: CallResult[] = [];
   const relay = () =>
-    forwarder.relay(method.members, new Uint8Array(0), 100, (result) => results.push(result));
+    forwarder.relay(method.members, new Uint8Array(0), { remainingMs: 100 }, (result) =>
+      results.push(result),
+    );
   relay();
   expect(results).toMatchObject([
     { ok: false, wasSent: false, text: expect.stringContaining(error.message) },
@@ -223,5 +225,5 @@ test("a write is unknown if the leader's reply cannot be read", () => {
   };
   const command = commandOf([put("a")]);
   forwarder.propose(caller, command, command);
-  expect(told).toEqual([expect.stringContaining("its reply cannot be read")]);
+  expect(told).toEqual([expect.stringContaining("reply cannot be read")]);
 });

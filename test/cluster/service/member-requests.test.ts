@@ -1,9 +1,10 @@
 /** Goal: a request that comes at an unlucky moment is answered with "try again", not with a final refusal. */
+
 import { expect, test } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { type Members, membersOf } from "../../../src/replica/members/members.ts";
-import { decodeChangeMembers, encodeChangeMembers } from "../../../src/rpc/member-messages.ts";
 import type { MemberCaller } from "../../../src/service/members/member-caller.ts";
 import type { MemberContext } from "../../../src/service/members/member-context.ts";
 import { MemberService } from "../../../src/service/members/member-service.ts";
@@ -71,8 +72,12 @@ test("the number of waiting changes is limited, and so is the number of members 
   expect(statuses.length).toBeGreaterThan(500);
   expect(new Set(statuses)).toEqual(new Set(["ErrBusy"]));
   const body = new ByteWriter();
-  encodeChangeMembers(body, { promote: [], remove: Array(100_000).fill(nodeOf(2)), replace: [] });
-  expect(() => decodeChangeMembers(new ByteReader(body.take()))).toThrow(
+  adminCalls.changeMembers.request.write(body, {
+    promote: [],
+    remove: Array(100_000).fill(nodeOf(2)),
+    replace: [],
+  });
+  expect(() => adminCalls.changeMembers.request.read(new ByteReader(body.take()))).toThrow(
     "the members to change are more than",
   );
 });

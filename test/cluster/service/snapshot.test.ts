@@ -1,17 +1,16 @@
 import { expect, test } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { defaultLimits } from "../../../src/config/config.ts";
 import { statusOf } from "../../../src/kv/result-status.ts";
 import { decodeManifest } from "../../../src/leveldb/manifest.ts";
 import { toHex } from "../../../src/lib/bytes.ts";
-import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { answerSnapshot } from "../../../src/native/snapshot-requests.ts";
+import { ByteReader, type ByteWriter } from "../../../src/lib/codec.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
 import { type Method, method } from "../../../src/rpc/method.ts";
 import { decodeAnswerHead } from "../../../src/rpc/reply.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
-import { decodeSnapshotHead, freshSnapshot } from "../../../src/rpc/snapshot-messages.ts";
 import {
   clientSnapshotsMax,
   finishedSnapshotsMax,
@@ -149,7 +148,9 @@ test("the last piece of a snapshot can be read again, and no earlier piece", asy
     if (status === "OK") decodeAnswerHead(reader);
     return { status, reader };
   };
-  const { token } = decodeSnapshotHead((await ask(method.openSnapshot, (body) => body.u8(0))).reader);
+  const { token } = adminCalls.openSnapshot.response.read(
+    (await ask(method.openSnapshot, (body) => body.u8(0))).reader,
+  );
   const read = async (number: number) => {
     const { status, reader } = await ask(method.readSnapshot, (body) => {
       body.varint(token);
@@ -190,13 +191,11 @@ test("finished backups do not take more and more memory", () => {
     },
     driver: { applied },
   };
-  const replies = {
-    answer: (_: unknown, __: unknown, write: (body: ByteWriter) => void) => {
-      const body = new ByteWriter();
-      write(body);
-      answers.push(body.length);
-    },
-    refuse: () => answers.push(-1),
+  const caller = {
+    source: {},
+    peer: undefined,
+    answered: () => answers.push(1),
+    refused: () => answers.push(-1),
   };
   const snapshots = new Snapshots(
     { monotonicMs: () => 0 } as never,
@@ -204,22 +203,17 @@ test("finished backups do not take more and more memory", () => {
     defaultLimits,
     () => undefined,
   );
-  const ask = (number: Method, ...fields: number[]) => {
-    const body = new ByteWriter();
-    for (const field of fields) body.varint(field);
-    const replyTo = { method: number, requestId: 1, connection: { context: {} } as never };
-    answerSnapshot(snapshots, replies as never, replyTo, new ByteReader(body.take()), 1000);
+  const read = (token: number) => {
+    snapshots.read(caller, token, 0);
     return answers.at(-1)!;
   };
   for (let token = 1; token <= 100; token++) {
-    ask(method.openSnapshot, 0);
-    expect(ask(method.readSnapshot, token, 0)).toBeGreaterThan(0);
+    snapshots.open(caller, false, 1000);
+    expect(read(token)).toBe(1);
   }
   // The reader may have lost the last reply.
-  expect(ask(method.readSnapshot, 100, 0)).toBeGreaterThan(0);
-  const kept = Array.from({ length: 100 }, (_, at) => ask(method.readSnapshot, at + 1, 0)).filter(
-    (length) => length > 0,
-  );
+  expect(read(100)).toBe(1);
+  const kept = Array.from({ length: 100 }, (_, at) => read(at + 1)).filter((answer) => answer > 0);
   expect(kept).toHaveLength(finishedSnapshotsMax);
   expect(closed).toBeGreaterThanOrEqual(100);
 });
@@ -328,9 +322,9 @@ test("50 connections that ask for one piece again and again get no more than the
   const client = world.client(20_000);
   await world.wait(client.put("large", "x".repeat(200_000)));
   const readers = Array.from({ length: 50 }, () => new RawClient(world, world.leader!));
-  const opened = readers[0]!.call(method.openSnapshot, 5000, (body) => body.u8(freshSnapshot));
+  const opened = readers[0]!.call(method.openSnapshot, 5000, (body) => body.u8(1));
   await world.until(() => opened.status !== undefined, "the snapshot is open");
-  const { token } = decodeSnapshotHead(new ByteReader(opened.payload));
+  const { token } = adminCalls.openSnapshot.response.read(new ByteReader(opened.payload));
   const ask = (reader: RawClient) =>
     reader.call(method.readSnapshot, 5000, (body) => {
       body.varint(token);

@@ -2,11 +2,12 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
+import type { Join } from "../../../src/api/calls/members.ts";
 import { TlsFiles } from "../../../src/env/crypto/tls-files.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { Listener } from "../../../src/rpc/listener.ts";
-import { encodeJoin, type Join } from "../../../src/rpc/member-messages.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { until } from "../../e2e/wait.ts";
@@ -85,7 +86,7 @@ test("a join neither renames another member nor takes a name that the certificat
       method.join,
       (body) => {
         encodeRequestHead(body, 20_000);
-        encodeJoin(body, { address: `${host}:1`, level: supportedLevel, ...join });
+        adminCalls.join.request.write(body, { address: `${host}:1`, level: supportedLevel, ...join });
       },
       20_000,
     );

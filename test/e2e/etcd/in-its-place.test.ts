@@ -1,12 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:tls";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { makeAuthority } from "../../../src/env/crypto/authority.ts";
 import { realEnv } from "../../../src/env/real-env.ts";
 import { parseAddress } from "../../../src/lib/address.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
-import { encodeJoin } from "../../../src/rpc/member-messages.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { days, TestCa } from "../../cluster/tls/certificates.ts";
@@ -100,7 +100,7 @@ test("kvraft server runs the printed settings, whose client URL takes no member"
     );
     const write = (body) => {
       encodeRequestHead(body, 20_000);
-      encodeJoin(body, { nodeId, address: freeAddress(), level: 6 });
+      adminCalls.join.request.write(body, { nodeId, address: freeAddress(), level: 6 });
     };
     const result = await end.call(number, write, 20_000).finally(() => end.close());
     return result.ok ? textOf(result.body) : result.text;

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { BunClock } from "../../../src/env/bun-clock.ts";
 import { BunNet } from "../../../src/env/net/bun-net.ts";
 import { Prng } from "../../../src/env/prng.ts";
@@ -8,7 +9,6 @@ import { statusOf } from "../../../src/kv/result-status.ts";
 import type { ByteWriter } from "../../../src/lib/codec.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
-import { encodeJoin } from "../../../src/rpc/member-messages.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { Cluster } from "../cluster.ts";
@@ -95,7 +95,7 @@ test("a server that asks to join with the any-address is refused, and no member 
   for (const address of everywhere) {
     const write = (body: ByteWriter) => {
       encodeRequestHead(body, 2000);
-      encodeJoin(body, { nodeId: strangerId, address });
+      adminCalls.join.request.write(body, { nodeId: strangerId, address });
     };
     const answer = await end.call(method.join, write, 2000);
     expect(answer.ok && statusOf(answer.body[0]!)).toBe("ErrMembers");

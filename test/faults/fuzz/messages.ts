@@ -4,8 +4,10 @@
  * must stay the same when it is encoded and decoded again.
  */
 
-import { replyOf } from "../../../src/client/leader/call-reply.ts";
-import { readUserList } from "../../../src/client/users/user-list.ts";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
+import { replyOf } from "../../../src/api/call-reply.ts";
+import type { ChangeMembers, NamedMember } from "../../../src/api/calls/members.ts";
+import { userListOf } from "../../../src/client/users/user-list.ts";
 import { readNotice } from "../../../src/client/watch/watch-connection.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { checkCommand, decodeCommand, encodeCommand, usersCommand } from "../../../src/kv/command.ts";
@@ -22,20 +24,8 @@ import { decodeLeasePage, leasesRead } from "../../../src/kv/lease/lease-read.ts
 import { writePage } from "../../../src/kv/page-writer.ts";
 import { decodePage, decodeRangeRead, encodeRangeRead } from "../../../src/kv/range-read.ts";
 import { isDecided, statuses, statusOf } from "../../../src/kv/result-status.ts";
-import {
-  decodeStandbyAnswer,
-  decodeStandbyRequest,
-  encodeStandbyAnswer,
-  encodeStandbyRequest,
-} from "../../../src/kv/standby/standby-messages.ts";
 import { emptyState } from "../../../src/kv/state.ts";
 import { decodeUserChange } from "../../../src/kv/users/user-change.ts";
-import {
-  decodeCredential,
-  decodeGrant,
-  encodeCredential,
-  encodeGrant,
-} from "../../../src/kv/users/user-messages.ts";
 import { decodeUserRow, encodeUserRow, keyOfUserRow } from "../../../src/kv/users/user-rows.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord, valueOfRecord } from "../../../src/leveldb/record.ts";
@@ -58,14 +48,6 @@ import {
   encodeHelloReply,
 } from "../../../src/rpc/hello.ts";
 import {
-  type ChangeMembers,
-  decodeChangeMembers,
-  decodeJoin,
-  encodeChangeMembers,
-  encodeJoin,
-  type NamedMember,
-} from "../../../src/rpc/member-messages.ts";
-import {
   type AnswerHead,
   decodeAnswerHead,
   decodeRefusal,
@@ -74,23 +56,11 @@ import {
 } from "../../../src/rpc/reply.ts";
 import { decodeRequestHead, encodeRequestHead } from "../../../src/rpc/request.ts";
 import {
-  decodeSnapshotHead,
-  decodeSnapshotPiece,
-  encodeSnapshotHead,
-  encodeSnapshotPiece,
-} from "../../../src/rpc/snapshot-messages.ts";
-import {
   decodeFormReply,
   decodeFormRequest,
   encodeFormReply,
   encodeFormRequest,
 } from "../../../src/server/start/formation-messages.ts";
-import {
-  decodeFeedAnswer,
-  decodeFeedRequest,
-  encodeFeedAnswer,
-  encodeFeedRequest,
-} from "../../../src/standby/feed-messages.ts";
 import { MapStore } from "../../unit/kv/map-store.ts";
 import { bytesTarget, ensure, ensureEqual, withinMemory } from "./fuzzer.ts";
 import { randomBytes, randomId, randomNumber, randomOrMutated, randomText } from "./mutate.ts";
@@ -315,6 +285,10 @@ function written(name: string, draw, encode, decode): Decoder {
   );
 }
 
+const [describedCodec, recordPageCodec] = ["describe", "page"].map((type) =>
+  adminCalls.standby.response({ type }),
+);
+
 const decoders: readonly Decoder[] = [
   raftMessage,
   pair(
@@ -329,14 +303,14 @@ const decoders: readonly Decoder[] = [
   pair(
     "credential",
     randomCredential,
-    (value) => encoded((writer) => encodeCredential(writer, value)),
-    (bytes) => decodeCredential(new ByteReader(bytes)),
+    (value) => encoded((writer) => adminCalls.login.request.write(writer, value)),
+    (bytes) => adminCalls.login.request.read(new ByteReader(bytes)),
   ),
   pair(
     "grant",
     randomGrant,
-    (value) => encoded((writer) => encodeGrant(writer, value)),
-    (bytes) => decodeGrant(new ByteReader(bytes)),
+    (value) => encoded((writer) => adminCalls.login.response.write(writer, value)),
+    (bytes) => adminCalls.login.response.read(new ByteReader(bytes)),
   ),
   pair(
     "row about users",
@@ -347,15 +321,26 @@ const decoders: readonly Decoder[] = [
   lastIndexes,
   requestHead,
   clientReply,
-  written("request about a standby", randomStandbyRequest, encodeStandbyRequest, decodeStandbyRequest),
-  written("description of a source", randomDescription, encodeStandbyAnswer, (reader) =>
-    decodeStandbyAnswer(reader, "describe"),
+  written(
+    "request about a standby",
+    randomStandbyRequest,
+    adminCalls.standby.request.write,
+    adminCalls.standby.request.read,
   ),
-  written("page of a source", randomRecordPage, encodeStandbyAnswer, (reader) =>
-    decodeStandbyAnswer(reader, "page"),
+  written("description of a source", randomDescription, describedCodec.write, describedCodec.read),
+  written("page of a source", randomRecordPage, recordPageCodec.write, recordPageCodec.read),
+  written(
+    "request for a feed",
+    randomFeedRequest,
+    adminCalls.feed.request.write,
+    adminCalls.feed.request.read,
   ),
-  written("request for a feed", randomFeedRequest, encodeFeedRequest, decodeFeedRequest),
-  written("answer of a feed", randomFeedAnswer, encodeFeedAnswer, (reader) => decodeFeedAnswer(reader, 8)),
+  written(
+    "answer of a feed",
+    randomFeedAnswer,
+    adminCalls.feed.response.write,
+    adminCalls.feed.response.read,
+  ),
   batchPayload,
   storedRecord,
   pair(
@@ -447,7 +432,7 @@ const decoders: readonly Decoder[] = [
       const view = { user: "a", users: [{ name: "a", roles: ["r"] }], roles: [{ name: "r", permissions }] };
       return encoded((writer) => writer.text(JSON.stringify(view, (_, value) => odd(value))));
     },
-    decode: (bytes) => readUserList(new ByteReader(bytes)),
+    decode: (bytes) => userListOf(new ByteReader(bytes).text(bytes.length)),
     again: undefined,
   },
   {
@@ -484,10 +469,11 @@ const decoders: readonly Decoder[] = [
         promote: some(),
         remove: some(),
         replace: Array.from({ length: prng.int(0, 3) }, () => ({ old: named(), new: named() })),
+        peer: undefined,
       };
     },
-    (change) => encoded((writer) => encodeChangeMembers(writer, change)),
-    (bytes) => decodeChangeMembers(new ByteReader(bytes)),
+    (change) => encoded((writer) => adminCalls.changeMembers.request.write(writer, change)),
+    (bytes) => adminCalls.changeMembers.request.read(new ByteReader(bytes)),
   ),
   pair(
     "request to join",
@@ -497,14 +483,14 @@ const decoders: readonly Decoder[] = [
       ...(prng.chance(1, 2) && { level: prng.int(2, 65_535) }),
       ...(prng.chance(1, 2) && { name: "alpha" }),
     }),
-    (join) => encoded((writer) => encodeJoin(writer, join)),
-    (bytes) => decodeJoin(new ByteReader(bytes)),
+    (join) => encoded((writer) => adminCalls.join.request.write(writer, join)),
+    (bytes) => adminCalls.join.request.read(new ByteReader(bytes)),
   ),
   pair(
     "head of a snapshot",
     randomSnapshotHead,
-    (head) => encoded((writer) => encodeSnapshotHead(writer, head)),
-    (bytes) => decodeSnapshotHead(new ByteReader(bytes)),
+    (head) => encoded((writer) => adminCalls.openSnapshot.response.write(writer, head)),
+    (bytes) => adminCalls.openSnapshot.response.read(new ByteReader(bytes)),
   ),
   pair(
     "piece of a snapshot",
@@ -512,8 +498,8 @@ const decoders: readonly Decoder[] = [
       rows: randomBytes(prng, 100),
       end: prng.chance(1, 2) ? { rowCount: randomNumber(prng), crc: prng.u32() } : undefined,
     }),
-    (piece) => encoded((writer) => encodeSnapshotPiece(writer, piece)),
-    (bytes) => decodeSnapshotPiece(new ByteReader(bytes)),
+    (piece) => encoded((writer) => adminCalls.readSnapshot.response.write(writer, piece)),
+    (bytes) => adminCalls.readSnapshot.response.read(new ByteReader(bytes)),
   ),
   pair(
     "chunk of rows",

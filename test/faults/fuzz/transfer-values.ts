@@ -1,8 +1,8 @@
+import type { SnapshotHead } from "../../../src/api/calls/snapshots.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import { type LiveRow, RowChunkWriter } from "../../../src/leveldb/install/row-chunk.ts";
 import { encodeRecord } from "../../../src/leveldb/record.ts";
 import { type Bytes, concatBytes, copyBytes, fromHex, toHex } from "../../../src/lib/bytes.ts";
-import type { SnapshotHead } from "../../../src/rpc/snapshot-messages.ts";
 import { randomBytes, randomNumber } from "./mutate.ts";
 
 export function randomSnapshotHead(prng: Prng): SnapshotHead {
@@ -16,7 +16,7 @@ export function randomSnapshotHead(prng: Prng): SnapshotHead {
     revision,
     bytes: number(),
     level: number(),
-    ...(prng.chance(1, 2) && { historyFloor: Math.min(number(), revision) }),
+    historyFloor: prng.chance(1, 2) ? Math.min(number(), revision) : undefined,
   };
 }
 

@@ -1,6 +1,6 @@
+import type { Credential, Grant } from "../../../src/api/calls/users.ts";
 import type { Prng } from "../../../src/env/prng.ts";
 import type { Permission, UserChange } from "../../../src/kv/users/user-change.ts";
-import type { Credential, Grant } from "../../../src/kv/users/user-messages.ts";
 import type { UserRow } from "../../../src/kv/users/user-rows.ts";
 import { randomBytes, randomId, randomNumber, randomText } from "./mutate.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { memberListOf } from "../../../src/client/cluster/member-list.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
-import { decodeChangeMembers } from "../../../src/rpc/member-messages.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { Call, FakeCluster, type FakeServer, type Request } from "./fake-cluster.ts";
 
@@ -112,7 +112,7 @@ test("a change of the members goes to the leader unchanged, and waits while anot
   const changes: unknown[] = [];
   second.handle = (request) => {
     if (busy-- > 0) return request.refuse("ErrBusy", { leader: second.name });
-    changes.push(decodeChangeMembers(request.arguments!));
+    changes.push(adminCalls.changeMembers.request.read(request.arguments!));
     setImmediate(() => request.ok());
   };
   const call = new Call(

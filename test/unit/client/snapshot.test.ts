@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import type { SnapshotStream } from "../../../src/client/kv-client.ts";
 import { concatBytes, fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { method } from "../../../src/rpc/method.ts";
-import { encodeSnapshotHead, encodeSnapshotPiece } from "../../../src/rpc/snapshot-messages.ts";
 import { FakeCluster, type FakeServer, type Request } from "./fake-cluster.ts";
 
 const pieces = ["one", "two", "three", ""].map(toUtf8);
@@ -35,7 +35,7 @@ function serveSnapshot(
         return request.refuse("ErrWrongLeader", { leader: server.cluster.servers[1]!.name });
       case method.openSnapshot:
         asked.push(`open ${request.arguments!.u8()}`);
-        return request.answer((body) => encodeSnapshotHead(body, head));
+        return request.answer((body) => adminCalls.openSnapshot.response.write(body, head));
       default: {
         const [token, number] = [request.arguments!.varint(), request.arguments!.varint()];
         expect([request.method, token]).toEqual([method.readSnapshot, 7]);
@@ -46,7 +46,10 @@ function serveSnapshot(
         const isLast = number === pieces.length - 1;
         const end = { rowCount: 5, crc: crc ?? crc32(concatBytes(pieces)) };
         request.answer((body) =>
-          encodeSnapshotPiece(body, { rows: pieces[number]!, end: isLast ? end : undefined }),
+          adminCalls.readSnapshot.response.write(body, {
+            rows: pieces[number]!,
+            end: isLast ? end : undefined,
+          }),
         );
       }
     }

@@ -1,12 +1,12 @@
 /** Goal: a change of the members never leads to more or fewer voters than the request says. */
 import { expect, test } from "bun:test";
+import type { ChangeMembers, NamedMember } from "../../../src/api/calls/members.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { planChange } from "../../../src/replica/members/change-plan.ts";
 import type { MemberRole } from "../../../src/replica/members/member-record.ts";
 import { type Member, type Members, membersOf } from "../../../src/replica/members/members.ts";
 import { afterJoint, withVoters } from "../../../src/replica/members/membership.ts";
-import type { ChangeMembers, NamedMember } from "../../../src/rpc/member-messages.ts";
 
 const idOf = (number: number) => `${number}`.padStart(16, "0") as NodeId;
 const addressOf = (number: number) => `sim:${7000 + number}`;

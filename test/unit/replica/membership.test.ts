@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { adminCalls } from "../../../src/api/admin-calls.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import { KVClient } from "../../../src/client/kv-client.ts";
 import { examineDataFolder } from "../../../src/directory/examination.ts";
@@ -9,7 +10,6 @@ import type { ByteWriter } from "../../../src/lib/codec.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
 import { ClientEnd } from "../../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../../src/rpc/hello.ts";
-import { encodeJoin } from "../../../src/rpc/member-messages.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../../src/rpc/request.ts";
 import { helloServersBytesMax } from "../../../src/rpc/wire-limits.ts";
@@ -274,7 +274,7 @@ test("a change that promotes a voter again does the rest of the change", async (
 async function askIn(world: World, end: ClientEnd, nodeId: string, address: string): Promise<string> {
   const write = (body: ByteWriter) => {
     encodeRequestHead(body, 1000);
-    encodeJoin(body, { nodeId, address, level: supportedLevel });
+    adminCalls.join.request.write(body, { nodeId, address, level: supportedLevel });
   };
   const result = await world.wait(end.call(method.join, write, 1000));
   return result.ok ? statusOf(result.body[0]!)! : result.text;

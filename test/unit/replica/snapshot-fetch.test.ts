@@ -1,21 +1,26 @@
 /** Goal: a state that cannot be used is not fetched without end, and ends no process. */
 
 import { expect, test } from "bun:test";
+import { adminCalls, adminCallsById } from "../../../src/api/admin-calls.ts";
+import { askOnce } from "../../../src/api/call.ts";
 import { Prng } from "../../../src/env/prng.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
 import { statusNumber } from "../../../src/kv/result-status.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
-import { answerSnapshot } from "../../../src/native/snapshot-requests.ts";
+import { adminHandlersOf } from "../../../src/native/handlers.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { SnapshotFetch, type SnapshotFetchOptions } from "../../../src/replica/snapshot-fetch.ts";
 import { method } from "../../../src/rpc/method.ts";
 import { encodeAnswerHead, encodeRefusal } from "../../../src/rpc/reply.ts";
 import { decodeRequestHead } from "../../../src/rpc/request.ts";
-import { encodeSnapshotHead, encodeSnapshotPiece } from "../../../src/rpc/snapshot-messages.ts";
 import { Snapshots } from "../../../src/service/snapshots.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
 const [one, two] = ["1".repeat(16), "2".repeat(16)] as [NodeId, NodeId];
+
+function askThrough(call) {
+  return (from, ...asked) => askOnce({ call: (...attempt) => call(from, ...attempt) }, ...asked);
+}
 
 /** Returns a node whose source answers with the bytes that `write` writes. */
 function fetching(write: (number: number, body: ByteWriter) => void) {
@@ -36,12 +41,12 @@ function fetching(write: (number: number, body: ByteWriter) => void) {
       }),
     },
     driver: { applied: { index: 5, term: 1 }, beginInstall: () => true },
-    call: (from: string, number: number) => {
+    ask: askThrough((from: string, number: number) => {
       if (number === method.openSnapshot) asked.push(from);
       const body = new ByteWriter();
       write(number, body);
       return Promise.resolve({ ok: true, body: body.take() });
-    },
+    }),
     log: (line: string) => lines.push(line),
     tooOld: (error: Error) => events.push(error.message),
     installed: () => {},
@@ -78,8 +83,16 @@ test("a newer state with a smaller revision is refused", async () => {
   const { lines, events, offer } = fetching((number, body) => {
     encodeAnswerHead(body, statusNumber("OK"), { term: 1, revision: 40 });
     if (number === method.openSnapshot)
-      encodeSnapshotHead(body, { token: 1, index: 9, term: 1, revision: 40, bytes: 10, level: 1 });
-    else encodeSnapshotPiece(body, { rows: new Uint8Array(0), end: { rowCount: 0, crc: 0 } });
+      adminCalls.openSnapshot.response.write(body, {
+        token: 1,
+        index: 9,
+        term: 1,
+        revision: 40,
+        bytes: 10,
+        level: 1,
+      });
+    else
+      adminCalls.readSnapshot.response.write(body, { rows: new Uint8Array(0), end: { rowCount: 0, crc: 0 } });
   });
   await offer(one, 50);
   expect(events).toEqual(["abandon"]);
@@ -89,7 +102,14 @@ test("a newer state with a smaller revision is refused", async () => {
 test("a state with a higher level than this node supports is not fetched, and the node ends", async () => {
   const { events, offer } = fetching((_, body) => {
     encodeAnswerHead(body, statusNumber("OK"), { term: 1, revision: 60 });
-    encodeSnapshotHead(body, { token: 1, index: 9, term: 1, revision: 60, bytes: 10, level: 2 });
+    adminCalls.openSnapshot.response.write(body, {
+      token: 1,
+      index: 9,
+      term: 1,
+      revision: 60,
+      bytes: 10,
+      level: 2,
+    });
   });
   await offer(one, 50);
   expect(events).toEqual([
@@ -105,8 +125,16 @@ test("a state with a wrong checksum is dropped before anything is replaced", asy
     const { lines, events, offer } = fetching((number, body) => {
       encodeAnswerHead(body, statusNumber("OK"), { term: 1, revision: 60 });
       if (number === method.openSnapshot)
-        encodeSnapshotHead(body, { token: 1, index: 9, term: 1, revision: 60, bytes: 10, level: 1 });
-      else encodeSnapshotPiece(body, { rows: new Uint8Array(0), end: { rowCount: 0, crc } });
+        adminCalls.openSnapshot.response.write(body, {
+          token: 1,
+          index: 9,
+          term: 1,
+          revision: 60,
+          bytes: 10,
+          level: 1,
+        });
+      else
+        adminCalls.readSnapshot.response.write(body, { rows: new Uint8Array(0), end: { rowCount: 0, crc } });
     });
     await offer(one, 50);
     expect(events[0]).toBe(wanted);
@@ -134,11 +162,18 @@ function slowFetching(pieceMs: number, pieceCount: number) {
     encodeAnswerHead(body, statusNumber("OK"), { term: 1, revision: 60 });
     if (number === method.openSnapshot) {
       opened.push({ from, atMs: clock.monotonicMs() });
-      encodeSnapshotHead(body, { token: 1, index: 9, term: 1, revision: 60, bytes: 10, level: 1 });
+      adminCalls.openSnapshot.response.write(body, {
+        token: 1,
+        index: 9,
+        term: 1,
+        revision: 60,
+        bytes: 10,
+        level: 1,
+      });
       return body.take();
     }
     const isLast = request.take().at(-1) === pieceCount - 1;
-    encodeSnapshotPiece(body, {
+    adminCalls.readSnapshot.response.write(body, {
       rows: new Uint8Array(0),
       end: isLast ? { rowCount: 0, crc: 0 } : undefined,
     });
@@ -160,14 +195,16 @@ function slowFetching(pieceMs: number, pieceCount: number) {
       }),
     },
     driver: { applied: { index: 5, term: 1 }, beginInstall: () => true },
-    call: (from: string, number: number, write: (body: ByteWriter) => void, timeoutMs: number) =>
-      new Promise((resolve) => {
-        if (gone.has(from)) return resolve({ ok: false, text: "it cannot be reached" });
-        clock.after(pieceMs, () => {
-          if (!silent.has(from)) resolve({ ok: true, body: answer(from, number, write) });
-        });
-        clock.after(timeoutMs, () => resolve({ ok: false, text: "no answer" }));
-      }),
+    ask: askThrough(
+      (from: string, number: number, write: (body: ByteWriter) => void, timeoutMs: number) =>
+        new Promise((resolve) => {
+          if (gone.has(from)) return resolve({ ok: false, reason: "lost", text: "it cannot be reached" });
+          clock.after(pieceMs, () => {
+            if (!silent.has(from)) resolve({ ok: true, body: answer(from, number, write) });
+          });
+          clock.after(timeoutMs, () => resolve({ ok: false, reason: "lost", text: "no answer" }));
+        }),
+    ),
     log: (line: string) => lines.push(line),
     installed: () => {},
   } as unknown as SnapshotFetchOptions);
@@ -256,19 +293,22 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
       const end = (ok) =>
         void clock.after(delayMs, () => {
           underWay--;
-          resolve({ ok, body: reply.take() });
+          resolve({ ok, body: reply.take(), reason: "lost" });
         });
       if (isLost()) return end(false);
       write(request);
       const reader = new ByteReader(request.take());
       decodeRequestHead(reader);
-      const replies = {
-        answer(_to, status, encode) {
-          encodeAnswerHead(reply, statusNumber(status), { term: 1, revision: 60 });
-          encode(reply);
+      const { name, request: asked, response } = adminCallsById.get(number)!;
+      adminHandlersOf({ snapshots: sender } as never, () => "")[name](asked.read(reader), {
+        peer: two,
+        remainingMs: 1000,
+        answered(answer) {
+          encodeAnswerHead(reply, statusNumber("OK"), { term: 1, revision: 60 });
+          response.write(reply, answer);
           end(!isLost());
         },
-        refuse(_to, status, text) {
+        refused(status, text) {
           encodeRefusal(reply, statusNumber(status), {
             retryable: false,
             wasProposed: false,
@@ -277,14 +317,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
           });
           end(true);
         },
-      };
-      answerSnapshot(
-        sender,
-        replies as never,
-        { method: number, connection: { context: { peer: two } } } as never,
-        reader,
-        1000,
-      );
+      });
     });
   const beginInstall = ({ consumed }) => ({
     add(rows) {
@@ -300,7 +333,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
   new SnapshotFetch({
     scope: new Scope(clock),
     level,
-    call,
+    ask: askThrough(call),
     driver,
     store: { sequence: 50, keepHeads() {}, splitFiles() {}, beginInstall },
     log() {},

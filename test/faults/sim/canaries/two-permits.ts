@@ -13,7 +13,7 @@ export const canary: Canary = {
     },
     {
       file: "src/server/start/node-lifecycle.ts",
-      from: `          if (wasVoter === 1 && mayBeWithdrawn(oldId, before, now)) return askLater();
+      from: `          if (wasVoter && mayBeWithdrawn(oldId, before, now)) return askLater();
 `,
       to: ``,
     },

@@ -1,19 +1,9 @@
-/**
- * The wire format of requests about users. Any node answers them. `head` is the common request header (rpc/request.ts).
- *
- *     Login        := head, credential          answer: name text, token text, lifeMs varint
- *     credential   := password 0, user text, password text | token 1, token text | certificate 2
- *     HashPassword := head, password text       answer: hash text
- *     Users        := head                      answer: text, a `UsersView` as JSON
- *
- * The first byte of a credential is its type: 0 for a password, 1 for a token, 2 for a certificate. Example: the credential
- * of the user "a" with the password "bc" is 00 01 61 02 62 63.
- *
- * Once a login is answered, it applies to all later requests on its connection. A refused login leaves the earlier login of
- * the connection in place.
- */
-import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
-import { type Access, nameBytesMax } from "./user-change.ts";
+/** The calls about logins and users. Any node answers them. */
+
+import { type Access, decodeHash, nameBytesMax } from "../../kv/users/user-change.ts";
+import { method } from "../../rpc/method.ts";
+import { declareCall } from "../call.ts";
+import { codec } from "../codec.ts";
 
 export type Credential =
   | { readonly type: "password"; readonly user: string; readonly password: string }
@@ -66,30 +56,40 @@ export interface UsersView {
 export const passwordBytesMax = 1024;
 /** The maximum length of a login token, in bytes. Current tokens are 64 bytes long. */
 export const tokenBytesMax = 1024;
-const types = ["password", "token", "certificate"] as const;
 
-export function encodeCredential(writer: ByteWriter, credential: Credential): void {
-  writer.u8(types.indexOf(credential.type));
-  if (credential.type === "token") writer.text(credential.token);
-  if (credential.type !== "password") return;
-  writer.text(credential.user);
-  writer.text(credential.password);
-}
+const { text } = codec;
+const [name, password, token] = [text(nameBytesMax), text(passwordBytesMax), text(tokenBytesMax)];
+export const grantCodec = codec.struct<Grant>({ name, token, lifeMs: codec.varint });
+const rules = { route: "local", since: "0.5.0" } as const;
 
-export function decodeCredential(reader: ByteReader): Credential {
-  const type = types[reader.u8()];
-  if (type === undefined) throw new DecodeError("a login has an unknown kind of credential");
-  if (type === "certificate") return { type };
-  if (type === "token") return { type, token: reader.text(tokenBytesMax) };
-  return { type, user: reader.text(nameBytesMax), password: reader.text(passwordBytesMax) };
-}
-
-export function encodeGrant(writer: ByteWriter, { name, token, lifeMs }: Grant): void {
-  writer.text(name);
-  writer.text(token);
-  writer.varint(lifeMs);
-}
-
-export function decodeGrant(reader: ByteReader): Grant {
-  return { name: reader.text(nameBytesMax), token: reader.text(tokenBytesMax), lifeMs: reader.varint() };
-}
+export const userCalls = {
+  /** An answered login applies to all later requests on its connection. A refused one leaves the earlier login in place. */
+  login: declareCall({
+    ...rules,
+    id: method.login,
+    request: codec.union<Credential>("a login has an unknown kind of credential", {
+      password: { user: name, password },
+      token: { token },
+      certificate: {},
+    }),
+    response: grantCodec,
+    permission: "login",
+    unformed: "anonymous",
+  }),
+  hashPassword: declareCall({
+    ...rules,
+    id: method.hashPassword,
+    request: password,
+    response: { write: text().write, read: decodeHash },
+    permission: "hash-password",
+    isCheckedLater: true,
+  }),
+  /** The answer is a `UsersView` as JSON. */
+  users: declareCall({
+    ...rules,
+    id: method.users,
+    request: codec.nothing,
+    response: text(),
+    permission: "users-status",
+  }),
+};

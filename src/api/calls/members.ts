@@ -1,19 +1,9 @@
 /**
- * The requests that list or change the members. Any node answers the request Members. Only the leader answers the
- * others. They have this format (`head` is the request header of request.ts):
+ * The calls that list or change the members. Any node answers Members. Only the leader answers the others.
  *
- *     Members           = head                                       answer: JSON as bytes (see below)
- *     ChangeMembers     = head, promote, remove, replace, [peer]     answer: nothing, after the change is complete
- *     TransferLeader    = head, node id (zeros: any voter)           answer: nothing, after that node leads
- *     Join              = head, node id, address bytes, peer address bytes, level u16, name bytes,
- *                         [etcd URL bytes, [rejoin, [URLs]]]         answer: cluster id, [has predecessor u8, [id]]
- *     Permit            = as Join, with rejoin                       answer: cluster id, was voter u8, all hold u8
- *     rejoin            = old node id (zeros: unknown), rejoins per day varint, may be new u8
- *     URLs              = peer URLs bytes, client URLs bytes         each with spaces between them
- *     peer              = node id, kind u8 (update 0, add a voter 1, add a learner 2), peer URLs bytes
- *     promote, remove   = count varint, member*
- *     replace           = count varint, (old member, new member)*
- *     member            = node id, address bytes
+ *     Join, Permit = node id, address bytes, peer address bytes, level u16, name bytes, [etcd URL bytes, [rejoin, [URLs]]]
+ *     rejoin       = old node id (zeros: unknown), rejoins per day varint, may be new u8
+ *     URLs         = peer URLs bytes, client URLs bytes         each with spaces between them
  *
  * ChangeMembers promotes learners to voters, removes members, and replaces voters with learners, all in one change by joint
  * consensus. Each item must be possible or already done. Otherwise the leader refuses the whole change with ErrMembers:
@@ -37,7 +27,7 @@
  * name. The peer address and the name may be empty. A later build may add fields after these.
  *
  * With `rejoin`, the learner will replace the server's earlier member. Permit asks whether the server may set its damaged
- * data folder aside. `all hold` says that every other voter has the whole log up to the permit.
+ * data folder aside.
  *
  * With 0 rejoins per day, the server does not rejoin, and only `may be new` counts. A new server whose peer URL is reserved
  * claims that member, and the answer ends with the id that it has from then on. `peer` makes such a reservation, or changes
@@ -66,10 +56,12 @@
  * `removed` lists the last few removed nodes, with the addresses that they had.
  */
 
-import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
-import { areClientUrls, arePeerUrls, memberUrlsMax } from "../lib/member-url.ts";
-import { noId } from "./hello.ts";
-import type { RefusalReason } from "./reply.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { areClientUrls, arePeerUrls, memberUrlsMax } from "../../lib/member-url.ts";
+import { noId } from "../../rpc/hello.ts";
+import { method } from "../../rpc/method.ts";
+import { declareCall } from "../call.ts";
+import { type Codec, codec } from "../codec.ts";
 
 /** Identifies a member in a membership change. */
 export interface NamedMember {
@@ -102,7 +94,7 @@ export interface ChangeMembers {
   readonly remove: readonly NamedMember[];
   /** Voters that leave, each with the learner that takes its place. */
   readonly replace: readonly Replacement[];
-  readonly peer?: PeerUrlChange;
+  readonly peer?: PeerUrlChange | undefined;
 }
 
 export interface Join {
@@ -130,32 +122,92 @@ export interface Rejoin {
   readonly mayBeNew: boolean;
 }
 
-export function encodeChangeMembers(body: ByteWriter, change: ChangeMembers): void {
-  body.varint(change.promote.length);
-  for (const member of change.promote) writeMember(body, member);
-  body.varint(change.remove.length);
-  for (const member of change.remove) writeMember(body, member);
-  body.varint(change.replace.length);
-  for (const pair of change.replace) {
-    writeMember(body, pair.old);
-    writeMember(body, pair.new);
-  }
-  if (change.peer === undefined) return;
-  body.id(change.peer.nodeId);
-  body.u8(peerKinds.indexOf(change.peer.kind));
-  body.text(change.peer.peerUrls.join(" "));
+export interface JoinAnswer {
+  readonly clusterId: string;
+  /** Absent unless the server has asked to rejoin, or has claimed a member. A leader before 0.6.0 never tells. */
+  readonly hasPredecessor: boolean | undefined;
+  /** The id of the reserved member that the server has claimed. */
+  readonly claimedId: string | undefined;
 }
 
-export function decodeChangeMembers(reader: ByteReader): ChangeMembers {
-  const change = {
-    promote: readList(reader, readMember),
-    remove: readList(reader, readMember),
-    replace: readList(reader, () => ({ old: readMember(reader), new: readMember(reader) })),
-  };
-  const isEmpty = change.promote.length + change.remove.length + change.replace.length === 0;
-  const peer = isEmpty && reader.remaining > 0 ? readPeerChange(reader) : undefined;
-  reader.end();
-  return { ...change, ...(peer && { peer }) };
+export interface PermitAnswer {
+  readonly clusterId: string;
+  readonly wasVoter: boolean;
+  /** Whether every other voter has the whole log up to the permit. */
+  readonly allHold: boolean;
+}
+
+const addressBytesMax = 512;
+const nameBytesMax = 255;
+/** The maximum length of each list (`promote`, `remove`, `replace`) in a request. No real cluster comes close. */
+const changedMax = 1024;
+
+const { struct, checked, trailing, id, flag } = codec;
+const member = struct<NamedMember>({ nodeId: id, address: codec.text(addressBytesMax) });
+const listOf = <Item>(item: Codec<Item>) => codec.list(item, changedMax, "the members to change");
+const change = struct<ChangeMembers>({
+  promote: listOf(member),
+  remove: listOf(member),
+  replace: listOf(struct({ old: member, new: member })),
+  peer: trailing({ write: writePeerChange, read: readPeerChange }),
+});
+const join: Codec<Join> = { write: writeJoin, read: readJoin };
+const changing = { route: "leader", servers: ["member"], isChange: () => true } as const;
+
+export const memberCalls = {
+  /** A follower could answer, but only the leader knows each member's replication progress. */
+  members: declareCall({
+    id: method.members,
+    request: codec.ignored,
+    response: codec.text(),
+    permission: "members",
+    route: "prefers-leader",
+    servers: ["member"],
+  }),
+  changeMembers: declareCall({
+    ...changing,
+    id: method.changeMembers,
+    request: checked(change, ({ promote, remove, replace, peer }) => {
+      const isAlone = promote.length + remove.length + replace.length === 0;
+      return peer !== undefined && !isAlone && "it changes both peer URLs and members";
+    }),
+    response: codec.nothing,
+    permission: "change-members",
+    audit: (change) => ({ change }),
+  }),
+  /** The request is a node id, or zeros for any voter. The answer comes when that node leads. */
+  transferLeader: declareCall({
+    ...changing,
+    id: method.transferLeader,
+    request: id,
+    response: codec.nothing,
+    permission: "transfer-leader",
+    audit: (to) => ({ to }),
+  }),
+  join: declareCall({
+    ...changing,
+    id: method.join,
+    request: join,
+    response: struct<JoinAnswer>({ clusterId: id, hasPredecessor: trailing(flag), claimedId: trailing(id) }),
+    permission: "join",
+    servers: ["member", "joiner"],
+    audit: (server) => ({ server }),
+  }),
+  permit: declareCall({
+    id: method.permit,
+    request: checked(join, ({ rejoin }) => rejoin === undefined && "it names no data folder"),
+    response: struct<PermitAnswer>({ clusterId: id, wasVoter: flag, allHold: flag }),
+    permission: "join",
+    route: "local",
+    servers: ["joiner"],
+    since: "0.6.0",
+  }),
+};
+
+function writePeerChange(body: ByteWriter, { nodeId, kind, peerUrls }: PeerUrlChange): void {
+  body.id(nodeId);
+  body.u8(peerKinds.indexOf(kind));
+  body.text(peerUrls.join(" "));
 }
 
 function readPeerChange(reader: ByteReader): PeerUrlChange {
@@ -173,7 +225,7 @@ function readUrls(reader: ByteReader, areValid: (urls: string[]) => boolean): st
   return urls;
 }
 
-export function encodeJoin(body: ByteWriter, join: Join): void {
+function writeJoin(body: ByteWriter, join: Join): void {
   body.id(join.nodeId);
   body.text(join.address);
   body.text(join.peerAddress ?? "");
@@ -191,7 +243,7 @@ export function encodeJoin(body: ByteWriter, join: Join): void {
   if (hasUrls) for (const urls of [peerUrls, clientUrls]) body.text(urls.join(" "));
 }
 
-export function decodeJoin(reader: ByteReader): Join {
+function readJoin(reader: ByteReader): Join {
   const [nodeId, address] = [reader.id(), reader.text(addressBytesMax)];
   const [peerAddress, level, name] = [reader.text(addressBytesMax), reader.u16(), reader.text(nameBytesMax)];
   const etcdUrl = reader.remaining > 0 ? reader.text(addressBytesMax) : "";
@@ -200,6 +252,7 @@ export function decodeJoin(reader: ByteReader): Join {
       ? { oldId: reader.id(), perDay: reader.varint(), mayBeNew: reader.u8() !== 0 }
       : undefined;
   const [peerUrls, clientUrls] = [readUrls(reader, arePeerUrls), readUrls(reader, areClientUrls)];
+  reader.rest();
   return {
     nodeId,
     address,
@@ -213,32 +266,3 @@ export function decodeJoin(reader: ByteReader): Join {
     ...(rejoin?.perDay === 0 && !rejoin.mayBeNew && { needsReservation: true }),
   };
 }
-
-/** Releases up to 0.6.0 send no reason with a refusal. Their texts can no longer change, so these stand for the reasons. */
-export function reasonOfOlderLeader(text: string): RefusalReason | undefined {
-  if (text.endsWith("was removed from the cluster; start with an empty folder")) return "removed";
-  if (text.startsWith("Cannot remove all voters")) return "no-voter-left";
-  return text.startsWith("Cannot change the members: only ") ? "no-quorum" : undefined;
-}
-
-function writeMember(body: ByteWriter, { nodeId, address }: NamedMember): void {
-  body.id(nodeId);
-  body.text(address);
-}
-
-function readMember(reader: ByteReader): NamedMember {
-  return { nodeId: reader.id(), address: reader.text(addressBytesMax) };
-}
-
-function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
-  const list: T[] = [];
-  const count = reader.varint();
-  if (count > changedMax) throw new DecodeError(`the members to change are more than ${changedMax}`);
-  while (list.length < count) list.push(read(reader));
-  return list;
-}
-
-const addressBytesMax = 512;
-const nameBytesMax = 255;
-/** The maximum length of each list (`promote`, `remove`, `replace`) in a request. No real cluster comes close. */
-const changedMax = 1024;

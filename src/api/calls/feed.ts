@@ -1,32 +1,34 @@
 /**
- * The method Feed, by which a standby pulls the changes of a source that is kvraft.
+ * The call Feed, by which a standby pulls the changes of a source that is kvraft.
  *
- *     request := token varint, number varint, standby (kv/standby/role-record.ts), lagMs varint, [start]
- *     start   := cluster id, revision varint, position (kv/standby/progress.ts)
  *     answer  := cluster id, level varint, 0, text                  the history contradicts `start`, or has a gap
  *              | cluster id, level varint, 1, batch, wallMs varint
  *     batch   := mark varint, flags u8, heldMs varint, [position], [moment], changes bytes (kv/standby/mirrored-changes.ts)
  *     flags   := 1 it has a position | 2 it has a moment
- *     moment  := record (kv/standby/role-record.ts), compactRevision varint, bridgeMs varint
  *
  * Request 0 opens the feed that the random `token` names. The source *reads* all changes up to its present state, and
  * answers with as many batches as that takes. The last one has the moment. `heldMs` is the time from the arrival of the
  * request to the begin of a read, or 0. `wallMs` is the source's wall time at the answer.
  */
-import type { FeatureLevel } from "../kv/feature-level.ts";
-import { decodePosition, encodePosition, type SourcePosition } from "../kv/standby/progress.ts";
-import {
-  decodeOtherCluster,
-  decodeRoleRecord,
-  encodeOtherCluster,
-  encodeRoleRecord,
-  type RoleRecord,
-  roleTextBytesMax,
-} from "../kv/standby/role-record.ts";
-import type { Bytes } from "../lib/bytes.ts";
-import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
-import type { OtherCluster } from "../lib/standby-status.ts";
-import type { FeedStart } from "./source.ts";
+
+import type { FeatureLevel } from "../../kv/feature-level.ts";
+import { standbyLevel, supportedLevel } from "../../kv/feature-level.ts";
+import { decodePosition, encodePosition, type SourcePosition } from "../../kv/standby/progress.ts";
+import { type RoleRecord, roleTextBytesMax } from "../../kv/standby/role-record.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import type { OtherCluster } from "../../lib/standby-status.ts";
+import { method } from "../../rpc/method.ts";
+import { declareCall } from "../call.ts";
+import { codec } from "../codec.ts";
+import { otherClusterCodec, roleRecordCodec } from "./standby.ts";
+
+/** The feed begins after `revision`. It halts as `diverged` if the source contradicts `position`, or has a gap. */
+export interface FeedStart {
+  readonly clusterId: string;
+  readonly revision: number;
+  readonly position: SourcePosition;
+}
 
 export interface FeedRequest {
   readonly token: number;
@@ -58,32 +60,28 @@ export interface FeedAnswer {
   readonly batch: (SentBatch & { readonly wallMs: number }) | string;
 }
 
-export function encodeFeedRequest(writer: ByteWriter, request: FeedRequest): void {
-  writer.varint(request.token);
-  writer.varint(request.number);
-  encodeOtherCluster(writer, request.standby);
-  writer.varint(request.lagMs);
-  if (request.start === undefined) return;
-  writer.id(request.start.clusterId);
-  writer.varint(request.start.revision);
-  encodePosition(writer, request.start.position);
-}
+const { struct, varint, id } = codec;
+const position = { write: encodePosition, read: decodePosition };
+const sentMoment = struct<SentMoment>({ record: roleRecordCodec, compactRevision: varint, bridgeMs: varint });
 
-/** Throws DecodeError. */
-export function decodeFeedRequest(reader: ByteReader): FeedRequest {
-  return {
-    token: reader.varint(),
-    number: reader.varint(),
-    standby: decodeOtherCluster(reader),
-    lagMs: reader.varint(),
-    start:
-      reader.remaining === 0
-        ? undefined
-        : { clusterId: reader.id(), revision: reader.varint(), position: decodePosition(reader) },
-  };
-}
+export const feedCall = declareCall({
+  id: method.feed,
+  request: struct<FeedRequest>({
+    token: varint,
+    number: varint,
+    standby: otherClusterCodec,
+    lagMs: varint,
+    start: codec.trailing(struct<FeedStart>({ clusterId: id, revision: varint, position })),
+  }),
+  response: { write: writeAnswer, read: readAnswer },
+  permission: "snapshot",
+  route: "local",
+  level: standbyLevel,
+  since: "0.9.0",
+  needsUsers: true,
+});
 
-export function encodeFeedAnswer(writer: ByteWriter, { clusterId, level, batch }: FeedAnswer): void {
+function writeAnswer(writer: ByteWriter, { clusterId, level, batch }: FeedAnswer): void {
   writer.id(clusterId);
   writer.varint(level);
   writer.u8(Number(typeof batch !== "string"));
@@ -93,27 +91,20 @@ export function encodeFeedAnswer(writer: ByteWriter, { clusterId, level, batch }
   writer.u8((position === undefined ? 0 : 1) | (moment === undefined ? 0 : 2));
   writer.varint(batch.heldMs);
   if (position !== undefined) encodePosition(writer, position);
-  if (moment !== undefined) {
-    encodeRoleRecord(writer, moment.record);
-    writer.varint(moment.compactRevision);
-    writer.varint(moment.bridgeMs);
-  }
+  if (moment !== undefined) sentMoment.write(writer, moment);
   writer.bytes(batch.changes);
   writer.varint(batch.wallMs);
 }
 
-/** What follows a level above `levelMax` may have any form, and is not read. Throws DecodeError. */
-export function decodeFeedAnswer(reader: ByteReader, levelMax: FeatureLevel): FeedAnswer {
+/** What follows a level that this build does not support may have any form, and is not read. */
+function readAnswer(reader: ByteReader): FeedAnswer {
   const [clusterId, level] = [reader.id(), reader.varint()];
-  if (level > levelMax) return { clusterId, level, batch: "" };
+  if (level > supportedLevel) return { clusterId, level, batch: "" };
   if (reader.u8() === 0) return { clusterId, level, batch: reader.text(roleTextBytesMax) };
   const [mark, flags, heldMs] = [reader.varint(), reader.u8(), reader.varint()];
   if (flags === 2 || flags > 3) throw new DecodeError(`a batch of changes has the flags ${flags}`);
   const position = flags === 0 ? undefined : decodePosition(reader);
-  const moment =
-    flags === 3
-      ? { record: decodeRoleRecord(reader), compactRevision: reader.varint(), bridgeMs: reader.varint() }
-      : undefined;
+  const moment = flags === 3 ? sentMoment.read(reader) : undefined;
   const [changes, wallMs] = [reader.bytes(), reader.varint()];
   return { clusterId, level, batch: { mark, heldMs, position, moment, changes, wallMs } };
 }

@@ -1,25 +1,26 @@
-import { type DecidedStatus, isDecided, type Status, statusOf } from "../../kv/result-status.ts";
-import { type Address, parseAddress } from "../../lib/address.ts";
-import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
-import { ByteReader, DecodeError } from "../../lib/codec.ts";
-import type { CallResult } from "../../rpc/pending-calls.ts";
-import { printableQuote } from "../../rpc/printable.ts";
-import { type AnswerHead, decodeAnswerHead, decodeRefusal } from "../../rpc/reply.ts";
+import { type DecidedStatus, isDecided, type Status, statusOf } from "../kv/result-status.ts";
+import { type Address, parseAddress } from "../lib/address.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { ByteReader, DecodeError } from "../lib/codec.ts";
+import type { CallFailure, CallResult, FailureReason } from "../rpc/pending-calls.ts";
+import { type AnswerHead, decodeAnswerHead, decodeRefusal, type RefusalReason } from "../rpc/reply.ts";
 
 /** The result of one attempt to send a request: an answer of the servers, or a failure. */
 export type Reply<Payload> =
-  | ({ readonly kind: "answer"; readonly status: "OK"; readonly payload: Payload } & Pick<
-      AnswerHead,
-      "ageMs"
-    >)
+  | AdminReply<Payload>
   | ({
       readonly kind: "answer";
       readonly status: Exclude<DecidedStatus, "OK">;
-      /** Why the servers rejected a change to users or roles. Set only with the status `ErrUsers`. */
-      readonly reason?: string;
-      /** Only with the status `ErrResultGone`: the beginning of the lost payload (kv/branches.ts). May be empty. */
-      readonly branches?: Bytes;
-    } & Pick<AnswerHead, "ageMs" | "revision">)
+      /** The bytes after the head. With `ErrUsers` they say why, and with `ErrResultGone` they are as in kv/branches.ts. */
+      readonly rest: Bytes;
+    } & Pick<AnswerHead, "ageMs" | "revision">);
+
+/** The result of a request whose only answer is OK. */
+export type AdminReply<Payload> =
+  | ({ readonly kind: "answer"; readonly status: "OK"; readonly payload: Payload } & Pick<
+      AnswerHead,
+      "ageMs" | "revision"
+    >)
   | Failure;
 
 export interface Failure {
@@ -32,12 +33,13 @@ export interface Failure {
   readonly leader: Address | undefined;
   /** Whether the attempt got no reply within its time limit. */
   readonly isLate: boolean;
-  /** True when the request was not sent because connecting took too long. Connecting continues in the background. */
-  readonly isDialling?: boolean;
+  /** Why no reply has arrived. Absent if one has, also if it cannot be read. */
+  readonly lost?: FailureReason;
   /** The leader's time, in ms on the cluster's clock for leases and sessions. Undefined if the reply has no time. */
   readonly timeMs?: number;
   /** Only with the code ErrCompacted: the oldest revision that can still be read. */
   readonly oldestRevision?: number;
+  readonly reason?: RefusalReason | undefined;
   readonly text: string;
 }
 
@@ -49,11 +51,7 @@ export function replyOf<Payload>(
   result: CallResult,
   by: { read(payload: ByteReader, head: AnswerHead): Payload },
 ): Reply<Payload> {
-  if (!result.ok) {
-    const isDialling = result.reason === "dialling";
-    const isLate = isDialling || result.reason === "deadline";
-    return { ...unreachable(result.wasSent, result.text, isLate), isDialling };
-  }
+  if (!result.ok) return lostReplyOf(result);
   try {
     const reader = new ByteReader(result.body);
     const status = statusOf(reader.u8());
@@ -61,14 +59,11 @@ export function replyOf<Payload>(
     if (isDecided(status)) {
       const head = decodeAnswerHead(reader);
       const { ageMs, revision } = head;
-      if (status === "ErrUsers")
-        return { kind: "answer", status, revision, reason: printableQuote(fromUtf8(reader.rest())) };
-      if (status === "ErrResultGone") return { kind: "answer", status, revision, branches: reader.rest() };
       return status === "OK"
-        ? { kind: "answer", status, payload: by.read(reader, head), ageMs }
-        : { kind: "answer", status, ageMs, revision };
+        ? { kind: "answer", status, payload: by.read(reader, head), ageMs, revision }
+        : { kind: "answer", status, rest: reader.rest(), ageMs, revision };
     }
-    const { retryable, wasProposed, leader, text, timeMs, oldestRevision } = decodeRefusal(reader);
+    const { retryable, wasProposed, leader, text, timeMs, oldestRevision, reason } = decodeRefusal(reader);
     return {
       kind: "failure",
       code: status,
@@ -77,6 +72,7 @@ export function replyOf<Payload>(
       leader: parseAddress(leader),
       isLate: false,
       text,
+      reason: reason ?? reasonOfOlderLeader(text),
       ...(timeMs === undefined ? {} : { timeMs }),
       ...(oldestRevision === undefined ? {} : { oldestRevision }),
     };
@@ -86,9 +82,34 @@ export function replyOf<Payload>(
   }
 }
 
+export function lostReplyOf({ reason, wasSent, text }: CallFailure): Failure {
+  return { ...unreachable(wasSent, text, reason === "dialling" || reason === "deadline"), lost: reason };
+}
+
+/** Like `replyOf`, for an administrative call. */
+export function adminReplyOf<Payload>(
+  result: CallResult,
+  by: { read(payload: ByteReader): Payload },
+): AdminReply<Payload> {
+  const reply = replyOf(result, by);
+  if (reply.kind === "failure" || reply.status === "OK") return reply;
+  return {
+    ...unreachable(false, `it answered ${reply.status}`, false),
+    code: reply.status,
+    retryable: false,
+  };
+}
+
 /** Whether the request failed authentication or a permission check. Retrying does not help, even on another server. */
 export function isDenial({ code }: Failure): boolean {
   return code === "ErrUnauthenticated" || code === "ErrPermission";
+}
+
+/** Releases up to 0.6.0 send no reason with a refusal. Their texts can no longer change, so these stand for the reasons. */
+function reasonOfOlderLeader(text: string): RefusalReason | undefined {
+  if (text.endsWith("was removed from the cluster; start with an empty folder")) return "removed";
+  if (text.startsWith("Cannot remove all voters")) return "no-voter-left";
+  return text.startsWith("Cannot change the members: only ") ? "no-quorum" : undefined;
 }
 
 function unreachable(mayBeProposed: boolean, text: string, isLate: boolean): Failure {

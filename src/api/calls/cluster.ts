@@ -1,0 +1,90 @@
+/** The calls that ask one server about itself, or about its copy of the data. */
+import {
+  type NamedSize,
+  spaceOf,
+  type UsagePage,
+  type UsagePlace,
+  type UsageRequest,
+  usageDepthMax,
+} from "../../kv/reports/usage-page.ts";
+import { method } from "../../rpc/method.ts";
+import { declareCall } from "../call.ts";
+import { type Codec, codec } from "../codec.ts";
+
+const { struct, checked, trailing, list, varint, bytes, text } = codec;
+
+/** A member asks for the load with a further byte, because a release before 0.7.0 disconnects at a new call. */
+const wantsLoad: Codec<boolean> = {
+  write: (writer, wants) => wants && writer.u8(1),
+  read: (reader) => reader.rest().length > 0,
+};
+/** The answer is the status of the server, as JSON. */
+const answeredWithStatus = {
+  request: codec.ignored,
+  response: text(),
+  route: "local",
+  unformed: "status",
+} as const;
+
+const sizeFields = { name: bytes, keys: varint, liveBytes: varint, historyBytes: varint };
+const sizes = list(struct<NamedSize>(sizeFields));
+// The sums that begin with these numbers must still fit a varint.
+const place = trailing(
+  checked(
+    struct<UsagePlace>({ ...sizeFields, below: varint }),
+    (size) => (size.keys > 1 || spaceOf(size) > 2 ** 50) && "no key has the size of this place",
+  ),
+);
+const depth = checked(
+  varint,
+  (levels) => levels > usageDepthMax && `the depth is ${levels}, and the limit is ${usageDepthMax}`,
+);
+
+export const clusterCalls = {
+  isLeader: declareCall({
+    id: method.isLeader,
+    request: codec.ignored,
+    response: struct({ isLeader: codec.flag, leader: text() }),
+    permission: "is-leader",
+    route: "local",
+    servers: ["member"],
+  }),
+  status: declareCall({
+    ...answeredWithStatus,
+    id: method.status,
+    request: wantsLoad,
+    permission: "status",
+    servers: ["member"],
+  }),
+  formCluster: declareCall({ ...answeredWithStatus, id: method.formCluster, permission: "status" }),
+  scrub: declareCall({ ...answeredWithStatus, id: method.scrub, permission: "scrub" }),
+  /** Asks for the revision that was current so many ms ago. */
+  revisionBefore: declareCall({
+    id: method.revisionBefore,
+    request: varint,
+    response: varint,
+    permission: "revision-before",
+    route: "local",
+    since: "0.6.0",
+  }),
+  /** The answer is a `ClusterLoad` as JSON. */
+  activity: declareCall({
+    id: method.activity,
+    request: codec.nothing,
+    response: text(),
+    permission: "activity",
+    route: "local",
+    since: "0.7.0",
+    needsUsers: true,
+  }),
+  /** Measures the space that keys take. Each page says where the next begins, so a server keeps nothing between them. */
+  usage: declareCall({
+    id: method.usage,
+    request: struct<UsageRequest>({ prefix: bytes, depth, place }),
+    response: struct<UsagePage>({ diskBytes: varint, folders: sizes, largest: sizes, next: place }),
+    permission: "usage",
+    isCheckedLater: true,
+    route: "local",
+    since: "0.7.0",
+  }),
+};

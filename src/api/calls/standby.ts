@@ -1,0 +1,175 @@
+/**
+ * The requests of the call Standby, and their answers. Operators send `plan`, `promote`, `abort`, `detach` and `compare`
+ * to the leader of a standby. Members ask each other `probe` and `start`. A cluster sends the others to any member of the
+ * other one. Version 0.9.0 refuses `summary`, `probe` and `start` with NoKeyValue.
+ */
+import { standbyLevel } from "../../kv/feature-level.ts";
+import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from "../../kv/key-record.ts";
+import {
+  decodeOtherCluster,
+  decodeRoleRecord,
+  encodeOtherCluster,
+  encodeRoleRecord,
+  type RoleRecord,
+} from "../../kv/standby/role-record.ts";
+import { type Bytes, emptyBytes, fromHex, toHex } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import type { ComparedRange, OtherCluster, PromotionPlan } from "../../lib/standby-status.ts";
+import { method } from "../../rpc/method.ts";
+import { declareCall } from "../call.ts";
+import { type Codec, codec } from "../codec.ts";
+
+export type StandbyRequest =
+  | { readonly type: "plan" }
+  | { readonly type: "abort" }
+  | { readonly type: "detach"; readonly isForced: boolean }
+  | { readonly type: "describe" }
+  | { readonly type: "summary" }
+  | { readonly type: "probe" }
+  | { readonly type: "start" }
+  /** It can be repeated. `epoch` is that of the plan. */
+  | { readonly type: "promote"; readonly epoch: number; readonly isForced: boolean }
+  /** The first `compare` has revision 0, and the later ones that of its answer. */
+  | { readonly type: "compare"; readonly revision: number; readonly start: Bytes }
+  | { readonly type: "page"; readonly revision: number; readonly start: Bytes }
+  | {
+      readonly type: "fence";
+      readonly attempt: string;
+      readonly clusterId: string;
+      readonly successor: OtherCluster;
+    }
+  | { readonly type: "lift"; readonly attempt: string };
+
+export interface DescribedCluster {
+  readonly clusterId: string;
+  readonly record: RoleRecord;
+  readonly index: number;
+  readonly wallMs: number;
+}
+
+/** The last write of a cluster. */
+export interface SideSummary {
+  readonly revision: number;
+  /** Absent if the history no longer has it. */
+  readonly wallMs?: number | undefined;
+}
+
+/** What one member finds at `standby.of`. */
+export interface SourceProbe {
+  /** Absent if no cluster answers there. */
+  readonly clusterId?: string;
+  /** Whether a cluster runs there that refuses this member. */
+  readonly isRefused: boolean;
+}
+
+export interface RecordPage {
+  readonly rows: readonly { readonly key: Bytes; readonly record: KeyRecord }[];
+  /** Where the next page begins. Undefined after the last one. */
+  readonly next: Bytes | undefined;
+}
+
+export interface StandbyAnswers {
+  readonly plan: PromotionPlan;
+  readonly promote: PromotionPlan;
+  /** `liftProblem` says why the source may still be fenced. */
+  readonly abort: { readonly wasPromoting: boolean; readonly liftProblem?: string };
+  /** `leases` counts the inherited ones that have begun to run out. Version 0.9.0 does not tell `detached`. */
+  readonly detach: { readonly leases: number; readonly detached?: boolean };
+  readonly compare: ComparedRange;
+  readonly describe: DescribedCluster;
+  readonly fence: DescribedCluster;
+  readonly lift: DescribedCluster;
+  readonly page: RecordPage;
+  readonly summary: SideSummary;
+  readonly probe: SourceProbe;
+  /** See `ClusterStart`. */
+  readonly start: { readonly isStarting: boolean };
+}
+
+export type StandbyAnswer = StandbyAnswers[StandbyRequest["type"]];
+
+const jsonBytesMax = 16 * 1024 * 1024;
+
+function changesRole({ type }: StandbyRequest): boolean {
+  return ["promote", "abort", "detach", "fence", "lift"].includes(type);
+}
+
+const { struct, varint, id, flag, bytes } = codec;
+export const otherClusterCodec: Codec<OtherCluster> = { write: encodeOtherCluster, read: decodeOtherCluster };
+export const roleRecordCodec: Codec<RoleRecord> = { write: encodeRoleRecord, read: decodeRoleRecord };
+
+const request = codec.union<StandbyRequest>("a request about a standby is of an unknown kind", {
+  plan: {},
+  promote: { epoch: varint, isForced: flag },
+  abort: {},
+  detach: { isForced: flag },
+  compare: { revision: varint, start: bytes },
+  describe: {},
+  fence: { attempt: id, clusterId: id, successor: otherClusterCodec },
+  lift: { attempt: id },
+  page: { revision: varint, start: bytes },
+  summary: {},
+  probe: {},
+  start: {},
+});
+
+const described = struct<DescribedCluster>({
+  clusterId: id,
+  record: roleRecordCodec,
+  index: varint,
+  wallMs: varint,
+});
+const page = struct<RecordPage>({
+  rows: codec.list(
+    struct({ key: bytes, record: { write: encodeKeyRecord, read: (reader) => decodeKeyRecord(reader) } }),
+  ),
+  next: {
+    write(writer, key) {
+      writer.u8(Number(key !== undefined));
+      if (key !== undefined) writer.bytes(key);
+    },
+    read: (reader) => (reader.u8() === 0 ? undefined : reader.bytes()),
+  },
+});
+/** Keys are hexadecimal. */
+const json: Codec<StandbyAnswer> = {
+  write: (writer, answer) => writer.text(JSON.stringify(answer, withHexKeys)),
+  read(reader) {
+    try {
+      return JSON.parse(reader.text(jsonBytesMax), (name, value) =>
+        isKeyField(name) ? (fromHex(String(value)) ?? emptyBytes) : value,
+      );
+    } catch (error) {
+      throw error instanceof SyntaxError ? new DecodeError("it is no JSON") : error;
+    }
+  },
+};
+const binary: { readonly [Type in keyof StandbyAnswers]?: Codec<StandbyAnswers[Type]> } = {
+  describe: described,
+  fence: described,
+  lift: described,
+  page,
+};
+
+export const standbyCall = declareCall<StandbyRequest, StandbyAnswer>({
+  id: method.standby,
+  request,
+  response: ({ type }) => binary[type] ?? json,
+  permission: "standby",
+  route: "prefers-leader",
+  servers: ["member"],
+  level: standbyLevel,
+  since: "0.9.0",
+  needsUsers: true,
+  isChange: changesRole,
+  audit: (standby) => (changesRole(standby) ? { standby } : undefined),
+});
+
+/** A Buffer turns itself into JSON before a replacer sees it, so the bytes are taken from their owner. */
+function withHexKeys(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  return isKeyField(name) && value !== undefined ? toHex(this[name] as Bytes) : value;
+}
+
+function isKeyField(name: string): boolean {
+  return name === "key" || name === "next";
+}
