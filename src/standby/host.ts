@@ -9,6 +9,7 @@ import { type RoleRecord, withdrawnMax } from "../kv/standby/role-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
+import { assertRoleChange } from "./role-invariants.ts";
 
 /** The member on which the parts of this room run. Its calls never ask a source, and reject with a `StandbyRefusal`. */
 export interface StandbyHost {
@@ -58,6 +59,7 @@ export async function changeRole(
     if (fields === undefined) return;
     const epoch = before.epoch + Number((fields.role ?? before.role) !== before.role);
     const after = { ...before, epoch, ...fields, version: before.version + 1 };
+    assertRoleChange(before, after, isForced);
     const trouble = after.trouble && {
       ...after.trouble,
       text: startOfText(after.trouble.text, troubleLengthMax),

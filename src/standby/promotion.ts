@@ -1,6 +1,7 @@
 import type { SourceProbe, StandbyAnswers } from "../api/calls/standby.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
+import { assert } from "../lib/assert.ts";
 import type { OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
 import { newId } from "../replica/folder/ids.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
@@ -290,9 +291,10 @@ export class Promotion {
     }
     const { attempt, other } = this.#record;
     if (this.#record.epoch !== epoch) return;
+    assert(attempt !== undefined, "a source is fenced only under a committed attempt");
     try {
       const isWanted = (): boolean => this.#record.epoch === epoch;
-      await this.#parts.source!.fence(attempt!, this.#parts.own(), other!.clusterId, isWanted);
+      await this.#parts.source!.fence(attempt, this.#parts.own(), other!.clusterId, isWanted);
     } catch (error) {
       if (!(error instanceof SourceError)) throw error;
       if (error.trouble.kind === "unreachable") throw stillUnderWay(error.message);

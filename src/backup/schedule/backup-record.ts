@@ -1,4 +1,5 @@
 import { backupRecordLevel } from "../../kv/feature-level.ts";
+import { assert } from "../../lib/assert.ts";
 import { emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { ChangeSource } from "../../replica/history/change-source.ts";
 import type { WriterList } from "../writer.ts";
@@ -96,6 +97,7 @@ export class SharedRecord {
       await this.catchUp();
       const next = isDone ? undefined : change(this.value);
       if (next === undefined) return;
+      assert(next.writerCount >= this.value.writerCount, "the number of a writer is never used again");
       if (!this.isReplicated) {
         this.#local = next;
         return;

@@ -1,6 +1,7 @@
 import type { BlockSpool } from "../../env/storage/block-spool.ts";
 import type { BackupStorage, StoredFile } from "../../env/storage/storage.ts";
 import type { FeedPosition } from "../../kv/history/change-feed.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type BackupName, formatBackupName } from "../backup-name.ts";
 import { encodeIncrement, type IncrementHead, packBlock } from "../chain/increment.ts";
@@ -77,6 +78,7 @@ export class ChainWriter {
   ): Promise<ChainTip> {
     const { storage, spool, wrote, checkRoom } = this.#parts;
     const { full, chain, checksum: previous } = tip;
+    assert(ids.length > 0 && end.revision >= tip.revision, "an increment continues its chain");
     const head = {
       ...end,
       chain,

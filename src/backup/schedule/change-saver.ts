@@ -1,4 +1,5 @@
 import type { ChangeFeed } from "../../kv/history/change-feed.ts";
+import { assert } from "../../lib/assert.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { type BackupName, formatBackupName } from "../backup-name.ts";
 import type { ChainTip, Seal } from "./chain-writer.ts";
@@ -73,6 +74,7 @@ export class ChangeSaver {
 
   /** Call it before the snapshot is taken. */
   prepareNext(): NextChain {
+    assert(this.#next === undefined, "one full backup is made at a time");
     const feed = this.openFeed();
     const next = { chain: this.#newChain(feed), hasBegun: false };
     this.#next = next;
@@ -169,6 +171,7 @@ export class ChangeSaver {
   }
 
   #report({ tip, hasAllBeforeMs }: OpenChain, stored: Waiting | undefined): void {
+    assert(stored === undefined || stored.end.revision <= tip!.revision, "saved means in the storage");
     const atMs = hasAllBeforeMs.get(stored);
     hasAllBeforeMs.delete(stored);
     if (atMs !== undefined && tip !== undefined) this.#parts.saved(tip.revision, atMs);

@@ -1,6 +1,7 @@
 import type { BackupSettings } from "../../config/backup-settings.ts";
 import type { LogLevel } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
+import { assert } from "../../lib/assert.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { ChangeSource } from "../../replica/history/change-source.ts";
 import { type ClusterName, clusterKeyOf, formatBackupName } from "../backup-name.ts";
@@ -123,6 +124,8 @@ export class Custody {
     );
     for (const full of fulls) {
       const name = formatBackupName(full);
+      assert(clusterKeyOf(full) === clusterKeyOf(cluster), "retention stays within this incarnation");
+      assert(name !== current, "retention spares the chain that is being written");
       if (closed?.name.startsWith(chainPrefix(full)))
         throw new KvraftError("CONFIG", {
           action: `tell whose "${closed.name}" is`,

@@ -1,4 +1,5 @@
 import type { BackupStorage, StoredFile } from "../../env/storage/storage.ts";
+import { assert } from "../../lib/assert.ts";
 import {
   type BackupName,
   type ClusterName,
@@ -154,6 +155,8 @@ export class StorageWatch {
     const files = await (await this.#storage()).list(clusterPrefix(cluster));
     const own = chainsOf(files).filter(({ full, name }) => name !== undefined && isOf(cluster, full));
     const { chains, waitMs } = await planRotation(own, rule, this.#heads);
+    const kept = own.filter((chain) => !chains.includes(chain) && !rule.damaged.includes(chain.name!));
+    assert(chains.length === 0 || kept.length >= rule.keep, "retention leaves as many chains as backup.keep");
     const sightings = [
       ...(await this.#sight(chains.flatMap(endsOf), false)),
       ...(await this.#sightNew(

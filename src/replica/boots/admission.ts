@@ -1,3 +1,4 @@
+import { assert } from "../../lib/assert.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 import type { BootList } from "./boot-list.ts";
@@ -469,6 +470,8 @@ export class Admission {
 
   #sync(nodeId: NodeId, applicant: Applicant): void {
     const { memory, isMember } = this.#options;
+    assert(applicant.phase === "folder" && applicant.toProve.size === 0, "a boot is saved after its proof");
+    assert(this.admittedBoot(nodeId) === undefined, "the earlier process has stopped counting");
     applicant.phase = "sync";
     applicant.undo = { savedBefore: memory.of(nodeId)?.boot };
     this.#processesOf(nodeId).releasedBy.clear();
@@ -478,6 +481,7 @@ export class Admission {
   }
 
   #askMembers(nodeId: NodeId, applicant: Applicant): void {
+    assert(applicant.phase === "sync", "the members are asked after the sync");
     applicant.phase = "members";
     applicant.strangersDueMs = this.#answerDueMs;
     for (const other of this.#nodes.keys())
@@ -535,8 +539,16 @@ export class Admission {
       node.lateProofsDueMs = this.#answerDueMs;
   }
 
-  #admit(nodeId: NodeId, { start, life, undo }: Applicant): void {
+  #admit(nodeId: NodeId, { start, life, undo, phase, heldBy }: Applicant): void {
     const node = this.#processesOf(nodeId);
+    // The memory may have dropped a node that is no member.
+    const saved = this.#options.memory.of(nodeId) ?? start;
+    assert(
+      phase === "members" && heldBy === undefined,
+      "a process is admitted after all steps, and not while held",
+    );
+    assert(saved.boot?.id === start.boot.id, "the admitted boot is the saved one");
+    assert(node.admitted === undefined, "one process of a node counts at a time");
     node.admitted = start;
     node.life = life;
     node.undo = undo;

@@ -16,9 +16,11 @@
  *   last batch that was durable when the slot was written. While the node runs, the saved number is at most 0.1 s out of
  *   date. A log that ends before this batch was rolled back, or has lost files. Version 1 had no `logBatch`.
  */
+
 import type { Disk, DiskFile } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import { advice, joined } from "../../lib/advice.ts";
+import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, readU32 } from "../../lib/codec.ts";
@@ -228,7 +230,10 @@ export class BootMemory {
     this.#isWriting = true;
     this.#isIndexNew = false;
     const noted = this.#noted;
-    for (const known of this.#nodes.values()) known.writtenTerm = known.term;
+    for (const known of this.#nodes.values()) {
+      assert(known.term >= known.durableTerm, "a remembered term never falls");
+      known.writtenTerm = known.term;
+    }
     const { bytes, offset } = this.#nextSlot();
     this.#file.writeDurably(offset, bytes, (error) => {
       this.#isWriting = false;
@@ -297,6 +302,7 @@ function encodeSlot({ write, logBatch, nodes }: Slot): Bytes {
     writer.varint(term);
     writer.varint(index);
   }
+  assert(writer.length <= slotBytes, "a slot never reaches into the other one");
   writer.skip(slotBytes - writer.length);
   writer.setU32(4, crc32(writer.viewFrom(8), magic));
   return writer.take();

@@ -6,6 +6,7 @@ import { nobody } from "../../kv/command-head.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { Dialect } from "../../lib/advice.ts";
+import { assert } from "../../lib/assert.ts";
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { type KvraftError, LostFolder } from "../../lib/error.ts";
 import { isQuorum, isRefused, isVoter } from "../../raft/quorum.ts";
@@ -262,7 +263,10 @@ export class MemberBoots {
    */
   maySend(message: RaftMessage, later: (message: RaftMessage) => void): boolean {
     const { memory } = this.#options.folder;
-    if (!isPromise(message) || memory.noteTerm(message.to, message.term)) return true;
+    if (!isPromise(message)) return true;
+    if (message.kind === "request-vote-reply")
+      assert(message.term > this.start.term, "a process gives no vote in the term that it found on its disk");
+    if (memory.noteTerm(message.to, message.term)) return true;
     memory.whenDurable(() => later(message));
     return false;
   }

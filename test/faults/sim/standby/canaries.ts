@@ -27,7 +27,11 @@ export const canaries = {
     noticed: /^only one cluster takes writes/,
   },
   "a second standby's fence replaces the first": {
-    ...edit("standby/source-side", 'if (record.role !== "primary")', "if (false)"),
+    edits: [
+      edit("standby/source-side", 'if (record.role !== "primary")', "if (false)"),
+      // The assertion would notice it before the checkers do.
+      edit("standby/host", "assertRoleChange(before, after, isForced);", ""),
+    ].flatMap(({ edits }) => edits),
     seed: 26,
     noticed: /^only one cluster takes writes|^a promotion loses nothing/,
   },
