@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. Give each cluster its own job, with "kvraft" in its name. See docs/monitoring.md.
+# A threshold that "kvraft health" or "kvraft status" shares is the server's, and its rule reads kvraft_condition.
 # The window of a rate is shorter than its "for". Otherwise one short burst would fire the alert long after its end.
 groups:
   - name: kvraft
@@ -206,7 +207,7 @@ groups:
           description: "Check the time service of the machine."
 
       - alert: KvraftBackupOld
-        expr: max by (job) (kvraft_backup_age_seconds > 2 * kvraft_backup_interval_seconds)
+        expr: max by (job) (kvraft_backup_age_seconds and on (job, instance) kvraft_condition{code="BackupOverdue"} == 1)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -215,7 +216,9 @@ groups:
           runbook: "docs/backup.md#automatic-backups"
 
       - alert: KvraftBackupLagging
-        expr: min by (job) (kvraft_backup_lag_seconds) > 3 * max by (job) (kvraft_backup_continuous_seconds)
+        expr: >-
+          min by (job) (kvraft_backup_lag_seconds)
+          and on (job) min by (job) (kvraft_condition{code="BackupLagging"} and on (job, instance) kvraft_backup_lag_seconds) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -224,7 +227,7 @@ groups:
           runbook: "docs/backup.md#continuous-backups"
 
       - alert: KvraftBackupGap
-        expr: min by (job) (kvraft_backup_gap_age_seconds) < 86400
+        expr: min by (job) (kvraft_backup_gap_age_seconds and on (job, instance) kvraft_condition{code="BackupGap"} == 1)
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -269,7 +272,9 @@ groups:
           runbook: "docs/backup.md#rotation"
 
       - alert: KvraftStandbyLagging
-        expr: min by (job) (kvraft_standby_lag_seconds) > 30
+        expr: >-
+          min by (job) (kvraft_standby_lag_seconds)
+          and on (job) min by (job) (kvraft_condition{code="StandbyLagging"} and on (job, instance) kvraft_standby_lag_seconds) == 1
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -278,7 +283,7 @@ groups:
           runbook: "docs/standby.md#check"
 
       - alert: KvraftStandbyMissing
-        expr: min by (job, standby) (kvraft_standby_seen_lag_seconds) > 30
+        expr: min by (job, standby) (kvraft_standby_seen_lag_seconds) > 10
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -294,6 +299,15 @@ groups:
           summary: "The standby {{ $labels.job }} has stopped following its source."
           description: "kvraft status names the cause and the way out."
           runbook: "docs/standby.md#after-a-halt"
+
+      - alert: KvraftStandbyNeedsAction
+        expr: max by (job, code) (kvraft_condition{code=~"StandbyMisconfigured|StandbyIncomplete|Promoting"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has had the condition {{ $labels.code }} for 15 minutes."
+          description: "kvraft status names the cause and the remedy."
+          runbook: "docs/monitoring.md#conditions"
 
       - alert: KvraftTwoPrimaries
         expr: max by (job) (kvraft_standby_trouble{kind="two primaries"}) == 1

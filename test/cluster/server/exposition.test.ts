@@ -54,7 +54,7 @@ test("every metric in the dashboard, the alert rules and the manual exists, and 
   );
   for (const path of ["ops/monitoring/dashboard.json", "ops/monitoring/alerts.yml", "docs/monitoring.md"]) {
     const named = (await Bun.file(path).text()).match(/\bkvraft_\w+/g)!;
-    expect(named.length).toBeGreaterThan(20);
+    expect(named).toContain("kvraft_has_leader");
     expect(named.filter((name) => !names.has(name))).toEqual([]);
   }
   for (const [, name] of families) {
@@ -70,7 +70,17 @@ test("the dashboard and the alert rules can be read, and each panel and rule is 
   expect(charts.length).toBeGreaterThan(10);
   for (const { title, targets } of charts) expect(targets[0].expr, title).toMatch(/kvraft/);
   const [{ rules }] = parse(await Bun.file("ops/monitoring/alerts.yml").text()).groups;
-  expect(rules).toHaveLength(40);
+  // Users route and silence alerts by their names, so a released name stays.
+  const released = `
+    MemberDown MemberUnreachable InsufficientMembers NoLeader NotReady FrequentLeaderChanges FailedRequests
+    ManyFailedRequests SlowRequests SlowPeer FailedProposals SlowLogSync VerySlowLogSync SlowCommits Stall
+    DiskNearlyFull QuotaNearlyFull QuotaExceeded FastGrowth MuchGarbage FewDescriptors ClockOffset BackupOld
+    BackupLagging BackupGap BackupForked RestoreTestFailed RestoreTestSkipped BackupRotationFails
+    StandbyLagging StandbyMissing StandbyHalted StandbyNeedsAction TwoPrimaries Fenced RevocationListExpires
+    CertificateExpires RejoinWaits Rejoined Damaged NotScrubbed`;
+  expect(rules.map(({ alert }) => alert)).toEqual(
+    expect.arrayContaining(released.match(/\w+/g).map((name) => `Kvraft${name}`)),
+  );
   const text = expect.any(String);
   for (const rule of rules)
     expect(rule).toMatchObject({

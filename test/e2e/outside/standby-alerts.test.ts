@@ -2,6 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isStandbyLagging } from "../../../src/api/conditions.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { installDebianPackages } from "./install.ts";
 
@@ -35,10 +36,18 @@ test("each trouble of a standby fires its own alert, and one late member fires n
   const { root } = await installDebianPackages("prometheus");
   const tests = cases.map(([alert, ...series]) => ({
     interval: "1m",
-    input_series: series.map(([name, value], at) => ({
-      series: `kvraft_standby_${name.replace("{", `{job="kvraft",instance="${at}",`)}`,
-      values: `${value}+0x20`,
-    })),
+    input_series: series.flatMap(([name, value], at) =>
+      [
+        [`standby_${name}`, value],
+        [
+          'condition{code="StandbyLagging"}',
+          Number(name === "lag_seconds{}" && isStandbyLagging(1000 * value)),
+        ],
+      ].map(([each, sample]) => ({
+        series: `kvraft_${each.replace("{", `{job="kvraft",instance="${at}",`)}`,
+        values: `${sample}+0x20`,
+      })),
+    ),
     promql_expr_test: [
       {
         expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
