@@ -14,7 +14,7 @@ export interface MemberHealth {
 export interface ClusterHealth {
   readonly health: "healthy" | "degraded" | "unavailable" | "unreachable";
   readonly leader: NodeStatus | undefined;
-  /** The members that the leader lists, or all given nodes if there is no leader. */
+  /** The members that the leader lists and the servers of other clusters, or all given nodes if there is no leader. */
   readonly members: readonly MemberHealth[];
   /** The conditions of the whole cluster. */
   readonly shared: readonly HealthCondition[];
@@ -55,6 +55,10 @@ export function judgeCluster(nodes: readonly NodeStatus[]): ClusterHealth {
     return judgeMember(node ?? { address, reachable: false }, { leader, shared });
   });
   const voters = members.filter((_, at) => listed[at]!.role !== "learner");
+  // A client belongs to the cluster that answers first, and that may be an emptied member which has formed one of its own.
+  for (const node of nodes)
+    if (node.isForeign && !members.some((member) => member.node === node))
+      members.push(judgeMember(node, { leader, shared }));
   const following = voters.filter(({ node }) => node.term === leader.term && node.leader);
   if (2 * following.length <= voters.length) return { health: "unavailable", leader, shared, members };
   return {

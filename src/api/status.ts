@@ -263,6 +263,8 @@ export interface NodeStatus extends ServerStatus {
   readonly reachable: boolean;
   /** Why the node is not reachable. */
   readonly error?: string;
+  /** Present if the reason is that a server of another cluster answers at the address. */
+  readonly isForeign?: true;
   /** A sentence for each delay that stands out: "the disk needs 400 ms for a sync, the others 2 ms". Absent if none does. */
   readonly findings?: readonly string[];
 }

@@ -187,6 +187,14 @@ export class ClientEnd {
     return this.#lastFailure?.kind === "credentials" ? this.#lastFailure.text : undefined;
   }
 
+  /** Whether the last attempt to connect reached a server of another cluster than the expected one. */
+  get isForeign(): boolean {
+    const { clusterId } = this.#lastFailure?.reply ?? {};
+    return (
+      this.#connection === undefined && clusterId !== undefined && this.#cluster?.admits(clusterId) === false
+    );
+  }
+
   get credentials(): DialCredentials | undefined {
     return this.#env.net.credentials;
   }

@@ -22,8 +22,14 @@ export async function statusOfAll<Request>(
 ): Promise<NodeStatus[]> {
   const { ends } = search;
   const denials: KVError[] = [];
-  const statusOf = async (end: ClientEnd): Promise<NodeStatus> =>
-    statusOfReply(formatAddress(end.address), await askOnce(end, call, request, timeoutMs), denials);
+  const statusOf = async (end: ClientEnd): Promise<NodeStatus> => {
+    const node = statusOfReply(
+      formatAddress(end.address),
+      await askOnce(end, call, request, timeoutMs),
+      denials,
+    );
+    return end.isForeign ? { ...node, isForeign: true } : node;
+  };
   const nodes = await Promise.all(ends.map(statusOf));
   for (const end of ends) search.heard(end);
   const others = search.ends.filter((end) => !ends.includes(end));
