@@ -2,7 +2,7 @@ import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { binary, cleanEnvironment, codeOf } from "./binary.ts";
 import { withFaults } from "./injection/faults.ts";
 import { track } from "./processes.ts";
-import { hangMs, until } from "./wait.ts";
+import { awaitExit, hangMs, until } from "./wait.ts";
 
 /** Runs `kvraft server` with one configuration, at most one process at a time. Its stderr is appended to a log file. */
 export class ServerProcess {
@@ -62,13 +62,14 @@ export class ServerProcess {
       timeoutMs,
       () => this.log,
     );
+    await awaitExit(child);
     return codeOf(child);
   }
 
   async kill9(): Promise<void> {
     if (!this.isRunning) return;
     this.signal("SIGKILL");
-    await this.#child!.exited;
+    await awaitExit(this.#child!);
   }
 
   /** Sends SIGTERM, and returns the exit status. */

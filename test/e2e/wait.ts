@@ -23,3 +23,12 @@ export async function until<Value>(
     await Bun.sleep(20);
   }
 }
+
+/**
+ * Waits for the end of a process, and until the clients of this process have seen its connections close. The kernel has closed
+ * them by then, but a client learns that only over some iterations of the event loop, and would send its next call into one.
+ */
+export async function awaitExit(child: { readonly exited: Promise<number> }): Promise<void> {
+  await child.exited;
+  for (let iteration = 0; iteration < 10; iteration++) await new Promise(setImmediate);
+}

@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node
 import { join } from "node:path";
 import { freePorts } from "../ports.ts";
 import { temporaryFolder, track } from "../processes.ts";
-import { until } from "../wait.ts";
+import { awaitExit, until } from "../wait.ts";
 import { installOnce, runInstaller } from "./install.ts";
 
 const goModule = join(import.meta.dir, "go");
@@ -94,7 +94,7 @@ export function background(command, options = {}) {
   closeSync(log);
   const kill = async (signal = "SIGKILL") => {
     child.kill(signal);
-    await child.exited;
+    await awaitExit(child);
   };
   return {
     child,

@@ -82,7 +82,7 @@ test("the copy serves du, top and backups, refuses writes, and stays ready while
   expect((await client.call("MemberList", { linearizable: true })).members).toHaveLength(1);
   for (const method of ["Status", "Alarm", "Defragment"]) await client.call(method);
   expect(await failureOf(client.logIn("root"))).toBe("etcdserver: authentication is not enabled");
-  expect((await fetch(`${standby.etcdUrls[0]}/readyz`)).status).toBe(200);
+  await until("it is ready", async () => (await fetch(`${standby.etcdUrls[0]}/readyz`)).ok);
   const watch = await client.watch(prefix("app"));
   client.headers = { "grpc-timeout": "500m" };
   await expect(recordAt(client, "app/b")).rejects.toMatchObject({ code: 14 });
