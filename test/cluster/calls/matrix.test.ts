@@ -97,6 +97,8 @@ class Matrix {
   }
 
   async add(state: string, machine: Machine): Promise<void> {
+    // The last state has cost some members their connections.
+    await machine.world.run(1000);
     const columns = [];
     for (const sender of Object.values(senders)) columns.push(await this.#column(machine, sender));
     const row = (name: string, cells: string[]) =>
