@@ -75,5 +75,8 @@ async function readEvents(
     );
     listener.events(messages.filter(({ event, data }) => data && !event).map(({ data }) => JSON.parse(data)));
     position.lastId = messages.findLast(({ id }) => id)?.id ?? position.lastId;
+    const { error } = JSON.parse(messages.find(({ event }) => event === "failure")?.data ?? "{}");
+    // A halted standby would accept a new stream for its history, and end it again.
+    if (error?.code === "ErrStandby") throw new ApiError(421, error.message);
   }
 }

@@ -7,7 +7,7 @@ import type { TransactionCommand } from "../kv/commands/transaction.ts";
 import { overdueLevel, wideLevel } from "../kv/feature-level.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
-import { needsPrimary, roleRefusalOf } from "../kv/standby/refusal.ts";
+import { haltOf, needsPrimary, roleRefusalOf } from "../kv/standby/refusal.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { isReadOnly } from "../kv/transaction/transaction.ts";
 import { resultForRetry } from "../kv/users/apply-check.ts";
@@ -396,8 +396,9 @@ export class RequestProcessor {
   #reachSource(reads: readonly Read[]): void {
     const { machine, driver, reachSource } = this.#options;
     const { trouble } = machine.role;
-    if (trouble !== undefined && trouble.kind !== "unreachable") {
-      const text = `Only stale reads are possible. ${trouble.text}`;
+    const halt = haltOf(machine.role);
+    if (halt !== undefined) {
+      const text = `Only stale reads are possible. ${halt}`;
       for (const read of this.#countAsReady(reads)) this.#refuseRead(read, text, "ErrStandby");
       return;
     }

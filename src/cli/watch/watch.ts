@@ -80,6 +80,7 @@ export const watchCommand: Command = {
     "  0    Ctrl-C or --limit has ended the watch",
     "  3    no server answered at the start, without --wait",
     "  4    the next changes are not kept any more; stderr names the oldest revision for --from",
+    "  4    the cluster is fenced, or is a standby that has halted; stderr names the cause",
     "  126  the command cannot be started; 127 if it was not found",
   ].join("\n"),
   examples: [

@@ -5,7 +5,8 @@ import type { Status } from "../../kv/result-status.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "../call.ts";
-import { errors } from "../errors.ts";
+import { code, errors, ownError } from "../errors.ts";
+import { forwards } from "../forward/forwarded-call.ts";
 import { keyRangeOf, numberOf } from "../kv/translation.ts";
 import type { Message } from "../wire/messages.ts";
 import { EtcdWatch, type WatchResponder } from "./etcd-watch.ts";
@@ -94,6 +95,8 @@ class WatchStream implements StreamReceiver<"WatchRequest">, WatchResponder {
     // The client opens the stream again, perhaps on another member, and resumes its watches.
     if (status === "ErrWrongLeader") return call.fail(errors.stopped);
     if (status === "ErrLevelDB" || status === "ErrFenced") return call.fail(new ServiceError(status, text));
+    // The clients of a standby that forwards also know etcd's members, and go on there.
+    if (status === "ErrStandby" && forwards(call)) return call.fail(ownError(code.unavailable, text));
     const cancelReason = this.#reasonOf(status, text);
     if (watch.hasBegun)
       return call.send({ header: this.#header(), watchId: watch.id, canceled: true, cancelReason });

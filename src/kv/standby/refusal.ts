@@ -22,6 +22,11 @@ export function needsPrimary({ type }: LogCommand, principal: number | undefined
   }
 }
 
+/** Returns the cause if the cluster is a standby that gets no more changes until a person acts. */
+export function haltOf({ role, trouble }: RoleRecord): string | undefined {
+  return role === "following" && trouble?.kind !== "unreachable" ? trouble?.text : undefined;
+}
+
 /** Returns the answer of a cluster that is no primary. */
 export function roleRefusalOf(record: RoleRecord): {
   readonly status: Status;

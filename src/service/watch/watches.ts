@@ -6,7 +6,7 @@ import type { EventKind } from "../../kv/history/event-row.ts";
 import { beginsWithJump } from "../../kv/history/restored-revision.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
 import type { Status } from "../../kv/result-status.ts";
-import { roleRefusalOf } from "../../kv/standby/refusal.ts";
+import { haltOf, roleRefusalOf } from "../../kv/standby/refusal.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { Dialect } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
@@ -314,6 +314,7 @@ export class Watches implements HistoryListener {
   /**
    * Does the periodic work when it is due. Called several times a second.
    *
+   * - Ends the watches of a standby that has halted.
    * - Drops old events from the cache.
    * - Sends the current revision to idle watchers.
    * - Protects revisions from automatic compaction while lagging watchers still need them.
@@ -321,6 +322,9 @@ export class Watches implements HistoryListener {
   tick(): void {
     const { clock, machine, revisionsInUse } = this.#options;
     const { revision, compactRevision } = machine;
+    // A watcher of a halted standby first gets the changes that have arrived.
+    const halt = this.#halt;
+    if (halt !== undefined) this.#each((watcher) => watcher.isIdle && this.#end(watcher, halt));
     const atMs = clock.monotonicMs();
     const isDue = atMs - this.#sweep.atMs >= watchSweepEveryMs;
     if (!isDue && !this.#wasCompacted) return;
@@ -533,6 +537,7 @@ export class Watches implements HistoryListener {
       return { status: "ErrLevel", text };
     }
     if (machine.role.role === "fenced") return roleRefusalOf(machine.role);
+    if (from > machine.revision && this.#halt !== undefined) return this.#halt;
     if (end !== undefined && compareBytes(start, end) >= 0)
       return { status: "NoKeyValue", text: "The range of the watch is empty; wanted a start before its end" };
     // A watch of the single key "a" has the range ["a", "a\0"). So `end` may be one byte longer than the largest key.
@@ -547,6 +552,15 @@ export class Watches implements HistoryListener {
     if (this.#count === watchesMax)
       return { status: "ErrBusy", text: tooManyWatchesText("server", watchesMax) };
     return this.#canServe(selection, from) ? undefined : this.#compacted(from);
+  }
+
+  get #halt(): Ending | undefined {
+    const cause = haltOf(this.#options.machine.role);
+    if (cause === undefined) return undefined;
+    return {
+      status: "ErrStandby",
+      text: `The watch ends, because this standby gets no more changes. ${cause}`,
+    };
   }
 
   /** The events of the oldest revision that can be read are kept, but not the records that they have replaced. */
