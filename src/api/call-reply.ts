@@ -33,6 +33,8 @@ export interface Failure {
   readonly leader: Address | undefined;
   /** Whether the attempt got no reply within its time limit. */
   readonly isLate: boolean;
+  /** True when the request was not sent because connecting took too long. Connecting continues in the background. */
+  readonly isDialling?: boolean;
   /** Why no reply has arrived. Absent if one has, also if it cannot be read. */
   readonly lost?: FailureReason;
   /** The leader's time, in ms on the cluster's clock for leases and sessions. Undefined if the reply has no time. */
@@ -83,7 +85,8 @@ export function replyOf<Payload>(
 }
 
 export function lostReplyOf({ reason, wasSent, text }: CallFailure): Failure {
-  return { ...unreachable(wasSent, text, reason === "dialling" || reason === "deadline"), lost: reason };
+  const isDialling = reason === "dialling";
+  return { ...unreachable(wasSent, text, isDialling || reason === "deadline"), isDialling, lost: reason };
 }
 
 /** Like `replyOf`, for an administrative call. */

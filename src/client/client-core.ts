@@ -22,6 +22,7 @@ import { LeaderCalls } from "./leader/leader-calls.ts";
 import { LeaderSearch } from "./leader/leader-search.ts";
 import { withLockCondition } from "./lock/while-held.ts";
 import { ReadWindow } from "./reads/read-window.ts";
+import { StaleReads } from "./reads/stale-read.ts";
 import { ConnectionLogin } from "./users/connection-login.ts";
 import { Credentials } from "./users/credentials.ts";
 import type { Change, SendChange } from "./writes/change.ts";
@@ -37,6 +38,7 @@ export class ClientCore {
   readonly search: LeaderSearch;
   readonly calls: LeaderCalls;
   readonly reads: ReadWindow;
+  readonly staleReads = new StaleReads(this);
   /** Returns a random string that is unique across all clients. Session names and lease ids are made from it. */
   readonly newName: () => string;
   /**

@@ -17,10 +17,9 @@ import {
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
 import { jsonOf, parseJson } from "./json-values.ts";
-import { KVError } from "./kv-error.ts";
 import { type ChangesOptions, changesOf, type RevisionChanges } from "./reads/changes.ts";
 import {
-  type RangeOptions,
+  type CountOptions,
   RangeReads,
   type ReadOptions,
   type ScanOptions,
@@ -33,7 +32,7 @@ import {
   RecordOfKey,
   type ScannedRecord,
 } from "./reads/scanned-record.ts";
-import { readStale, type Stale, type StaleOptions } from "./reads/stale-read.ts";
+import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import { type BatchChange, CompoundWrites, readRevision, transactionOf } from "./writes/compound-writes.ts";
 import { runWithLifetime } from "./writes/default-lifetime.ts";
 import { readKept, readRecord, readText } from "./writes/kept-value.ts";
@@ -51,7 +50,7 @@ export class KeyClient {
   constructor(core: ClientCore) {
     const { env, send, newName, timeoutMs } = core;
     this.#core = core;
-    this.#ranges = new RangeReads(core.reads, timeoutMs);
+    this.#ranges = new RangeReads(core);
     this.#compound = new CompoundWrites(send);
     const getRecord = (key: Bytes, options: CallOptions) => this.#read(key, withLife, readRecord, options);
     this.#readThenWrite = new ReadThenWrite({ clock: env.clock, send, getRecord, newName, timeoutMs });
@@ -112,6 +111,9 @@ export class KeyClient {
    * leaving the loop early cancels the scan. The timeout applies to each page separately. A loop that goes on for a long
    * time may reject with the code `ErrCompacted`, because the servers keep old revisions only for some time.
    *
+   * With `stale`, the records come from the state of any server, also without a majority, and `Scan.ageMs` says how old
+   * they may be. The loop rejects with `ErrStale` if no server can guarantee `maxAgeMs`.
+   *
    * @example
    * for await (const { keyText, valueText } of client.scan({ prefix: "user/" })) console.log(keyText, valueText);
    */
@@ -121,7 +123,7 @@ export class KeyClient {
   }
 
   /** Counts the keys of a range. A large range takes several requests, each with the full timeout. Rejects as `get` does. */
-  count(options: RangeOptions = {}): Promise<number> {
+  count(options: CountOptions = {}): Promise<number> {
     return (
       (isRange(options) ? refusalOf("count", options, optionsOf.count) : undefined) ??
       this.#ranges.count(options)
@@ -161,20 +163,7 @@ export class KeyClient {
   async getStale(key: GivenBytes, options: StaleOptions = {}): Promise<Stale<FoundRecord>> {
     checkOptions("get", options, optionsOf.getStale);
     const kept = keepBytes("key", key);
-    this.#core.checkOpen("get");
-    const { clock } = this.#core.env;
-    const deadlineMs = clock.monotonicMs() + timeoutOf(options, this.#core.timeoutMs);
-    return abortable(options.signal, "get", (resolve, reject) => {
-      const deadline = { leftMs: () => deadlineMs - clock.monotonicMs() };
-      readStale(
-        this.#core.search.ends,
-        kept,
-        (payload, head) => readFound(payload, head, kept),
-        options,
-        deadline,
-      ).then(resolve, reject);
-      return () => reject(new KVError("not-done", "Aborted", "Cannot get: the call was aborted"));
-    });
+    return this.#core.staleReads.key(kept, (payload, head) => readFound(payload, head, kept), options);
   }
 
   /**

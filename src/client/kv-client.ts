@@ -48,6 +48,7 @@ import { LockQueue, type QueueClient } from "./lock/lock-queue.ts";
 import { SpareKeys } from "./lock/spare-keys.ts";
 import { Namespace } from "./namespace.ts";
 import {
+  type CountOptions,
   type RangeOptions,
   RangeReads,
   type ReadOptions,
@@ -117,6 +118,7 @@ export type {
   Comparison,
   CompleteTransaction,
   ConditionalTransaction,
+  CountOptions,
   ElseResult,
   FollowOptions,
   FollowUpdate,
@@ -218,8 +220,8 @@ function areAddresses(servers: GivenServers | readonly ClientEnd[]): servers is 
  * A client of one cluster. It finds the leader, follows the leadership when it moves, and repeats a request until the
  * request succeeds or its time is up.
  *
- * - A read is linearizable: it sees every write that was acknowledged before the read began. Only `getStale` may miss
- *   the newest writes.
+ * - A read is linearizable: it sees every write that was acknowledged before the read began. Only `getStale` and
+ *   reads with the option `stale` may miss the newest writes.
  * - Retries never duplicate a write: it was applied exactly once if it resolves, and at most once if it rejects. Writes
  *   are applied in the order of the calls.
  * - A call that fails rejects with a KVError. Its `outcome` says whether the call may have changed anything.
@@ -265,7 +267,7 @@ export class KVClient extends KeyClient {
     this.standby = new StandbyControl(core);
     this.#ownLeases = new OwnLeases(core, this.leases);
     this.#watches = new ClientWatches(core);
-    const ranges = new RangeReads(core.reads, core.timeoutMs);
+    const ranges = new RangeReads(core);
     this.#reader = { scan: (given = {}) => ranges.scan(given), watch: (given) => this.#watches.watch(given) };
     this.#members = new MemberCalls(core.calls, core.timeoutMs);
   }
@@ -299,6 +301,7 @@ export class KVClient extends KeyClient {
    * - `ErrBusy`: the client has 20,000 watches already, or the server has 100,000.
    * - `ErrPermission`, `ErrUnauthenticated`: the user may not read the keys any more, or cannot log in any more.
    * - `ErrFenced`: a standby has taken the place of this cluster. Go on there, with `from`.
+   * - `ErrStandby`: the cluster is a standby that has halted, so no more changes come. The message has the cause.
    * - `Deadline`: the watch did not start within its time limit.
    * - `Unreachable`: all known servers belong to another cluster now.
    * - `Aborted`, `Closed`: the signal was aborted, or the client was closed.

@@ -9,7 +9,7 @@ import type { LeaseOptions } from "./lease/leases.ts";
 import type { LockOptions } from "./lock/acquisition.ts";
 import type { Leadership, Lock } from "./lock/lock.ts";
 import { type ChangesOptions, changedKey, type RevisionChanges } from "./reads/changes.ts";
-import type { RangeOptions, ReadOptions, ScanOptions, VersionsOptions } from "./reads/range-reads.ts";
+import type { CountOptions, ReadOptions, ScanOptions, VersionsOptions } from "./reads/range-reads.ts";
 import { Scan } from "./reads/scan.ts";
 import {
   type FoundRecord,
@@ -65,7 +65,7 @@ export class Namespace implements Omit<KeyClient, "compact" | "revisionBefore"> 
     return this.#client.getJson<Value>(this.#key(key), options);
   }
 
-  async count(options: RangeOptions = {}): Promise<number> {
+  async count(options: CountOptions = {}): Promise<number> {
     return this.#client.count(this.#range(options));
   }
 

@@ -93,8 +93,9 @@ export class HttpServer {
     const release = guard.reserve(counts, body.length);
     const metered = meteredOf({ host, given, body, exchange }, route, login);
     if (route.isCoordination) host.services.counter?.called(metered, metered.isWrite, lockKeysOf(given));
-    const ageMs = given.stale ? host.services.ageMs : undefined;
-    const age = ageMs === undefined ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
+    // At a standby, the age includes its lag.
+    const ageMs = given.stale ? host.services.member?.standby.ageMs : undefined;
+    const age = typeof ageMs !== "number" ? undefined : { "Kvraft-Age-Ms": `${Math.ceil(ageMs)}` };
     let client: KVClient | undefined;
     let refusal: Status | undefined;
     try {

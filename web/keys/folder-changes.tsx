@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { type Query, read, request, unreadable } from "../api.ts";
+import { type Query, request, unreadable } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import { Button, Dialog, Form } from "../parts/controls.tsx";
 import { emptyKey, Problem, Table } from "../parts/layout.tsx";
@@ -8,6 +8,7 @@ import { count, keysText } from "../quantities.ts";
 import { changesIn, EffectTable, type Rollback } from "./folder-rollback.tsx";
 import { type Change, timeOf } from "./key-history.tsx";
 import { queryOf } from "./listing.ts";
+import { readKeys } from "./local-copy.tsx";
 
 interface Changes extends Omit<Change, "type"> {
   readonly counts: Record<keyof typeof verbs, number>;
@@ -53,7 +54,7 @@ function ChangeList({
   const [newest, setNewest] = useState<number>();
   const query = { ...queryOf(prefix), limit: revisionsPerPage, revision: newest };
   const { data, error } = useLoad(
-    () => read<{ changes: Changes[]; more: boolean }>("changes", query),
+    () => readKeys<{ changes: Changes[]; more: boolean }>("changes", query),
     [newest],
   );
   return (

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { hasStatus, hexKey, read, request } from "../api.ts";
+import { hasStatus, hexKey, request } from "../api.ts";
 import { keyIn, previewOf } from "../byte-text.ts";
 import { Button, ChangeButton, useAction } from "../parts/controls.tsx";
 import { download } from "../parts/download.ts";
@@ -10,6 +10,7 @@ import { lastFolderOf } from "../separators.ts";
 import { ChangesButton } from "./folder-changes.tsx";
 import { RollbackButton } from "./folder-rollback.tsx";
 import { type Listing, pagesOf, queryOf, rowsMax } from "./listing.ts";
+import { readKeys } from "./local-copy.tsx";
 
 const keysPerPage = 50;
 
@@ -23,14 +24,17 @@ async function exportKeys(prefix: string): Promise<void> {
 }
 
 const countOf = async (prefix: string) =>
-  (await read<{ count: number }>("kv", { ...queryOf(prefix), count: 1 })).count;
+  (await readKeys<{ count: number }>("kv", { ...queryOf(prefix), count: 1 })).count;
 
 /** Shows all keys that start with `prefix`, also those of deeper folders. */
 export function FolderDetails({ prefix, linkOf }: { prefix: string; linkOf: (key: string) => string }) {
   /** The last key of each earlier page. */
   const [passed, setPassed] = useState<readonly string[]>([]);
   const after = passed.length === 0 ? undefined : hexKey(passed.at(-1)!);
-  const page = useLoad(() => read<Listing>("kv", { ...queryOf(prefix), after, limit: keysPerPage }), [after]);
+  const page = useLoad(
+    () => readKeys<Listing>("kv", { ...queryOf(prefix), after, limit: keysPerPage }),
+    [after],
+  );
   // A count reads the whole range, which is too much for each letter of a search.
   const isFolder = prefix !== "" && lastFolderOf(prefix) === prefix;
   const total = useLoad(async () => (isFolder ? countOf(prefix) : undefined), []);

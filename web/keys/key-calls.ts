@@ -1,7 +1,9 @@
 /** Reads and changes one key. Each change names the version that the user has seen, so it never overwrites an unseen one. */
+
 import { ApiError, hasStatus, hexKey, type Query, request, unreadable } from "../api.ts";
 import type { Bytes } from "../byte-text.ts";
 import { msUntil, readStatus } from "../cluster/clock.ts";
+import { requestKeys } from "./local-copy.tsx";
 
 export interface Version {
   readonly value: Bytes;
@@ -15,7 +17,7 @@ export interface Version {
 /** Returns null when the key does not exist. */
 export async function getKey(key: string, revision?: number): Promise<Version | null> {
   try {
-    const response = await request("GET", `kv/${hexKey(key)}`, { query: { encoding: "hex", revision } });
+    const response = await requestKeys(`kv/${hexKey(key)}`, { encoding: "hex", revision });
     const header = (name: string) => response.headers.get(`Kvraft-${name}`) ?? undefined;
     return {
       value: new Uint8Array(await response.arrayBuffer().catch(unreadable)),

@@ -1,11 +1,12 @@
 import { useState } from "preact/hooks";
-import { hasStatus, hexKey, read } from "../api.ts";
+import { hasStatus, hexKey } from "../api.ts";
 import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
 import { Button, Dialog, useAction } from "../parts/controls.tsx";
 import { Badge, Card, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
 import { changedLines } from "./changed-lines.ts";
 import { getKey, keptTtl, putKey, type Version } from "./key-calls.ts";
+import { readKeys } from "./local-copy.tsx";
 import { ValueView } from "./value-view.tsx";
 
 export interface Change {
@@ -19,7 +20,7 @@ export interface Change {
 const versionsPerPage = 10;
 
 export function historyOf(key: string, limit: number, revision?: number) {
-  return read<{ versions: Change[]; more: boolean }>(`history/${hexKey(key)}`, {
+  return readKeys<{ versions: Change[]; more: boolean }>(`history/${hexKey(key)}`, {
     encoding: "hex",
     limit,
     revision,

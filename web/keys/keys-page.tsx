@@ -8,6 +8,7 @@ import { KeyDetails } from "./key-details.tsx";
 import { KeyEditor } from "./key-editor.tsx";
 import { KeyMatches } from "./key-matches.tsx";
 import { KeyTree, moveInTree } from "./key-tree.tsx";
+import { LocalCopyNote } from "./local-copy.tsx";
 
 export function KeysPage({ query }: { query: URLSearchParams }) {
   const prefix = query.get("prefix") ?? "";
@@ -32,6 +33,7 @@ export function KeysPage({ query }: { query: URLSearchParams }) {
           New key
         </Button>
       </PageHead>
+      <LocalCopyNote />
       <div class="browser">
         <section class="card tree" aria-label="Tree of keys" onKeyDown={moveInTree}>
           <PrefixSearch

@@ -1,5 +1,7 @@
 /** Reads lists of keys. All pages of one list show the same revision. */
-import { hexKey, type Query, read } from "../api.ts";
+
+import { hexKey, type Query } from "../api.ts";
+import { readKeys } from "./local-copy.tsx";
 
 export interface Listing {
   readonly revision: number;
@@ -15,8 +17,10 @@ export const rowsMax = 10_000;
 export const queryOf = (prefix: string): Query => ({ encoding: "hex", prefix: hexKey(prefix) });
 
 export async function* pagesOf(query: Query): AsyncGenerator<Listing, undefined> {
-  for (let page = await read<Listing>("kv", query); ; page = await read<Listing>(`kv${page.nextQuery}`)) {
+  for (let next = query; ; ) {
+    const page = await readKeys<Listing>("kv", next);
     yield page;
     if (page.nextQuery === undefined) return;
+    next = Object.fromEntries(new URLSearchParams(page.nextQuery));
   }
 }

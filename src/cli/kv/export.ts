@@ -11,7 +11,6 @@ import { NewFile } from "../output/new-file.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { pointFlag } from "../snapshot/point-flag.ts";
-import { withClient } from "../with-client.ts";
 import { checkDocument, type DocumentLayout, writeDocument } from "./export-document.ts";
 import { type ExportFormat, exportFormats } from "./export-formats.ts";
 import { nestedFormats } from "./nested-formats.ts";
@@ -24,6 +23,7 @@ import {
   revisionFlag,
 } from "./range-flags.ts";
 import { printRecord } from "./record-lines.ts";
+import { staleDetails, staleFlag, withRange } from "./stale-flag.ts";
 
 export const exportCommand: Command = {
   name: "export",
@@ -35,6 +35,7 @@ export const exportCommand: Command = {
   flags: [
     ...rangeFlags,
     revisionFlag,
+    staleFlag,
     {
       name: "format",
       value: "NAME",
@@ -60,6 +61,8 @@ export const exportCommand: Command = {
     "python-dotenv. If the format cannot hold a key or its value, the command names the key, writes nothing, and ends with",
     "status 2.",
     "",
+    ...staleDetails,
+    "",
     "With --backup, the keys come from a backup, and no server is needed. --to chooses a moment of a continuous one.",
     "",
     "An existing file is not overwritten, and the new file gets its name when it is complete. Ctrl-C leaves no file. An",
@@ -68,6 +71,7 @@ export const exportCommand: Command = {
   examples: [
     "kvraft export all.jsonl",
     "kvraft export --prefix user/ users.jsonl",
+    "kvraft export --stale rescued.jsonl",
     "kvraft export | gzip > all.jsonl.gz",
     "kvraft export --prefix app/ --strip-prefix --format env app.env",
     "kvraft export --prefix app/ --strip-prefix --format dotenv --env-names --fail-if-empty .env",
@@ -82,6 +86,8 @@ export const exportCommand: Command = {
     const backup = wantedBackupOf(context, call, exportCommand);
     if (call.flags.has(backup === undefined ? "to" : "revision"))
       throw usageError("--to is for --backup, and --revision for the servers", exportCommand);
+    if (backup !== undefined && call.flags.has("stale"))
+      throw usageError("--stale is for the servers; leave it out with --backup", exportCommand);
     const layout = layoutOf(context, call);
     const exportAll = async (records: Records, file: NewFile | undefined): Promise<number> => {
       const run = () => write(context, call, records, layout, file ?? context.stdout);
@@ -109,7 +115,7 @@ export const exportCommand: Command = {
       return exportAll(records, file).finally(() => file?.close());
     };
     return backup === undefined
-      ? withClient(context, call.settings, (client) => use(client.scan(options)))
+      ? withRange(context, call, exportCommand, options, (client, wanted) => use(client.scan(wanted)))
       : withBackupKeys(context, backup, range, (_, records) => use(records));
   },
 };

@@ -1,17 +1,24 @@
-import { KVError } from "../../client/kv-error.ts";
-import { parseDuration } from "../../config/units.ts";
+import type { StaleOptions } from "../../client/kv-client.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { LineWriter, writeLines } from "../output/line-writer.ts";
-import { keyNotFound, tellError } from "../output/messages.ts";
+import { keyNotFound } from "../output/messages.ts";
 import { decodeArgument, encodeOutput, jsonLine } from "../output/output.ts";
 import { quoteWord, showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
 import { decodedTextOf, decodedTreeOf } from "./decoded-value.ts";
 import { bytesFlag, numberFlag, prefixFlag, revisionFlag } from "./range-flags.ts";
 import { printRecord, recordFields, writeField } from "./record-lines.ts";
+import {
+  describeAge,
+  staleDetails,
+  staleFlag,
+  staleOptionsOf,
+  statusIfTooOld,
+  withRange,
+} from "./stale-flag.ts";
 
 export const getCommand: Command = {
   name: "get",
@@ -26,7 +33,7 @@ export const getCommand: Command = {
     { name: "raw", summary: "print only the bytes: no newline, and no escapes at a terminal" },
     { ...prefixFlag, summary: "print the values of all keys that begin with P" },
     revisionFlag,
-    { name: "stale", optionalValue: "AGE", summary: "read from any server, also without a majority" },
+    staleFlag,
     { name: "decode", summary: "show a value of Kubernetes as text" },
     { name: "show-secrets", summary: "with --decode, also show the data of a Secret" },
   ],
@@ -41,9 +48,8 @@ export const getCommand: Command = {
     "  created, modified  the revisions of the first and the last version of the value",
     "  count              the number of versions",
     "",
-    "With --stale, the answer comes from the first server that can be reached, also without a majority. The newest",
-    "writes may be missing. stderr shows the age of the answer, and with -o json the field ageMs has it. With --stale=5s,",
-    "the answer is at most 5 s old.",
+    ...staleDetails,
+    "For one key, -o json has the age in the field ageMs.",
     "",
     "With --decode, an object of Kubernetes is a tree of fields, which cannot be written back. With -o json, the field",
     "decoded has the tree, in place of the value. Other values are printed as text, or else as hex.",
@@ -64,19 +70,22 @@ export const getCommand: Command = {
     "kvraft get --decode /registry/pods/default/web",
   ],
   run: async (context, call) => {
-    const { flags, positionals, settings } = call;
+    const { positionals, settings } = call;
     const keys = positionals.map((text) => decodeArgument(text, settings.encoding, "key"));
     const prefix = bytesFlag(call, "prefix");
     checkFlags(call);
     const revision = numberFlag(call, "revision", getCommand);
     const at = revision === undefined ? {} : { revision };
-    const maxAgeMs = ageOf(flags.get("stale"));
+    if (prefix !== undefined)
+      return withRange(context, call, getCommand, { prefix, ...at }, (client, range) =>
+        printValues(context, client, call, range),
+      );
+    const stale = staleOptionsOf(call, getCommand);
     return withClient(context, settings, async (client) => {
-      if (prefix !== undefined) return printValues(context, client, call, { prefix, ...at });
       if (keys.length > 1) return printRecords(context, client, call, keys, at);
-      return flags.has("stale")
-        ? printStale(context, client, call, keys[0]!, maxAgeMs)
-        : printOne(context, client, call, keys[0]!, at);
+      return stale === undefined
+        ? printOne(context, client, call, keys[0]!, at)
+        : printStale(context, client, call, keys[0]!, stale);
     });
   },
 };
@@ -87,15 +96,16 @@ function checkFlags({ flags, positionals }: Call): void {
   if (count === 0 && !flags.has("prefix")) throw usageError("get needs a key, or --prefix P", getCommand);
   if (count > 0 && flags.has("prefix"))
     throw usageError("get found a key and --prefix; give only one of them", getCommand);
-  for (const name of ["raw", "stale"])
-    if (flags.has(name) && count !== 1)
-      throw usageError(`--${name} works with one key, found ${count === 0 ? "--prefix" : count}`, getCommand);
+  if (flags.has("raw") && count !== 1)
+    throw usageError(`--raw works with one key, found ${count === 0 ? "--prefix" : count}`, getCommand);
+  if (flags.has("stale") && count > 1)
+    throw usageError(`--stale works with one key or with --prefix, found ${count} keys`, getCommand);
   if (flags.has("decode") && flags.has("raw"))
     throw usageError("--decode and --raw cannot be used together", getCommand);
   if (flags.has("show-secrets") && !flags.has("decode"))
     throw usageError("--show-secrets needs --decode; without it, get hides nothing", getCommand);
-  if (flags.has("stale") && flags.has("revision"))
-    throw usageError("--stale and --revision cannot be used together", getCommand);
+  if (flags.has("stale") && flags.has("revision") && count === 1)
+    throw usageError("--stale and --revision cannot be used together for one key", getCommand);
 }
 
 interface AtRevision {
@@ -195,28 +205,18 @@ async function printStale(
   client: Client,
   call: Call,
   key: Bytes,
-  maxAgeMs: number | undefined,
+  options: StaleOptions,
 ): Promise<number> {
   const { settings } = call;
   try {
-    const { value: record, ageMs } = await client.getStale(key, maxAgeMs === undefined ? {} : { maxAgeMs });
-    const age = ageMs === undefined ? "of unknown age" : `at most ${Math.ceil(ageMs)} ms old`;
-    context.stderr.write(`this answer is ${age}\n`);
+    const { value: record, ageMs } = await client.getStale(key, options);
+    context.stderr.write(`${describeAge(ageMs)}\n`);
     if (record === undefined) return keyNotFound(context);
     if (settings.format === "json")
       context.stdout.write(jsonLine({ ...fieldsOf(call, key, record), ageMs: ageMs ?? null }));
     else printValue(context, call, record.value);
     return exitStatus.done;
   } catch (error) {
-    if (!(error instanceof KVError && error.code === "ErrStale")) throw error;
-    tellError(context, error);
-    return exitStatus.negative;
+    return statusIfTooOld(context, error);
   }
-}
-
-function ageOf(given: string | true | undefined): number | undefined {
-  if (given === undefined || given === true) return undefined;
-  const ageMs = /^\d+$/.test(given) ? undefined : parseDuration(given);
-  if (ageMs !== undefined) return ageMs;
-  throw usageError(`--stale is ${JSON.stringify(given)}, must be an age with its unit, like 5s`, getCommand);
 }

@@ -7,7 +7,6 @@ import type { Call, Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { type LineWriter, writeLines } from "../output/line-writer.ts";
 import { decodeArgument, jsonLine } from "../output/output.ts";
-import { withClient } from "../with-client.ts";
 import {
   bytesFlag,
   limitFlag,
@@ -18,6 +17,7 @@ import {
   revisionFlag,
 } from "./range-flags.ts";
 import { printRecord, writeKey } from "./record-lines.ts";
+import { staleDetails, staleFlag, withRange } from "./stale-flag.ts";
 
 export const listCommand: Command = {
   name: "list",
@@ -42,6 +42,7 @@ export const listCommand: Command = {
     { name: "reverse", summary: "begin with the last key" },
     limitFlag,
     revisionFlag,
+    staleFlag,
   ],
   details: [
     "Prints one line for each key: the key, a tab, and the value. Without a prefix, prints all keys. The list shows the",
@@ -51,6 +52,8 @@ export const listCommand: Command = {
     "characters, or begins with a quote. With -o json, each line is one object, as kvraft get -o json prints it.",
     "",
     'With --depth, a longer prefix is a line without a value, or {"prefix":"user/"}. The keys below it are not read.',
+    "",
+    ...staleDetails,
   ].join("\n"),
   examples: [
     "kvraft list",
@@ -58,13 +61,14 @@ export const listCommand: Command = {
     "kvraft list --start 2026-01 --end 2026-02 --reverse",
     "kvraft list user/ --count",
     "kvraft list --depth 1",
+    "kvraft list --stale user/",
     "kvraft list -o json > all.jsonl",
   ],
   run: async (context, call) => {
-    const options = optionsOf(call);
+    const wanted = optionsOf(call);
     const folderOf = folderRuleOf(call);
     if (!call.flags.has("count"))
-      return withClient(context, call.settings, async (client) => {
+      return withRange(context, call, listCommand, wanted, async (client, options) => {
         const { settings } = call;
         const print = (lines: LineWriter, record: ScannedRecord): void =>
           options.keysOnly
@@ -80,7 +84,7 @@ export const listCommand: Command = {
           );
         return exitStatus.done;
       });
-    return withClient(context, call.settings, async (client) => {
+    return withRange(context, call, listCommand, wanted, async (client, options) => {
       const { keysOnly: _keysOnly, reverse: _reverse, ...range } = options;
       const count = await client.count(range);
       context.stdout.write(call.settings.format === "json" ? jsonLine({ count }) : `${count}\n`);

@@ -85,6 +85,7 @@ const write = [...call, "whileHeld"];
 const lives = ["ttlMs", "expires", "lease"];
 const bounds = ["prefix", "start", "end"];
 const scan = [...read, ...bounds, "reverse", "limit", "keysOnly"];
+const stale = ["stale", "maxAgeMs"];
 const watch = [...call, ...bounds, "key", "previous", "progress", "onDelay", "types"];
 const login = ["user", "password", "token", "usesCertificate"];
 const noLimit = trap(limitNames, ["limit"], "it deletes the whole range, so give start and end");
@@ -108,8 +109,8 @@ export const optionsOf = {
     trap(/^rev(ision)?$/, [], "use get"),
     oneKey,
   ),
-  count: knows([...read, ...bounds], revision, range),
-  scan: knows(scan, revision, range, limit, trap(orderNames, ["reverse"], "use reverse")),
+  count: knows([...read, ...bounds, ...stale], revision, range),
+  scan: knows([...scan, ...stale], revision, range, limit, trap(orderNames, ["reverse"], "use reverse")),
   versions: knows([...read, "limit", "authors"], revision, limit),
   changes: knows(
     [...read, ...bounds, "since", "limit", "maxKeys"],

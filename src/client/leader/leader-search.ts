@@ -35,7 +35,7 @@ const selfNamedMax = 5;
 /** The most servers that the client remembers besides the members and the configured servers. */
 const strangersMax = 16;
 
-export type SearchFailure = Pick<Failure, "leader" | "isLate" | "lost" | "code"> & {
+export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "code"> & {
   readonly text?: string;
 };
 
@@ -197,10 +197,10 @@ export class LeaderSearch {
    *   the same server, because a healthy but distant leader may need more time.
    */
   failed(end: ClientEnd, failure: SearchFailure, timeoutMs: number, nowMs: number): number {
-    const { leader, isLate, lost, code, text = "it does not lead" } = failure;
+    const { leader, isLate, isDialling = false, code, text = "it does not lead" } = failure;
     if (!isLate || timeoutMs > lastMomentMs) this.#failureByEnd.set(end, { code, text });
     for (const each of this.#ends) this.#learnFrom(each);
-    if (isLate && lost !== "dialling" && timeoutMs < this.#attemptMs / 2) return 0;
+    if (isLate && !isDialling && timeoutMs < this.#attemptMs / 2) return 0;
     if (end === this.current) {
       const isMember = this.#at < this.#memberCount;
       if (isMember && code !== "Unreachable") this.#hasHeardMember = true;
@@ -218,7 +218,7 @@ export class LeaderSearch {
         this.#at = this.#next();
         // One after the other, each dead address would cost a round trip, and a member that is back would wait for all.
         if (this.#at === this.#memberCount) for (const each of this.#ends) connect(each);
-        if (lost === "dialling") this.#passUnconnected();
+        if (isDialling) this.#passUnconnected();
         else if (this.#at > this.#memberCount) this.#preferConnected();
       }
       // Reset the backoff if the previous attempt timed out, but this one failed quickly. That suggests that the network

@@ -33,7 +33,7 @@ export class Leases {
 
   constructor(core: ClientCore) {
     this.#core = core;
-    this.#ranges = new RangeReads(core.reads, core.timeoutMs);
+    this.#ranges = new RangeReads(core);
   }
 
   /**

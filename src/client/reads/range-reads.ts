@@ -7,10 +7,10 @@ import type { GivenBytes } from "../arguments/given-bytes.ts";
 import { checkLimit, checkRevision } from "../arguments/given-numbers.ts";
 import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";
 import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
 import { keyBytesPerRequestMax, keysPerRequestMax, pageBytes } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { nameOfKey } from "../writes/key-turns.ts";
-import type { ReadWindow } from "./read-window.ts";
 import { Scan } from "./scan.ts";
 import {
   type KeyVersion,
@@ -20,6 +20,7 @@ import {
   readVersionsWithOrigins,
   type ScannedRecord,
 } from "./scanned-record.ts";
+import type { StaleOptions } from "./stale-read.ts";
 
 export interface ReadOptions extends CallOptions {
   /**
@@ -31,7 +32,14 @@ export interface ReadOptions extends CallOptions {
 
 export interface RangeOptions extends ReadOptions, GivenRange {}
 
-export interface ScanOptions extends RangeOptions {
+export interface CountOptions extends RangeOptions {
+  /** Reads the state of any server, also without a majority. The newest writes may be missing. Default: false. */
+  readonly stale?: boolean;
+  /** With `stale`, accepts only a server whose data is at most this many ms out of date. Default: any age. */
+  readonly maxAgeMs?: number;
+}
+
+export interface ScanOptions extends CountOptions {
   /** Scans in descending order of the keys. */
   readonly reverse?: boolean;
   /** The scan returns at most this many records. Default: no limit. */
@@ -60,13 +68,33 @@ export interface PagedRead<Row> {
  * database.
  */
 export class RangeReads {
-  readonly #reads: ReadWindow;
-  readonly #timeoutMs: number;
+  readonly #core: ClientCore;
 
-  /** `timeoutMs` is the default timeout for fetching one page. */
-  constructor(reads: ReadWindow, timeoutMs: number) {
-    this.#reads = reads;
-    this.#timeoutMs = timeoutMs;
+  constructor(core: ClientCore) {
+    this.#core = core;
+  }
+
+  /** Returns the function that fetches the pages of one read. */
+  #pager<Row>(
+    read: PagedRead<Row>,
+    options: CallOptions,
+    stale?: StaleOptions,
+  ): (page: Bytes, signal: AbortSignal | undefined) => Promise<RowPage<Row>> {
+    const timeoutMs = timeoutOf(options, this.#core.timeoutMs);
+    if (stale === undefined)
+      return (page, signal) => this.#page(read, page, { timeoutMs, ...(signal && { signal }) });
+    let limit = stale;
+    return async (page, signal) => {
+      const asked = { ...limit, timeoutMs, ...(signal && { signal }) };
+      const { value, ageMs } = await this.#core.staleReads
+        .page(read.name, page, read.decode, asked)
+        .catch((error: unknown) => {
+          throw isFromOldServer(error) ? tooOld(read.name) : error;
+        });
+      // The first page has fixed the revision, and with it the age of all.
+      limit = {};
+      return { ...value!, ageMs };
+    };
   }
 
   /** Fetches one page of results. `page` is the encoded request. The timeout in `options` applies to this page alone. */
@@ -74,10 +102,17 @@ export class RangeReads {
     return abortable(options.signal, name, (resolve, reject) => {
       // The cast is safe: a page is never undefined. `ReadWindow` passes undefined only when a `get` finds no key.
       const found = resolve as (page: RowPage<Row> | undefined) => void;
-      const timeoutMs = timeoutOf(options, this.#timeoutMs);
+      const timeoutMs = timeoutOf(options, this.#core.timeoutMs);
       const failed = (error: unknown) => reject(isFromOldServer(error) ? tooOld(name) : error);
-      const read = this.#reads.readPage({ name, page, decode, timeoutMs, resolve: found, reject: failed });
-      return () => this.#reads.abort(read);
+      const read = this.#core.reads.readPage({
+        name,
+        page,
+        decode,
+        timeoutMs,
+        resolve: found,
+        reject: failed,
+      });
+      return () => this.#core.reads.abort(read);
     });
   }
 
@@ -86,9 +121,10 @@ export class RangeReads {
     name: string,
     asked: RangeRead,
     options: CallOptions,
+    stale?: StaleOptions,
   ): AsyncGenerator<RowPage<ScannedRecord>, undefined> {
     const decode = (payload: ByteReader, head: AnswerHead) => readRecords(payload, asked.reads, head.wallMs);
-    return this.pagesOf({ name, decode }, asked, options);
+    return this.pagesOf({ name, decode }, asked, options, stale);
   }
 
   /** Requests the pages of a read one by one, and yields them. `read.decode` builds the rows, such as records or leases. */
@@ -96,9 +132,11 @@ export class RangeReads {
     read: PagedRead<Row>,
     asked: RangeRead,
     options: CallOptions,
+    stale?: StaleOptions,
   ): AsyncGenerator<RowPage<Row>, undefined> {
+    const ask = this.#pager(read, options, stale);
     for (let request: Bytes | undefined = rangeReadBytes(asked); request !== undefined; ) {
-      const page: RowPage<Row> = await this.#page(read, request, options);
+      const page: RowPage<Row> = await ask(request, options.signal);
       yield page;
       request = page.next;
     }
@@ -115,6 +153,7 @@ export class RangeReads {
       { name: "read", decode: (payload, head) => readRecords(payload, reads, head.wallMs) },
       asked,
       options,
+      staleOptionsIn(options),
     );
   }
 
@@ -129,17 +168,15 @@ export class RangeReads {
     );
   }
 
-  #scan<Row>(read: PagedRead<Row>, asked: RangeRead, options: CallOptions): Scan<Row> {
-    const timeoutMs = timeoutOf(options, this.#timeoutMs);
-    return new Scan(asked, options.signal, (request, signal) =>
-      this.#page(read, request, { timeoutMs, signal }),
-    );
+  #scan<Row>(read: PagedRead<Row>, asked: RangeRead, options: CallOptions, stale?: StaleOptions): Scan<Row> {
+    return new Scan(asked, options.signal, this.#pager(read, options, stale));
   }
 
-  async count(options: RangeOptions): Promise<number> {
+  async count(options: CountOptions): Promise<number> {
     const asked = rangeRead("count", rangeOf(options), checkRevision(options.revision));
     let count = 0;
-    for await (const page of this.pages("count", asked, options)) count += page.count;
+    for await (const page of this.pages("count", asked, options, staleOptionsIn(options)))
+      count += page.count;
     return count;
   }
 
@@ -157,6 +194,17 @@ export class RangeReads {
       }
     return keys.map((key) => found.get(nameOfKey(key)));
   }
+}
+
+/** Returns undefined for a linearizable read. Throws TypeError. */
+function staleOptionsIn({ stale = false, maxAgeMs, revision }: CountOptions): StaleOptions | undefined {
+  if (typeof stale !== "boolean")
+    throw new TypeError("Cannot read: wanted a boolean as stale; an age goes into maxAgeMs");
+  // A linearizable read is new enough for any limit.
+  if (!stale || maxAgeMs === undefined) return stale ? {} : undefined;
+  if (revision) throw new TypeError("Cannot read: a revision has any age; leave out maxAgeMs");
+  if (typeof maxAgeMs === "number" && maxAgeMs >= 0) return { maxAgeMs };
+  throw new TypeError(`Cannot read: maxAgeMs is ${maxAgeMs}, must be a number from 0 on`);
 }
 
 /**

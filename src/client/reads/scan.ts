@@ -14,6 +14,7 @@ export class Scan<Row> implements AsyncIterable<Row> {
   readonly #asked: RangeRead;
   readonly #signal: AbortSignal | undefined;
   #revision: number | undefined;
+  #ageMs: number | undefined;
 
   constructor(asked: RangeRead, signal: AbortSignal | undefined, ask: AskForPage<Row>) {
     this.#ask = ask;
@@ -25,6 +26,14 @@ export class Scan<Row> implements AsyncIterable<Row> {
   /** The revision that the scan reads. Without the option `revision`, it is undefined until the first page arrives. */
   get revision(): number | undefined {
     return this.#revision;
+  }
+
+  /**
+   * For a scan with `stale` and without `revision`: by how many ms its revision was at most out of date when the first page
+   * arrived. Undefined before that, and if the server does not know.
+   */
+  get ageMs(): number | undefined {
+    return this.#ageMs;
   }
 
   /** Returns a scan of the same rows, each changed by `change`. */
@@ -46,7 +55,7 @@ export class Scan<Row> implements AsyncIterable<Row> {
     const first = rangeReadBytes({ ...this.#asked, revision: this.#revision ?? 0 });
     return new RowIterator(first, this.#signal, async (request, signal) => {
       const page = await this.#ask(request, signal);
-      this.#revision ??= page.revision;
+      if (this.#revision === undefined) [this.#revision, this.#ageMs] = [page.revision, page.ageMs];
       return page;
     });
   }

@@ -197,6 +197,8 @@ export interface RowPage<Row> {
   readonly count: number;
   /** The request for the next page (kv/range-read.ts); undefined when this is the last page. */
   readonly next: Bytes | undefined;
+  /** Only for a stale read. See `Scan.ageMs`. */
+  readonly ageMs?: number | undefined;
 }
 
 /**

@@ -1,14 +1,18 @@
 import { type Failure, isDenial, replyOf } from "../../api/call-reply.ts";
+import type { Clock } from "../../env/clock.ts";
+import { sleep } from "../../env/tasks/waits.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
-import { method } from "../../rpc/method.ts";
+import { type Method, method } from "../../rpc/method.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import { encodeRequestHead, isStale, withLife } from "../../rpc/request.ts";
 import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
-import type { CallOptions } from "../call-options.ts";
+import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
 import { attemptTimeoutMs, connectPatienceMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import { reportFailures } from "../leader/failure-report.ts";
+import type { LeaderSearch } from "../leader/leader-search.ts";
 
 export interface StaleOptions extends CallOptions {
   /** Accepts only a server whose data is at most this many ms out of date. Default: any age, even an unknown one. */
@@ -26,43 +30,108 @@ export interface Stale<T> {
   readonly ageMs: number | undefined;
 }
 
-/**
- * Reads a key from each server in turn, and returns the first answer that is at most `maxAgeMs` out of date. Needs no
- * leader or majority. Throws a KVError: `Unreachable` if no server answered, or `ErrStale` if every answer was too old or
- * of unknown age.
- */
-export async function readStale<T>(
-  ends: readonly ClientEnd[],
-  key: KeptBytes,
-  decode: (payload: ByteReader, head: AnswerHead) => T,
-  { maxAgeMs = Number.POSITIVE_INFINITY, signal }: StaleOptions,
-  deadline: { leftMs(): number },
-): Promise<Stale<T>> {
-  const write = (timeoutMs: number) => (body: ByteWriter) => {
-    encodeRequestHead(body, timeoutMs, isStale);
-    body.u8(withLife);
-    body.bytes(bytesOf(key));
-  };
-  let why = "no server was asked";
-  const failures = new Map<ClientEnd, Failure>();
-  let found: string | undefined;
-  for (const end of ends) {
-    const timeoutMs = Math.min(attemptTimeoutMs, deadline.leftMs());
-    if (timeoutMs <= 0 || signal?.aborted) break;
-    const result = await end.call(method.get, write(timeoutMs), timeoutMs, connectPatienceMs);
-    const reply = replyOf(result, { read: decode });
-    if (reply.kind === "failure") {
-      if (isDenial(reply)) throw new KVError("refused", reply.code, reply.text);
-      failures.set(end, reply);
-      why = reportFailures(ends, failures) ?? reply.text;
-      continue;
-    }
-    const ageMs = reply.ageMs === "unknown" ? undefined : reply.ageMs;
-    const value = reply.status === "OK" ? reply.payload : undefined;
-    if (maxAgeMs === Number.POSITIVE_INFINITY || (ageMs !== undefined && ageMs <= maxAgeMs))
-      return { value, ageMs };
-    found = ageMs === undefined ? "a state of unknown age" : `a state that may be ${Math.ceil(ageMs)} ms old`;
+interface StaleRequest<T> {
+  readonly name: string;
+  readonly method: Method;
+  write(body: ByteWriter): void;
+  read(payload: ByteReader, head: AnswerHead): T;
+}
+
+interface StaleReadsHost {
+  readonly env: { readonly clock: Clock };
+  readonly search: LeaderSearch;
+  readonly timeoutMs: number;
+  checkOpen(what: string): void;
+}
+
+/** The pause before the servers are asked again for a page, in ms. */
+const roundPauseMs = 100;
+
+/** Reads from the state of one server, which needs no leader and no majority. */
+export class StaleReads {
+  readonly #core: StaleReadsHost;
+  /** The server that has sent the last page. It has the revision of the next one, which the others may still lack. */
+  #pager: ClientEnd | undefined;
+
+  constructor(core: StaleReadsHost) {
+    this.#core = core;
   }
-  if (found === undefined) throw new KVError("not-done", "Unreachable", `Cannot get: ${why}`);
-  throw new KVError("refused", "ErrStale", `Cannot get: found ${found}, wanted at most ${maxAgeMs} ms`);
+
+  /** Asks each server once. Rejects with `Unreachable` if none answers. */
+  key<T>(key: KeptBytes, read: StaleRequest<T>["read"], options: StaleOptions): Promise<Stale<T>> {
+    const write = (body: ByteWriter): void => {
+      body.u8(withLife);
+      body.bytes(bytesOf(key));
+    };
+    return this.#read({ name: "get", method: method.get, write, read }, options);
+  }
+
+  /** Asks the servers again while one may still answer. Rejects with a server's refusal if that is final. */
+  page<T>(
+    name: string,
+    page: Bytes,
+    read: StaleRequest<T>["read"],
+    options: StaleOptions,
+  ): Promise<Stale<T>> {
+    return this.#read({ name, method: method.range, write: (body) => body.raw(page), read }, options);
+  }
+
+  #read<T>(request: StaleRequest<T>, options: StaleOptions): Promise<Stale<T>> {
+    const { name } = request;
+    const deadlineMs = this.#core.env.clock.monotonicMs() + timeoutOf(options, this.#core.timeoutMs);
+    return abortable(options.signal, name, (resolve, reject) => {
+      this.#askInTurn(request, options, deadlineMs).then(resolve, reject);
+      return () => reject(new KVError("not-done", "Aborted", `Cannot ${name}: the call was aborted`));
+    });
+  }
+
+  /** Returns the first answer that is new enough. Throws `ErrStale` if every answer was too old, or of unknown age. */
+  async #askInTurn<T>(
+    request: StaleRequest<T>,
+    options: StaleOptions,
+    deadlineMs: number,
+  ): Promise<Stale<T>> {
+    const { maxAgeMs = Number.POSITIVE_INFINITY, signal } = options;
+    const { env, search } = this.#core;
+    const [cannot, isPage] = [`Cannot ${request.name}`, request.method === method.range];
+    const leftMs = (): number => (signal?.aborted ? 0 : deadlineMs - env.clock.monotonicMs());
+    const failures = new Map<ClientEnd, Failure>();
+    let found: string | undefined;
+    this.#core.checkOpen(request.name);
+    for (const end of new Set(isPage && this.#pager ? [this.#pager, ...search.ends] : search.ends)) {
+      const timeoutMs = Math.min(attemptTimeoutMs, leftMs());
+      if (timeoutMs <= 0) break;
+      const write = (body: ByteWriter): void => {
+        encodeRequestHead(body, timeoutMs, isStale);
+        request.write(body);
+      };
+      const reply = replyOf(await end.call(request.method, write, timeoutMs, connectPatienceMs), request);
+      if (reply.kind === "failure") {
+        if (isDenial(reply)) throw new KVError("refused", reply.code, reply.text);
+        failures.set(end, reply);
+        continue;
+      }
+      const ageMs = reply.ageMs === "unknown" ? undefined : reply.ageMs;
+      if (maxAgeMs === Number.POSITIVE_INFINITY || (ageMs !== undefined && ageMs <= maxAgeMs)) {
+        if (isPage) this.#pager = end;
+        return { value: reply.status === "OK" ? reply.payload : undefined, ageMs };
+      }
+      found =
+        ageMs === undefined ? "a state of unknown age" : `a state that may be ${Math.ceil(ageMs)} ms old`;
+    }
+    if (isPage) this.#core.checkOpen(request.name);
+    if (found !== undefined)
+      throw new KVError("refused", "ErrStale", `${cannot}: found ${found}, wanted at most ${maxAgeMs} ms`);
+    const all = [...failures.values()];
+    const refusal = isPage ? all.find(({ retryable }) => !retryable) : undefined;
+    if (refusal !== undefined)
+      throw new KVError("refused", refusal.code, refusal.text, refusal.oldestRevision);
+    // A server that runs may be busy, or may have yet to reach the revision.
+    if (isPage && leftMs() > 2 * roundPauseMs && all.some(({ code }) => code !== "Unreachable")) {
+      await sleep(env.clock, roundPauseMs);
+      return this.#askInTurn(request, options, deadlineMs);
+    }
+    const why = reportFailures(search.ends, failures) ?? all.at(-1)?.text ?? "no server was asked";
+    throw new KVError("not-done", "Unreachable", `${cannot}: ${why}`);
+  }
 }

@@ -33,7 +33,7 @@ export function follow(client: RangeReader, options: FollowOptions): AsyncGenera
   const { start, end } = selectionOf(options).range;
   const { key: _key, prefix: _prefix, ...others } = options;
   const checked = { ...others, start, ...(end && { end }) };
-  return updatesOf(client.scan(checked), (from) => client.watch({ ...checked, from }));
+  return updatesOf(client.scan({ ...checked, stale: false }), (from) => client.watch({ ...checked, from }));
 }
 
 async function* updatesOf(

@@ -152,8 +152,8 @@ describe("get", () => {
     const golden: [args: string[], message: string][] = [
       [["a", "--prefix", "b"], "get found a key and --prefix; give only one of them"],
       [["a", "b", "--raw"], "--raw works with one key, found 2"],
-      [["a", "b", "--stale"], "--stale works with one key, found 2"],
-      [["a", "--stale", "--revision", "1"], "--stale and --revision cannot be used together"],
+      [["a", "b", "--stale"], "--stale works with one key or with --prefix, found 2 keys"],
+      [["a", "--stale", "--revision", "1"], "--stale and --revision cannot be used together for one key"],
     ];
     for (const [args, message] of golden)
       expect(await new World().run("get", ...args)).toMatchObject({

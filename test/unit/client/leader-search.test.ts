@@ -43,7 +43,7 @@ test("after a slow dial the search goes on to the next connected server, and dia
     return Object.defineProperty({ ...endAt(port), connect }, "isReady", { get: isReady }) as ClientEnd;
   });
   const one = new LeaderSearch(members, 1500, ({ port }) => endAt(port));
-  const dialling = { ...silent, lost: "dialling" };
+  const dialling = { ...silent, isDialling: true };
   expect(one.failed(members[0]!, dialling, 1500, 0)).toBe(0);
   expect(one.current).toBe(members[3]!);
   expect(dialled).toEqual([2, 3]);

@@ -53,3 +53,17 @@ test("top names a member of 0.6.0 as too old, and counts the others", async () =
   expect(stdout).toContain("new/k");
   expect((await fresh.usage()).keys).toBe(1);
 });
+
+test("a member of 0.9.0 without a quorum answers stale reads of ranges, with their age", async () => {
+  await using cluster = new Cluster({ nodes: 2 });
+  for (const server of cluster.servers) server.binary = await programOf("0.9.0");
+  for (const index of [0, 1]) cluster.restart(index);
+  await cluster.awaitLeader();
+  const keys = Array.from({ length: 8 }, (_, at) => `k${at}`);
+  await cluster.client().batch(keys.map((key) => ({ type: "put", key, value: "x".repeat(100_000) })));
+  await cluster.awaitEqual();
+  await cluster.servers[0].kill9();
+  const { code, stdout, stderr } = await cluster.cli(["export", "--stale", "--format", "json"]);
+  expect([code, Object.keys(JSON.parse(stdout))]).toEqual([0, keys]);
+  expect(stderr).toMatch(/^this answer is .*, and is of revision 2\n$/);
+});

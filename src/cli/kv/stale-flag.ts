@@ -1,0 +1,74 @@
+/** The flag --stale, with which a command reads the data of one server, also without a majority. */
+import type { GivenRange, StaleOptions } from "../../client/kv-client.ts";
+import { hasCode } from "../../client/kv-error.ts";
+import { parseDuration } from "../../config/units.ts";
+import { lagText } from "../../lib/text.ts";
+import { usageError } from "../args.ts";
+import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { tellError } from "../output/messages.ts";
+import { withClient } from "../with-client.ts";
+
+export const staleFlag: Flag = {
+  name: "stale",
+  optionalValue: "AGE",
+  summary: "read from any server, also without a majority",
+};
+
+export const staleDetails = [
+  "With --stale, the answer comes from the first server that can be reached, also without a majority, and also from a",
+  "standby without its source or a fenced cluster. The newest writes may be missing. stderr shows the age of the answer.",
+  "With --stale=5s, the answer is at most 5 s old, or the command ends with status 1.",
+];
+
+/** Returns undefined without the flag. Throws a UsageError. */
+export function staleOptionsOf({ flags }: Call, command: Syntax): Pick<StaleOptions, "maxAgeMs"> | undefined {
+  const given = flags.get("stale");
+  if (typeof given !== "string") return given && {};
+  const maxAgeMs = /^\d+$/.test(given) ? undefined : parseDuration(given);
+  if (maxAgeMs === undefined)
+    throw usageError(`--stale is ${JSON.stringify(given)}, must be an age with its unit, like 5s`, command);
+  if (flags.has("revision"))
+    throw usageError("--revision reads data of any age; give --stale without an age", command);
+  return { maxAgeMs };
+}
+
+export function describeAge(ageMs: number | undefined): string {
+  if (ageMs === undefined) return "this answer is of unknown age";
+  return `this answer is at most ${Math.ceil(ageMs)} ms${ageMs < 10_000 ? "" : ` (${lagText(ageMs)})`} old`;
+}
+
+/** Data that is too old is a negative answer, and no failure. */
+export function statusIfTooOld(context: Context, error: unknown): number {
+  if (!hasCode(error, "ErrStale")) throw error;
+  tellError(context, error);
+  return exitStatus.negative;
+}
+
+type Wanted = GivenRange & { readonly revision?: number };
+
+/**
+ * Runs a command that reads a range. With --stale, it first chooses the revision and tells its age, so that the age comes
+ * before the output and holds for all of it.
+ */
+export function withRange<Options extends Wanted>(
+  context: Context,
+  call: Call,
+  command: Syntax,
+  options: Options,
+  run: (client: Client, options: Options & { readonly stale?: boolean }) => Promise<number>,
+): Promise<number> {
+  const stale = staleOptionsOf(call, command);
+  return withClient(context, call.settings, async (client) => {
+    if (stale === undefined) return run(client, options);
+    if (options.revision !== undefined) return run(client, { ...options, stale: true });
+    const first = client.scan({ ...options, ...stale, stale: true, limit: 1, keysOnly: true });
+    try {
+      await first.toArray();
+    } catch (error) {
+      return statusIfTooOld(context, error);
+    }
+    context.stderr.write(`${describeAge(first.ageMs)}, and is of revision ${first.revision}\n`);
+    return run(client, { ...options, stale: true, revision: first.revision });
+  });
+}
