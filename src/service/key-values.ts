@@ -100,15 +100,11 @@ export class KeyValues {
     return this.#machine.compactRevision;
   }
 
-  /** The oldest revision whose events are kept. A restored state may lack those of `compactRevision`. */
-  get oldestEventRevision(): number {
-    const { compactRevision } = this;
-    return this.#machine.hasEventsOf(compactRevision) ? compactRevision : compactRevision + 1;
-  }
-
-  /** The oldest revision from which a watch is served. The revision to which a restore has jumped has no events. */
+  /** The oldest revision from which a watch is served. A state may lack the events of `compactRevision`. */
   get oldestWatchRevision(): number {
-    return beginsWithJump(this.#machine) ? this.compactRevision : this.oldestEventRevision;
+    const { compactRevision } = this;
+    const isServed = this.#machine.hasEventsOf(compactRevision) || beginsWithJump(this.#machine);
+    return isServed ? compactRevision : compactRevision + 1;
   }
 
   /** The newest revision that this member has applied, or has named in an answer. */

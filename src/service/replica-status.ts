@@ -93,11 +93,6 @@ export class ReplicaStatus {
     }
   }
 
-  /** Programs may have used it in 0.8.0. */
-  wallTimeOf(revision: number): number | undefined {
-    return this.originOf(revision).timeMs;
-  }
-
   /** Returns when and by whom a revision was made. It is empty if this node's history lacks it, or cannot be read. */
   originOf(revision: number): ChangeOrigin {
     try {

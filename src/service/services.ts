@@ -145,11 +145,6 @@ export class Services {
     return ageMs === "unknown" ? undefined : ageMs;
   }
 
-  /** Programs may have used it in 0.8.0. */
-  wallTimeOf(revision: number): number | undefined {
-    return this.originOf(revision).timeMs;
-  }
-
   originOf(revision: number): ChangeOrigin {
     return this.member?.status.originOf(revision) ?? {};
   }

@@ -227,6 +227,18 @@ describe("with abstract-level", () => {
       expect(await project.run(node, ...flags, program)).toBe("undefined true\ntrue\n");
   });
 
+  test("the declarations of kvraft/server reach none of the server's inner parts", () => {
+    const library = join(root, "dist/library");
+    const reached = new Set(["server/embedded-server.d.ts"]);
+    for (const file of reached)
+      for (const [, path] of readFileSync(join(library, file), "utf8").matchAll(/"(\.[^"]+)\.[jt]s"/g))
+        reached.add(join(file, `../${path}.d.ts`));
+    expect(reached).toContain("server/kv-server.d.ts");
+    expect(
+      [...reached].filter((file) => /^(service|native|standby|raft|raftlog|leveldb)\//.test(file)),
+    ).toEqual([]);
+  });
+
   test.each([
     ["nodenext", "nodenext"],
     ["bundler", "preserve"],
@@ -238,6 +250,11 @@ describe("with abstract-level", () => {
       export { KvraftLevel } from "kvraft/level";
       export { LevelDB } from "kvraft/leveldb";
       export { startKVServer } from "kvraft/server";
+      import type { KVServer } from "kvraft/server";
+      type Public = "stopped" | "address" | "isLeader" | "stop" | "reload" | "allowFormation" | "scrub";
+      export const isPublic: Public extends keyof KVServer ? true : false = true;
+      // @ts-expect-error: an internal member is not declared.
+      export type Gateway = KVServer["gateway"];
       import type { AbstractLevel } from "abstract-level";
       export const db: AbstractLevel<string | Buffer | Uint8Array> = new KvraftClusterLevel("kvraft://a:1");
       const client: KVClient = makeKVClient("kvraft://a:1");
