@@ -244,6 +244,15 @@ groups:
           description: "kvraft snapshot list shows the host of each side. Stop the copy, or give it another backup.to."
           runbook: "docs/backup.md#copies-of-a-cluster"
 
+      - alert: KvraftBackupKeyMissing
+        expr: kvraft_condition{code="BackupKeyMissing"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks the encryption key of the backups, so it saves none."
+          description: "Give this server the backup.keyFile of the other members, and restart it."
+          runbook: "docs/backup.md#encryption"
+
       - alert: KvraftRestoreTestFailed
         expr: max by (job) (kvraft_backup_test_failed) == 1
         for: 1m

@@ -124,7 +124,11 @@ const rules = {
   StandbyWarning: warning("See docs/standby.md"),
   CertificateExpiring: warning("Replace the file, and send SIGHUP to the server"),
   SnapshotIncomplete: warning("See docs/etcd.md"),
-  BackupFailed: warning("Check the backup storage and the setting backup", ofBackup),
+  BackupKeyMissing: warning("Give this server the backup.keyFile of the other members", ofBackup),
+  BackupFailed: warning("Check the backup storage and the setting backup", {
+    ...ofBackup,
+    inhibitedBy: ["BackupKeyMissing"],
+  }),
   RetentionFailed: warning("Let the server delete files in the backup storage", ofBackup),
   BackupOverdue: warning("Find the member whose backups fail", ofAllBackups),
   BackupLagging: warning("Find the member whose backups fail", ofAllBackups),
@@ -324,6 +328,8 @@ function judgeBackups(backup: BackupStatus): Messages {
     testSkipped,
   } = backup;
   return {
+    BackupKeyMissing:
+      backup.lacksKey && "This server lacks the encryption key of the backups, so it saves none",
     BackupFailed: problem && `The backup failed: ${problem}`,
     RetentionFailed: rotationProblem && `Old backups stay: ${rotationProblem}`,
     BackupOverdue: isOverdue(backup) && `No backup has succeeded for ${roundedAge(backup.ageMs)}`,

@@ -89,6 +89,8 @@ const backupFields = {
   publicKey: textField,
   /** The public key with which the cluster encrypts new files. Absent if they are plain. */
   encryptedWith: textField,
+  /** Present if this server lacks the key that the cluster or another voter has, and so does not save. */
+  lacksKey: flagField,
   /** Why this server cannot remove old backups. */
   rotationProblem: textField,
   /** How often a chain has ended before the next one began, or has lost a file. Servers before 0.9.0 do not tell it. */

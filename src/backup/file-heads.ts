@@ -97,6 +97,14 @@ export class FileHeads {
   }
 }
 
+/** Asks by a read, because a listing may lack a new file, or still show a removed one. Rejects if the storage fails. */
+export function isGone(storage: Pick<BackupStorage, "readStart">, name: string): Promise<boolean> {
+  return storage.readStart(name, 1).then(
+    (start) => start === undefined,
+    (error: unknown) => flawOf(error).flaw === "missing",
+  );
+}
+
 /** Returns what an error says of the file that was read. Throws it again if it is about the storage. */
 export function flawOf(error: unknown): UnreadHead {
   if (error instanceof DecodeError) return { flaw: "damaged", problem: error.message };

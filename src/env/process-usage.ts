@@ -1,5 +1,5 @@
-import { readdirSync, statfs, statfsSync, statSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { readdirSync, readFileSync, statfs, statfsSync, statSync } from "node:fs";
+import { availableParallelism, constants } from "node:os";
 import { softLimit } from "./descriptor-limit.ts";
 import { codeOf } from "./error-code.ts";
 import { memoryLimit } from "./memory-limit.ts";
@@ -67,6 +67,16 @@ export function freeBytesOf(system: { bavail: number; bsize: number; frsize?: nu
 function unlessItFails<T>(read: () => T): T | undefined {
   try {
     return read();
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether this process ignores a signal, as it does SIGHUP under `nohup`. Undefined if the system does not tell. */
+export function ignoresSignal(signal: NodeJS.Signals): boolean | undefined {
+  try {
+    const [, mask] = /^SigIgn:\s*(\w+)$/m.exec(readFileSync("/proc/self/status", "utf8"))!;
+    return ((BigInt(`0x${mask}`) >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n;
   } catch {
     return undefined;
   }

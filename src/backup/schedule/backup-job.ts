@@ -91,7 +91,8 @@ async function writeBackup(
     const checksum = verify(path, host);
     const bytes = await storage.put(path, name);
     const full = parseBackupName(name)!;
-    return { full, chain: checksum, checksum, number: 0, revision, bytes, writerNumber: writer?.number ?? 0 };
+    const writerNumber = writer?.number ?? 0;
+    return { full, name, chain: checksum, checksum, number: 0, revision, bytes, writerNumber };
   } finally {
     disk.remove(path);
   }

@@ -10,6 +10,15 @@ export interface Incident {
   readonly problem: string;
 }
 
+/** The last full backup. */
+export interface LastBackup {
+  readonly name: string;
+  /** The setting `backup.to` of the member that has made it. */
+  readonly to: string;
+  /** The chain that it has followed: its full backup, and a file up to which it was stored. 0.9.0 notes none. */
+  readonly previous?: { readonly name: string; readonly end: string } | undefined;
+}
+
 /** What all members know of the automatic backups. The replicated state keeps it as JSON, and no backup has it. */
 export interface BackupRecord {
   /** The newest ids of writers, the oldest first, and the number of the last one. See `Writer`. */
@@ -23,8 +32,7 @@ export interface BackupRecord {
   readonly publicKey?: string | undefined;
   /** At the last change of `publicKey`. */
   readonly keyChange?: { readonly writerCount: number; readonly revision: number };
-  /** The last full backup, and the setting `backup.to` of the member that has made it. */
-  readonly last?: { readonly name: string; readonly to: string } | undefined;
+  readonly last?: LastBackup | undefined;
   /** How often the member that has made it checks the storage. */
   readonly checkMs?: number;
   /** The full backups of the last chains that were found damaged. */

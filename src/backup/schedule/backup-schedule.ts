@@ -10,13 +10,13 @@ import { type FeatureLevel, incarnationLevel } from "../../kv/feature-level.ts";
 import { messageOf } from "../../lib/error.ts";
 import { type ClusterName, lastBackupOf } from "../backup-name.ts";
 import { begunAnew, isBroken, type SharedRecord } from "./backup-record.ts";
-import { agreeOnKey, keyObstacleOf } from "./key-agreement.ts";
+import { agreeOnKey, keyObstacleOf, lacksKey, type VoterAnswer } from "./key-agreement.ts";
 import { NoChain, retryMsMax, type Saver, type SaverRole, type Shift } from "./saver.ts";
 
 /** What another member has answered. `status` is undefined if it has no setting `backup`. */
 export interface PeerBackups {
   readonly isVoter: boolean;
-  readonly status: BackupStatus | "silent" | undefined;
+  readonly status: VoterAnswer;
 }
 
 type ShownSaver = Pick<Saver, "role" | "problem" | "rotationProblem" | "isBackingUp" | "finish">;
@@ -25,6 +25,13 @@ type ShownSaver = Pick<Saver, "role" | "problem" | "rotationProblem" | "isBackin
 interface Claim {
   saver?: ShownSaver;
   readonly continuousMs: number | undefined;
+}
+
+interface ScheduledMember extends ClusterName {
+  readonly isLeader: boolean;
+  readonly isVoter: boolean;
+  readonly level: FeatureLevel;
+  readonly revision: number;
 }
 
 export interface ScheduleOptions {
@@ -36,9 +43,7 @@ export interface ScheduleOptions {
   readonly record: SharedRecord;
   readonly log: (level: LogLevel, line: string) => void;
   /** Returns the present member of this server, or undefined while there is none. */
-  readonly member: () =>
-    | (ClusterName & { readonly isLeader: boolean; readonly level: FeatureLevel; readonly revision: number })
-    | undefined;
+  readonly member: () => ScheduledMember | undefined;
   /** No answer is older than the call. */
   readonly askPeers: () => Promise<PeerBackups[]>;
   /** Resolves with true when this member has every write that was acknowledged before the call. */
@@ -59,6 +64,8 @@ const lookMs = 500;
 const looksPerRound = 3;
 /** A leader becomes the saver when it has looked this often in a row, and no follower was at work. */
 const leaderPatience = 6;
+/** For this many checks after its start, a member waits for silent voters before the first plain backup of a cluster. */
+const silentVoterChecks = 3;
 const defaultCheckMsMax = 20_000;
 const retryMsMin = 2_000;
 const levelProblem = `backup.continuous needs level ${incarnationLevel}; upgrade all members, and check levelMax`;
@@ -73,6 +80,8 @@ export class BackupSchedule {
   #saved: { readonly revision: number; readonly atMs: number } | undefined;
   /** The roles of the other savers at the last look. */
   #others: readonly SaverRole[] = [];
+  /** The answers of the other voters at the last look. */
+  #voters: readonly VoterAnswer[] = [];
   #shift: Claim | undefined;
   #newIncarnation: string | undefined;
   #idleLooks = 0;
@@ -104,7 +113,7 @@ export class BackupSchedule {
     const problem =
       saver?.problem ??
       (saver?.role === "saving" ? undefined : this.#trouble?.problem) ??
-      (member() && keyObstacleOf(keys, record)) ??
+      (member() && keyObstacleOf(keys, this.#voters, record)) ??
       (continuousMs === this.#continuousMs ? undefined : levelProblem);
     const role = this.#shift && (saver?.role ?? "starting");
     return {
@@ -122,6 +131,7 @@ export class BackupSchedule {
       ...(saved && { savedRevision: saved.revision }),
       ...(role && { saver: role }),
       ...(keys.publicKey !== undefined && { publicKey: keys.publicKey }),
+      ...(lacksKey(keys, this.#voters, record) && { lacksKey: true }),
       ...(saver?.rotationProblem !== undefined && { rotationProblem: saver.rotationProblem }),
       ...this.#recordStatus,
     };
@@ -216,7 +226,10 @@ export class BackupSchedule {
       otherSavers: async () => {
         await this.#askPeers();
         if (claim.saver?.role === "saving") this.#trouble = undefined;
-        if (claim.continuousMs !== this.#continuousMs || keyObstacleOf(keys, record) !== undefined)
+        if (
+          claim.continuousMs !== this.#continuousMs ||
+          keyObstacleOf(keys, this.#voters, record) !== undefined
+        )
           claim.saver?.finish();
         return this.#others;
       },
@@ -254,17 +267,23 @@ export class BackupSchedule {
 
   async #agreeOnKey(answers: readonly PeerBackups[]): Promise<void> {
     const { keys, record, member, log } = this.#options;
-    const voters = answers.filter(({ isVoter }) => isVoter).map(({ status }) => status);
-    if (!(await agreeOnKey(keys, voters, record, () => member()?.revision ?? 0))) return;
-    if (keys.publicKey !== undefined) log("info", `new backups are encrypted with ${keys.publicKey}`);
+    this.#voters = answers.filter(({ isVoter }) => isVoter).map(({ status }) => status);
+    if (!(await agreeOnKey(keys, this.#voters, record, member))) return;
+    const { publicKey } = record.value;
+    if (publicKey !== undefined) log("info", `new backups are encrypted with ${publicKey}`);
     else log("warn", "new backups are not encrypted, because no voter has backup.keyFile any more");
   }
 
   #isLeftToMe(): boolean {
-    const { keys, record } = this.#options;
+    const { clock, keys, record } = this.#options;
+    const { writerCount, publicKey } = record.value;
+    // After a restore, only the configurations of the voters say that the backups were encrypted.
+    const mayMissKey = writerCount === 0 && publicKey === undefined && this.#voters.includes("silent");
+    if (mayMissKey && clock.monotonicMs() - this.#startedAtMs < silentVoterChecks * this.#checkMs)
+      return false;
     const isFree = this.#others.every((role) => role === "failing" || role === "relieved");
     if (!isFree) this.#idleLooks = 0;
-    return isFree && keyObstacleOf(keys, record) === undefined;
+    return isFree && keyObstacleOf(keys, this.#voters, record) === undefined;
   }
 
   #noteSaved(revision: number, atMs: number): void {

@@ -6,11 +6,13 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { type BackupName, formatBackupName } from "../backup-name.ts";
 import { encodeIncrement, type IncrementHead, packBlock } from "../chain/increment.ts";
 import { formatIncrementName, shortChecksum } from "../chain/increment-name.ts";
+import { isGone } from "../file-heads.ts";
 import type { Writer } from "../writer.ts";
 
 /** The last file of a chain. Its `number` is 0 if that is the full backup. */
 export interface ChainTip extends FeedPosition {
   readonly full: BackupName;
+  readonly name: string;
   /** The checksums of the full backup, and of this file. */
   readonly chain: string;
   readonly checksum: string;
@@ -57,7 +59,7 @@ export class ChainWriter {
   }
 
   async hasBackup(full: BackupName): Promise<boolean> {
-    return (await this.#parts.storage()).has(formatBackupName(full));
+    return !(await isGone(await this.#parts.storage(), formatBackupName(full)));
   }
 
   /** Takes encoded changes as the next block of an increment. */
@@ -104,6 +106,7 @@ export class ChainWriter {
     await wrote(full, { name, bytes });
     return {
       ...tip,
+      name,
       checksum,
       number: head.number,
       revision: end.revision,

@@ -21,8 +21,8 @@ export interface ChangeSaverParts extends ChainParts {
 export interface NextChain {
   /** The backup has this revision. The changes after it wait in the spool. */
   begin(revision: number): void;
-  /** The backup is in the storage, and its chain takes over. */
-  stored(tip: ChainTip): Promise<void>;
+  /** The backup is in the storage, and its chain takes over. Resolves with the chain before, which may still grow. */
+  stored(tip: ChainTip): Promise<Pick<OpenChain, "tip"> | undefined>;
   /** Does nothing after `stored`. */
   abandon(): void;
 }
@@ -85,11 +85,13 @@ export class ChangeSaver {
       },
       stored: async (tip) => {
         await this.read(undefined);
-        if (this.#next !== next) return;
+        if (this.#next !== next) return undefined;
+        const previous = this.#present;
         this.#next = undefined;
         this.#makePresent(next.chain, tip);
         if (feed !== undefined && !next.chain.isOpen)
           this.#parts.ended(tip.full, "the history was compacted while the spool was full");
+        return previous;
       },
       abandon: () => {
         if (this.#next !== next) return;

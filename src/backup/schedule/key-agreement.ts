@@ -5,40 +5,60 @@ import type { KeyFile } from "../../env/storage/backup-keys.ts";
 import { backupRecordLevel } from "../../kv/feature-level.ts";
 import type { SharedRecord } from "./backup-record.ts";
 
-/** Returns why a member with these keys must not save, or undefined if it may. */
-export function keyObstacleOf(own: KeyFile, record: SharedRecord): string | undefined {
+/** What another voter has answered: "silent", or its status, if it has the setting `backup`. */
+export type VoterAnswer = BackupStatus | "silent" | undefined;
+
+/** Returns the first key of any of these voters. */
+function keyOfVoters(voters: readonly VoterAnswer[]): string | undefined {
+  return voters.flatMap((voter) => (typeof voter === "object" && voter.publicKey) || [])[0];
+}
+
+/** Whether a member lacks the key in use, or has none while another voter has one. */
+export function lacksKey(own: KeyFile, voters: readonly VoterAnswer[], record: SharedRecord): boolean {
   const { publicKey } = record.value;
-  if (publicKey === undefined ? own.publicKey === undefined : own.publicKeys.includes(publicKey))
-    return undefined;
-  if (!record.isReplicated)
-    return `backup.keyFile needs level ${backupRecordLevel}; upgrade all members, and check levelMax`;
-  const cause =
+  if (publicKey !== undefined) return !own.publicKeys.includes(publicKey);
+  return own.publicKey === undefined && keyOfVoters(voters) !== undefined;
+}
+
+/** Returns why a member with these keys must not save, or undefined if it may. */
+export function keyObstacleOf(
+  own: KeyFile,
+  voters: readonly VoterAnswer[],
+  record: SharedRecord,
+): string | undefined {
+  const { publicKey } = record.value;
+  const lacked =
     publicKey === undefined
-      ? "the backups are not encrypted until all voters run with the same first key in backup.keyFile"
+      ? "another voter has backup.keyFile, which this server lacks"
       : `the backups are encrypted with ${publicKey}, which this server's backup.keyFile lacks`;
-  return `${cause}, so this server does not save`;
+  if (lacksKey(own, voters, record)) return `${lacked}, so this server does not save`;
+  if (publicKey !== undefined || own.publicKey === undefined) return undefined;
+  return record.isReplicated
+    ? "the cluster has not adopted the key of any voter's backup.keyFile yet, so this server does not save"
+    : `backup.keyFile needs level ${backupRecordLevel}; upgrade all members, and check levelMax`;
 }
 
 /**
- * Makes this member's first key, or its lack of one, that of the cluster, if all voters agree. `voters` has what each other
- * voter has answered: "silent", or its status, if it has the setting `backup`.
+ * A cluster without a key adopts that of any voter, so that one server which has lost the setting cannot write plain files.
+ * The key changes or goes only if all voters agree with this member. Resolves with whether the cluster's key has changed.
  */
 export async function agreeOnKey(
-  { publicKey }: KeyFile,
-  voters: readonly (BackupStatus | "silent" | undefined)[],
+  own: KeyFile,
+  voters: readonly VoterAnswer[],
   record: SharedRecord,
-  revision: () => number,
+  member: () => { readonly isVoter: boolean; readonly revision: number } | undefined,
 ): Promise<boolean> {
-  if (!record.isReplicated || record.value.publicKey === publicKey) return false;
-  if (voters.some((voter) => voter === "silent" || (voter !== undefined && voter.publicKey !== publicKey)))
-    return false;
   const seen = record.value.publicKey;
+  const agrees = (voter: VoterAnswer): boolean =>
+    voter !== "silent" && (voter ?? own).publicKey === own.publicKey;
+  const offered = (member()?.isVoter ? own.publicKey : undefined) ?? keyOfVoters(voters);
+  const publicKey = voters.every(agrees) ? own.publicKey : (seen ?? offered);
+  if (!record.isReplicated || publicKey === seen) return false;
   let isChanged = false;
   await record.update((old) => {
     isChanged = old.publicKey === seen;
-    return isChanged
-      ? { ...old, publicKey, keyChange: { writerCount: old.writerCount, revision: revision() } }
-      : undefined;
+    const keyChange = { writerCount: old.writerCount, revision: member()?.revision ?? 0 };
+    return isChanged ? { ...old, publicKey, keyChange } : undefined;
   });
   return isChanged;
 }

@@ -1,4 +1,5 @@
 /** The cluster's test of its own restore, from the bytes in the storage. */
+
 import { freeDiskBytes } from "../../env/process-usage.ts";
 import { roomCheckOf } from "../../env/spool.ts";
 import { chooseSpool, clearSpool } from "../../env/spool-folder.ts";
@@ -7,18 +8,30 @@ import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, equalBytes } from "../../lib/bytes.ts";
 import { explanationOf, KvraftError, messageOf } from "../../lib/error.ts";
-import { type BackupName, clusterKeyOf, clusterPrefix, formatBackupName } from "../backup-name.ts";
+import {
+  type BackupName,
+  clusterKeyOf,
+  clusterPrefix,
+  compareMoments,
+  formatBackupName,
+  parseBackupName,
+} from "../backup-name.ts";
 import { BackupReader } from "../backup-reader.ts";
 import { type Chain, chainsOf } from "../chain/chains.ts";
 import { Fold } from "../chain/fold.ts";
 import { latestPoint } from "../chain/point.ts";
-import { flawOf } from "../file-heads.ts";
+import { flawOf, isGone } from "../file-heads.ts";
 import { type JobHost, toEnd } from "./backup-job.ts";
+import type { LastBackup } from "./backup-record.ts";
 import type { JobSetup } from "./job-storage.ts";
 
 export interface TestOrder {
   /** The present chain. */
   readonly full: BackupName;
+  /** A listing cannot show that a chain has lost its last files. */
+  readonly previous: LastBackup["previous"];
+  /** The setting `backup.keep`. */
+  readonly keep: number;
   /** The chains that are known to be damaged. */
   readonly damaged: readonly string[];
   /** Files up to this revision may have a key that the servers no longer have. */
@@ -26,7 +39,8 @@ export interface TestOrder {
 }
 
 export interface TestResult {
-  readonly outcome: "passed" | "failed" | "skipped";
+  /** It is `postponed` while the listing lags behind the files that it needs. */
+  readonly outcome: "passed" | "failed" | "skipped" | "postponed";
   /** Empty if it has passed. */
   readonly problem: string;
   /** The full backup of the chain that has failed. */
@@ -37,10 +51,12 @@ export interface TestResult {
 const roomFactor = 4;
 const rowsPerSign = 256;
 const passed: TestResult = { outcome: "passed", problem: "" };
+const postponed: TestResult = { outcome: "postponed", problem: "" };
 
 /**
  * Restores the present chain to its end. Then it folds the chain before that up to the present full backup, which must
- * have the same keys and records. Without such a chain, it checks the oldest backup. It blocks: see `job-process.ts`.
+ * have the same keys and records. After a gap it folds that chain to its end, and without increments it checks the oldest
+ * backup. It blocks: see `job-process.ts`.
  */
 export async function runRestoreTest(
   { spool }: JobSetup,
@@ -78,22 +94,35 @@ class RestoreTest {
 
   /** Rejects if the test cannot tell. */
   async run(): Promise<TestResult> {
-    const { full, damaged } = this.#order;
+    const { full, previous, keep, damaged } = this.#order;
     const [name, files] = [formatBackupName(full), await this.#storage.list(clusterPrefix(full))];
-    const own = chainsOf(files).filter(
-      (chain) =>
-        clusterKeyOf(chain.full) === clusterKeyOf(full) &&
-        chain.name !== undefined &&
-        !damaged.includes(chain.name),
+    const listed = chainsOf(files).filter(
+      (chain) => clusterKeyOf(chain.full) === clusterKeyOf(full) && chain.name !== undefined,
     );
-    const present = own.find((chain) => chain.name === name);
-    if (present === undefined) return failed(name, `${this.#storage.addressOf(name)} is gone`);
+    const mayBeRemoved = (chain: BackupName): boolean =>
+      listed.filter((each) => compareMoments(each.full, chain) > 0).length >= keep;
+    const expected = [{ name, end: name }];
+    if (
+      previous !== undefined &&
+      !damaged.includes(previous.name) &&
+      !mayBeRemoved(parseBackupName(previous.name)!)
+    )
+      expected.push(previous);
+    for (const chain of expected)
+      for (const file of [chain.name, chain.end])
+        if (!files.some((each) => each.name === file)) return this.#unlisted(chain.name, file);
+    const own = listed.filter((chain) => chain.name === name || !damaged.includes(chain.name!));
+    const present = own.find((chain) => chain.name === name)!;
     const older = own.slice(0, own.indexOf(present));
-    const before = older.findLast(
-      ({ full: first, reach, path }) =>
-        path.length > 0 && first.revision <= full.revision && reach.revision >= full.revision,
-    );
-    const other = before ?? older[0];
+    const last = older.find((chain) => chain.name === previous?.name) ?? older.at(-1);
+    const other = last?.increments.length ? last : older[0];
+    if (other !== undefined && mayBeRemoved(other.full) && (await isGone(this.#storage, other.name!)))
+      return postponed;
+    const overlaps =
+      other !== undefined &&
+      other.path.length > 0 &&
+      other.full.revision <= full.revision &&
+      other.reach.revision >= full.revision;
     const bytesOf = (chain?: Chain) =>
       (chain?.path ?? []).reduce(
         (sum, { bytes }) => sum + bytes,
@@ -106,14 +135,17 @@ class RestoreTest {
         toEnd(fold.write(path, 0), this.#stepped);
         if (other === undefined) return passed;
         return this.#judge(other, () =>
-          this.#withFold(
-            other,
-            before === undefined ? other.full.revision : full.revision,
-            async (earlier) => (before === undefined ? passed : this.#compare(earlier, reader, other)),
+          this.#withFold(other, overlaps ? full.revision : Infinity, async (earlier) =>
+            overlaps ? this.#compare(earlier, reader, other) : passed,
           ),
         );
       }),
     );
+  }
+
+  async #unlisted(chain: string, file: string): Promise<TestResult> {
+    const isLost = await isGone(this.#storage, file);
+    return isLost ? failed(chain, `${this.#storage.addressOf(file)} is gone`) : postponed;
   }
 
   readonly #stepped = (): void => {
@@ -134,8 +166,8 @@ class RestoreTest {
     try {
       return await test();
     } catch (error) {
-      const isGone = error instanceof KvraftError && error.code === "NOT_FOUND";
-      const { flaw } = isGone ? { flaw: "missing" } : flawOf(error);
+      const isMissing = error instanceof KvraftError && error.code === "NOT_FOUND";
+      const { flaw } = isMissing ? { flaw: "missing" } : flawOf(error);
       const isPresent = chain.name === formatBackupName(this.#order.full);
       // Its owner has put an old backup away, or has given up its key.
       if (

@@ -6,7 +6,7 @@ import { withTimeout } from "../../env/tasks/waits.ts";
 import { Wakeup } from "../../env/tasks/wakeup.ts";
 import { messageOf } from "../../lib/error.ts";
 import { roundedAge } from "../../lib/text.ts";
-import { type BackupName, formatBackupName, lastBackupOf } from "../backup-name.ts";
+import { type BackupName, clusterKeyOf, formatBackupName, lastBackupOf } from "../backup-name.ts";
 import type { BackupOrder, BackupResult } from "./backup-job.ts";
 import { isBroken } from "./backup-record.ts";
 import { ChangeSaver } from "./change-saver.ts";
@@ -300,14 +300,19 @@ export class Saver {
       const tip = await backUp(order, next.begin);
       const name = formatBackupName(tip.full);
       await watch.wrote(tip.full, { name, bytes: tip.bytes });
-      await next.stored(tip);
+      const before = await next.stored(tip);
       this.#rotatesFromMs ??= clock.monotonicMs() + this.#graceMs;
       this.#jobs.rotation.notBeforeMs = this.#rotatesFromMs;
       if (!isScheduled) this.#pauseUnscheduled();
       // The new chain gets its first increment before it is reported, unless the storage is slow.
       const roundMs = Math.min(shift.checkMs, shift.continuousMs ?? 0);
       await withTimeout(clock, roundMs, this.#jobs.store.run(this.#store));
-      const noted = { last: { name, to: settings.to }, checkMs: shift.checkMs };
+      const end = before?.tip;
+      // Retention keeps no second chain with keep: 1, and a person may remove those of an earlier incarnation.
+      const isKept =
+        end !== undefined && settings.keep > 1 && clusterKeyOf(end.full) === clusterKeyOf(tip.full);
+      const previous = isKept ? { name: formatBackupName(end.full), end: end.name } : undefined;
+      const noted = { last: { name, to: settings.to, previous }, checkMs: shift.checkMs };
       await record.update((old) =>
         this.#custody.cluster.incarnation === tip.full.incarnation ? { ...old, ...noted } : undefined,
       );
@@ -349,14 +354,20 @@ export class Saver {
   }
 
   async #testRestore(): Promise<void> {
-    const { clock, record, log, testRestore } = this.#parts;
-    const [{ damaged, keyChange }, beganMs] = [record.value, clock.monotonicMs()];
+    const { clock, record, log, settings, shift, testRestore } = this.#parts;
+    const [{ damaged, keyChange, last }, beganMs] = [record.value, clock.monotonicMs()];
     const { full } = this.#changes.tip!;
     const { outcome, problem, chain } = await testRestore({
       full,
+      previous: last?.name === formatBackupName(full) && last.to === settings.to ? last.previous : undefined,
+      keep: settings.keep,
       damaged,
       keyRevision: keyChange?.revision ?? 0,
     }).catch((error: unknown): TestResult => ({ outcome: "skipped", problem: messageOf(error) }));
+    if (outcome === "postponed") {
+      this.#jobs.test.notBeforeMs = clock.monotonicMs() + shift.checkMs;
+      return;
+    }
     // The rotation of another saver may have removed the files.
     if (this.#isFinishing || this.#custody.isSuperseded) return;
     const [timeMs, durationMs] = [clock.wallMs(), Math.ceil(clock.monotonicMs() - beganMs)];

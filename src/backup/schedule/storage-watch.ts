@@ -11,7 +11,7 @@ import {
 import { type Chain, chainsOf, lastNameOf, lastOfBranches } from "../chain/chains.ts";
 import { chainPrefix, parseIncrementName } from "../chain/increment-name.ts";
 import { Lineage } from "../chain/lineage.ts";
-import { FileHeads } from "../file-heads.ts";
+import { FileHeads, isGone } from "../file-heads.ts";
 import type { ChainTip } from "./chain-writer.ts";
 import type { Sighting } from "./ownership.ts";
 import { planRotation, type RotationRule } from "./rotation.ts";
@@ -39,6 +39,8 @@ export interface RotationPlan extends Findings {
 const judgedChains = 3;
 const judgedBranches = 8;
 const tailPagesMax = 20;
+/** Retention looks again after this time if the listing lacks the newest backup. */
+const relistMsMax = 20_000;
 /** It sorts behind all that follows the prefix of a chain. */
 const pastChain = "~";
 
@@ -89,8 +91,11 @@ export class StorageWatch {
     const sightings = await this.#sight([...[...newest].flatMap(endsOf), ...relatives.values()], false);
     this.#seen = new Set(files.map(({ name }) => name));
     const findings = { sightings, hasRelatives: own.length < chains.length };
-    if (last !== undefined && !this.#seen.has(last))
-      return { ...findings, damage: { chain: last, problem: `${storage.addressOf(last)} is gone` } };
+    if (last !== undefined && !this.#seen.has(last)) {
+      const address = storage.addressOf(last);
+      if (!(await isGone(storage, last))) throw new Error(`the storage does not list ${address} yet`);
+      return { ...findings, damage: { chain: last, problem: `${address} is gone` } };
+    }
     const sound = own.filter(({ name }) => name !== undefined && !damaged.includes(name));
     if (sound.length === 0) return findings;
     const chain = await new Lineage(storage, this.#heads).newestOf(sound);
@@ -130,7 +135,9 @@ export class StorageWatch {
       }
     }
     const isListed = (name: string) => ranges.some(({ after, last }) => name > after && name <= last);
-    const [lost] = expected.find(([name, bytes]) => isListed(name) && sizes.get(name) !== bytes) ?? [];
+    let lost: string | undefined;
+    for (const [name] of expected.filter(([name, bytes]) => isListed(name) && sizes.get(name) !== bytes))
+      lost ??= sizes.has(name) || (await isGone(storage, name)) ? name : undefined;
     const sightings = await this.#sightNew([...sizes.keys()], cluster);
     const hasRelatives = this.#hasRelatives || [...sizes.keys()].some((name) => isRelative(cluster, name));
     this.#hasRelatives = hasRelatives && after.all !== "";
@@ -164,7 +171,9 @@ export class StorageWatch {
         cluster,
       )),
     ];
-    return { sightings, fulls: chains.map(({ full }) => full), waitMs };
+    const isBehind = rule.current !== undefined && !own.some(({ name }) => name === rule.current);
+    const relistMs = Math.min(rule.everyMs / 4, relistMsMax, waitMs ?? Infinity);
+    return { sightings, fulls: chains.map(({ full }) => full), waitMs: isBehind ? relistMs : waitMs };
   }
 
   /** Removes a chain from its end, so that an interrupted removal leaves a shorter chain. */
@@ -206,6 +215,7 @@ export class StorageWatch {
     const writerNumber = first.writer?.number ?? 0;
     return {
       full,
+      name: names[1]!,
       chain: first.checksum,
       checksum,
       number: path.length,

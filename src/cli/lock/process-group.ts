@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { ignoresSignal } from "../../env/process-usage.ts";
 import { ProcessTree } from "../process-tree.ts";
 
 /** The signals that kvraft forwards to the child process. The child is detached, so it gets none from the terminal. */
@@ -26,8 +26,9 @@ export class ProcessGroup {
     variables: Readonly<Record<string, string>>,
     stdin: "inherit" | "ignore",
   ) {
+    // Under nohup, a forwarded SIGHUP would kill the child: a process that Bun starts ignores no signal.
     for (const signal of passedSignals)
-      if (signal !== "SIGHUP" || !ignoresHangUp()) process.on(signal, this.#pass);
+      if (signal !== "SIGHUP" || !ignoresSignal(signal)) process.on(signal, this.#pass);
     process.on("SIGTSTP", ignoreSuspension);
     try {
       this.#tree = new ProcessTree(command, variables, stdin, "own");
@@ -71,19 +72,6 @@ export class ProcessGroup {
     } catch {
       // Ignore the error: somebody has killed the watchdog shell (see `startGuard`), and the child can run without it.
     }
-  }
-}
-
-/**
- * Whether this process ignores SIGHUP, as it does under nohup. If so, kvraft must not forward SIGHUP to its child, because
- * the signal would kill the child: a process that Bun starts does not inherit the setting to ignore SIGHUP.
- */
-function ignoresHangUp(): boolean {
-  try {
-    // `SigIgn` is the hexadecimal bit mask of ignored signals. SIGHUP is its lowest bit, so test for an odd last digit.
-    return /^SigIgn:\s*\w*[13579bdf]$/m.test(readFileSync("/proc/self/status", "utf8"));
-  } catch {
-    return false;
   }
 }
 

@@ -4,6 +4,7 @@ import { type Bytes, concatBytes, equalBytes, toUtf8 } from "../../lib/bytes.ts"
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { Sha256 } from "../crypto/sha-256.ts";
 import type { BackupKeys } from "./backup-keys.ts";
+import { atProcessEnd } from "./process-end.ts";
 import {
   type BackupStorage,
   checkFree,
@@ -75,7 +76,7 @@ export class EncryptedStorage implements BackupStorage {
     const beside = this.folder === undefined ? path : this.addressOf(name);
     const encrypted = `${beside}.${crypto.randomUUID().slice(0, 8)}${unverifiedEnding}`;
     const remove = () => rmSync(encrypted, { force: true });
-    process.once("exit", remove);
+    using _ = atProcessEnd(remove);
     try {
       const [sent, found] = [new Sha256(), new Sha256()];
       await save(await encrypter.encrypt(this.#streamOf(path, sent)), encrypted);
@@ -83,7 +84,6 @@ export class EncryptedStorage implements BackupStorage {
       if (found.digestHex() !== sent.digestHex()) throw this.#damaged(name);
       return await this.#stored.put(encrypted, name);
     } finally {
-      process.off("exit", remove);
       remove();
     }
   }

@@ -91,7 +91,8 @@ export class S3Storage implements BackupStorage {
 
   async withFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T> {
     const address = this.addressOf(name);
-    if (!(await this.has(name)))
+    // `has` asks a listing, which may lag.
+    if (!(await this.has(name)) && (await this.readStart(name, 1)) === undefined)
       throw new KvraftError("NOT_FOUND", `Cannot read the backup "${address}": there is no such object`);
     return inTemporaryFolder(
       async (folder) => {

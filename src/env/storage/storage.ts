@@ -11,6 +11,7 @@ export interface BackupStorage {
   list(prefix?: string): Promise<StoredFile[]>;
   /** Lists about a thousand of those files, in the order of their names, from the first one behind the name `after`. */
   listPage(prefix: string, after: string): Promise<FilePage>;
+  /** Like a listing, it may lag. Only a read shows that a file is gone. */
   has(name: string): Promise<boolean>;
   /**
    * Stores the local file `path` durably, and returns its size in the storage. The name appears only when the file is

@@ -1,21 +1,73 @@
-import { mkdtempSync, rmSync } from "node:fs";
+/** Temporary directories hold backups in plain text, so none may outlive its process for long. */
+import { existsSync, lstatSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import type { DiskLock } from "../disk/disk.ts";
+import { lockFile } from "../disk/file-lock.ts";
+import { atProcessEnd } from "./process-end.ts";
 
-/** Calls `use` with a new private folder, and removes it afterwards, or when the process exits. */
+/** The owner locks this file. A process id would not do, because containers may share the parent directory. */
+const lockName = "temporary.lock";
+
+/**
+ * Calls `use` with a new private directory, and removes it afterwards, or when the process ends. It first removes the
+ * directories that killed processes have left. `prefix` begins with `kvraft-`.
+ */
 export async function inTemporaryFolder<T>(
   use: (folder: string) => Promise<T>,
   prefix = "kvraft-backup-",
   parent?: string,
 ): Promise<T> {
-  const folder = makeFolder(prefix, parent);
-  const remove = () => rmSync(folder, { recursive: true, force: true });
-  process.once("exit", remove);
+  for (const place of new Set([tmpdir(), parent ?? tmpdir()])) removeAbandoned(place);
+  using held = new DisposableStack();
+  let folder: string | undefined;
+  held.use(atProcessEnd(() => folder !== undefined && remove(folder)));
+  folder = makeFolder(prefix, parent);
+  const lock = claim(folder);
+  held.defer(() => lock?.release());
+  held.adopt(folder, remove);
+  return await use(folder);
+}
+
+/** The lock goes last, so that an interrupted removal can be finished. */
+function remove(folder: string): void {
+  for (const name of existsSync(folder) ? readdirSync(folder) : [])
+    if (name !== lockName) rmSync(`${folder}/${name}`, { recursive: true, force: true });
+  rmSync(folder, { recursive: true, force: true });
+}
+
+/** The file gets its name only when it is locked, so no other process takes the directory for an abandoned one. */
+function claim(folder: string): DiskLock | undefined {
+  let lock: DiskLock | undefined;
   try {
-    return await use(folder);
-  } finally {
-    process.off("exit", remove);
-    remove();
+    lock = lockFile(`${folder}/${lockName}.new`);
+    if (lock !== undefined) renameSync(`${folder}/${lockName}.new`, `${folder}/${lockName}`);
+  } catch {
+    // On a file system without locks, only this process removes the directory.
+  }
+  return lock;
+}
+
+function removeAbandoned(parent: string): void {
+  for (const name of orNothing(() => readdirSync(parent)) ?? [])
+    if (name.startsWith("kvraft-")) orNothing(() => removeIfAbandoned(`${parent}/${name}`));
+}
+
+function removeIfAbandoned(folder: string): void {
+  const status = lstatSync(folder);
+  const isOwn = status.isDirectory() && status.uid === process.geteuid?.();
+  const lock = isOwn && existsSync(`${folder}/${lockName}`) ? lockFile(`${folder}/${lockName}`) : undefined;
+  if (lock === undefined) return;
+  lock.release();
+  remove(folder);
+}
+
+/** What another process has left, or removes just now, must not fail this one. */
+function orNothing<Result>(work: () => Result): Result | undefined {
+  try {
+    return work();
+  } catch {
+    return undefined;
   }
 }
 

@@ -82,13 +82,14 @@ export function startBackups(server: KVServer, options: BackupOptions): void {
     ...{ settings, keys, log, record: work.record, clock: env.clock },
     random: () => env.random32() / 2 ** 32,
     member() {
-      const changes = gateway.member?.changes;
+      const { changes, status, nodeId } = gateway.member ?? {};
       if (changes?.cluster === undefined) return undefined;
       return {
         ...changes.cluster,
         level: changes.mark.level,
         revision: changes.revision,
         isLeader: server.isLeader,
+        isVoter: status!.members.some((member) => member.nodeId === nodeId && member.role !== "learner"),
       };
     },
     async askPeers() {

@@ -1,6 +1,8 @@
 // Goal: with backup.keyFile, nothing reaches the store in the clear, and the members never disagree about the key.
+
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { withoutInhibited } from "../../../src/api/conditions.ts";
 import { newKeyFile, noKeys, readKeyFile } from "../../../src/env/storage/backup-keys.ts";
 import { cleanUp, temporaryFolder } from "../../unit/backup/folders.ts";
 import { checkMs, Site } from "./site.ts";
@@ -71,12 +73,11 @@ test("a member that takes over sees that an encrypted backup was cut behind its 
   await site.until(() => site.status.gap?.includes("cut short"), "the gap");
 });
 
-test("the key comes, changes and goes only when all voters agree, each time with a new chain and no gap", async () => {
-  const { site, store, machines } = await begun(noKeys);
+test("the key changes and goes only when all voters agree, each time with a new chain and no gap", async () => {
+  const { site, store, machines } = await begun(await keysOf(first));
   await site.settle();
-  await saved(site, "plain");
+  await saved(site, "first");
   const steps = [
-    [await keysOf(first), first.publicKey],
     [await keysOf(second, first), second.publicKey],
     [noKeys, undefined],
   ];
@@ -99,10 +100,79 @@ test("the key comes, changes and goes only when all voters agree, each time with
     expect(isEncrypted(store, site.status.last)).toBe(publicKey !== undefined);
   }
   expect([await store.stretches(), site.status.gaps, site.status.fork]).toEqual([
-    [["span", 1, 11]],
+    [["span", 1, 8]],
     0,
     undefined,
   ]);
+});
+
+const codesOf = ({ server }) =>
+  withoutInhibited(server.monitor.health.conditions()).flatMap(({ code }) =>
+    /Key|Failed/.test(code) ? code : [],
+  );
+
+test("encryption begins with the first voter that has a key, with a new chain and no gap", async () => {
+  const { site, store, machines } = await begun(noKeys);
+  await site.settle();
+  await site.put("plain").then(() => site.settle());
+  site.keys = await keysOf(first);
+  await site.restart([machines[0]]);
+  await site.until(() => site.count("made the backup") === 2 && site.saver === machines[0], "a new chain");
+  await saved(site, "a");
+  expect(site.statuses.map(({ lacksKey }) => lacksKey)).toEqual([undefined, true, true]);
+  await site.restart(machines.slice(1));
+  await saved(site, "b");
+  expect([store.has("the secret"), await store.stretches(), site.status.gaps]).toEqual([
+    false,
+    [["span", 1, 4]],
+    0,
+  ]);
+  expect(site.statuses.flatMap(({ problem, lacksKey }) => problem ?? lacksKey ?? [])).toEqual([]);
+});
+
+/** Returns three servers without a record of backups, as after a restore. The last one has lost its key. */
+async function withOneKeyLost(config = {}) {
+  const site = new Site(1, {}, {}, { isStopped: true });
+  const [{ machines }, keys] = [site.world, await keysOf(first)];
+  Object.assign(site.store, { keys, stepMs: 5 });
+  for (const machine of machines) {
+    site.keys = machine === machines[2] ? noKeys : keys;
+    site.start(machine, config);
+  }
+  await site.put("a", "the secret");
+  return { site, store: site.store, machines };
+}
+
+test("a new cluster in which one voter lacks the key saves nothing in plain text, and names that voter", async () => {
+  const { site, store, machines } = await withOneKeyLost();
+  await site.settle();
+  await store.run(2 * checkMs);
+  expect(store.names.filter((name) => !isEncrypted(store, name))).toEqual([]);
+  expect(machines.map(codesOf)).toEqual([[], [], ["BackupKeyMissing"]]);
+  for (const machine of machines.slice(0, 2)) machine.crash();
+  site.keys = noKeys;
+  site.start(machines[0]);
+  await site.put("b", "the secret");
+  await store.run(6_000);
+  expect(store.has("the secret")).toBe(false);
+});
+
+test("below level 8, a member without a key saves nothing while another voter has one", async () => {
+  const { site, store } = await withOneKeyLost({ levelMax: 7 });
+  await store.run(6_000);
+  expect([store.names, site.statuses[2].lacksKey]).toEqual([[], true]);
+});
+
+test("the first backup of a cluster waits a while for a silent voter, which may have a key", async () => {
+  const site = new Site(1, {}, {}, { isStopped: true });
+  const [{ store }, { machines }] = [site, site.world];
+  for (const machine of machines) machine.start();
+  await site.put("a", "the secret");
+  await site.world.stop();
+  for (const machine of machines.slice(0, 2)) site.start(machine);
+  await store.run(2.5 * checkMs);
+  expect(store.names).toEqual([]);
+  await site.settle();
 });
 
 test("a voter that is away has not agreed", async () => {

@@ -33,6 +33,10 @@ export class SharedStore {
   onRemove = (_site, _name) => {};
   /** When each full backup was ready for its upload. */
   readonly readyAtMs = new Map();
+  /** A listing shows a new file, and hides a removed one, only after this time. A read is always current. */
+  listLagMs = 0;
+  /** For each name, when it last changed, and the file if it was removed then. */
+  readonly changes = new Map();
   #realWork = Promise.resolve();
   #realWorkCount = 0;
 
@@ -46,6 +50,14 @@ export class SharedStore {
 
   pathOf(name) {
     return `${this.folder}/${name}`;
+  }
+
+  /** Returns what a listing of `prefix` shows in place of the present `files`. */
+  lagging(files, prefix = "") {
+    if (this.listLagMs === 0) return files;
+    const recent = new Map([...this.changes].filter(([, { atMs }]) => this.nowMs - atMs < this.listLagMs));
+    const removed = [...recent.values()].flatMap(({ file }) => (file?.name.startsWith(prefix) ? file : []));
+    return [...files.filter(({ name }) => !recent.has(name)), ...removed];
   }
 
   /** Whether a text is in any file. */

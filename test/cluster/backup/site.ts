@@ -1,4 +1,5 @@
 /** Servers in virtual time that back up continuously into a SharedStore. Their helpers run in this process. */
+import { statSync } from "node:fs";
 import { runBackup } from "../../../src/backup/schedule/backup-job.ts";
 import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
 import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
@@ -235,14 +236,22 @@ export class Site {
       };
     const stored = async (name, write) => {
       const bytes = await store.inNoTime(write);
+      store.changes.set(name, { atMs: store.nowMs });
       store.onWrite(this, name);
       return bytes;
     };
     return {
       folder: real.folder,
       addressOf: (name) => real.addressOf(name),
-      ...Object.fromEntries(["list", "listPage"].map((method) => [method, plain(method, true)])),
-      ...Object.fromEntries(["has", "read", "readStart"].map((method) => [method, plain(method)])),
+      list: async (prefix) => store.lagging(await plain("list", true)(prefix), prefix),
+      async listPage(prefix, after) {
+        const { files, next } = await plain("listPage", true)(prefix, after);
+        return { files: store.lagging(files, prefix), next };
+      },
+      // S3 answers this from a listing.
+      has: async (name) =>
+        store.lagging((await plain("has")(name)) ? [{ name }] : [], name).some((file) => file.name === name),
+      ...Object.fromEntries(["read", "readStart"].map((method) => [method, plain(method)])),
       async withFile(name, use) {
         refuse();
         const copied = Promise.withResolvers();
@@ -270,6 +279,8 @@ export class Site {
       remove: async (name) => {
         refuse("refused", "refused for removals");
         store.onRemove(this, name);
+        const bytes = statSync(store.pathOf(name), { throwIfNoEntry: false })?.size;
+        if (bytes !== undefined) store.changes.set(name, { atMs: store.nowMs, file: { name, bytes } });
         return store.inNoTime(() => real.remove(name));
       },
     };

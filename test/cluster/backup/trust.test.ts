@@ -1,11 +1,14 @@
 // Goal: what the status says of the backups is what the store has, and they stay this cluster's own.
+
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { forkSidesOf } from "../../../src/backup/chain/forks.ts";
 import { decodeIncrement } from "../../../src/backup/chain/increment.ts";
 import { Lineage } from "../../../src/backup/chain/lineage.ts";
 import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
+import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import { fromUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
 import { cleanUp } from "../../unit/backup/folders.ts";
 import { checkMs, Site } from "./site.ts";
 
@@ -489,7 +492,6 @@ test("a chain whose files are whole, but give other keys than the next full back
   await site.until(() => site.count("made the backup") === 2, "a backup");
   const [{ full, name, path }] = store.chains;
   const [before, last] = path.slice(-2).map((file) => decodeIncrement(readFileSync(store.pathOf(file.name))));
-  rmSync(store.pathOf(path.at(-1).name));
   const changes = Buffer.from(Bun.zstdDecompressSync(last.blocks[0]));
   changes.write("P", changes.indexOf("production"));
   const { writer } = saverSideOf(
@@ -498,7 +500,12 @@ test("a chain whose files are whole, but give other keys than the next full back
     () => 0,
   );
   await writer.addBlock(1, changes);
-  await writer.append([1], { ...before, full, bytes: last.bytesBefore }, last, last);
+  const tip = await writer.append([1], { ...before, full, bytes: last.bytesBefore }, last, last);
+  // One more increment makes the forged branch the one that reaches furthest.
+  const more = new ByteWriter();
+  encodeStateChange(more, { kind: "forget leases" });
+  await writer.addBlock(2, more.view());
+  await writer.append([2], tip, last, last);
   Object.assign(site.settings, { everyMs: 3_600_000, testEveryMs: 86_400_000 });
   await site.until(() => site.status.testFailure, "the failure");
   expect(site.status.testFailure).toContain(`${name} gives other keys at revision 2`);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { kvraft } from "../binary.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
+import { Terminal } from "../terminal.ts";
 import { hangMs } from "../wait.ts";
 import { awaitSaved } from "./saved.ts";
 
@@ -59,6 +60,31 @@ test("keys of a moment come back from an encrypted chain after the history is go
     { env },
   );
   expect(JSON.parse(exported.stdout)).toEqual({ changed: "old", deleted: "old", ttl: "old" });
+  expect(readdirSync(env.TMPDIR)).toEqual([]);
+});
+
+test("a terminal that is closed at the question leaves no plain backup, and the next command removes what a kill has left", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const [file, keyFile] = ["saved.kvraft", "backup.key"].map((name) => join(cluster.folder, name));
+  const [client, env] = [cluster.client({ timeoutMs: 60_000 }), { TMPDIR: temporaryFolder() }];
+  await kvraft(["snapshot", "keygen", keyFile]);
+  await client.put("secret", "old");
+  await cluster.cli(["snapshot", "save", file, "--backup-key", keyFile]);
+  await client.delete("secret");
+  const command = ["rollback", "secret", "--backup", file, "--backup-key", keyFile];
+  const leftAfter = async (end) => {
+    const terminal = new Terminal(["-e", cluster.endpoints, ...command], cluster.folder, env);
+    await terminal.see("[y/N] ", hangMs);
+    expect(readdirSync(env.TMPDIR)).toHaveLength(1);
+    end(terminal);
+    await terminal.ended();
+    return readdirSync(env.TMPDIR).length;
+  };
+  expect(await leftAfter((terminal) => terminal.hangUp())).toBe(0);
+  for (const signal of ["SIGHUP", "SIGQUIT", "SIGTERM"])
+    expect(await leftAfter((terminal) => terminal.kill(signal)), signal).toBe(0);
+  expect(await leftAfter((terminal) => terminal.kill("SIGKILL"))).toBe(1);
+  expect((await cluster.cli([...command, "--dry-run"], { env })).code).toBe(0);
   expect(readdirSync(env.TMPDIR)).toEqual([]);
 });
 

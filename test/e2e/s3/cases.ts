@@ -380,3 +380,13 @@ test("a pod backs up with backup.ca, and rotates below its prefix", async () => 
   );
   expect(left).toEqual([...foreign, expect.stringMatching(/^in\/folder\/kvraft-/)]);
 });
+
+test("an object that the listing does not show yet can be read", async () => {
+  await save();
+  const emptyListing = { ListBucketResult: { Name: "bucket", IsTruncated: false } };
+  store.fault = ({ url }) => new URL(url).searchParams.has("list-type") && xml(emptyListing);
+  expect(await snapshot(["inspect", address])).toMatchObject({ code: 0 });
+  expect(await snapshot(["inspect", "s3://bucket/b.kvraft"])).toMatchObject(
+    failure("there is no such object"),
+  );
+});

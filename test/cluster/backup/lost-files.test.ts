@@ -1,0 +1,76 @@
+// Goal: a file counts as lost if it is gone, and never because a listing lags.
+import { afterAll, expect, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { cleanUp } from "../../unit/backup/folders.ts";
+import { checkMs, Site } from "./site.ts";
+
+afterAll(cleanUp);
+
+async function begun(settings, listLagMs = 0) {
+  const site = new Site(1, settings, {}, { count: 1 });
+  Object.assign(site.store, { stepMs: 5, listLagMs });
+  await site.settle();
+  return { site, store: site.store };
+}
+
+async function writeFor(site, ms) {
+  for (const untilMs = site.store.nowMs + ms; site.store.nowMs < untilMs; await site.store.run(100))
+    await site.put("a", `${site.store.nowMs}`);
+}
+
+const alarmsOf = (site) => site.lines.filter((line) => /damaged|test failed|skipped/.test(line));
+
+test("listings that lag raise no alarm, and retention and the restore test go on", async () => {
+  const { site, store } = await begun({ everyMs: 4_000, keep: 2, testEveryMs: 500 }, 1_500);
+  await writeFor(site, 19_500);
+  expect([alarmsOf(site), site.status.gaps, site.status.failures]).toEqual([[], 0, 0]);
+  expect(site.count("restore test passed")).toBeGreaterThan(4);
+  expect([site.count("made the backup"), store.chains.length]).toEqual([5, 2]);
+  await site.settle();
+  expect((await store.stretches()).map(([kind]) => kind)).toEqual(["span"]);
+});
+
+test("a member that takes over waits until the listing shows the last backup, and continues its chain", async () => {
+  const { site } = await begun({}, 5_000);
+  await site.restart();
+  await site.put("a");
+  await site.settle();
+  expect([alarmsOf(site), site.count("made the backup"), site.count("continues the chain")]).toEqual([
+    [],
+    1,
+    1,
+  ]);
+});
+
+test("a file that is gone is found behind others that the listing lacks, or before the listing had it", async () => {
+  const { site, store } = await begun({}, 60_000);
+  await writeFor(site, 1_000);
+  const { name } = store.chains[0].path.at(-1);
+  rmSync(store.pathOf(name));
+  await site.until(() => site.status.gap?.includes(`${name} is gone`), "the gap", 2 * checkMs);
+});
+
+test.each([
+  ["its full backup", ({ name }) => [name]],
+  ["an increment in its middle", ({ path }) => [path[1].name]],
+  ["its last increments", ({ path }) => path.slice(2).map(({ name }) => name)],
+  ["all its increments", ({ path }) => path.map(({ name }) => name)],
+  ["all its files", ({ name, path }) => [name, ...path.map(({ name }) => name)]],
+])("the restore test fails when the second-newest chain has lost %s", async (_, namesOf) => {
+  const { site, store } = await begun({ everyMs: 2_000 });
+  while (site.count("made the backup") < 3) await writeFor(site, 100);
+  const chain = store.chains[1];
+  for (const name of namesOf(chain)) rmSync(store.pathOf(name));
+  Object.assign(site.settings, { everyMs: 3_600_000, testEveryMs: 86_400_000 });
+  await site.until(() => site.count("the restore test") > 0 && site.status.gaps === 1, "the test", 5_000);
+  expect(site.count("restore test passed")).toBe(0);
+  await site.until(() => site.status.testFailure, "the failure");
+  expect(site.status.testFailure).toMatch(new RegExp(`${chain.name.replace(".kvraft", "")}.* is gone`));
+});
+
+test("with keep: 1, the restore test does not miss the chain that retention has removed", async () => {
+  const { site, store } = await begun({ everyMs: 2_000, keep: 1, testEveryMs: 500 });
+  await writeFor(site, 7_000);
+  expect([alarmsOf(site), store.chains.length]).toEqual([[], 1]);
+  expect(site.count("restore test passed")).toBeGreaterThan(4);
+});

@@ -1,0 +1,68 @@
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
+import { inTemporaryFolder } from "../../../src/env/storage/temporary-folder.ts";
+import { cleanUp, temporaryFolder, track } from "../../e2e/processes.ts";
+
+afterAll(cleanUp);
+
+async function holder(TMPDIR, { args = [], before = "" } = {}) {
+  const program = [process.execPath, `${import.meta.dir}/temporary-folder-main.ts`, ...args];
+  const command = ["sh", "-c", `ulimit -c 0; ${before} exec "$@"`, "sh", ...program];
+  const child = track(Bun.spawn(command, { env: { ...process.env, TMPDIR }, stdin: "pipe" }));
+  const reader = child.stdout.getReader();
+  const line = async () =>
+    Buffer.from((await reader.read()).value)
+      .toString()
+      .trim();
+  return { child, line, folder: await line() };
+}
+
+test.each(["HUP", "INT", "QUIT", "TERM", "ABRT", "USR1", "USR2", "ALRM", "VTALRM", "PROF", "XCPU", "IO"])(
+  "SIG%s removes the directory, and still ends the process",
+  async (name) => {
+    const { child, folder } = await holder(temporaryFolder());
+    child.kill(`SIG${name}`);
+    await child.exited;
+    expect([child.signalCode, existsSync(folder)]).toEqual([`SIG${name}`, false]);
+  },
+);
+
+test("a program that handles the first signal itself keeps its directory until the second", async () => {
+  const { child, line, folder } = await holder(temporaryFolder(), { args: ["listens"] });
+  child.kill("SIGTERM");
+  expect([await line(), existsSync(`${folder}/backup`)]).toEqual(["survived", true]);
+  child.kill("SIGTERM");
+  await child.exited;
+  expect([child.signalCode, existsSync(folder)]).toEqual(["SIGTERM", false]);
+});
+
+test("under nohup, SIGHUP still ends nothing", async () => {
+  const { child } = await holder(temporaryFolder(), { before: "trap '' HUP;" });
+  child.kill("SIGHUP");
+  child.kill("SIGTERM");
+  await child.exited;
+  expect(child.signalCode).toBe("SIGTERM");
+});
+
+test("the directory of a killed process is removed later, but none that is in use or is somebody else's", async () => {
+  const [parent, elsewhere] = [temporaryFolder(), temporaryFolder()];
+  const [running, killed] = [await holder(parent), await holder(parent)];
+  killed.child.kill("SIGKILL");
+  await killed.child.exited;
+  mkdirSync(`${parent}/kvraft-backup-monday`);
+  writeFileSync(`${elsewhere}/temporary.lock`, "");
+  symlinkSync(elsewhere, `${parent}/kvraft-link`);
+  const nested = async (outer) => {
+    await inTemporaryFolder(async () => {}, undefined, parent);
+    return existsSync(outer);
+  };
+  expect(existsSync(`${killed.folder}/backup`)).toBe(true);
+  expect(await inTemporaryFolder(nested, undefined, parent)).toBe(true);
+  expect(readdirSync(parent)).toContainAllValues([
+    basename(running.folder),
+    "kvraft-backup-monday",
+    "kvraft-link",
+  ]);
+  expect(readdirSync(parent)).toHaveLength(3);
+});
