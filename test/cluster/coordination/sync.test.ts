@@ -243,6 +243,19 @@ test(
 );
 
 test(
+  "a sync fails if somebody adds a key right behind an excluded one meanwhile",
+  onStage(async (stage) => {
+    await stage.client.put("app/kept.md", "0");
+    const own = stage.world.client();
+    const transaction = own.transaction.bind(own);
+    own.transaction = () => own.put("app/late", "1") && transaction();
+    const run = shellOf(stage, () => own);
+    expect(await run(`${sync()} --exclude *.md`, '{"a":"1"}')).toEqual(refusal(1, "meanwhile"));
+    expect((await shellOf(stage)("list")).out).toBe("app/kept.md\t0\napp/late\t1\n");
+  }),
+);
+
+test(
   "a key that is left out of the source is never deleted",
   onStage(async (stage) => {
     const run = shellOf(stage);

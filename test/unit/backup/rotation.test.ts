@@ -6,12 +6,15 @@ const nowMs = 1000 * hourMs;
 
 /** A chain is [its first revision, its age in hours, more]. Returns the first revisions of those that go. */
 async function going(keep, given, rule = {}) {
-  const chains = given.map(([revision, hours, { reach = revision, dated = hours, ...head } = {}]) => ({
-    name: `${revision}`,
-    full: { revision, timeMs: nowMs - dated * hourMs },
-    reach: { revision: reach },
-    head: { index: revision, clockMs: nowMs - hours * hourMs, writer: {}, ...head },
-  }));
+  const chains = given.map(
+    ([revision, hours, { reach = revision, dated = hours, stranded, ...head } = {}]) => ({
+      name: `${revision}`,
+      full: { revision, timeMs: nowMs - dated * hourMs },
+      reach: { revision: reach },
+      stranded,
+      head: { index: revision, clockMs: nowMs - hours * hourMs, writer: {}, ...head },
+    }),
+  );
   const heads = { read: async (name) => chains.find((chain) => chain.name === name).head };
   const usual = { keep, everyMs: hourMs, damaged: [], leaseMs: nowMs, wallMs: nowMs };
   const { chains: found, waitMs } = await planRotation(chains, { ...usual, ...rule }, heads);
@@ -65,6 +68,12 @@ test("a damaged chain neither counts nor covers the window", async () => {
   expect(await going(2, chains, { damaged: ["2"] })).toEqual(["in 0.5h"]);
   expect(await going(2, chains.with(1, [2, 2, { flaw: "damaged" }]))).toEqual(["in 0.5h"]);
   expect(await going(2, chains, { damaged: ["2", "3"] })).toEqual([]);
+});
+
+test("a chain with a hole neither counts nor covers the window", async () => {
+  const chains = (...ages) => ages.map((hours, at) => [at + 1, hours, at === 1 ? { stranded: {} } : {}]);
+  expect(await going(2, chains(5, 4, 3))).toEqual([]);
+  expect(await going(2, chains(3, 2, 0.5, 0))).toEqual(["in 0.5h"]);
 });
 
 test("with keep: 1, a chain stays while it is written, or has changes that no newer one has", async () => {

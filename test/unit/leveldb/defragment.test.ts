@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
+import { findCleanFiles } from "../../../src/leveldb/compaction/clean-files.ts";
 import { filesOf, readManifest } from "../../../src/leveldb/manifest.ts";
+import { Table } from "../../../src/leveldb/run/table.ts";
 import { Store } from "../../../src/leveldb/store.ts";
 import { fromUtf8, toUtf8 } from "../../../src/lib/bytes.ts";
 import { MemoryTables } from "./memory-tables.ts";
@@ -47,6 +49,22 @@ test("a defragmentation rewrites only the files with garbage, and leaves no byte
   for (const text of ["first 1100", "first 1500", "first 1900", "1701"])
     expect(hasOnDisk(db, text), text).toBe(false);
   expect(hasOnDisk(db, "first 1300")).toBe(true);
+});
+
+test("a file with tombstones is not clean, although it has no overwritten version", () => {
+  const db = filled();
+  for (let key = 10_000; key < 14_000; key++) db.delete(`${key}`);
+  db.flushOnly();
+  const open = (file) => new Table(db.tables, folder, file, undefined);
+  const cleanIn = (run) => {
+    const search = findCleanFiles([run], db.store.sequence, open);
+    for (let step = search.next(); ; step = search.next()) if (step.done) return step.value.size;
+  };
+  const [tombstones, values] = readManifest(db.disk, folder).runs;
+  expect(tombstones.parts.flatMap(({ file }) => file.aging)).toEqual([]);
+  expect(cleanIn(values)).toBe(values.parts.length);
+  // Only every 256th key is sampled, so a small file may have none.
+  expect(cleanIn(tombstones)).toBeLessThan(tombstones.parts.length / 2);
 });
 
 test("the clean files are spared again and again, and the runs do not pile up", () => {

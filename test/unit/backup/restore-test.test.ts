@@ -1,0 +1,81 @@
+// Goal: the restore test notices each way in which a chain can differ from the next full backup.
+import { afterAll, expect, test } from "bun:test";
+import { formatBackupName } from "../../../src/backup/backup-name.ts";
+import { BackupReader } from "../../../src/backup/backup-reader.ts";
+import { BackupWriter } from "../../../src/backup/backup-writer.ts";
+import { toEnd } from "../../../src/backup/schedule/backup-job.ts";
+import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
+import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
+import { stateRowOf } from "../../../src/backup/state-row.ts";
+import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
+import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
+import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
+import { toUtf8 } from "../../../src/lib/bytes.ts";
+import { ByteWriter } from "../../../src/lib/codec.ts";
+import { grant, leaseId, put, TimedReplica } from "../kv/timed-replica.ts";
+import { cleanUp, origin, temporaryFolder } from "./folders.ts";
+
+afterAll(cleanUp);
+
+const [one, two] = [leaseId(1), leaseId(2)];
+const remove = (key) => ({ type: "delete", key: toUtf8(key) });
+
+/** Saves the state after these writes, each of which makes a revision. */
+function saveAfter(folder, writes, timeMs) {
+  const replica = new TimedReplica();
+  replica.run(grant(one, 10_000), grant(two, 10_000));
+  for (const write of writes) replica.run(write);
+  replica.flush();
+  const full = { clusterId: origin.clusterId, revision: replica.machine.revision, timeMs };
+  const path = `${folder}/${formatBackupName(full)}`;
+  const [writer, scan] = [new BackupWriter(path), replica.db.scanDurable()];
+  for (const row of decodeRows(scan.read(1 << 20))) writer.add(stateRowOf(row));
+  scan.close();
+  writer.finish(origin);
+  replica.db.close();
+  const reader = new BackupReader(path);
+  const backup = toEnd(reader.check(), () => {});
+  reader.close();
+  return { full, backup };
+}
+
+/** Tests a chain that ends with the state after `chained`, and a next full backup of the state after `next`. */
+async function testRestore(chained, next) {
+  const folder = temporaryFolder();
+  const storage = new FolderStorage(folder);
+  const { full, backup } = saveAfter(folder, chained, 1_000);
+  using side = saverSideOf(
+    temporaryFolder(),
+    async () => storage,
+    () => 0,
+  );
+  const changes = new ByteWriter();
+  encodeStateChange(changes, { kind: "lease", id: leaseId(3), ttlMs: 5_000 });
+  await side.writer.addBlock(1, changes.view());
+  const { checksum, revision, index, term, level, clockMs } = backup;
+  const tip = { full, chain: checksum, checksum, number: 0, revision, bytes: 0 };
+  await side.writer.append([1], tip, { revision, index, term, level, clockMs, stamp: 0, timeMs: 2_000 }, {});
+  const order = { full: saveAfter(folder, next, 3_000).full, keep: 3, damaged: [], keyRevision: 0 };
+  const setup = { spool: { dataDir: temporaryFolder(), bytes: 0 } };
+  return runRestoreTest(setup, order, { openStorage: async () => storage, moved() {} });
+}
+
+test("a chain with the keys of the next full backup passes", async () => {
+  const writes = [put("a", { lease: one }), put("b", { expiry: { ttlMs: 5_000 } })];
+  expect(await testRestore(writes, writes)).toEqual({ outcome: "passed", problem: "" });
+});
+
+test.each([
+  ["another value", [put("a", { value: toUtf8("1") })], [put("a", { value: toUtf8("2") })]],
+  ["another key", [put("a", { value: toUtf8("1") })], [put("b", { value: toUtf8("1") })]],
+  ["another lease", [put("a", { lease: one })], [put("a", { lease: two })]],
+  ["another expiry", [put("a", { expiry: { ttlMs: 5_000 } })], [put("a", { expiry: { ttlMs: 6_000 } })]],
+  ["other revisions", [put("a"), put("b")], [put("b"), put("a")]],
+  ["an extra key at the end", [put("a"), put("z"), put("z")], [put("a"), put("z"), remove("z")]],
+  ["no key at the end", [put("a"), put("z"), remove("z")], [put("a"), put("z"), put("z")]],
+])("a chain with %s fails", async (_, chained, next) => {
+  expect(await testRestore(chained, next)).toMatchObject({
+    outcome: "failed",
+    problem: expect.stringContaining("gives other keys"),
+  });
+});
