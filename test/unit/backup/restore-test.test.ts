@@ -1,17 +1,21 @@
 // Goal: the restore test notices each way in which a chain can differ from the next full backup.
+
 import { afterAll, expect, test } from "bun:test";
 import { formatBackupName } from "../../../src/backup/backup-name.ts";
 import { BackupReader } from "../../../src/backup/backup-reader.ts";
 import { BackupWriter } from "../../../src/backup/backup-writer.ts";
+import { isGone } from "../../../src/backup/file-heads.ts";
 import { toEnd } from "../../../src/backup/schedule/backup-job.ts";
 import { runRestoreTest } from "../../../src/backup/schedule/restore-test.ts";
 import { saverSideOf } from "../../../src/backup/schedule/saver-calls.ts";
 import { stateRowOf } from "../../../src/backup/state-row.ts";
 import { FolderStorage } from "../../../src/env/storage/folder-storage.ts";
+import { KeyMissing } from "../../../src/env/storage/storage.ts";
 import { encodeStateChange } from "../../../src/kv/history/change-codec.ts";
 import { decodeRows } from "../../../src/leveldb/install/row-chunk.ts";
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { ByteWriter } from "../../../src/lib/codec.ts";
+import { KvraftError } from "../../../src/lib/error.ts";
 import { grant, leaseId, put, TimedReplica } from "../kv/timed-replica.ts";
 import { cleanUp, origin, temporaryFolder } from "./folders.ts";
 
@@ -78,4 +82,36 @@ test.each([
     outcome: "failed",
     problem: expect.stringContaining("gives other keys"),
   });
+});
+
+/** Tests the last of two full backups. The one before them is gone, although the listing may still show it. */
+function testAfterRemoval(orderOf, isListed = false) {
+  const folder = temporaryFolder();
+  const storage = new FolderStorage(folder);
+  const [, { full }] = [2_000, 3_000].map((timeMs) => saveAfter(folder, [put("a")], timeMs));
+  const name = formatBackupName({ ...full, timeMs: 1_000 });
+  const list = storage.list.bind(storage);
+  if (isListed) storage.list = async (prefix) => [{ name, bytes: 1 }, ...(await list(prefix))];
+  const order = { full, keep: 3, damaged: [], keyRevision: 0, ...orderOf({ name, end: name }) };
+  const setup = { spool: { dataDir: temporaryFolder(), bytes: 0 } };
+  return runRestoreTest(setup, order, { openStorage: async () => storage, moved() {} });
+}
+
+test.each([
+  ["fails the test", "failed", (previous) => ({ previous })],
+  ["is not missed if retention may have removed it", "passed", (previous) => ({ previous, keep: 2 })],
+  ["is reported only once", "passed", (previous) => ({ previous, damaged: [previous.name] })],
+])("a previous chain that is gone %s", async (_, outcome, orderOf) => {
+  expect(await testAfterRemoval(orderOf)).toMatchObject({ outcome });
+});
+
+test("the test waits while the listing shows a chain that retention has removed", async () => {
+  expect(await testAfterRemoval(() => ({ keep: 2 }), true)).toMatchObject({ outcome: "postponed" });
+  expect(await testAfterRemoval(() => ({ keep: 3 }), true)).toMatchObject({ outcome: "failed" });
+});
+
+test("a file that cannot be decrypted is not gone, and a storage that fails proves nothing", async () => {
+  const failing = (error) => isGone({ readStart: () => Promise.reject(error) }, "file");
+  expect(await failing(new KeyMissing("CONFIG", "it is encrypted"))).toBe(false);
+  await expect(failing(new KvraftError("IO_ERROR", "no answer"))).rejects.toThrow("no answer");
 });

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { inTemporaryFolder } from "../../../src/env/storage/temporary-folder.ts";
 
-if (process.argv[2] === "listens") process.once("SIGTERM", () => console.log("survived"));
+if (process.argv[2] === "listens") process.once("SIGTERM", () => setImmediate(() => console.log("survived")));
 await inTemporaryFolder(async (folder) => {
   writeFileSync(`${folder}/backup`, "the secret");
   console.log(folder);

@@ -37,12 +37,14 @@ test("a program that handles the first signal itself keeps its directory until t
   expect([child.signalCode, existsSync(folder)]).toEqual(["SIGTERM", false]);
 });
 
-test("under nohup, SIGHUP still ends nothing", async () => {
-  const { child } = await holder(temporaryFolder(), { before: "trap '' HUP;" });
+test("under nohup, SIGHUP ends and removes nothing", async () => {
+  const { child, line, folder } = await holder(temporaryFolder(), {
+    args: ["listens"],
+    before: "trap '' HUP;",
+  });
   child.kill("SIGHUP");
   child.kill("SIGTERM");
-  await child.exited;
-  expect(child.signalCode).toBe("SIGTERM");
+  expect([await line(), existsSync(`${folder}/backup`)]).toEqual(["survived", true]);
 });
 
 test("the directory of a killed process is removed later, but none that is in use or is somebody else's", async () => {
