@@ -33,6 +33,10 @@ export function word<Word extends string>(): Optional<Word> {
   return textField as Optional<Word>;
 }
 
+export function knownWord<Word extends string>(...words: Word[]): Optional<Word> {
+  return (json) => words.find((each) => each === json);
+}
+
 export function list<Value>(item: Optional<Value>): Optional<readonly Value[]> {
   return (json) =>
     Array.isArray(json) ? json.map((each) => item(each)).filter((each) => each !== undefined) : undefined;
@@ -42,6 +46,13 @@ export function withDefault<Value>(field: Optional<Value>, fallback: Value): Pre
   return (json) => field(json) ?? fallback;
 }
 
+const missing = Symbol();
+
+/** A record that lacks this field counts as absent. */
+export function required<Value>(field: Optional<Value>): Present<Value> {
+  return withDefault(field, missing as Value);
+}
+
 export function record<Report>(
   table: Fields & { readonly [Name in keyof Report]-?: Optional<Report[Name]> },
 ): Optional<Report> {
@@ -49,6 +60,7 @@ export function record<Report>(
     if (json === undefined) return undefined;
     const given = new Map(Object.entries(typeof json === "object" ? (json ?? {}) : {}));
     const parsed = Object.entries(table).map(([name, field]) => [name, field(given.get(name))]);
+    if (parsed.some(([, value]) => value === missing)) return undefined;
     return Object.fromEntries(parsed.filter(([, value]) => value !== undefined));
   };
 }

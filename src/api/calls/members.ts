@@ -32,28 +32,6 @@
  * With 0 rejoins per day, the server does not rejoin, and only `may be new` counts. A new server whose peer URL is reserved
  * claims that member, and the answer ends with the id that it has from then on. `peer` makes such a reservation, or changes
  * the peer URLs of a member; the three lists before it are then empty.
- *
- * The answer to Members is this JSON:
- *
- *     {"clusterId": "…", "leader": "host:port" or "", "leaderId"?: "…",
- *      "members": [{"nodeId": "…", "address": "host:port", "role": "voter" | "incoming" | "outgoing" | "learner",
- *                   "peerAddress"?: "host:port", "level"?: n, "name"?: "…", "etcdUrl"?: "…",
- *                   "match"?: n, "lag"?: n, "lagBytes"?: n, "behind"?: "…", "active"?: true}],
- *      "reserved"?: [{"nodeId": "…", "address": "host:port", "role": "voter" | "learner"}],
- *      "removed": [{"nodeId": "…", "address": "host:port", "name"?: "…"}]}
- *
- * `peerAddress` is missing when it equals the address, `level` when it is 1, and `name` when there is none. Only the leader
- * fills in these fields of a member:
- *
- * - match: the leader knows that the member has the log up to this index.
- * - lag, lagBytes: how many entries and about how many bytes of log the member lacks. For a voter, they and `match` are
- *   missing until it has confirmed an entry to this leader.
- * - behind: the reason why a learner cannot become a voter yet.
- * - active: the leader has received a message from the member within the last election timeout.
- *
- * During a change of the voters, `incoming` members vote only in the new configuration, and `outgoing` ones only in the old.
- *
- * `removed` lists the last few removed nodes, with the addresses that they had.
  */
 
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
@@ -155,7 +133,7 @@ const join: Codec<Join> = { write: writeJoin, read: readJoin };
 const changing = { route: "leader", servers: ["member"], isChange: () => true } as const;
 
 export const memberCalls = {
-  /** A follower could answer, but only the leader knows each member's replication progress. */
+  /** The answer is a `MemberReport` as JSON. A follower could give it, but only the leader knows each member's progress. */
   members: declareCall({
     id: method.members,
     request: codec.ignored,

@@ -1,5 +1,5 @@
+import { memberReportOf } from "../../api/member-report.ts";
 import type { ReservedMember } from "../../api/status.ts";
-import { printable } from "../../rpc/printable.ts";
 
 /** The members of the cluster, as one node knows them. */
 export interface MemberList {
@@ -55,90 +55,20 @@ export interface MemberStatus {
   readonly isActive: boolean | undefined;
 }
 
-const roles = ["voter", "incoming", "outgoing", "learner"] as const;
-
-/**
- * Parses a node's member list (api/calls/members.ts). Throws SyntaxError if `json` is not JSON. Tolerates bad content:
- *
- * - A member without an id, an address or a known role is skipped.
- * - Any other field of the wrong type counts as absent.
- * - Control characters are replaced, so that the list is safe to print.
- */
+/** Parses a node's member list. Throws SyntaxError if `json` is not JSON. */
 export function memberListOf(json: string): MemberList {
-  const fields = fieldsOf(JSON.parse(json));
-  const members = fields.get("members");
-  return {
-    clusterId: textOf(fields.get("clusterId")) ?? "",
-    leader: textOf(fields.get("leader")) ?? "",
-    leaderId: textOf(fields.get("leaderId")) ?? "",
-    members: Array.isArray(members) ? members.flatMap((member: unknown) => memberOf(member) ?? []) : [],
-    removed: removedOf(fields.get("removed")),
-    ...reservedOf(fields.get("reserved")),
-  };
+  const report = memberReportOf(json);
+  const members = report.members.map(
+    ({ nodeId, address, role, match, lag, lagBytes, behind, active, ...names }) => {
+      // A missing `active` means false in a list from the leader, which alone has `match`, and otherwise unknown.
+      const isActive = active ?? (match === undefined ? undefined : false);
+      return { nodeId, address, role, match, lag, lagBytes, behind, ...names, isActive };
+    },
+  );
+  return { ...report, members };
 }
 
 /** Whether this member list came from the leader. Only the leader knows the match index (`match`) of the members. */
 export function isToldByLeader({ members }: MemberList): boolean {
   return members.some(({ match }) => match !== undefined);
-}
-
-function memberOf(value: unknown): MemberStatus | undefined {
-  const fields = fieldsOf(value);
-  const [nodeId, address] = [textOf(fields.get("nodeId")), textOf(fields.get("address"))];
-  const role = roles.find((each) => each === fields.get("role"));
-  if (nodeId === undefined || address === undefined || role === undefined) return undefined;
-  const isActive = fields.get("active");
-  const [match, lag] = [numberOf(fields.get("match")), numberOf(fields.get("lag"))];
-  // If `active` is missing, treat it as false in a list from the leader, and as unknown in a list from another member. Use
-  // `match` to tell the two cases apart: only the leader's list has it.
-  const isKnown = typeof isActive === "boolean" || match !== undefined;
-  const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
-  const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];
-  return {
-    nodeId,
-    address,
-    role,
-    match,
-    lag,
-    lagBytes,
-    behind,
-    ...(name !== undefined && { name }),
-    ...(peerAddress !== undefined && { peerAddress }),
-    isActive: isKnown ? isActive === true : undefined,
-  };
-}
-
-function removedOf(value: unknown): RemovedNode[] {
-  if (!Array.isArray(value)) return [];
-  return value.flatMap((each: unknown) => {
-    const fields = fieldsOf(each);
-    const [nodeId, address] = [textOf(fields.get("nodeId")), textOf(fields.get("address"))];
-    if (nodeId === undefined || address === undefined) return [];
-    const name = textOf(fields.get("name"));
-    return { nodeId, address, ...(name !== undefined && { name }) };
-  });
-}
-
-function reservedOf(value: unknown): Pick<MemberList, "reserved"> {
-  if (!Array.isArray(value)) return {};
-  const members = value.flatMap((each: unknown) => memberOf(each) ?? []);
-  return {
-    reserved: members.map(({ nodeId, address, role }) => ({
-      nodeId,
-      address,
-      role: role === "voter" ? role : "learner",
-    })),
-  };
-}
-
-function fieldsOf(value: unknown): Map<string, unknown> {
-  return new Map(typeof value === "object" && value !== null ? Object.entries(value) : []);
-}
-
-function textOf(value: unknown): string | undefined {
-  return typeof value === "string" ? printable(value) : undefined;
-}
-
-function numberOf(value: unknown): number | undefined {
-  return typeof value === "number" ? value : undefined;
 }

@@ -1,21 +1,13 @@
+import type { ReplicationProgress } from "../../api/member-report.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { whyNotCaughtUp } from "../../replica/members/caught-up.ts";
+import type { Member } from "../../replica/members/members.ts";
 import { type Profile, profileIn } from "../../replica/members/profile.ts";
 import type { MemberContext } from "./member-context.ts";
 
-/** A member and its replication progress. The progress fields below are set only when this node is the leader. */
-export interface MemberProgress extends Profile {
+export interface MemberProgress extends Profile, ReplicationProgress {
   readonly nodeId: NodeId;
-  readonly role: string;
-  /** The leader knows that the member has stored the log up to this index. Undefined until a voter confirms an entry. */
-  readonly match?: number;
-  /** How far the member is behind the leader's log: in entries (`lag`), and in estimated bytes (`lagBytes`). */
-  readonly lag?: number;
-  readonly lagBytes?: number;
-  /** Why a learner cannot become a voter yet. Undefined for a learner that has caught up, and for a voter. */
-  readonly behind?: string;
-  /** Whether the member has responded to the leader recently. */
-  readonly active?: boolean;
+  readonly role: Member["role"];
 }
 
 /** Returns all members, in the order in which they joined. */

@@ -1,4 +1,6 @@
 import type { ChangeMembers, Join, JoinAnswer, PermitAnswer, Rejoin } from "../../api/calls/members.ts";
+import type { MemberReport } from "../../api/member-report.ts";
+import type { Sent } from "../../api/shape.ts";
 import type { FollowerStatus } from "../../api/status.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -11,21 +13,11 @@ import { transferLeadership } from "./leadership-transfer.ts";
 import { type MemberCaller, refuseAsBusy, refuseAsFollower } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";
 import { silenceMsOf } from "./member-context.ts";
-import { type MemberProgress, progressOfMembers } from "./member-progress.ts";
+import { progressOfMembers } from "./member-progress.ts";
 import { PendingRequests } from "./pending-requests.ts";
 import { Reservations } from "./reservations.ts";
 import { Successions } from "./successions.ts";
 import { VoterChanges } from "./voter-changes.ts";
-
-/** The members as one node knows them. api/calls/members.ts describes the fields. */
-export interface MemberReport {
-  readonly clusterId: string;
-  readonly leader: string;
-  readonly leaderId: NodeId | undefined;
-  readonly members: readonly MemberProgress[];
-  readonly reserved: readonly { nodeId: NodeId; address: string; role: "voter" | "learner" }[] | undefined;
-  readonly removed: readonly { nodeId: NodeId; address: string; name: string | undefined }[];
-}
 
 /** A request that waits until a quorum has confirmed the leadership of this node. */
 interface ConfirmingRequest {
@@ -196,9 +188,13 @@ export class MemberService {
     }));
   }
 
-  list(): MemberReport {
+  list(): Sent<MemberReport> {
     const { leaderAddress, members, raft } = this.#context.replica;
-    const removed = members.inForce.removed.map(({ nodeId, address, name }) => ({ nodeId, address, name }));
+    const removed = members.inForce.removed.map(({ nodeId, address, name }) => ({
+      nodeId,
+      address,
+      ...(name !== undefined && { name }),
+    }));
     return {
       clusterId: this.clusterId,
       leader: leaderAddress,
