@@ -1,3 +1,4 @@
+import { ServiceError } from "../api/service-error.ts";
 import type { Status } from "../kv/result-status.ts";
 import {
   attachedBytesMax,
@@ -7,7 +8,6 @@ import {
   wideLeaseKeysMax,
 } from "../kv/state-limits.ts";
 import { TooManyToSort } from "../service/query-reader.ts";
-import { ServiceError } from "../service/service-error.ts";
 
 /** The status codes of gRPC. */
 export const code = {

@@ -1,9 +1,9 @@
+import { ServiceError } from "../api/service-error.ts";
 import { undecidedTtlMs } from "../kv/commands/renew.ts";
 import { leaseIdAt } from "../kv/lease/lease-id.ts";
 import { leaseKeysRead } from "../kv/lease/lease-read.ts";
 import { ttlMsMax } from "../kv/state-limits.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import { ServiceError } from "../service/service-error.ts";
 import { asServer, permit } from "./admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "./call.ts";
 import { errors } from "./errors.ts";

@@ -3,6 +3,7 @@
  * lock. etcd's Go client and kvraft's own client use the same keys directly.
  */
 
+import { ServiceError } from "../api/service-error.ts";
 import { eventKinds } from "../kv/history/event-row.ts";
 import { type KeyRange, rangeOfKey, rangeOfPrefix } from "../kv/key-range.ts";
 import { type Query, queryOf, type SelectedRow } from "../kv/query.ts";
@@ -12,7 +13,6 @@ import { clusterLogin } from "../kv/users/login.ts";
 import { type Bytes, concatBytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import type { AsyncCaller } from "../service/attempts.ts";
 import { ownSource } from "../service/caller.ts";
-import { ServiceError } from "../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "./call.ts";
 import { code, EtcdError, errors, isTransient } from "./errors.ts";
 import { forwards } from "./forward/forwarded-call.ts";

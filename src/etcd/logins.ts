@@ -1,11 +1,11 @@
 import { type Credential, tokenBytesMax } from "../api/calls/users.ts";
+import { ServiceError } from "../api/service-error.ts";
 import { defaultTokenTtlMs } from "../config/etcd-settings.ts";
 import type { Socket } from "../env/net/net.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { ReadonlyUserTable } from "../kv/users/user-table.ts";
 import type { Admitted } from "../service/access/logins.ts";
 import type { EtcdHost } from "../service/port-host.ts";
-import { ServiceError } from "../service/service-error.ts";
 import { code, errors, ownError } from "./errors.ts";
 
 /** So many tokens are remembered. A forgotten one stays valid for the life that it was signed with. */

@@ -1,3 +1,4 @@
+import { ServiceError } from "../api/service-error.ts";
 import type { EtcdSettings } from "../config/etcd-settings.ts";
 import type { Clock } from "../env/clock.ts";
 import { isDecided } from "../kv/result-status.ts";
@@ -10,7 +11,6 @@ import type { Traffic } from "../rpc/traffic.ts";
 import type { Source } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
 import type { EtcdHost } from "../service/port-host.ts";
-import { ServiceError } from "../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, isLongLived, type StreamReceiver } from "./call.ts";
 import { code, type EtcdError, errors, etcdErrorOf, isTransient, ownError } from "./errors.ts";
 import type { ClientIdentity } from "./logins.ts";

@@ -1,6 +1,7 @@
 import { type AdminCallName, type adminCalls, adminCallsById } from "../api/admin-calls.ts";
 import { type AdminCall, responseCodecOf } from "../api/call.ts";
 import type { Codec } from "../api/codec.ts";
+import { ServiceError } from "../api/service-error.ts";
 import type { FeatureLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
@@ -9,9 +10,7 @@ import type { Connection } from "../rpc/connection.ts";
 import { mayForward, type RequestHead } from "../rpc/request.ts";
 import type { RefusalFacts } from "../service/caller.ts";
 import type { Problem } from "../service/command-limits.ts";
-import { ServiceError } from "../service/service-error.ts";
 import type { MemberServices } from "../service/services.ts";
-import { StandbyRefusal } from "../standby/host.ts";
 import { type ConnectionInfo, senderOf } from "./connection-info.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
@@ -155,7 +154,7 @@ class AdminCaller<Response> {
   }
 
   thrown(error: unknown): void {
-    if (!(error instanceof ServiceError || error instanceof StandbyRefusal)) throw error;
+    if (!(error instanceof ServiceError)) throw error;
     this.failed({ status: error.status, text: error.message });
   }
 }

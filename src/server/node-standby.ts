@@ -1,6 +1,7 @@
 /** Connects the room `standby` to a server. */
 
 import { passwordBytesMax } from "../api/calls/users.ts";
+import { ServiceError } from "../api/service-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { TlsFiles } from "../env/crypto/tls-files.ts";
 import { readGivenFile } from "../env/disk/read-given-file.ts";
@@ -12,8 +13,7 @@ import { savedText } from "../lib/saved-text.ts";
 import type { Replica } from "../replica/replica.ts";
 import { ownSource } from "../service/caller.ts";
 import type { KeyValues } from "../service/key-values.ts";
-import { ServiceError } from "../service/service-error.ts";
-import { type StandbyHost, StandbyRefusal } from "../standby/host.ts";
+import type { StandbyHost } from "../standby/host.ts";
 import { KvraftSource } from "../standby/kvraft-source.ts";
 import type { OpenSource, StandbySource } from "../standby/source.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
@@ -36,19 +36,13 @@ export function standbyHostOf(
   });
   const [writer, reader] = [callerOf(commandMs), callerOf(readMs)];
   const call = <Answer>(begin: () => Promise<Answer>): Promise<Answer> =>
-    scope.isClosed
-      ? Promise.reject(new StandbyRefusal("ErrWrongLeader", "This node stops"))
-      : begin().catch(asRefusal);
+    scope.isClosed ? Promise.reject(new ServiceError("ErrWrongLeader", "This node stops")) : begin();
   return {
     ...{ env, config, log, replica, scope },
     propose: (command) => call(() => db.proposeAsServer(writer, command)),
     catchUp: () => call(() => db.catchUp(reader)),
     range: (read) => call(() => db.range(reader, read)),
   };
-}
-
-function asRefusal(error: unknown): never {
-  throw error instanceof ServiceError ? new StandbyRefusal(error.status, error.message) : error;
 }
 
 /** Returns undefined without the setting. Throws CONFIG if the password cannot be read. */

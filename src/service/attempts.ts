@@ -1,5 +1,6 @@
 /** Single attempts of the calls of `KeyValues`: requests to `RequestProcessor` whose answer is a promise. */
 
+import { ServiceError } from "../api/service-error.ts";
 import { transactionCommand } from "../kv/command.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import type { ChosenBranch } from "../kv/pinned/branch-choice.ts";
@@ -22,7 +23,6 @@ import type {
   Source,
   TransactionRead,
 } from "./caller.ts";
-import { ServiceError } from "./service-error.ts";
 
 /** A caller that is answered by a promise. Each attempt of its call is a `Caller`. */
 export interface AsyncCaller extends CallerIdentity {

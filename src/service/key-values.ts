@@ -1,3 +1,4 @@
+import { ServiceError } from "../api/service-error.ts";
 import type { Clock } from "../env/clock.ts";
 import { backoffMs } from "../env/tasks/backoff.ts";
 import { sleep, withTimeout } from "../env/tasks/waits.ts";
@@ -43,7 +44,6 @@ import {
 import type { Read, Source } from "./caller.ts";
 import { QueryAttempt, QueryReader } from "./query-reader.ts";
 import type { RequestProcessor } from "./request-processor.ts";
-import { ServiceError } from "./service-error.ts";
 import type { Watcher, WatchSink } from "./watch/watcher.ts";
 import type { Watches } from "./watch/watches.ts";
 

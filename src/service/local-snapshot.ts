@@ -1,7 +1,7 @@
 import type { SnapshotHead, SnapshotPiece } from "../api/calls/snapshots.ts";
+import { ServiceError } from "../api/service-error.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { AsyncCaller } from "./attempts.ts";
-import { ServiceError } from "./service-error.ts";
 import type { MemberServices } from "./services.ts";
 import type { SnapshotCaller } from "./snapshots.ts";
 

@@ -1,3 +1,4 @@
+import { ServiceError } from "../api/service-error.ts";
 import { transactionCommand } from "../kv/command.ts";
 import { userKey } from "../kv/keys.ts";
 import type { Pin } from "../kv/pinned/pin.ts";
@@ -19,7 +20,6 @@ import { ByteReader } from "../lib/codec.ts";
 import type { Reservation } from "../rpc/memory/reservation.ts";
 import { type AsyncCaller, ReadAttempt, readBytes } from "./attempts.ts";
 import { ownSource, type QueryRead, type Source } from "./caller.ts";
-import { ServiceError } from "./service-error.ts";
 
 /** Sorting is one step of the event loop, and this many keys take about 100 ms. */
 const sortedRowsMax = 200_000;

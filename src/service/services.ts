@@ -1,3 +1,4 @@
+import { ServiceError } from "../api/service-error.ts";
 import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { ChangeOrigin } from "../kv/history/origin.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
@@ -21,7 +22,6 @@ import type { MemberService } from "./members/member-service.ts";
 import type { Membership } from "./members/membership.ts";
 import type { PeerAnswer, ReplicaStatus } from "./replica-status.ts";
 import type { RequestMeter } from "./request-meter.ts";
-import { ServiceError } from "./service-error.ts";
 import type { Snapshots } from "./snapshots.ts";
 
 /** The typed calls of one member, which all ports share. */

@@ -1,9 +1,10 @@
 import type { RecordPage } from "../api/calls/standby.ts";
+import { ServiceError } from "../api/service-error.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import { type Bytes, compareBytes, equalBytes, successorOf } from "../lib/bytes.ts";
 import type { ComparedRange, DifferingKey } from "../lib/standby-status.ts";
-import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import type { StandbyHost } from "./host.ts";
 import { otherIdentity, SourceError, type StandbySource } from "./source.ts";
 
 const pageBytes = 1024 * 1024;
@@ -83,7 +84,7 @@ async function readSource(
     return await source.page(revision, start);
   } catch (error) {
     if (!(error instanceof SourceError)) throw error;
-    throw new StandbyRefusal(
+    throw new ServiceError(
       error.isCompacted ? "ErrCompacted" : "ErrStandby",
       `Cannot read the source: ${error.message}`,
     );

@@ -1,8 +1,9 @@
+import { ServiceError } from "../api/service-error.ts";
 import { Backoff } from "../env/tasks/backoff.ts";
 import { Scope, Task } from "../env/tasks/scope.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
-import { changeRole, notLeading, type StandbyHost, StandbyRefusal } from "./host.ts";
+import { changeRole, notLeading, type StandbyHost } from "./host.ts";
 import type { Reachability } from "./reachability.ts";
 import { SourceError } from "./source.ts";
 
@@ -107,5 +108,5 @@ export function isSameTrouble(one: Trouble | undefined, other: Trouble | undefin
 
 /** The member has lost its leadership, or is busy. */
 function ignoreRefusal(error: unknown): void {
-  if (!(error instanceof StandbyRefusal)) throw error;
+  if (!(error instanceof ServiceError)) throw error;
 }

@@ -1,7 +1,8 @@
+import { ServiceError } from "../api/service-error.ts";
 import { Task } from "../env/tasks/scope.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import { Duty, isSameTrouble } from "./duty.ts";
-import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import type { StandbyHost } from "./host.ts";
 import { InheritedLeases } from "./inherited-leases.ts";
 import { troubleWithoutAnswer } from "./probing.ts";
 import type { Reachability } from "./reachability.ts";
@@ -119,7 +120,7 @@ export class EtcdGuard extends Duty {
       const etcd = this.#source?.oldEtcd;
       if (etcd !== undefined) await this.#leases.extend(etcd, record.other.clusterId);
     } catch (error) {
-      if (!(error instanceof SourceError || error instanceof StandbyRefusal)) throw error;
+      if (!(error instanceof SourceError || error instanceof ServiceError)) throw error;
     }
     return checkEveryMs;
   }

@@ -1,17 +1,17 @@
+import { ServiceError } from "../api/service-error.ts";
 import type { LogLevel, ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Scope } from "../env/tasks/scope.ts";
 import { roleCommand } from "../kv/command.ts";
 import type { PageRow, RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
-import type { Status } from "../kv/result-status.ts";
 import { type RoleRecord, withdrawnMax } from "../kv/standby/role-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { startOfText } from "../lib/text.ts";
 import type { Replica } from "../replica/replica.ts";
 import { assertRoleChange } from "./role-invariants.ts";
 
-/** The member on which the parts of this room run. Its calls never ask a source, and reject with a `StandbyRefusal`. */
+/** The member on which the parts of this room run. Its calls never ask a source, and reject with a `ServiceError`. */
 export interface StandbyHost {
   /** It closes when the node stops or retires. */
   readonly scope: Scope;
@@ -27,18 +27,8 @@ export interface StandbyHost {
   ): Promise<{ readonly rows: readonly PageRow[]; readonly next: RangeRead | undefined }>;
 }
 
-/** With ErrStandby, asking again does not help. */
-export class StandbyRefusal extends Error {
-  readonly status: Status;
-
-  constructor(status: Status, text: string) {
-    super(text);
-    this.status = status;
-  }
-}
-
-export function notLeading(): StandbyRefusal {
-  return new StandbyRefusal("ErrWrongLeader", "This node does not lead");
+export function notLeading(): ServiceError {
+  return new ServiceError("ErrWrongLeader", "This node does not lead");
 }
 
 /** Four bytes for each of so many characters still fit into the record. */

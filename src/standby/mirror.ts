@@ -1,3 +1,4 @@
+import { ServiceError } from "../api/service-error.ts";
 import { followCommand } from "../kv/command.ts";
 import { type FollowFields, followOutcome } from "../kv/commands/follow.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
@@ -7,7 +8,7 @@ import { changedBytesMax, clearedBytesMax } from "../kv/state-limits.ts";
 import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { checkChange, checkRoom, halt } from "./admission.ts";
-import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import type { StandbyHost } from "./host.ts";
 import { divergence, type FeedBatch } from "./source.ts";
 
 /** More changes are divided into parts. */
@@ -111,8 +112,7 @@ export class Mirror {
     this.#then(bytes.length, async () => {
       const { payload } = await result;
       if (payload[0] === followOutcome.differs) throw divergence(fromUtf8(payload.subarray(1)));
-      if (payload[0] === followOutcome.late)
-        throw new StandbyRefusal("ErrBusy", "Another command came first");
+      if (payload[0] === followOutcome.late) throw new ServiceError("ErrBusy", "Another command came first");
     });
   }
 

@@ -1,11 +1,12 @@
 import type { SourceProbe, StandbyAnswers } from "../api/calls/standby.ts";
+import { ServiceError } from "../api/service-error.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import { assert } from "../lib/assert.ts";
 import type { OtherCluster, PromotionPlan } from "../lib/standby-status.ts";
 import { newId } from "../replica/folder/ids.ts";
 import { problemOfClocks, problemOfSource, withdrawnAt } from "./following.ts";
-import { asPrimary, changeRole, type StandbyHost, StandbyRefusal, withoutAttempt } from "./host.ts";
+import { asPrimary, changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
 import { hasNoDeadline } from "./inherited-leases.ts";
 import { type MemberProbe, type Reachability, reachingVoter, toProbe } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
@@ -131,7 +132,7 @@ export class Promotion {
     let detached = false;
     await changeRole(this.#host, ({ role, other, trouble }) => {
       if (role !== "primary")
-        throw new StandbyRefusal(
+        throw new ServiceError(
           "ErrStandby",
           "Cannot detach the old primary: this cluster is no primary; promote it first",
         );
@@ -161,7 +162,7 @@ export class Promotion {
     const probes = await asked;
     const voter = reachingVoter(probes, other.clusterId);
     if (voter !== undefined && (await reachability.transferTo(voter)))
-      throw new StandbyRefusal(
+      throw new ServiceError(
         "ErrBusy",
         `The leader cannot reach ${other.address}, and hands over to a member that can`,
       );
@@ -185,7 +186,7 @@ export class Promotion {
     try {
       return (await this.#parts.source?.oldEtcd?.fenceRisks(hasUsers)) ?? [];
     } catch (error) {
-      throw error instanceof SourceError ? new StandbyRefusal("ErrBusy", error.message) : error;
+      throw error instanceof SourceError ? new ServiceError("ErrBusy", error.message) : error;
     }
   }
 
@@ -201,7 +202,7 @@ export class Promotion {
       if (!(error instanceof SourceError)) throw error;
     });
     if (atEtcd?.every((id) => leases.get(id) === undefined)) return;
-    throw new StandbyRefusal(
+    throw new ServiceError(
       "ErrStandby",
       `Cannot detach the old primary: etcd at ${address} still answers. A forgotten client can renew its lease there ` +
         "while it expires here, so a lock could have two holders. Stop etcd, or add --force if no client uses it",
@@ -284,7 +285,7 @@ export class Promotion {
     if (this.#record.attempt === undefined) {
       // The writes stop only for what comes from now on.
       const problem = await this.#parts.reach();
-      if (problem !== undefined) throw new StandbyRefusal("ErrBusy", `${problem}; nothing was changed`);
+      if (problem !== undefined) throw new ServiceError("ErrBusy", `${problem}; nothing was changed`);
       await changeRole(this.#host, (record) =>
         record.epoch === epoch && record.attempt === undefined ? { attempt: newId(env) } : undefined,
       );
@@ -317,16 +318,16 @@ function allProbes(
   return [toProbe(found), ...probes.flatMap(({ answer }) => (typeof answer === "string" ? [] : answer))];
 }
 
-function cannotPromote(why: string): StandbyRefusal {
-  return new StandbyRefusal("ErrStandby", `Cannot promote: ${why}`);
+function cannotPromote(why: string): ServiceError {
+  return new ServiceError("ErrStandby", `Cannot promote: ${why}`);
 }
 
-function cannotAbort(why: string): StandbyRefusal {
-  return new StandbyRefusal("ErrStandby", `Cannot abort: ${why}`);
+function cannotAbort(why: string): ServiceError {
+  return new ServiceError("ErrStandby", `Cannot abort: ${why}`);
 }
 
-function stillUnderWay(why: string): StandbyRefusal {
-  return new StandbyRefusal(
+function stillUnderWay(why: string): ServiceError {
+  return new ServiceError(
     "ErrBusy",
     `${why}. The promotion is still under way, and the source may be fenced; run the command again, or with --abort`,
   );

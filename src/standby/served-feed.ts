@@ -1,4 +1,5 @@
 import type { FeedStart, SentBatch, SentMoment } from "../api/calls/feed.ts";
+import { ServiceError } from "../api/service-error.ts";
 import { shareMs } from "../env/scheduler.ts";
 import { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
@@ -10,7 +11,7 @@ import type { SourcePosition } from "../kv/standby/progress.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { EntryId } from "../raft/types.ts";
-import { type StandbyHost, StandbyRefusal } from "./host.ts";
+import type { StandbyHost } from "./host.ts";
 
 /** A batch ends at the next revision after so many bytes, and within a revision after twice as many. */
 const batchBytes = 1024 * 1024;
@@ -63,7 +64,7 @@ export class ServedFeed {
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
       if (error.code === "COMPACTED") return error.message;
-      throw new StandbyRefusal("ErrLevelDB", error.message);
+      throw new ServiceError("ErrLevelDB", error.message);
     }
   }
 
@@ -147,6 +148,6 @@ export class ServedFeed {
   }
 }
 
-export function lostFeed(): StandbyRefusal {
-  return new StandbyRefusal("ErrSnapshot", "This member no longer has the feed; open another one");
+export function lostFeed(): ServiceError {
+  return new ServiceError("ErrSnapshot", "This member no longer has the feed; open another one");
 }

@@ -1,9 +1,10 @@
 import type { FeedAnswer, FeedRequest } from "../api/calls/feed.ts";
 import type { DescribedCluster, StandbyRequest } from "../api/calls/standby.ts";
+import { ServiceError } from "../api/service-error.ts";
 import type { SeenStandby } from "../api/status.ts";
 import { printable } from "../rpc/printable.ts";
 import { HistoryReach } from "./history-reach.ts";
-import { changeRole, type StandbyHost, StandbyRefusal, withoutAttempt } from "./host.ts";
+import { changeRole, type StandbyHost, withoutAttempt } from "./host.ts";
 import { lostFeed, ServedFeed } from "./served-feed.ts";
 
 /** Each feed may hold some of the history. A further one takes the place of the one that was silent for the longest. */
@@ -151,6 +152,6 @@ export class SourceSide {
   }
 }
 
-function cannotFence(why: string): StandbyRefusal {
-  return new StandbyRefusal("ErrStandby", `Cannot fence the source: ${why}`);
+function cannotFence(why: string): ServiceError {
+  return new ServiceError("ErrStandby", `Cannot fence the source: ${why}`);
 }

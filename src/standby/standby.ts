@@ -1,5 +1,6 @@
 import type { FeedAnswer, FeedRequest } from "../api/calls/feed.ts";
 import type { StandbyAnswer, StandbyRequest } from "../api/calls/standby.ts";
+import { ServiceError } from "../api/service-error.ts";
 import type { StandbyStatus } from "../api/status.ts";
 import type { StandbySettings } from "../config/standby-settings.ts";
 import type { Status } from "../kv/result-status.ts";
@@ -15,7 +16,7 @@ import { compareRecords, readRecordPage } from "./comparison.ts";
 import type { Duty } from "./duty.ts";
 import { EtcdGuard } from "./etcd-guard.ts";
 import { Following } from "./following.ts";
-import { notLeading, type StandbyHost, StandbyRefusal } from "./host.ts";
+import { notLeading, type StandbyHost } from "./host.ts";
 import { LagClock } from "./lag-clock.ts";
 import { LeaderTransfer } from "./leader-transfer.ts";
 import { Probing } from "./probing.ts";
@@ -159,7 +160,7 @@ export class Standby {
     return this.#following?.barrier.wait() ?? Promise.resolve("This node does not lead a standby");
   }
 
-  /** Rejects with a StandbyRefusal. */
+  /** Rejects with a ServiceError. */
   async ask(request: StandbyRequest): Promise<StandbyAnswer> {
     switch (request.type) {
       case "describe":
@@ -191,7 +192,7 @@ export class Standby {
       case "compare":
         if (this.record.role === "following" && this.source !== undefined)
           return compareRecords(this.#host, this.source, request.revision, request.start);
-        throw new StandbyRefusal(
+        throw new ServiceError(
           "ErrStandby",
           "Cannot verify: this cluster follows no source; name the standby's servers",
         );
@@ -200,7 +201,7 @@ export class Standby {
     }
   }
 
-  /** Rejects with a StandbyRefusal. */
+  /** Rejects with a ServiceError. */
   async feed(request: FeedRequest): Promise<FeedAnswer> {
     return this.#sourceSide.feed(request);
   }

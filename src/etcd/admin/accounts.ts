@@ -1,8 +1,9 @@
 /** What the methods about users and roles share. */
+
+import { ServiceError } from "../../api/service-error.ts";
 import { type UserRefusal, userRefusalOf } from "../../kv/users/refusals.ts";
 import { adminRole, type UserChange } from "../../kv/users/user-change.ts";
 import type { ReadonlyUserTable } from "../../kv/users/user-table.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import type { GrpcCall } from "../call.ts";
 import { code, type EtcdError, errors, ownError } from "../errors.ts";
 import type { Draft } from "../wire/messages.ts";

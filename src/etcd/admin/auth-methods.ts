@@ -1,7 +1,7 @@
 import { passwordBytesMax } from "../../api/calls/users.ts";
+import { ServiceError } from "../../api/service-error.ts";
 import { adminRole, nameBytesMax } from "../../kv/users/user-change.ts";
 import { messageOf } from "../../lib/error.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, isTransient, ownError } from "../errors.ts";
 import { logIn } from "../logins.ts";

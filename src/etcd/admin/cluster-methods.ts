@@ -1,9 +1,9 @@
+import { ServiceError } from "../../api/service-error.ts";
 import { arePeerUrls } from "../../lib/member-url.ts";
 import type { Member } from "../../replica/members/members.ts";
 import type { RefusalReason } from "../../rpc/reply.ts";
 import { isListedAsLearner } from "../../service/members/listed-role.ts";
 import type { Membership } from "../../service/members/membership.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { type EtcdError, errors } from "../errors.ts";
 import type { Draft } from "../wire/messages.ts";

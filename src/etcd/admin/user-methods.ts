@@ -1,6 +1,6 @@
 import { passwordBytesMax } from "../../api/calls/users.ts";
+import { ServiceError } from "../../api/service-error.ts";
 import { isBcrypt } from "../../kv/users/user-change.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import { byUtf8, change, done, newestUsers, root, shownRoles, storedRole } from "./accounts.ts";

@@ -1,8 +1,8 @@
+import { ServiceError } from "../../api/service-error.ts";
 import { withTimeout } from "../../env/tasks/waits.ts";
 import { clusterLogin } from "../../kv/users/login.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import { ownSource } from "../../service/caller.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import type { MemberServices } from "../../service/services.ts";
 import { SourceError, stateOrFailureOf } from "../../standby/source.ts";
 import type { GrpcCall } from "../call.ts";

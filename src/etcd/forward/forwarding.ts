@@ -2,12 +2,13 @@
  * What the methods of a standby send to etcd. Each function is only for a call that `forwards`, and resolves with
  * undefined if the method should do the work itself, because this cluster has become the primary.
  */
+
+import { ServiceError } from "../../api/service-error.ts";
 import { sessionlessTransaction } from "../../kv/command.ts";
 import type { Transaction, TxnOperation } from "../../kv/transaction/transaction.ts";
 import { assert } from "../../lib/assert.ts";
 import type { AsyncCaller } from "../../service/attempts.ts";
 import { sizeProblemOf } from "../../service/command-limits.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import { asServer, awaitApplied } from "../admin/access.ts";
 import type { GrpcCall } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";

@@ -1,6 +1,6 @@
+import { ServiceError } from "../../api/service-error.ts";
 import { isReadOnly, type Transaction } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import { awaitApplied } from "../admin/access.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod } from "../call.ts";
 import { code, EtcdError, errors } from "../errors.ts";

@@ -1,9 +1,9 @@
+import { ServiceError } from "../../api/service-error.ts";
 import { saveInThread } from "../../backup/download.ts";
 import { Sha256 } from "../../env/crypto/sha-256.ts";
 import { fromHex } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { openLocalSnapshot } from "../../service/local-snapshot.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import { permit } from "../admin/access.ts";
 import type { GrpcCall } from "../call.ts";
 import { code, ownError } from "../errors.ts";

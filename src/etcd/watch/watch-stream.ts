@@ -1,9 +1,9 @@
+import { ServiceError } from "../../api/service-error.ts";
 import type { Timer } from "../../env/clock.ts";
 import { Scope } from "../../env/tasks/scope.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import type { Status } from "../../kv/result-status.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
-import { ServiceError } from "../../service/service-error.ts";
 import { type GrpcCall, type GrpcMethod, grpcMethod, type StreamReceiver } from "../call.ts";
 import { code, errors, ownError } from "../errors.ts";
 import { forwards } from "../forward/forwarded-call.ts";

@@ -1,3 +1,4 @@
+import { ServiceError } from "../../api/service-error.ts";
 import type { Clock } from "../../env/clock.ts";
 import { DiskWaits } from "../../kv/disk-waits.ts";
 import type { UsagePage, UsageRequest } from "../../kv/reports/usage-page.ts";
@@ -8,7 +9,6 @@ import type { Replica } from "../../replica/replica.ts";
 import type { Authorizer } from "../access/authorizer.ts";
 import type { AsyncCaller } from "../attempts.ts";
 import type { KeyValues } from "../key-values.ts";
-import { ServiceError } from "../service-error.ts";
 
 const waitingMax = 16;
 const pageSlicesMax = 64;

@@ -1,6 +1,7 @@
 import { adminCalls } from "../../api/admin-calls.ts";
 import type { AdminCall } from "../../api/call.ts";
 import type { ChangeMembers, PeerUrlChange } from "../../api/calls/members.ts";
+import { ServiceError } from "../../api/service-error.ts";
 import { sleep } from "../../env/tasks/waits.ts";
 import { reservationLevel } from "../../kv/feature-level.ts";
 import type { NodeId } from "../../raft/types.ts";
@@ -9,7 +10,6 @@ import type { Member } from "../../replica/members/members.ts";
 import { recordsOf } from "../../replica/members/members.ts";
 import { reservationOf } from "../../replica/members/reservation.ts";
 import { type AsyncCaller, Attempt } from "../attempts.ts";
-import { ServiceError } from "../service-error.ts";
 import type { MemberCaller, MemberLeader } from "./member-caller.ts";
 import type { MemberContext } from "./member-context.ts";
 import type { MemberService } from "./member-service.ts";

@@ -1,3 +1,4 @@
+import { ServiceError } from "../../../src/api/service-error.ts";
 import { clientEndsOf } from "../../../src/client/client-ends.ts";
 import type { LoginOptions } from "../../../src/client/client-options.ts";
 import type { MemberStatus } from "../../../src/client/cluster/member-list.ts";
@@ -8,7 +9,6 @@ import { type Address, formatAddress } from "../../../src/lib/address.ts";
 import { messageOf } from "../../../src/lib/error.ts";
 import { newId } from "../../../src/replica/folder/ids.ts";
 import { ownSource } from "../../../src/service/caller.ts";
-import { ServiceError } from "../../../src/service/service-error.ts";
 import { wrongCommand } from "./mistakes.ts";
 import type { IncidentKind, Mistake } from "./plan.ts";
 import type { SimMachine } from "./sim-machine.ts";

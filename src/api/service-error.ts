@@ -2,8 +2,8 @@ import type { Status } from "../kv/result-status.ts";
 import type { RefusalReason } from "../rpc/reply.ts";
 
 /**
- * The failure of a call of `KeyValues`. With the status CommitTimeout a write may have been applied, or may still be. With
- * any other status it has changed nothing.
+ * The failure of a call that a member serves. With the status CommitTimeout a write may have been applied, or may still be.
+ * With any other status that write has changed nothing. With ErrStandby, asking again does not help.
  */
 export class ServiceError extends Error {
   readonly status: Status;
