@@ -54,7 +54,7 @@ export async function changeWhenCaughtUp(
         if (await isMade(client, found)) return doneChange(found.coming, found.going);
       }
       progress.show(() => progressText(missing, found));
-      await new Promise((resume) => setTimeout(resume, pollMs));
+      await Bun.sleep(pollMs);
     }
   } finally {
     progress.clear();

@@ -30,13 +30,12 @@ export const formCommand: Command = {
   examples: ["kvraft form", "kvraft form -e db1:5001 --timeout 1m"],
   run: (context, call) =>
     withClient(context, call.settings, async (client) => {
-      const { setTimeout: sleep } = await import("node:timers/promises");
       const endMs = performance.now() + Math.max(waitMsMin, call.settings.timeoutMs ?? 0);
       let nodes = await client.status();
       const isNew = nodes.every(({ reachable, role }) => !reachable || role === "waiting");
       while (leaderOf(nodes) === undefined && performance.now() < endMs) {
         if (isNew) await client.allowFormation();
-        await sleep(askEveryMs);
+        await Bun.sleep(askEveryMs);
         nodes = await client.status();
       }
       const clusterId = leaderOf(nodes)?.clusterId;

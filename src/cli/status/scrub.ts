@@ -49,7 +49,6 @@ export const scrubCommand: Command = {
 };
 
 async function scrubAll(context: Context, client: Client): Promise<Verdict[]> {
-  const { setTimeout: sleep } = await import("node:timers/promises");
   const line = new ProgressLine(context.stderr);
   const begun = await client.scrub();
   const verdicts = new Map<NodeStatus, Verdict>();
@@ -64,7 +63,7 @@ async function scrubAll(context: Context, client: Client): Promise<Verdict[]> {
     }
     if (verdicts.size === begun.length) break;
     line.show(() => `checking: ${percentOf({ done, total })} of ${roundedSize(total)}`);
-    await sleep(askEveryMs);
+    await Bun.sleep(askEveryMs);
   }
   line.clear();
   return begun.map((first) => verdicts.get(first)!);
