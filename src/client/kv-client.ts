@@ -13,9 +13,9 @@
  */
 
 import { adminCalls } from "../api/admin-calls.ts";
-import type { AdminCall } from "../api/call.ts";
 import type { NodeStatus } from "../api/status.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
+import type { LoadRates } from "../kv/reports/activity-report.ts";
 import { type Address, parseAddress } from "../lib/address.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
@@ -28,11 +28,17 @@ import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
 import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, tryConnect } from "./client-ends.ts";
-import { attemptTimeoutMs, passwordAttemptMs, statusTimeoutMs } from "./client-limits.ts";
+import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions, LoginOptions, Secret, TlsOptions } from "./client-options.ts";
-import { type Activity, askActivity, type LoadRates } from "./cluster/activity.ts";
+import { type Activity, askActivity } from "./cluster/activity.ts";
 import { statusOfAll } from "./cluster/cluster-status.ts";
-import { MemberCalls, type MemberChange, type MemberReference } from "./cluster/member-calls.ts";
+import {
+  listMembers,
+  type MemberChange,
+  type MemberReference,
+  sendMemberChange,
+  sendTransfer,
+} from "./cluster/member-calls.ts";
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
 import { StandbyControl } from "./cluster/standby-control.ts";
 import { measureUsage, type Space, type Usage, type UsageOptions } from "./cluster/usage.ts";
@@ -248,7 +254,6 @@ export class KVClient extends KeyClient {
   readonly #options: KVClientOptions;
   readonly #ownLeases: OwnLeases;
   readonly #spareKeys = new SpareKeys();
-  readonly #members: MemberCalls;
   readonly #watches: ClientWatches;
   /** `scan` and `watch` for the client's own use, with options that were checked for another call. */
   readonly #reader: QueueClient;
@@ -269,7 +274,6 @@ export class KVClient extends KeyClient {
     this.#watches = new ClientWatches(core);
     const ranges = new RangeReads(core);
     this.#reader = { scan: (given = {}) => ranges.scan(given), watch: (given) => this.#watches.watch(given) };
-    this.#members = new MemberCalls(core.calls, core.timeoutMs);
   }
 
   /** The id of the cluster, 16 hexadecimal digits; undefined until a server has answered. */
@@ -407,7 +411,7 @@ export class KVClient extends KeyClient {
    * when the client is closed, or when most servers that answer refuse its login.
    */
   status(): Promise<NodeStatus[]> {
-    return this.#askAll(adminCalls.status, false);
+    return statusOfAll(this.#core, adminCalls.status, false);
   }
 
   /**
@@ -415,7 +419,7 @@ export class KVClient extends KeyClient {
    * `scrubbedBytes`, and the result as `isDamaged`. Needs the role `admin`.
    */
   scrub(): Promise<NodeStatus[]> {
-    return this.#askAll(adminCalls.scrub, undefined);
+    return statusOfAll(this.#core, adminCalls.scrub, undefined);
   }
 
   /**
@@ -437,28 +441,12 @@ export class KVClient extends KeyClient {
     return measureUsage(this.#core, options);
   }
 
-  async #askAll<Request>(call: AdminCall<Request, string>, request: Request): Promise<NodeStatus[]> {
-    this.#core.checkOpen("ask for the status");
-    const { search, credentials, env, timeoutMs } = this.#core;
-    const needsHash =
-      credentials !== undefined &&
-      (credentials.next(env.clock.monotonicMs())?.type ?? "password") === "password";
-    const nodes = await statusOfAll(
-      search,
-      Math.min(needsHash ? passwordAttemptMs : statusTimeoutMs, timeoutMs),
-      call,
-      request,
-    );
-    this.#core.checkOpen("ask for the status");
-    return nodes;
-  }
-
   /**
    * Lets empty servers with the setting `rejoin` form a new cluster during the next two seconds, if all of their list are
    * empty. A server that has a cluster does nothing. Repeat the call until `status` shows a leader.
    */
   async allowFormation(): Promise<void> {
-    await this.#askAll(adminCalls.formCluster, undefined);
+    await statusOfAll(this.#core, adminCalls.formCluster, undefined);
   }
 
   /**
@@ -467,7 +455,7 @@ export class KVClient extends KeyClient {
    * answers.
    */
   async members(options: CallOptions = {}): Promise<MemberList> {
-    const list = await this.#members.list(options);
+    const list = await listMembers(this.#core, options);
     this.#core.search.learn(list.members.flatMap(({ address }) => parseAddress(address) ?? []));
     return list;
   }
@@ -483,7 +471,7 @@ export class KVClient extends KeyClient {
    * - Outcome `unknown`: the answer was lost.
    */
   changeMembers(change: MemberChange, options: CallOptions = {}): Promise<void> {
-    return this.#members.change(change, options);
+    return sendMemberChange(this.#core, change, options);
   }
 
   /**
@@ -495,7 +483,7 @@ export class KVClient extends KeyClient {
    * which then transfers the leadership again.
    */
   transferLeadership(to?: string, options: CallOptions = {}): Promise<void> {
-    return this.#members.transferLeadership(to, options);
+    return sendTransfer(this.#core, to, options);
   }
 
   /**

@@ -1,4 +1,10 @@
 import { useRef } from "preact/hooks";
+import type {
+  CountedMember,
+  LoadRates,
+  RequestSender,
+  SlowFacts,
+} from "../../src/kv/reports/activity-report.ts";
 import { hasStatus, read } from "../api.ts";
 import { keyIn } from "../byte-text.ts";
 import type { Status } from "../cluster/health.ts";
@@ -6,33 +12,17 @@ import { Card, KeyLink, PageHead, Problem, Table } from "../parts/layout.tsx";
 import { linkTo } from "../parts/route.ts";
 import { useLoad } from "../parts/use-load.ts";
 import { count, rounded, size } from "../quantities.ts";
-import { type Load, LoadCard } from "./load-card.tsx";
+import { LoadCard } from "./load-card.tsx";
 import { SpaceCard } from "./space-card.tsx";
 
-interface Sender {
-  readonly protocol: string;
-  readonly address: string;
-  readonly user?: string;
-  readonly certificate?: string;
-}
-
-interface SlowRequest extends Sender {
-  readonly member: string;
-  readonly timeMs: number;
-  readonly kind: string;
-  readonly bytes: number;
-  readonly durationMs: number;
-  readonly stages: readonly { name: string; ms: number }[];
-}
-
 interface Activity {
-  readonly members: readonly { name?: string; address: string; error?: string }[];
-  readonly total: Load;
-  readonly prefixes: readonly Load[];
-  readonly otherPrefixes: readonly Load[];
-  readonly keys: readonly (Load & { isCut: boolean })[];
-  readonly clients: readonly (Load & Sender)[];
-  readonly slowRequests: readonly SlowRequest[];
+  readonly members: readonly CountedMember[];
+  readonly total: LoadRates;
+  readonly prefixes: readonly LoadRates[];
+  readonly otherPrefixes: readonly LoadRates[];
+  readonly keys: readonly (LoadRates & { isCut: boolean })[];
+  readonly clients: readonly (LoadRates & RequestSender)[];
+  readonly slowRequests: readonly SlowFacts[];
 }
 
 const everyMs = 2_000;
@@ -112,7 +102,7 @@ export function ActivityPage({ prefix, status }: { prefix: string; status: Statu
 
 const prefixOf = (row: object) => keyIn(row, "prefix");
 
-function senderText({ user, address, protocol, certificate }: Sender): string {
+function senderText({ user, address, protocol, certificate }: RequestSender): string {
   return [user, certificate && `certificate ${certificate}`, address, protocol].filter(Boolean).join(" · ");
 }
 
@@ -124,7 +114,7 @@ function PrefixLink({ prefix }: { prefix: string }) {
   );
 }
 
-function SlowRequests({ rows }: { rows: readonly SlowRequest[] }) {
+function SlowRequests({ rows }: { rows: readonly SlowFacts[] }) {
   return (
     <Card title="Slow requests">
       <Table

@@ -1,24 +1,14 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import type { LoadRates } from "../../src/kv/reports/activity-report.ts";
 import { Button } from "../parts/controls.tsx";
 import { Card, Table } from "../parts/layout.tsx";
 import { rounded, size } from "../quantities.ts";
 
-export interface Load {
-  readonly readsPerSecond: number;
-  readonly writesPerSecond: number;
-  readonly eventsPerSecond: number;
-  readonly bytesPerSecond: number;
-  readonly latencyMs?: number;
-  readonly serverMsPerSecond: number;
-  readonly grantsPerSecond: number;
-  readonly history: readonly number[];
-}
-
 interface LoadCardProps<Row> {
   readonly by: "Prefix" | "Key" | "Client";
   readonly rows: readonly Row[];
-  readonly total: Load;
+  readonly total: LoadRates;
   readonly idOf: (row: Row) => string;
   readonly nameOf: (row: Row) => ComponentChildren;
 }
@@ -26,13 +16,13 @@ interface LoadCardProps<Row> {
 const firstRows = 5;
 
 /** A row ranks by the largest of its shares in these. So a flood that has just ended still stands out. */
-const weights: readonly ((load: Load) => number)[] = [
+const weights: readonly ((load: LoadRates) => number)[] = [
   (load) => load.readsPerSecond + load.writesPerSecond + load.eventsPerSecond,
   (load) => load.bytesPerSecond,
   (load) => Math.max(...load.history),
 ];
 
-export function LoadCard<Row extends Load>({ by, rows, total, idOf, nameOf }: LoadCardProps<Row>) {
+export function LoadCard<Row extends LoadRates>({ by, rows, total, idOf, nameOf }: LoadCardProps<Row>) {
   const [showsAll, setShowsAll] = useState(false);
   const shareOf = (row: Row) =>
     Math.max(

@@ -7,19 +7,24 @@ import { messageOf } from "../../lib/error.ts";
 import { withFindings } from "../../lib/findings.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { printable } from "../../rpc/printable.ts";
+import type { ClientCore } from "../client-core.ts";
+import { passwordAttemptMs, statusTimeoutMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
-import type { LeaderSearch } from "../leader/leader-search.ts";
 
-/**
- * Asks every known server for its status. `timeoutMs` is the time limit of each request. Other calls than `status` do
- * something first, and then give the same answer.
- */
+const action = "ask for the status";
+
+/** Asks every known server for its status. Other calls than `status` do something first, and then give the same answer. */
 export async function statusOfAll<Request>(
-  search: LeaderSearch,
-  timeoutMs: number,
+  core: ClientCore,
   call: AdminCall<Request, string>,
   request: Request,
 ): Promise<NodeStatus[]> {
+  core.checkOpen(action);
+  const { search, credentials, env } = core;
+  const needsHash =
+    credentials !== undefined &&
+    (credentials.next(env.clock.monotonicMs())?.type ?? "password") === "password";
+  const timeoutMs = Math.min(needsHash ? passwordAttemptMs : statusTimeoutMs, core.timeoutMs);
   const { ends } = search;
   const denials: KVError[] = [];
   const statusOf = async (end: ClientEnd): Promise<NodeStatus> => {
@@ -38,6 +43,7 @@ export async function statusOfAll<Request>(
   // A server that is behind may not know a new user yet, and may wrongly deny access. So throw only if more servers denied
   // access than returned a status.
   if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
+  core.checkOpen(action);
   return [...withFindings(all), ...displacedOf(all)];
 }
 

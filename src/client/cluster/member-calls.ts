@@ -6,9 +6,9 @@ import type { ClientEnd } from "../../rpc/client-end.ts";
 import { noId } from "../../rpc/hello.ts";
 import { checkOptions, optionsOf } from "../arguments/unknown-options.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
 import { membersPatienceMs } from "../client-limits.ts";
-import { KVError } from "../kv-error.ts";
-import type { LeaderCalls } from "../leader/leader-calls.ts";
+import { hasCode, KVError } from "../kv-error.ts";
 import { isToldByLeader, type MemberList, memberListOf } from "./member-list.ts";
 
 /**
@@ -27,75 +27,67 @@ export interface MemberChange {
   readonly replace?: readonly { readonly old: MemberReference; readonly new: MemberReference }[];
 }
 
-/** Sends the requests that list the members, change them, and transfer the leadership. */
-export class MemberCalls {
-  readonly #calls: LeaderCalls;
-  /** The default time limit of a request, in ms. */
-  readonly #timeoutMs: number;
-
-  constructor(calls: LeaderCalls, timeoutMs: number) {
-    this.#calls = calls;
-    this.#timeoutMs = timeoutMs;
+/** Returns the leader's list of members. If the client does not find the leader in time, returns another member's list. */
+export async function listMembers(core: ClientCore, options: CallOptions): Promise<MemberList> {
+  const name = "list the members";
+  checkOptions(name, options, optionsOf.call);
+  const ask = (timeoutMs: number, attempts = {}): Promise<MemberList> =>
+    core.calls.ask(
+      name,
+      adminCalls.members,
+      undefined,
+      { ...options, timeoutMs },
+      { ...attempts, parse: memberListOf },
+    );
+  let listFromFollower: MemberList | undefined;
+  const redirect = (list: MemberList, end: ClientEnd): { leader: Address | undefined } | undefined => {
+    if (isToldByLeader(list) || list.leader === formatAddress(end.address)) return undefined;
+    listFromFollower = list;
+    return { leader: parseAddress(list.leader) };
+  };
+  const timeoutMs = timeoutOf(options, core.timeoutMs);
+  const patienceMs = Math.min(timeoutMs, membersPatienceMs);
+  try {
+    return await ask(patienceMs, { redirect });
+  } catch (error) {
+    if (core.calls.isClosed || options.signal?.aborted) throw error;
+    if (listFromFollower !== undefined) return listFromFollower;
+    if (timeoutMs === patienceMs || !hasCode(error, "Deadline")) throw error;
   }
+  return ask(timeoutMs - patienceMs);
+}
 
-  /** Returns the leader's list of members. If the client does not find the leader in time, returns another member's list. */
-  async list(options: CallOptions): Promise<MemberList> {
-    const name = "list the members";
-    checkOptions(name, options, optionsOf.call);
-    const ask = (timeoutMs: number, attempts = {}): Promise<MemberList> =>
-      this.#calls.ask(
-        name,
-        adminCalls.members,
-        undefined,
-        { ...options, timeoutMs },
-        { ...attempts, parse: memberListOf },
-      );
-    let listFromFollower: MemberList | undefined;
-    const redirect = (list: MemberList, end: ClientEnd): { leader: Address | undefined } | undefined => {
-      if (isToldByLeader(list) || list.leader === formatAddress(end.address)) return undefined;
-      listFromFollower = list;
-      return { leader: parseAddress(list.leader) };
-    };
-    const timeoutMs = timeoutOf(options, this.#timeoutMs);
-    const patienceMs = Math.min(timeoutMs, membersPatienceMs);
-    try {
-      return await ask(patienceMs, { redirect });
-    } catch (error) {
-      if (this.#calls.isClosed || options.signal?.aborted) throw error;
-      if (listFromFollower !== undefined) return listFromFollower;
-      if (timeoutMs === patienceMs || !(error instanceof KVError) || error.code !== "Deadline") throw error;
-    }
-    return ask(timeoutMs - patienceMs);
-  }
+export async function sendMemberChange(
+  core: ClientCore,
+  { promote = [], remove = [], replace = [] }: MemberChange,
+  options: CallOptions,
+): Promise<void> {
+  const change: ChangeMembers = {
+    promote: promote.map(namedMember),
+    remove: remove.map(namedMember),
+    replace: replace.map((pair) => ({ old: namedMember(pair.old), new: namedMember(pair.new) })),
+  };
+  await send(core, "change the members", adminCalls.changeMembers, change, options);
+}
 
-  async change(
-    { promote = [], remove = [], replace = [] }: MemberChange,
-    options: CallOptions,
-  ): Promise<void> {
-    const change: ChangeMembers = {
-      promote: promote.map(namedMember),
-      remove: remove.map(namedMember),
-      replace: replace.map((pair) => ({ old: namedMember(pair.old), new: namedMember(pair.new) })),
-    };
-    await this.#change("change the members", adminCalls.changeMembers, change, options);
-  }
+export async function sendTransfer(
+  core: ClientCore,
+  to: string | undefined,
+  options: CallOptions,
+): Promise<void> {
+  const name = "transfer the leadership";
+  await send(core, name, adminCalls.transferLeader, to === undefined ? noId : checkNodeId(name, to), options);
+}
 
-  async transferLeadership(to: string | undefined, options: CallOptions): Promise<void> {
-    const name = "transfer the leadership";
-    const id = to === undefined ? noId : checkNodeId(name, to);
-    await this.#change(name, adminCalls.transferLeader, id, options);
-  }
-
-  #change<Request>(
-    name: string,
-    call: AdminCall<Request, void>,
-    request: Request,
-    options: CallOptions,
-  ): Promise<void> {
-    checkOptions(name, options, optionsOf.call);
-    const attemptMs = timeoutOf(options, this.#timeoutMs);
-    return this.#calls.ask(name, call, request, options, { attemptMs });
-  }
+function send<Request>(
+  core: ClientCore,
+  name: string,
+  call: AdminCall<Request, void>,
+  request: Request,
+  options: CallOptions,
+): Promise<void> {
+  checkOptions(name, options, optionsOf.call);
+  return core.calls.ask(name, call, request, options, { attemptMs: timeoutOf(options, core.timeoutMs) });
 }
 
 function namedMember(reference: MemberReference): NamedMember {

@@ -24,6 +24,24 @@ export interface LoadRow extends LoadCounts {
 export const loadTables = ["total", "prefixes", "otherPrefixes", "keys", "clients"] as const;
 export type LoadTables<Table> = Record<(typeof loadTables)[number], Table>;
 
+/** The averages of the last 10 to 15 seconds. Each key of a transaction and each page of a scan counts once. */
+export interface LoadRates {
+  readonly readsPerSecond: number;
+  readonly writesPerSecond: number;
+  /** Events that were sent to watches. */
+  readonly eventsPerSecond: number;
+  /** Received and sent. */
+  readonly bytesPerSecond: number;
+  /** The mean time of a request in the server. Undefined without requests. */
+  readonly latencyMs: number | undefined;
+  /** The time of all requests in the server together. Requests overlap, so it may exceed 1,000. */
+  readonly serverMsPerSecond: number;
+  /** Requests for a new lease, which are also writes. Only clients and the total have them. */
+  readonly grantsPerSecond: number;
+  /** Reads, writes and events per second over the last 3 minutes, in steps of 5 seconds, oldest first. */
+  readonly history: readonly number[];
+}
+
 /** Who has sent requests. */
 export interface RequestSender {
   /** `native`, `http` or `etcd`. */
