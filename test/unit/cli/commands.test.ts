@@ -186,7 +186,7 @@ describe("status", () => {
     const world = new World();
     const followers = [{ nodeId: "b", lag: 4 }, { nodeId: "c" }];
     world.client.nodes = [
-      { ...leader, firstIndex: 17, lastIndex: 121, snapshotIndex: 99, followers },
+      { ...leader, firstIndex: 17, lastIndex: 121, snapshotIndex: 99, followers, version: "0.10.0" },
       { ...follower, nodeId: "b" },
       gone,
     ];
@@ -194,12 +194,13 @@ describe("status", () => {
     expect(status).toBe(0);
     expect(out).toBe(
       [
-        "ADDRESS         ROLE         TERM  COMMIT  APPLIED  LAG  LOG",
-        "127.0.0.1:5001  leader       3     120     119      -    1.5MiB",
-        "127.0.0.1:5002  follower     3     120     119      4    1.5MiB",
-        "127.0.0.1:5003  unreachable  -     -       -        -    -",
+        "ADDRESS         ROLE         TERM  COMMIT  APPLIED  LAG  LOG     VERSION",
+        "127.0.0.1:5001  leader       3     120     119      -    1.5MiB  0.10.0",
+        "127.0.0.1:5002  follower     3     120     119      4    1.5MiB  <0.10.0",
+        "127.0.0.1:5003  unreachable  -     -       -        -    -       -",
         "",
         "127.0.0.1:5003: connection refused",
+        "Unreachable: Start the server, or check the network",
         "",
         "TERM: the number of the last election. COMMIT: the last log entry that a",
         "majority has. APPLIED: the last entry that the server has carried out. LAG: how",
@@ -213,7 +214,7 @@ describe("status", () => {
     const world = new World();
     const followers = [{ nodeId: "c", address: gone.address, name: "gamma" }];
     world.client.nodes = [{ ...leader, name: "alpha", followers }, follower, gone];
-    const rows = (await world.run("status")).out.split("\n").map((line) => line.split(/ {2,}/).at(-1));
+    const rows = (await world.run("status")).out.split("\n").map((line) => line.split(/ {2,}/)[7]);
     expect(rows.slice(0, 4)).toEqual(["NAME", "alpha", "-", "gamma"]);
   });
 
@@ -224,11 +225,11 @@ describe("status", () => {
       { ...follower, level: 1, supportedLevel: 2 },
     ];
     const levels = async () =>
-      (await world.run("status")).out.split("\n").map((line) => line.split(/ {2,}/).at(-1));
+      (await world.run("status")).out.split("\n").map((line) => line.split(/ {2,}/)[7]);
     world.client.nodes = [old, upgraded, gone];
     expect((await levels()).slice(0, 4)).toEqual(["LEVEL", "1/1", "1/2", "-"]);
     world.client.nodes = [old, { ...follower, level: 2, supportedLevel: 2 }];
-    expect((await levels())[0]).toBe("LOG");
+    expect((await levels())[0]).toBe("VERSION");
   });
 
   test("is JSON with -o json", async () => {

@@ -13,14 +13,19 @@ function worldWithLearner(lag: number | undefined): World {
 
 describe("member list", () => {
   test("is a table", async () => {
-    expect(await worldWithLearner(1200).run("member", "list")).toEqual({
+    const world = worldWithLearner(1200);
+    const answers = (nodeId, version) => ({ address: "", reachable: true, nodeId, version });
+    world.client.nodes = [answers("00000000000000a1", "0.10.0"), answers("00000000000000a2", undefined)];
+    const { members } = JSON.parse((await world.run("member", "list", "-o", "json")).out);
+    expect(members.map(({ version }) => version)).toEqual(["0.10.0", undefined, undefined, undefined]);
+    expect(await world.run("member", "list")).toEqual({
       status: 0,
       out: [
-        "ID                ADDRESS         ROLE     MATCH  LAG",
-        "00000000000000a1  127.0.0.1:5001  voter    5000   0",
-        "00000000000000a2  127.0.0.1:5002  voter    5000   0",
-        "00000000000000a3  127.0.0.1:5003  voter    5000   0",
-        "00000000000000a4  127.0.0.1:5004  learner  3800   1200",
+        "ID                ADDRESS         ROLE     MATCH  LAG   VERSION",
+        "00000000000000a1  127.0.0.1:5001  voter    5000   0     0.10.0",
+        "00000000000000a2  127.0.0.1:5002  voter    5000   0     <0.10.0",
+        "00000000000000a3  127.0.0.1:5003  voter    5000   0     -",
+        "00000000000000a4  127.0.0.1:5004  learner  3800   1200  -",
         "",
         "ROLE: whether the member votes, or only receives the data. MATCH: the last log",
         "entry on its disk. LAG: how many entries it lacks.",
@@ -29,7 +34,7 @@ describe("member list", () => {
       err: "",
     });
     const { out } = await worldWithLearner(undefined).run("member", "list");
-    expect(out).toContain("127.0.0.1:5004  learner  -      -\n");
+    expect(out).toContain("127.0.0.1:5004  learner  -      -    -\n");
   });
 
   test("names a member that does not answer", async () => {
@@ -372,8 +377,8 @@ describe("a member with a name", () => {
 
   test("is listed with it", async () => {
     const lines = (await worldOfNames().run("member", "list")).out.split("\n");
-    expect(lines[0]).toBe("ID                ADDRESS         ROLE     MATCH  LAG  NAME");
-    expect(lines[4]).toBe("00000000000000a4  127.0.0.1:5004  learner  4993   7    delta");
+    expect(lines[0]).toBe("ID                ADDRESS         ROLE     MATCH  LAG  NAME   VERSION");
+    expect(lines[4]).toBe("00000000000000a4  127.0.0.1:5004  learner  4993   7    delta  -");
   });
 
   test("is replaced by its name, also when that was done before", async () => {
