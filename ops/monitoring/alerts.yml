@@ -144,15 +144,42 @@ groups:
           description: "Check the disk for log and store, and processor and swap for the loop."
           runbook: "docs/troubleshooting.md#requests-are-slow"
 
-      # A merge or a snapshot from the leader can need as much room as the data has.
+      # A snapshot from the leader needs as much free space as the data takes.
       - alert: KvraftDiskNearlyFull
         expr: kvraft_disk_free_bytes < kvraft_data_bytes + 256 * 1024 * 1024
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free."
-          description: "Enlarge the disk, or delete keys. A server stops when its disk is full."
-          runbook: "docs/troubleshooting.md#the-database-is-full"
+          description: "Enlarge the disk, or delete keys. This member may have no space for a snapshot."
+          runbook: "docs/troubleshooting.md#the-disk-is-full"
+
+      - alert: KvraftDiskLow
+        expr: kvraft_condition{code="DiskLow"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will soon have no space for new data."
+          description: "kvraft status shows what holds the space. Delete keys and compact, or enlarge the disk."
+          runbook: "docs/troubleshooting.md#the-disk-is-full"
+
+      - alert: KvraftDiskFull
+        expr: kvraft_condition{code="DiskFull"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full."
+          description: "The cluster refuses new data, or goes on without this member. kvraft status tells which."
+          runbook: "docs/troubleshooting.md#the-disk-is-full"
+
+      - alert: KvraftNoSpaceForSnapshot
+        expr: kvraft_condition{code="NoSpaceForSnapshot"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot catch up, because it has no space for a snapshot."
+          description: "Enlarge its disk, or replace the member."
+          runbook: "docs/troubleshooting.md#the-disk-is-full"
 
       - alert: KvraftQuotaNearlyFull
         expr: kvraft_data_bytes / (kvraft_quota_bytes > 0) > 0.95

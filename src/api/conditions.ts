@@ -3,8 +3,15 @@
  * `health`, `status`, the probes, the metrics and the console only render its result.
  */
 import type { TroubleKind } from "../lib/standby-status.ts";
-import { lagText, roundedAge } from "../lib/text.ts";
-import type { BackupStatus, HealthCondition, NodeStatus, StandbyStatus } from "./status.ts";
+import { lagText, roundedAge, roundedSize } from "../lib/text.ts";
+import type {
+  BackupStatus,
+  DiskStatus,
+  FileSystemStatus,
+  HealthCondition,
+  NodeStatus,
+  StandbyStatus,
+} from "./status.ts";
 
 export const thresholds = {
   /** The event loop, the log or the store has stalled after this time without progress. */
@@ -23,6 +30,10 @@ export const thresholds = {
   continuousIntervals: 3,
   /** A gap in the backups is reported for this long. */
   backupGapMs: 24 * 3_600_000,
+  /** A disk is low if less than this part of the member's space is left for new data. */
+  lowDiskPart: 0.1,
+  /** Other programs may have taken the space. So it is also low below this size, if that is no larger part of the disk. */
+  lowDiskBytes: 256 * 1024 * 1024,
 } as const;
 
 export const stallParts = ["loop", "log", "store", "apply"] as const;
@@ -57,6 +68,8 @@ const ofStandby = { topic: "standby", isShared: true } as const;
 const ofBackup = { topic: "backup", isImplied: true } as const;
 const ofAllBackups = { ...ofBackup, isShared: true } as const;
 const checkDisk = "Check the disk of the data directory";
+const freeDisk =
+  "Delete keys and compact, or free space on the disk; see docs/troubleshooting.md#the-disk-is-full";
 const starts = ["Forming", "Joining", "Seeding", "Rejoining"];
 
 // `kvraft status | grep leader` must find only the leader's row, so no message or remedy has that word.
@@ -91,6 +104,11 @@ const rules = {
   StoreHung: error(`${checkDisk}, and restart the server`, { live: "store" }),
   // The member stays ready, because clients must be able to delete keys.
   OverQuota: error("See docs/troubleshooting.md#the-database-is-full"),
+  DiskFull: error(freeDisk),
+  NoSpaceForSnapshot: error(
+    "Enlarge the disk, or replace the member; see docs/troubleshooting.md#the-disk-is-full",
+  ),
+  DiskLow: warning(freeDisk, { inhibitedBy: ["DiskFull"] }),
   MembersRefused: error("See docs/recovery.md"),
   VotersMissing: error("See docs/recovery.md"),
   Corrupt: error("See docs/operations.md#find-damage-early"),
@@ -165,6 +183,7 @@ export interface Observations {
   readonly standby?: Pick<StandbyStatus, "role" | "lagMs" | "trouble" | "isPromoting"> | undefined;
   readonly reserved?: NodeStatus["reserved"];
   readonly backup?: BackupStatus | undefined;
+  readonly disk?: DiskStatus | undefined;
 }
 
 /** Returns the conditions of a member, in the order of the rules. */
@@ -177,6 +196,7 @@ export function judge(observed: Observations): HealthCondition[] {
     ...judgeStalls(observed.stalledMs),
     ...judgeStandby(observed),
     ...(observed.backup && judgeBackups(observed.backup)),
+    ...(observed.disk && judgeDisk(observed.disk)),
     ...observed.found,
   };
   return Object.entries(rules).flatMap(([code, { severity, remedy }]) =>
@@ -278,6 +298,45 @@ function judgeStalls(stalledMs: Observations["stalledMs"]): Messages {
     LogHung: after("log", thresholds.hangMs),
     StoreHung: after("store", thresholds.hangMs),
   };
+}
+
+function isLow({ writableBytes, offeredBytes, totalBytes }: FileSystemStatus): boolean {
+  const { lowDiskPart, lowDiskBytes } = thresholds;
+  return (
+    writableBytes < Math.max(lowDiskPart * offeredBytes, Math.min(lowDiskPart * totalBytes, lowDiskBytes))
+  );
+}
+
+function judgeDisk(disk: DiskStatus): Messages {
+  const { fileSystems, isFull, isLeftBehind, snapshotBytes } = disk;
+  const [scarcest] = fileSystems.filter(isLow).sort((a, b) => a.writableBytes - b.writableBytes);
+  const name = scarcest?.holds === "log" ? "The disk of the log" : "The disk";
+  const figures = scarcest === undefined ? "a write has found no space" : describeSpace(scarcest, disk);
+  const effect = isLeftBehind ? "goes on without this member" : "refuses new data";
+  return {
+    DiskFull: isFull && `${name} is full, and the cluster ${effect}: ${figures}`,
+    NoSpaceForSnapshot:
+      snapshotBytes !== undefined &&
+      `This member needs a snapshot of about ${roundedSize(snapshotBytes)}, and has no space for it beside its store`,
+    DiskLow: scarcest && `${name} is nearly full: ${figures}`,
+  };
+}
+
+function describeSpace(system: FileSystemStatus, disk: DiskStatus): string {
+  const { holds, totalBytes, freeBytes, reservedBytes, lacksInodes } = system;
+  if (lacksInodes) return "it has no free inodes";
+  const ofStore =
+    holds === "log" ? {} : { store: disk.storeBytes, "snapshots and backups": disk.pinnedBytes };
+  const own = Object.entries({ ...ofStore, ...(holds !== "store" && { log: disk.logBytes }) });
+  const otherBytes = own.reduce((rest, [, bytes]) => rest - bytes, totalBytes - freeBytes);
+  const holders = [...own, ["other files", otherBytes] as const]
+    .filter(([, bytes]) => bytes > 0)
+    .map(([holder, bytes]) => `${holder} ${roundedSize(bytes)}`);
+  const old = disk.oldDirectories === undefined ? "" : `, among them ${disk.oldDirectories.join(", ")}`;
+  return (
+    `${roundedSize(freeBytes)} of ${roundedSize(totalBytes)} free, ${roundedSize(reservedBytes)} reserved for ` +
+    `deletions and compaction; ${holders.join(", ")}${old}`
+  );
 }
 
 const troubleCodes: Readonly<Partial<Record<TroubleKind, ConditionCode>>> = {

@@ -154,6 +154,47 @@ const standbyFields = {
 /** What a member reports of its cluster's role. A cluster that has never had to do with a standby reports none. */
 export interface StandbyStatus extends Shape<typeof standbyFields> {}
 
+const fileSystemFields = {
+  /** `data` is the log and the store together. */
+  holds: withDefault(word<"data" | "store" | "log">(), "data"),
+  /** The same on all members that share this file system. */
+  id: withDefault(textField, ""),
+  totalBytes: withDefault(numberField, 0),
+  freeBytes: withDefault(numberField, 0),
+  /** What the member holds there, plus its share of the free space. */
+  offeredBytes: withDefault(numberField, 0),
+  /** The free space that is kept for deletions, compaction and merges. */
+  reservedBytes: withDefault(numberField, 0),
+  /** The space that is left for new data. If it is negative, that much must be freed. */
+  writableBytes: withDefault(numberField, 0),
+  lacksInodes: flagField,
+};
+/** One file system that a member writes to. */
+export interface FileSystemStatus extends Shape<typeof fileSystemFields> {}
+
+const diskFields = {
+  /** That of the store first. Empty if the system does not tell its free space. */
+  fileSystems: withDefault(list(record<FileSystemStatus>(fileSystemFields)), []),
+  logBytes: withDefault(numberField, 0),
+  storeBytes: withDefault(numberField, 0),
+  /** Merged files that a snapshot, a backup or a long read still keeps. */
+  pinnedBytes: withDefault(numberField, 0),
+  /** The directories of earlier nodes in the data directory, which a person may delete. Listed only if space is tight. */
+  oldDirectories: list(textField),
+  /** Present while this member has no space for new data. */
+  isFull: flagField,
+  /** Present while this member is full and the cluster goes on without it. */
+  isLeftBehind: flagField,
+  /** Present while the log, or a flush or merge of the store, waits for space. */
+  waits: word<"log" | "store">(),
+  /** Why the cluster refuses new data. The cause may be the disk of another member. */
+  refusal: textField,
+  /** The size of a snapshot that this member needs, and has no space for. */
+  snapshotBytes: numberField,
+};
+/** What a member reports about its disk space. */
+export interface DiskStatus extends Shape<typeof diskFields> {}
+
 const conditionFields = {
   /** A stable name in PascalCase, such as `NoQuorum`. Later versions add codes. */
   code: withDefault(textField, ""),
@@ -194,7 +235,7 @@ const statusFields = {
   firstIndex: numberField,
   lastIndex: numberField,
   revision: numberField,
-  /** Present while the node's data folder is over its quota. */
+  /** Present while the node's data folder is over its quota, or a full disk makes the cluster refuse new data. */
   isOverQuota: flagField,
   /**
    * `level` is the cluster's feature level as this node knows it. `supportedLevel` is the highest feature level that the
@@ -218,6 +259,8 @@ const statusFields = {
   reserved: list(record<ReservedMember>(reservedFields)),
   /** The size of the Raft log on the node's disk, in bytes. */
   logBytes: numberField,
+  /** Servers before 0.10.0 do not tell it. */
+  disk: record<DiskStatus>(diskFields),
   /** The number of open watches on this node. */
   watches: numberField,
   /** The number of leases in the cluster. Servers before 0.8.0 tell neither this nor their setting `keySeparators`. */

@@ -96,7 +96,13 @@ function move(disk: Disk, dataDir: string): void {
     renameDurably(disk, newDb, db);
   }
   // etcdutl restores only into an empty directory, so nothing may remain when a person removes `member`.
-  removeDurably(disk, dataDir, [...namesWithRole("part"), ...oldNodes, names.lock]);
+  removeDurably(disk, dataDir, [
+    ...namesWithRole("part"),
+    ...oldNodes,
+    names.startReserve,
+    names.runningReserve,
+    names.lock,
+  ]);
   assert(!disk.exists(`${dataDir}/${names.identity}`), "the node has left before the mark goes");
   disk.remove(moveMark);
   disk.syncFolder(dataDir);

@@ -10,6 +10,7 @@ import type { Disk } from "../env/disk/disk.ts";
 import { isFile } from "../env/disk/path-kind.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import { toUtf8 } from "../lib/bytes.ts";
+import { reserveNames } from "../replica/space/reserve-file.ts";
 
 /**
  * What a name in a data folder is. Any other name, such as that of an audit log or a key, is a person's, and stays as it is.
@@ -45,6 +46,8 @@ const table = {
   setAsideLearner: ["set-aside-learner", "old node"],
   /** The id of the forced cluster follows. */
   beforeForce: ["before-force-", "old node"],
+  startReserve: [reserveNames.start, "no data"],
+  runningReserve: [reserveNames.running, "no data"],
   lock: ["LOCK", "no data"],
   lostAndFound: ["lost+found", "no data"],
   /** In a flat directory, a file of this name keeps etcd out: the note. */

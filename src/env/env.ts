@@ -1,6 +1,7 @@
 import type { Clock } from "./clock.ts";
 import type { Passwords } from "./crypto/passwords.ts";
 import type { Disk } from "./disk/disk.ts";
+import type { FileSystems } from "./disk/file-systems.ts";
 import type { GrpcDialer } from "./net/grpc.ts";
 import type { Net } from "./net/net.ts";
 import type { ProcessUsage } from "./process-usage.ts";
@@ -23,10 +24,10 @@ export interface Env {
   readonly clearSpool?: (dataDir: string) => void;
   /** Returns how many more file descriptors this process may open now. Undefined if unknown. */
   readonly freeDescriptors?: () => number | undefined;
-  /** These three functions report resource use. The simulator omits them. */
+  /** These three report resource use. Most simulations omit them. */
   readonly usage?: () => ProcessUsage;
   readonly freeDiskBytes?: (folder: string) => number | undefined;
-  readonly measureFreeDiskBytes?: (folder: string, done: (bytes: number | undefined) => void) => void;
+  readonly fileSystems?: FileSystems;
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
   /** Also collects the garbage that has lived for a while, which `collect` leaves until the process is large. */

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statfs, statfsSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { availableParallelism, constants } from "node:os";
 import { softLimit } from "./descriptor-limit.ts";
 import { codeOf } from "./error-code.ts";
@@ -52,11 +52,6 @@ function openDescriptors(): number {
 export function freeDiskBytes(folder: string): number | undefined {
   const system = unlessItFails(() => statfsSync(folder));
   return system && freeBytesOf(system);
-}
-
-/** Does the same as `freeDiskBytes` in the thread pool, so that a hanging file system does not block the event loop. */
-export function measureFreeDiskBytes(folder: string, done: (bytes: number | undefined) => void): void {
-  statfs(folder, (error, system) => done(error ? undefined : freeBytesOf(system)));
 }
 
 /** statfs(2) counts blocks in units of `frsize`. `bsize` is only the best size of a transfer: 1 MiB on virtiofs. */

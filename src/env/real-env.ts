@@ -3,10 +3,11 @@ import { BunWorkers } from "./bun-workers.ts";
 import { Collector } from "./collector.ts";
 import { descriptorLimit } from "./descriptor-limit.ts";
 import { BunDisk } from "./disk/bun-disk.ts";
+import { realFileSystems } from "./disk/file-systems.ts";
 import type { Env } from "./env.ts";
 import { BunNet } from "./net/bun-net.ts";
 import { isBuilt } from "./own-program.ts";
-import { freeDescriptors, freeDiskBytes, measureFreeDiskBytes, processUsage } from "./process-usage.ts";
+import { freeDescriptors, freeDiskBytes, processUsage } from "./process-usage.ts";
 import { clearSpool } from "./spool-folder.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 
@@ -29,7 +30,7 @@ export function realEnv(): Env {
     freeDescriptors,
     usage: processUsage,
     freeDiskBytes,
-    measureFreeDiskBytes,
+    fileSystems: realFileSystems,
     collect: () => collector.collect(),
     collectAll: () => void Bun.gc(true),
     ...(collector.hasLittleMemory && { collectIfGrown: () => void collector.collectIfGrown() }),

@@ -32,7 +32,7 @@
  * - `ErrPermission`     the user may not make this request; nothing was appended
  * - `ErrPermissionLost` the user lost the permission while the command was under way; nothing was changed
  * - `ErrUsers`          users or roles cannot be changed like this, and the payload says why; nothing was changed
- * - `ErrQuota`          the leader's data folder is over its quota, and the write needs space; nothing was appended
+ * - `ErrQuota`          the leader is over its quota or a disk is full, and the write needs space; nothing was appended
  * - `ErrStandby`        the cluster follows a source, or cannot change its role like this; nothing was changed
  * - `ErrFenced`         the cluster has stopped for its successor; nothing was changed
  */

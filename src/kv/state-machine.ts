@@ -579,6 +579,11 @@ export class StateMachine {
     return new ChangeFeed(this.#state, holding);
   }
 
+  /** Makes the feeds give up the merged files that they keep. See `ChangeFeed.evict`. */
+  evictFeeds(): void {
+    for (const feed of this.#state.feeds) feed.evict();
+  }
+
   /** From now on, feeds tell the exact times of recent revisions. */
   keepExactTimes(): void {
     this.#state.events.keepExactTimes();

@@ -68,6 +68,8 @@ export interface State {
   progress: FollowProgress;
   /** Each is called just before the history older than `revision` is discarded. Not replicated. */
   readonly compactionListeners: Set<(revision: number) => void>;
+  /** The open feeds. Not replicated. */
+  readonly feeds: Set<{ evict(): void }>;
 }
 
 /** What a transaction reads: the state itself, or one revision of it (pinned/pin.ts). */
@@ -95,6 +97,7 @@ export function emptyState(store: StateStore, supportedLevel: FeatureLevel): Sta
     role: plainPrimary,
     progress: noProgress,
     compactionListeners: new Set<(revision: number) => void>(),
+    feeds: new Set<{ evict(): void }>(),
     events: new EventLog(store, clocks),
     leases,
     expiries: new ExpiryIndex(store),

@@ -32,6 +32,7 @@ import {
 import { scrubTable } from "./check/scrub-table.ts";
 import { CompactorThread } from "./compaction/compactor-thread.ts";
 import { HiddenRows } from "./compaction/hidden-rows.ts";
+import type { RationedWork, SpaceAllowance } from "./compaction/space-ration.ts";
 import { DurableScan, type DurableScanOptions } from "./install/durable-scan.ts";
 import type { Install, InstallHooks } from "./install/install.ts";
 import type { Applied } from "./manifest.ts";
@@ -322,6 +323,29 @@ export class Store {
   /** From now on, new files with history are split, and scans cause merges. kvraft 0.7.0 cannot open a split file. */
   splitFiles(): void {
     this.#compactor.changeLayout({ splits: true });
+  }
+
+  /**
+   * Limits what the worker writes. From the first call on, a flush or a merge that runs out of space is no failure: it is
+   * tried again after a later call. An install is refused then.
+   */
+  allowSpace(allowance: SpaceAllowance): void {
+    if (!this.#isClosed && this.failure === undefined) this.#compactor.allowSpace(allowance);
+  }
+
+  get waitsForSpace(): ReadonlySet<RationedWork> {
+    return this.#compactor.waitsForSpace;
+  }
+
+  /** Returns the size of the present files that a merge would not free, because a scan or a hard link keeps them. */
+  keptBytes({ disk }: StoreEnv): number {
+    const tablesOf = (runs: View["runs"]): Table[] =>
+      runs.flatMap(({ parts }) => parts.map(({ table }) => table));
+    const scans = [...this.#readers].filter((reader) => reader instanceof DurableScan);
+    const scanned = new Set(scans.flatMap(({ view }) => tablesOf(view.runs)));
+    return tablesOf(this.#compactor.runs.runs)
+      .filter((table) => scanned.has(table) || disk.isLinked?.(table.path) === true)
+      .reduce((sum, { file }) => sum + file.bytes, 0);
   }
 
   /** Returns the checks of the present table files. */

@@ -90,6 +90,10 @@ export const advice = {
   encryptPeers: either("set peerTls", peerTls),
   samePeerTls: either("give all members the setting peerTls", peerTls),
   freeSpace: either("delete keys, or raise limits.quotaBytes on the servers", compact),
+  freeDisk: either(
+    'delete keys and run "kvraft compact", or free space on that disk, or enlarge it',
+    'delete keys and run "etcdctl compact", or free space on that disk, or enlarge it',
+  ),
   raiseQuota: either("delete keys and compact, or raise limits.quotaBytes", compact),
   lowerQuota: either("lower limits.quotaBytes", "lower --quota-backend-bytes"),
   etcdListen: either("the setting etcd.listen", "--listen-client-urls or --listen-client-http-urls"),

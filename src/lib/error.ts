@@ -77,6 +77,10 @@ export class KvraftError extends Error {
   }
 }
 
+export function isNoSpace(error: unknown): error is KvraftError {
+  return error instanceof KvraftError && error.code === "NO_SPACE";
+}
+
 export function explanationOf(error: KvraftError): Explanation {
   return explanations.get(error) ?? { problem: error.message };
 }

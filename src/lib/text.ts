@@ -44,6 +44,12 @@ export function briefly(problem: string): string {
   return `${startOfText(problem, 1000)}…${problem.slice(startOfText(problem, problem.length - 300).length)}`;
 }
 
+/** Formats a number of bytes for people, like 1.5MiB, with one digit after the point. */
+export function roundedSize(bytes: number): string {
+  const power = [3, 2, 1].find((each) => bytes >= 1024 ** each);
+  return power === undefined ? `${bytes}B` : `${(bytes / 1024 ** power).toFixed(1)}${" KMG"[power]}iB`;
+}
+
 /** Formats an age for people, in its largest fitting unit: 40s, 12m, 5h, 3d. */
 export function roundedAge(ms: number): string {
   const seconds = Math.floor(ms / 1000);

@@ -338,6 +338,11 @@ export class Raft {
     return this.#configurations.isSettled;
   }
 
+  /** The size of the commands that this leader has proposed and not yet handed out for applying. */
+  get uncommittedBytes(): number {
+    return this.isLeader ? this.#uncommittedBytes : 0;
+  }
+
   get isTransferring(): boolean {
     return this.#leadership?.isTransferring === true;
   }

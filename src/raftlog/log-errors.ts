@@ -1,5 +1,5 @@
 import { advice, joined } from "../lib/advice.ts";
-import { type ErrorCode, type Explanation, KvraftError } from "../lib/error.ts";
+import { type ErrorCode, type Explanation, explanationOf, KvraftError } from "../lib/error.ts";
 
 /** Where a log file is damaged or unusable, with what was expected and found there. `kvraft doctor` prints this. */
 interface LogPlace {
@@ -16,6 +16,18 @@ export class LogError extends KvraftError {
   constructor(code: ErrorCode, message: string | Explanation, place: LogPlace) {
     super(code, message);
     this.place = place;
+  }
+}
+
+/** A batch has found no space. The log is as it was before, so the batch may be written again. */
+export class UnwrittenBatch extends KvraftError {
+  /** The error of the disk. */
+  readonly original: KvraftError;
+
+  constructor(original: KvraftError, bytes: number) {
+    const remedy = `free at least ${bytes} bytes on that disk, or enlarge it; never remove files from the data directory`;
+    super("NO_SPACE", { ...explanationOf(original), advice: remedy }, { cause: original });
+    this.original = original;
   }
 }
 

@@ -1,10 +1,12 @@
-import type { Disk } from "../env/disk/disk.ts";
+import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { syncFolderBeside } from "../env/disk/sync-folder-beside.ts";
 import { lacksDescriptor } from "../env/error-code.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
+import { isNoSpace, type KvraftError } from "../lib/error.ts";
 import { batchHeaderBytes, batchSeed, sealBatch } from "./batch.ts";
+import { UnwrittenBatch } from "./log-errors.ts";
 import type { LogOptions, LogOwner } from "./log-options.ts";
 import {
   encodeSegmentHeader,
@@ -42,6 +44,8 @@ export type BatchDone = (error: Error | undefined, place: BatchPlace | undefined
 /** The buffer of a larger batch is soon dropped, so that one large value does not pin memory. */
 const usualBatchBytes = 1024 * 1024;
 const writerBytes = 64 * 1024;
+/** A new file takes whole blocks, and may need one for its name. */
+const fileOverheadBytes = 8192;
 
 /**
  * Appends batches (checksummed writes) to the log. Each batch goes into the newest segment file or starts a new one.
@@ -49,6 +53,9 @@ const writerBytes = 64 * 1024;
  * The writer creates a new segment under a temporary name, with its header and first batch in one synced write. Then
  * it renames the file and syncs the folder. So a segment with its final name always has a complete header and a
  * complete first batch.
+ *
+ * A batch that finds no space fails with an `UnwrittenBatch`. The error may stem from a sync, so a segment in which a write
+ * has failed is never written again: the next batch goes into a new file, and follows the last durable batch.
  */
 export class LogWriter {
   readonly #disk: Disk;
@@ -58,17 +65,21 @@ export class LogWriter {
   readonly #seed: number;
   readonly #failed: (error: Error) => void;
   /**
-   * `#number` is the number of the latest batch, which may not be durable yet. `#link` is the checksum of that batch's
-   * header. The next batch normally stores this checksum, so that the batches form a chain.
+   * `#number` is the number of the latest batch, which may not be durable yet. `#after` is the batch that the next one
+   * follows, which is the same unless the latest has failed. `#link` is the checksum of the header of `#after`. The next
+   * batch normally stores this checksum, so that the batches form a chain.
    */
   #number = 0;
+  #after = 0;
   #link = 0;
+  /** Set if a write into the newest segment has found no space. */
+  #lack: KvraftError | undefined;
   readonly #writer = new ByteWriter(writerBytes);
   #segment: StoredSegment | undefined;
   #appender: SegmentAppender | undefined;
   #isClosed = false;
 
-  /** `failed` is called if the background preallocation of a segment file (writing zeros) fails. */
+  /** `failed` is called if the background preallocation of a segment (writing zeros) fails, unless for lack of space. */
   constructor(
     disk: Disk,
     folder: string,
@@ -109,16 +120,25 @@ export class LogWriter {
     assert(this.#appender !== undefined && this.#segment !== undefined, "a log begins with a segment");
     const bytes = this.#writer.length - segmentHeaderBytes;
     const isFull = beginning === "early" || this.#appender.position + bytes > this.#options.segmentBytesMax;
-    const mayStay = beginning === "when-full" || beginning === "early";
-    if (mayStay && !isFull) return this.#appendBatch(this.#segment, this.#appender, done);
+    const [segment, appender] = [this.#segment, this.#appender];
+    const mayStay = (): boolean =>
+      (beginning === "when-full" || beginning === "early") && this.#lack === undefined;
+    if (mayStay() && !isFull) return this.#appendBatch(segment, appender, done);
     const isAnew = beginning === "anew";
-    const header = this.#nextHeader(start, isAnew ? 0 : this.#number, isAnew ? 0 : this.#link);
+    const header = this.#nextHeader(start, isAnew ? 0 : this.#after, isAnew ? 0 : this.#link);
+    const before = [this.#number, this.#after, this.#link] as const;
+    const unfinished = (error: Error): void => {
+      [this.#number, this.#after, this.#link] = before;
+      const failure = this.#abandon(header, error);
+      // A full segment grows until there is a descriptor, an inode and space for the next one.
+      const mayPass = lacksDescriptor(error) || failure instanceof UnwrittenBatch;
+      if (mayPass && mayStay()) this.#appendBatch(segment, appender, done);
+      else done(failure, undefined);
+    };
     try {
-      this.#appendSegment(header, done);
+      this.#appendSegment(header, done, unfinished);
     } catch (error) {
-      // A full segment grows until a descriptor is free for the next one.
-      if (mayStay && lacksDescriptor(error)) this.#appendBatch(this.#segment, this.#appender, done);
-      else done(error as Error, undefined);
+      unfinished(error as Error);
     }
   }
 
@@ -137,14 +157,17 @@ export class LogWriter {
     const header = this.#nextHeader(start, afterBatch, link);
     const bytes = this.#seal(header);
     const unfinished = unfinishedName(this.#pathOf(header));
-    const file = this.#disk.open(unfinished, "create");
+    let file: DiskFile | undefined;
     try {
+      file = this.#disk.open(unfinished, "create");
       file.write(0, bytes);
       file.sync();
+      this.#disk.rename(unfinished, this.#pathOf(header));
+    } catch (error) {
+      throw this.#abandon(header, error as Error);
     } finally {
-      file.close();
+      file?.close();
     }
-    this.#disk.rename(unfinished, this.#pathOf(header));
     this.#disk.syncFolder(this.#folder);
     return this.#appendTo(header, bytes.length);
   }
@@ -175,40 +198,62 @@ export class LogWriter {
 
   #sealBatch(number: number, link: number): void {
     this.#link = sealBatch(this.#writer, segmentHeaderBytes, number, link, this.#seed);
-    this.#number = number;
+    this.#number = this.#after = number;
+  }
+
+  /** Removes an unfinished segment that has found no space. Returns the error of its batch. */
+  #abandon(header: SegmentHeader, error: Error): Error {
+    if (!isNoSpace(error)) return error;
+    try {
+      this.#disk.remove(unfinishedName(this.#pathOf(header)));
+    } catch (failure) {
+      return failure as Error;
+    }
+    return this.#unwritten(error);
+  }
+
+  #unwritten(error: KvraftError): UnwrittenBatch {
+    return new UnwrittenBatch(error, this.#writer.length + fileOverheadBytes);
   }
 
   #appendBatch(segment: StoredSegment, appender: SegmentAppender, done: BatchDone): void {
+    const before = [this.#after, this.#link] as const;
     this.#sealBatch(this.#number + 1, this.#link);
     const bytes = this.#writer.view().subarray(segmentHeaderBytes);
     const offset = appender.position;
     appender.append(bytes, (error) => {
       if (this.#isClosed) return;
       segment.fileBytes = appender.fileBytes;
-      if (error === undefined)
-        done(undefined, { segment, begins: false, offset, limit: offset + bytes.length });
-      else done(error, undefined);
+      // The system reports a failed sync only once, so the write of zeros may have got the error of this batch.
+      const failure = error ?? this.#lack;
+      if (failure === undefined)
+        return done(undefined, { segment, begins: false, offset, limit: offset + bytes.length });
+      if (!isNoSpace(failure)) return done(failure, undefined);
+      this.#lack = failure;
+      [this.#after, this.#link] = before;
+      done(this.#unwritten(failure), undefined);
     });
   }
 
-  #appendSegment(header: SegmentHeader, done: BatchDone): void {
+  /** `unfinished` gets an error from before the file has its final name. */
+  #appendSegment(header: SegmentHeader, done: BatchDone, unfinished: (error: Error) => void): void {
     const file = this.#disk.open(unfinishedName(this.#pathOf(header)), "create");
     const bytes = this.#seal(header);
     file.writeDurably(0, bytes, (error) => {
       file.close();
       if (this.#isClosed) return;
-      if (error === undefined) this.#publish(header, bytes.length, done);
-      else done(error, undefined);
+      if (error === undefined) this.#publish(header, bytes.length, done, unfinished);
+      else unfinished(error);
     });
   }
 
   /** Renames a synced segment file from its temporary name to its final one, and makes that name durable. */
-  #publish(header: SegmentHeader, length: number, done: BatchDone): void {
+  #publish(header: SegmentHeader, length: number, done: BatchDone, unfinished: (error: Error) => void): void {
     const path = this.#pathOf(header);
     try {
       this.#disk.rename(unfinishedName(path), path);
     } catch (error) {
-      return done(error as Error, undefined);
+      return unfinished(error as Error);
     }
     const synced = (failure?: Error): void => {
       if (this.#isClosed) return;
@@ -229,7 +274,11 @@ export class LogWriter {
     const path = this.#pathOf(header);
     this.#appender?.close();
     this.#segment = new StoredSegment(path, header, length);
-    this.#appender = new SegmentAppender(this.#disk, path, length, this.#options, this.#failed);
+    this.#lack = undefined;
+    this.#appender = new SegmentAppender(this.#disk, path, length, this.#options, (error) => {
+      if (isNoSpace(error)) this.#lack = error;
+      else this.#failed(error);
+    });
     return { segment: this.#segment, begins: true, offset: segmentHeaderBytes, limit: length };
   }
 

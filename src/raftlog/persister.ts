@@ -8,7 +8,7 @@ import { batchHeaderBytes, batchSeed } from "./batch.ts";
 import { type Keep, mayDropFirst } from "./compaction.ts";
 import { EntryTail } from "./entry-tail.ts";
 import { removeFiles } from "./leftovers.ts";
-import { setBackError } from "./log-errors.ts";
+import { setBackError, UnwrittenBatch } from "./log-errors.ts";
 import { LogMap } from "./log-map.ts";
 import { defaultLogOptions, type LogOptions, type LogOwner, type StoredPart } from "./log-options.ts";
 import { type BatchPlace, LogWriter, type SegmentRotation, type SegmentStart } from "./log-writer.ts";
@@ -50,6 +50,7 @@ interface Save extends SavedState {
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */
   written: number;
+  hasWaited: boolean;
 }
 
 const noState: HardState = { term: 0, vote: undefined, commit: 0 };
@@ -61,7 +62,13 @@ const noState: HardState = { term: 0, vote: undefined, commit: 0 };
  * Only one save may be in progress. The caller must hold the lock of the data folder.
  */
 export class Persister implements LogView {
+  /**
+   * Asked before each save, with about its size. If this is set, a save that is not allowed or finds no space waits for
+   * `retry`. Otherwise a full disk is a failure.
+   */
+  mayGrow: ((bytes: number) => boolean) | undefined;
   readonly #folder: string;
+  /** The writer shares this object, so it sees what `resize` changes. */
   readonly #options: LogOptions;
   readonly #map: LogMap;
   readonly #tail: EntryTail;
@@ -73,6 +80,8 @@ export class Persister implements LogView {
    */
   #hardStateWritten: HardState;
   #save: Save | undefined;
+  /** Goes on with a save that waits for space. Undefined while an attempt is under way. */
+  #resume: (() => void) | undefined;
   #failure: Error | undefined;
   #isClosed = false;
   /** Whether `compact` has deleted a file, and that is not durable yet. */
@@ -123,8 +132,15 @@ export class Persister implements LogView {
     this.#hardStateWritten = this.#hardState;
     if (recovered === undefined) this.#beginLog();
     else {
-      if (options.stored !== undefined) this.#dropStored(options.stored);
-      this.#repeatLastBatch(disk, recovered);
+      const { stored } = options;
+      if (stored !== undefined) this.#dropStored(stored);
+      try {
+        this.#repeatLastBatch(disk, recovered);
+      } catch (error) {
+        if (!(error instanceof UnwrittenBatch) || stored === undefined) throw error;
+        this.#dropStored({ ...stored, tailEntries: 0 });
+        this.#repeatLastBatch(disk, recovered);
+      }
     }
   }
 
@@ -234,8 +250,25 @@ export class Persister implements LogView {
     }
     const { entries, start, endsSegment } = state;
     const hardState = start === undefined ? state.hardState : this.#stateAnew(start, state.hardState);
-    this.#save = { hardState, entries, start, endsSegment, done, parts: [], written: 0 };
-    this.#writePart(this.#save);
+    this.#save = { hardState, entries, start, endsSegment, done, parts: [], written: 0, hasWaited: false };
+    this.#beginSave(this.#save);
+  }
+
+  /** Whether the present save has lacked space. */
+  get waitsForSpace(): boolean {
+    return this.#save?.hasWaited === true;
+  }
+
+  /** Tries a save again that waits for space. */
+  retry(): void {
+    const resume = this.#resume;
+    this.#resume = undefined;
+    if (this.#save !== undefined) resume?.();
+  }
+
+  /** Changes these limits for all later writes. */
+  resize(limits: Pick<LogOptions, "segmentBytesMax" | "aheadBytes">): void {
+    Object.assign(this.#options, limits);
   }
 
   get isSaving(): boolean {
@@ -373,6 +406,18 @@ export class Persister implements LogView {
     }
   }
 
+  #beginSave(save: Save): void {
+    let bytes = batchHeaderBytes;
+    for (const { data } of save.entries) bytes += data.length + entryOverheadBytes;
+    if (this.mayGrow?.(bytes) === false) this.#wait(save, () => this.#beginSave(save));
+    else this.#writePart(save);
+  }
+
+  #wait(save: Save, resume: () => void): void {
+    save.hasWaited = true;
+    this.#resume = resume;
+  }
+
   /** Encodes as many unwritten entries of `save` as fit into one batch, and starts to write that batch. */
   #writePart(save: Save): void {
     const { entries, written } = save;
@@ -386,7 +431,7 @@ export class Persister implements LogView {
     }
     for (let at = written; at < entriesEnd; at++) writeEntry(writer, entries[at]!);
     this.#writer.append(start, this.#beginningOf(save), (error, place) =>
-      this.#partDone(save, entriesEnd, error, place),
+      this.#partDone(save, entriesEnd, start, error, place),
     );
   }
 
@@ -437,10 +482,21 @@ export class Persister implements LogView {
     return { term, vote, commit: Math.max(commit, index) };
   }
 
-  #partDone(save: Save, entriesEnd: number, error: Error | undefined, place: BatchPlace | undefined): void {
+  #partDone(
+    save: Save,
+    entriesEnd: number,
+    start: SegmentStart,
+    error: Error | undefined,
+    place: BatchPlace | undefined,
+  ): void {
     if (this.#isClosed || this.#save !== save) return;
+    if (error instanceof UnwrittenBatch && this.mayGrow !== undefined) {
+      this.#hardStateWritten = start.hardState;
+      this.#wait(save, () => this.#writePart(save));
+      return;
+    }
     if (place === undefined) {
-      this.#fail(error!);
+      this.#fail(error instanceof UnwrittenBatch ? error.original : error!);
       return;
     }
     save.parts.push({ place, entriesEnd });

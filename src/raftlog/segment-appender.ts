@@ -109,6 +109,7 @@ export class SegmentAppender {
     if (this.#isClosed) return;
     if (error !== undefined) {
       this.#failed(error);
+      this.#waiting?.done(error);
       return;
     }
     this.#filledTo = this.#fillingTo!;

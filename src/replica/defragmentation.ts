@@ -1,17 +1,18 @@
-import type { StoreState } from "../leveldb/properties.ts";
+import type { StoreEnv } from "../leveldb/run/run-folder.ts";
+import { mergeBytesOf } from "../leveldb/space-needs.ts";
 import type { Store } from "../leveldb/store.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Driver } from "./driver.ts";
+import type { DiskSpace } from "./space/disk-space.ts";
 
 /** The log deletes one segment in a tick, after a short delay. It has finished when it has not shrunk for so many checks. */
 const quietChecksMin = 12;
 const mebibyte = 1024 * 1024;
 /** For the log's new segment and the small files. */
-const reserveBytes = mebibyte;
+const reserveBytes = mebibyte / 4;
 
 /** Gets the reason if the defragmentation was refused. */
 export type Done = (problem?: string) => void;
-export type MeasureFreeBytes = (done: (bytes: number | undefined) => void) => void;
 
 /** Frees the space of compacted revisions on request: a flush, a compaction of the whole store, and that of the log. */
 export class Defragmentation {
@@ -20,18 +21,21 @@ export class Defragmentation {
   readonly #store: Store;
   readonly #log: Pick<Persister, "bytes" | "firstIndex">;
   readonly #driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling" | "endSegment">;
-  readonly #measureFreeBytes: MeasureFreeBytes;
+  readonly #env: StoreEnv;
+  readonly #space: Pick<DiskSpace, "freeBytes" | "measureAgain">;
   /** Those that have asked since the present run began share the next one. */
   readonly #waiting: Done[] = [];
   #run: Generator<undefined, void, undefined> | undefined;
 
   constructor(
+    env: StoreEnv,
     store: Store,
     log: Pick<Persister, "bytes" | "firstIndex">,
     driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling" | "endSegment">,
-    measureFreeBytes: MeasureFreeBytes,
+    space: Pick<DiskSpace, "freeBytes" | "measureAgain">,
   ) {
-    this.#measureFreeBytes = measureFreeBytes;
+    this.#env = env;
+    this.#space = space;
     this.#store = store;
     this.#log = log;
     this.#driver = driver;
@@ -58,20 +62,29 @@ export class Defragmentation {
   }
 
   *#steps(): Generator<undefined, string | undefined, undefined> {
+    yield* this.#space.measureAgain();
     const { memtableBytes, sealedBytes } = this.#store.state;
-    const beforeFlush = yield* this.#lackOfRoom(memtableBytes + sealedBytes);
+    const beforeFlush = this.#lackOfSpace(memtableBytes + sealedBytes);
     if (beforeFlush !== undefined) return beforeFlush;
     const endedAfter = this.#driver.applied.index;
     this.#driver.endSegment();
     yield;
     const { index } = this.#driver.applied;
     // The flush saves the history floor, which tells the compaction what it may drop.
-    for (; this.#store.applied.index < index; yield) this.#driver.sealUpTo(index);
+    for (; this.#store.applied.index < index; yield) {
+      if (this.#store.waitsForSpace.has("flush")) return ranOut;
+      this.#driver.sealUpTo(index);
+    }
     this.index = index;
-    const beforeMerge = yield* this.#lackOfRoom(mergeBytesOf(this.#store.state));
+    yield* this.#space.measureAgain();
+    const { runs, spaceRatio } = this.#store.state;
+    const keptBytes = this.#store.keptBytes(this.#env);
+    // A merge writes no garbage.
+    const mergeBytes = Math.min(mergeBytesOf(runs.runs) + keptBytes, runs.fileBytes / spaceRatio);
+    const beforeMerge = this.#lackOfSpace(mergeBytes, keptBytes);
     if (beforeMerge !== undefined) return beforeMerge;
     this.#store.beginDefragment();
-    while (this.#store.isCompacting) yield;
+    for (; this.#store.isCompacting; yield) if (this.#store.waitsForSpace.has("merge")) return ranOut;
     for (let [quiet, least] = [0, this.#log.bytes]; quiet < quietChecksMin; quiet++) {
       yield;
       if (this.#log.firstIndex > endedAfter) break;
@@ -80,26 +93,16 @@ export class Defragmentation {
     return undefined;
   }
 
-  /** A full disk would stop the server, which a request must not bring about. */
-  *#lackOfRoom(bytes: number): Generator<undefined, string | undefined, undefined> {
-    let measured: { readonly freeBytes: number | undefined } | undefined;
-    this.#measureFreeBytes((freeBytes) => {
-      measured = { freeBytes };
-    });
-    while (measured === undefined) yield;
-    const { freeBytes = Number.POSITIVE_INFINITY } = measured;
-    const neededBytes = bytes + reserveBytes;
+  #lackOfSpace(bytes: number, keptBytes = 0): string | undefined {
+    const [{ freeBytes }, neededBytes] = [this.#space, bytes + reserveBytes];
     if (freeBytes >= neededBytes) return undefined;
+    const cause =
+      keptBytes === 0 ? "" : ", because a snapshot that is being read or a hard link keeps the old files";
     return (
-      `a defragmentation needs about ${Math.ceil(neededBytes / mebibyte)} MiB of free space, and the disk has ` +
+      `a defragmentation needs about ${Math.ceil(neededBytes / mebibyte)} MiB of free space${cause}, and the disk has ` +
       `${Math.floor(freeBytes / mebibyte)} MiB; make room there, and try again`
     );
   }
 }
 
-/** A merge writes a file before it frees any, and a partly read file of each run stays. It writes no garbage. */
-function mergeBytesOf({ runs: { runs, fileBytes }, spaceRatio }: StoreState): number {
-  const largest = runs.map(({ parts }) => Math.max(0, ...parts.map(({ table }) => table.file.bytes)));
-  const partlyRead = largest.reduce((sum, bytes) => sum + bytes, 0);
-  return Math.min(partlyRead + Math.max(0, ...largest), fileBytes / spaceRatio);
-}
+const ranOut = "the disk is full, so the defragmentation goes on only when there is space; make room there";

@@ -84,12 +84,12 @@ export interface DriverOptions {
   readonly tickMs: number;
   /** See `Ticker`. */
   readonly restTicks: number;
-  /** A retired node campaigns only after it has known no leader for this many ms. */
+  /** A node that avoids leading campaigns only after it has known no leader for this many ms. */
   readonly leaderlessMsMax: number;
   /**
    * The driver flushes the memtable after it has applied this many bytes of entries, even if the memtable is not full. The
    * Raft log can be compacted only after a flush. Some commands, such as deletes of missing keys, make the log grow but
-   * never fill the memtable.
+   * never fill the memtable. The value may change while the driver runs.
    */
   readonly unsealedBytesMax: number;
 }
@@ -139,6 +139,8 @@ const fewEntriesMax = 200;
  */
 export class Driver {
   readonly meter: DriverMeter;
+  /** While this is true, the node hands its leadership over, and campaigns only if nobody else leads. */
+  avoidsLeading = false;
   readonly #options: DriverOptions;
   readonly #applyTime: TimeShare;
   readonly #owner: DriverOwner;
@@ -153,7 +155,7 @@ export class Driver {
   #isStopped = false;
   #mustEndSegment = false;
   #isRetired = false;
-  /** For how long a retired node has known no leader. */
+  /** For how long a node that avoids leading has known no leader. */
   #leaderlessMs = 0;
   /**
    * `#taken` is the batch of committed entries that is being applied. `#next` is the position of its first unapplied
@@ -441,7 +443,7 @@ export class Driver {
   #tick(): void {
     this.#pressedBytes = 0;
     this.#guard(() => {
-      if (this.#isRetired) this.#avoidLeading();
+      if (this.#isRetired || this.avoidsLeading) this.#avoidLeading();
       else this.#checkStore();
       this.#raft.tick();
       this.#reportWriteRate();

@@ -17,7 +17,7 @@ export interface LogCompactionOptions {
    * entries after that index must stay in the log, because the member needs them next.
    */
   readonly heldIndex: () => Index;
-  /** Whether disk usage is near or over the quota. If so, old log entries are no longer kept for lagging followers. */
+  /** Whether the quota or the disk is nearly used up. If so, old log entries are no longer kept for lagging followers. */
   readonly isShortOfSpace?: () => boolean;
   /** The entries up to this index are not kept for lagging followers: they were defragmented, and no follower lacks them. */
   readonly unwantedIndex?: () => Index;

@@ -6,9 +6,10 @@ import { fileBytesOf } from "../leveldb/properties.ts";
 import type { Store } from "../leveldb/store.ts";
 import { advice, type Dialect, worded } from "../lib/advice.ts";
 import type { Persister } from "../raftlog/persister.ts";
-import { Defragmentation, type Done, type MeasureFreeBytes } from "./defragmentation.ts";
+import type { Defragmentation, Done } from "./defragmentation.ts";
 import type { Driver } from "./driver.ts";
-import type { RetiredLogs } from "./retired-logs.ts";
+import type { ClusterSpace } from "./space/cluster-space.ts";
+import type { DiskSpace } from "./space/disk-space.ts";
 
 export interface QuotaOptions {
   readonly clock: Clock;
@@ -17,10 +18,11 @@ export interface QuotaOptions {
   readonly dialect?: Dialect | undefined;
   readonly store: Store;
   readonly machine: Pick<StateMachine, "freedCount">;
-  readonly persister: Pick<Persister, "bytes" | "firstIndex">;
-  readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling" | "endSegment">;
-  readonly retiredLogs: Pick<RetiredLogs, "problem">;
-  readonly measureFreeBytes: MeasureFreeBytes;
+  readonly persister: Pick<Persister, "bytes">;
+  readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
+  readonly space: Pick<DiskSpace, "isFull">;
+  readonly clusterSpace: Pick<ClusterSpace, "refusal" | "retiredRefusal">;
+  readonly defragmentation: Defragmentation;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
 
@@ -37,19 +39,24 @@ const mergeShare = 1 / 4;
 /**
  * Checks the disk usage of the Raft log and the store against `limits.quotaBytes`, and frees space near that limit. Only the
  * leader enforces the quota, by refusing to propose writes. Committed entries are always applied, even over the quota.
+ *
+ * A full disk (space/) has the same effects as an exceeded quota, so this class also reports it and frees space for it.
  */
 export class Quota {
   /** Whether disk usage has been over the quota for `staysExceededMs`. If so, a leader discards old revisions early. */
   staysExceeded = false;
+  /** Whether the disk of this or another voter has been full for `staysExceededMs`. */
+  staysFull = false;
   /** Whether disk usage is near or over the quota. If so, old log entries are no longer kept for lagging followers. */
   isTight = false;
   /** Why a leader refuses writes that need more space, with advice for the operator. Empty if it does not. */
   problem = "";
-  /** The same, as far as this node's own disk usage is the cause. */
-  #ownProblem = "";
+  /** The same, as far as this node's own quota is the cause. */
+  ownProblem = "";
   readonly defragmentation: Defragmentation;
   readonly #options: QuotaOptions;
   #exceededAtMs = 0;
+  #fullSinceMs: number | undefined;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
    * The value of `store.historyFloor` (the oldest readable revision) when this class last asked the store to merge all its
@@ -72,12 +79,7 @@ export class Quota {
 
   constructor(options: QuotaOptions) {
     this.#options = options;
-    this.defragmentation = new Defragmentation(
-      options.store,
-      options.persister,
-      options.driver,
-      options.measureFreeBytes,
-    );
+    this.defragmentation = options.defragmentation;
   }
 
   get isExceeded(): boolean {
@@ -98,13 +100,15 @@ export class Quota {
    * the usage is near or above the quota. Called several times a second.
    */
   tick(): void {
-    const { log, retiredLogs } = this.#options;
-    const wasExceeded = this.isExceeded;
+    const { log, clusterSpace } = this.#options;
+    const wasExceeded = this.ownProblem !== "";
     if (this.bytesMax > 0 || this.isTight) this.#checkOwn();
-    this.problem = this.#ownProblem || retiredLogs.problem;
-    if (this.isExceeded && !wasExceeded)
+    this.problem = this.ownProblem || clusterSpace.refusal;
+    if (this.ownProblem !== "" && !wasExceeded)
       log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
-    if (wasExceeded && !this.isExceeded) log("info", "The data folder is within its quota again");
+    if (wasExceeded && this.ownProblem === "") log("info", "The data folder is within its quota again");
+    this.#checkDisks();
+    if (this.isTight || this.staysFull) this.#freeSpace();
     this.defragmentation.check();
   }
 
@@ -122,14 +126,21 @@ export class Quota {
     this.isTight =
       bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(limits);
     const isExceeded = bytesMax > 0 && usedBytes > bytesMax;
-    if (this.#ownProblem === "") this.#exceededAtMs = clock.monotonicMs();
+    if (this.ownProblem === "") this.#exceededAtMs = clock.monotonicMs();
     this.staysExceeded = isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
-    this.#ownProblem = isExceeded
+    this.ownProblem = isExceeded
       ? `The data folder holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
         `${formatSize(bytesMax)}; ${worded(advice.freeSpace, this.#options.dialect)}; ` +
         "kvraft du shows what takes the space"
       : "";
-    if (this.isTight) this.#freeSpace();
+  }
+
+  #checkDisks(): void {
+    const { clock, space, clusterSpace } = this.#options;
+    const isFull = space.isFull || (clusterSpace.refusal !== "" && clusterSpace.retiredRefusal === "");
+    this.#fullSinceMs = isFull ? (this.#fullSinceMs ?? clock.monotonicMs()) : undefined;
+    this.staysFull =
+      this.#fullSinceMs !== undefined && clock.monotonicMs() - this.#fullSinceMs >= staysExceededMs;
   }
 
   #freeSpace(): void {
@@ -139,10 +150,10 @@ export class Quota {
     this.#freedAtMs = nowMs;
     // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
     // changes from all its entries to disk.
-    if (persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
-    if (store.isCompacting)
+    if (this.isTight && persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
+    if (store.isCompacting && store.waitsForSpace.size === 0)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
-    if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
+    if (!(this.staysExceeded || this.staysFull) || store.isCompacting || nowMs < this.#restsUntilMs) return;
     // Run a full compaction of the store if revisions were discarded since the last one. They use disk space until their
     // files are compacted, and automatic compaction can miss a few large old values, because it only samples the keys.
     // The work takes two calls of this method: the first flushes the memtable, and a later one starts the compaction.

@@ -10,11 +10,11 @@ import { parseFindableAddress } from "../lib/address.ts";
 import { advice, etcdLines, joined } from "../lib/advice.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { isDamage, UnreadableFile } from "../lib/damage.ts";
-import { inDialect, KvraftError, LostFolder, messageOf, withoutAdvice } from "../lib/error.ts";
+import { inDialect, isNoSpace, KvraftError, LostFolder, messageOf, withoutAdvice } from "../lib/error.ts";
 import type { InvalidMessage } from "../raft/message-check.ts";
 import { isVoter, voters } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
-import type { Index, NodeId, RaftMessage } from "../raft/types.ts";
+import type { AppendEntries, Index, NodeId, RaftMessage } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Frame } from "../rpc/frame.ts";
 import type { ProcessStart } from "../rpc/hello.ts";
@@ -24,6 +24,7 @@ import { MemberBoots } from "./boots/member-boots.ts";
 import { type InboundPeers, ProcessLinks } from "./boots/process-links.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
+import { Defragmentation } from "./defragmentation.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
 import { checkEntries } from "./entry-check.ts";
 import { Expiry } from "./expiry.ts";
@@ -48,12 +49,13 @@ import { MemberAddresses } from "./members/member-addresses.ts";
 import { ownProfile, ownServer, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
-import { Quota, type QuotaOptions } from "./quota.ts";
+import { Quota } from "./quota.ts";
 import { RecentDelays } from "./recent-delays.ts";
 import { firstMemtableBytes } from "./replica-limits.ts";
-import { logFullLevel, RetiredLogs } from "./retired-logs.ts";
 import { Scrub } from "./scrub.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
+import { ClusterSpace } from "./space/cluster-space.ts";
+import { DiskSpace } from "./space/disk-space.ts";
 import { restTicksOf } from "./ticker.ts";
 
 /**
@@ -110,6 +112,8 @@ export interface ReplicaOptions {
   readonly failed: (error: KvraftError) => void;
   /** Called once, soon after the node has retired because its store is damaged. See `Replica.metDamage`. */
   readonly retired: (error: KvraftError) => void;
+  /** Called when the disk has become full, so that files which nobody needs should be deleted. */
+  readonly becameFull: () => void;
   readonly accepted: AcceptedConnections;
   /** Called after a configuration entry was applied or a snapshot was installed. `removed` lists the newly removed nodes. */
   readonly membersChanged: (removed: readonly NodeId[]) => void;
@@ -145,6 +149,8 @@ export class Replica {
   readonly history: HistoryCompaction;
   readonly freshness: Freshness;
   readonly quota: Quota;
+  readonly space: DiskSpace;
+  readonly clusterSpace: ClusterSpace;
   readonly peers: Peers;
   readonly addresses: MemberAddresses;
   readonly #options: ReplicaOptions;
@@ -153,7 +159,6 @@ export class Replica {
   readonly scrub: Scrub;
   readonly #snapshotFetch: SnapshotFetch;
   readonly #corruptionCheck: CorruptionCheck;
-  readonly retiredLogs: RetiredLogs;
   #isRemoved = false;
   #toldDamageAtMs = Number.NEGATIVE_INFINITY;
 
@@ -167,7 +172,13 @@ export class Replica {
     this.jobs = jobs;
     this.#options = options;
     this.identity = identity;
-    this.retiredLogs = new RetiredLogs(env, config);
+    this.clusterSpace = new ClusterSpace({
+      clock: env.clock,
+      config,
+      replica: this,
+      tellFull: () => options.accepted.tellBack(method.logFull, () => {}),
+      log: options.log,
+    });
     // Open the store before the Raft log. Opening the log writes to disk, and two things must happen before that:
     // - The store takes its own lock. No other process can then write here, even if the data folder's lock file was deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
@@ -198,9 +209,10 @@ export class Replica {
       this.time = jobs.add(this.#makeTime());
       this.expiry = jobs.add(new Expiry({ machine: this.machine, driver: this.driver, time: this.time }));
       this.levelRaiser = jobs.add(this.#makeLevelRaiser());
+      this.space = jobs.add(new DiskSpace({ env, config, replica: this, becameFull: options.becameFull }));
+      jobs.add(this.clusterSpace);
       this.quota = jobs.add(this.#makeQuota());
       const { machine, driver, time, quota } = this;
-      jobs.add({ tick: () => this.#reportFullLog() });
       jobs.add(new ExpirySweep({ clock: env.clock, machine, driver, time, quota }));
       this.history = jobs.add(this.#makeHistory());
       this.keyCount = new KeyCount(jobs, this.machine);
@@ -281,7 +293,7 @@ export class Replica {
     if (frame.method === method.logFull) {
       frame.reader().end();
       // As with a hash: anyone can connect and claim to be a member.
-      if (side === "dialled") this.retiredLogs.heardFrom(this.members.addressOf(from));
+      if (side === "dialled") this.clusterSpace.peers.heardFull(from);
       return;
     }
     const message = decodeMessage(frame.method, frame.reader(), from, this.identity.nodeId);
@@ -292,13 +304,21 @@ export class Replica {
   }
 
   #step(message: RaftMessage): InvalidMessage | undefined {
-    const problem = this.driver.step(message);
+    const taken = message.kind === "append-entries" ? this.#partThatFits(message) : message;
+    if (taken === undefined) return undefined;
+    const problem = this.driver.step(taken);
     if (problem !== undefined) return problem;
     this.time.heard(message);
     this.history.heard(message);
     // `freshness` estimates how far out of date this node's data is. Only the current leader's messages can show that.
     if (message.term === this.raft.term && message.from === this.raft.leader) this.freshness.heard(message);
     return undefined;
+  }
+
+  #partThatFits(message: AppendEntries): AppendEntries | undefined {
+    const count = this.space.countAcceptable(message.entries);
+    if (count === message.entries.length) return message;
+    return count === 0 ? undefined : { ...message, entries: message.entries.slice(0, count) };
   }
 
   readonly #stepLater = (message: RaftMessage): void => {
@@ -354,13 +374,6 @@ export class Replica {
       : new KvraftError(error.code, text, cause);
   }
 
-  #reportFullLog(): void {
-    const { quota, driver, machine, log, store } = this;
-    if (!driver.isRetired || machine.featureLevel < logFullLevel) return;
-    if (this.retiredLogs.mustTell(log.bytesAfter(store.applied.index), quota.usedBytes))
-      this.#options.accepted.tellBack(method.logFull, () => {});
-  }
-
   /**
    * Flushes the applied state to disk and closes the store. Call it after the jobs have stopped. Blocks the event loop
    * until the disk has finished. Throws a KvraftError if the flush fails, but closes the store anyway.
@@ -369,6 +382,9 @@ export class Replica {
     try {
       if (this.store.failure !== undefined && !this.driver.isRetired) throw this.store.failure;
       this.driver.flushStore();
+    } catch (error) {
+      if (!isNoSpace(error) || this.store.failure !== undefined) throw error;
+      this.#options.log("warn", `${error.message}. Nothing is lost: the next start replays the log`);
     } finally {
       this.store.close();
     }
@@ -403,6 +419,8 @@ export class Replica {
   }
 
   #makeDriver(): Driver {
+    const { limits } = this.#options.config;
+    const memtableBytesOnDisk = (): number => this.space.memtableBytesMax;
     return new Driver(
       {
         clock: this.#options.env.clock,
@@ -414,7 +432,9 @@ export class Replica {
         tickMs: this.#options.config.timings.tickMs,
         restTicks: restTicksOf(this.#options.config.timings),
         leaderlessMsMax: 4 * this.#options.config.timings.electionMaxMs,
-        unsealedBytesMax: unsealedMemtables * this.#options.config.limits.memtableBytes,
+        get unsealedBytesMax() {
+          return Math.min(unsealedMemtables * limits.memtableBytes, memtableBytesOnDisk());
+        },
       },
       this.#driverOwner(),
     );
@@ -427,12 +447,11 @@ export class Replica {
 
   #makeQuota(): Quota {
     const { env, config, log } = this.#options;
-    const { store, driver, machine } = this;
-    const parts = { store, driver, machine, persister: this.log, retiredLogs: this.retiredLogs };
-    const { limits, dialect, dataDir } = config;
-    const measureFreeBytes: QuotaOptions["measureFreeBytes"] = (done) =>
-      env.measureFreeDiskBytes === undefined ? done(undefined) : env.measureFreeDiskBytes(dataDir, done);
-    return new Quota({ ...parts, clock: env.clock, limits, dialect, measureFreeBytes, log });
+    const { store, driver, machine, space, clusterSpace } = this;
+    const { limits, dialect } = config;
+    const defragmentation = new Defragmentation(env, store, this.log, driver, space);
+    const parts = { store, driver, machine, persister: this.log, space, clusterSpace, defragmentation };
+    return new Quota({ ...parts, clock: env.clock, limits, dialect, log });
   }
 
   #makeHistory(): HistoryCompaction {
@@ -567,13 +586,14 @@ export class Replica {
       persister: this.log,
       store: this.store,
       limits: this.#options.config.limits,
-      isShortOfSpace: () => this.quota.isTight,
+      isShortOfSpace: () => this.quota.isTight || this.space.wantsShortLog,
       unwantedIndex: () =>
         Math.min(
           this.quota.defragmentation.index,
           ...[...this.raft.progress.values()].map(({ match }) => match),
         ),
-      heldIndex: this.#options.heldIndex,
+      heldIndex: () =>
+        Math.min(this.space.isFull ? Infinity : this.#options.heldIndex(), this.clusterSpace.heldIndex),
     });
   }
 
@@ -592,6 +612,7 @@ export class Replica {
       scope: this.jobs,
       store: this.store,
       driver: this.driver,
+      space: this.space,
       ask: (...asked) => this.peers.ask(...asked),
       silentMs: this.#options.config.timings.electionMinMs,
       log: (line) => this.#options.log("info", line),
@@ -674,6 +695,7 @@ export class Replica {
    */
   #snapshotOffered(from: NodeId): void {
     if (this.store.failure !== undefined) return;
+    this.clusterSpace.snapshotOffered();
     if (!this.members.isMember(from)) {
       const address = this.#options.accepted.addressOf(from, this.boots.admittedBoot(from) ?? "");
       if (address === undefined || parseFindableAddress(address) === undefined) return;

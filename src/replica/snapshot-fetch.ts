@@ -15,12 +15,14 @@ import type { NodeId } from "../raft/types.ts";
 import type { Driver } from "./driver.ts";
 import type { Peers } from "./peers/peers.ts";
 import { snapshotPieceBytes, snapshotPiecesAheadMax } from "./replica-limits.ts";
+import type { DiskSpace } from "./space/disk-space.ts";
 
 export interface SnapshotFetchOptions {
   readonly scope: Scope;
   readonly store: Store;
   readonly driver: Driver;
   readonly ask: Peers["ask"];
+  readonly space: Pick<DiskSpace, "freeBytes" | "lackedSnapshot">;
   /**
    * If a new leader offers a snapshot during a download, this node aborts the download only if the current sender has not
    * answered for at least this many ms.
@@ -185,7 +187,7 @@ class Transfer {
    * installed or is no longer needed.
    */
   async run(): Promise<string | undefined> {
-    const { driver, store, log, level, tooOld } = this.#options;
+    const { driver, store, space, log, level, tooOld } = this.#options;
     const opened = await this.#replyTo(this.#ask(adminCalls.openSnapshot, false));
     if (opened.kind === "failure") return textOf(opened);
     const head = opened.payload;
@@ -195,6 +197,14 @@ class Transfer {
       return problem.message;
     }
     if (this.#scope.isClosed || head.index <= driver.applied.index) return undefined;
+    const [lacked, { freeBytes }] = [space.lackedSnapshot, space];
+    // The size is an overestimate, so only an attempt can tell. But it is not repeated while nothing has changed.
+    if (
+      lacked !== undefined &&
+      head.bytes > freeBytes &&
+      head.bytes - freeBytes > 0.9 * (lacked.bytes - lacked.freeBytes)
+    )
+      return `the disk has no space for about ${head.bytes} bytes beside the present store`;
     log(`Fetching the state after entry ${head.index}, about ${head.bytes} bytes, from ${this.#from}`);
     allowFilesOf(head.level, store);
     this.#install = store.beginInstall({
@@ -207,6 +217,8 @@ class Transfer {
       return why ?? (await this.#finish(head));
     } finally {
       if (!this.#scope.isClosed && !this.#install.isFinishing) this.#install.abandon();
+      space.lackedSnapshot =
+        this.#refusal?.code === "NO_SPACE" ? { bytes: head.bytes, freeBytes } : undefined;
     }
   }
 

@@ -1,3 +1,4 @@
+import type { DiskStatus } from "../api/status.ts";
 import { defaultSlowRequestMs } from "../config/config.ts";
 import { Task } from "../env/tasks/scope.ts";
 import type { Address } from "../lib/address.ts";
@@ -30,6 +31,7 @@ import type { StandbySource } from "../standby/source.ts";
 import type { SpooledFeed } from "../standby/spooled-feed.ts";
 import { Standby } from "../standby/standby.ts";
 import { problemOfBackup } from "./descriptors.ts";
+import { diskReportOf } from "./disk-report.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { OutageDetector } from "./monitor/outage-detector.ts";
 import { noteSlowRequests } from "./monitor/slow-request.ts";
@@ -94,6 +96,7 @@ export class Node implements Answerer {
       new StallDetector({
         clock,
         meter: driver.meter,
+        waitsForSpace: () => replica.log.waitsForSpace,
         dataDir: config.dataDir,
         log: options.log,
       }),
@@ -202,6 +205,8 @@ export class Node implements Answerer {
       level: replica.levelRaiser,
       expiry: replica.expiry,
       quota: replica.quota,
+      space: replica.space,
+      isLeftBehind: () => replica.clusterSpace.isLeftBehind,
       revisionsInUse: replica.history.inUse,
       limits: config.limits,
       dialect: config.dialect,
@@ -302,6 +307,10 @@ export class Node implements Answerer {
     this.#options.membersChanged(removed);
     this.users.membersChanged();
     this.#ownAddress.check(this.replica.members.inForce.list);
+  }
+
+  get diskStatus(): DiskStatus {
+    return diskReportOf(this.#options.env.disk, this.#options.config.dataDir, this.replica);
   }
 
   /** Returns the pause before the next tick. */

@@ -60,6 +60,7 @@ function reportMember(node: Node): StatusReport {
     firstIndex,
     lastIndex: last.index,
     logBytes: log.bytes,
+    disk: node.diskStatus,
     snapshotIndex: store.applied.index,
     leaseTimeMs: time.leaseMs,
     wallTimeMs: time.wallMs,

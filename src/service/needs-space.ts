@@ -1,4 +1,5 @@
 import type { LogCommand } from "../kv/command.ts";
+import type { KeyRange } from "../kv/key-range.ts";
 import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts";
 
 /**
@@ -8,6 +9,22 @@ import type { Transaction, TxnOperation } from "../kv/transaction/transaction.ts
  */
 export function needsSpace(command: LogCommand, wallMs = 0): boolean {
   return command.type === "put" || (command.type === "transaction" && mayGrow(command.transaction, wallMs));
+}
+
+/** Returns the ranges that a command may delete: none for single keys, and undefined if it deletes no key. */
+export function deletedRangesOf(command: LogCommand): readonly KeyRange[] | undefined {
+  if (command.type !== "transaction") return command.type === "delete" ? [] : undefined;
+  const operations = operationsOf(command.transaction);
+  const ranges = operations.flatMap((each) =>
+    each.type === "delete-range" || each.type === "clear" ? each.range : [],
+  );
+  return ranges.length > 0 || operations.some(({ type }) => type === "delete") ? ranges : undefined;
+}
+
+function operationsOf({ ifTrue, ifFalse }: Transaction): TxnOperation[] {
+  return [...ifTrue, ...ifFalse].flatMap((each) =>
+    each.type === "transaction" ? operationsOf(each.transaction) : each,
+  );
 }
 
 function mayGrow({ ifTrue, ifFalse, continuesAfterFailure }: Transaction, wallMs: number): boolean {

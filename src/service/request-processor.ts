@@ -12,7 +12,7 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import { isReadOnly } from "../kv/transaction/transaction.ts";
 import { resultForRetry } from "../kv/users/apply-check.ts";
 import { clusterLogin, type Login } from "../kv/users/login.ts";
-import type { Dialect } from "../lib/advice.ts";
+import { advice, type Dialect, worded } from "../lib/advice.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import { roundedAge } from "../lib/text.ts";
@@ -25,6 +25,7 @@ import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { Quota } from "../replica/quota.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
+import type { DiskSpace } from "../replica/space/disk-space.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Authorizer } from "./access/authorizer.ts";
 import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
@@ -32,7 +33,7 @@ import { type Caller, ownSource, type Proposer, type Read, type Source } from ".
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarding } from "./forwarding.ts";
 import { LargeWrites } from "./large-writes.ts";
-import { needsSpace } from "./needs-space.ts";
+import { deletedRangesOf, needsSpace } from "./needs-space.ts";
 import { ReadQueue } from "./read-queue.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { RenewalForecast } from "./renewal-forecast.ts";
@@ -79,6 +80,8 @@ export interface RequestProcessorOptions {
    */
   readonly isJoining: () => boolean;
   readonly quota: Pick<Quota, "isExceeded" | "problem">;
+  readonly space: Pick<DiskSpace, "take" | "admit" | "takeFromReserve" | "limitsDeletions">;
+  readonly isLeftBehind: () => boolean;
   /** The limits on requests. Their values may change while the server runs. */
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
 }
@@ -195,7 +198,8 @@ export class RequestProcessor {
     const problem =
       this.authorizer.refusalOf(caller, command) ??
       this.#roleProblemOf(command, login) ??
-      this.#problemOf(command, bytes.length);
+      this.#problemOf(command, bytes.length) ??
+      this.#spaceProblemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") return this.#renew(caller, command);
     // A revocation must not overtake the renewals that have arrived before it.
@@ -630,6 +634,23 @@ export class RequestProcessor {
     return sizeProblemOf(command, bytes, limits);
   }
 
+  /** Takes the disk space for a command that is about to be proposed, or returns why there is none. */
+  #spaceProblemOf(command: KeyCommand, bytes: number): Problem | undefined {
+    const { space, time, isLeftBehind, dialect } = this.#options;
+    const ranges = space.limitsDeletions ? deletedRangesOf(command) : undefined;
+    if (ranges === undefined && space.take(bytes)) return undefined;
+    const admission = needsSpace(command, time.wallMs) ? space.admit(bytes) : "now";
+    if (admission === "now" && (ranges === undefined || space.takeFromReserve(bytes, ranges)))
+      return undefined;
+    // A leader that is left behind is about to hand over to one with space.
+    if (admission === "soon" || isLeftBehind()) return freeingSpace;
+    const text =
+      admission === "never"
+        ? `The leader's disk has no space for this write; ${worded(advice.freeDisk, dialect)}`
+        : "The leader's disk has no space to record this deletion; delete fewer keys at a time, and compact in between";
+    return { status: "ErrQuota", text };
+  }
+
   /**
    * Whether this node may answer `read` from its own state at once, without a ReadIndex round. This is possible only for a
    * stale read of the current state, or for a read at a given revision that this node has already applied.
@@ -750,6 +771,10 @@ const clientCommands: ReadonlySet<LogCommand["type"]> = new Set<KeyCommand["type
   ] as const),
 ]);
 
+const freeingSpace: Problem = {
+  status: "ErrBusy",
+  text: "The leader is freeing disk space; try again in a moment",
+};
 const roleChanged: Problem = {
   status: "ErrBusy",
   text: "The role of the cluster has just changed; try again",

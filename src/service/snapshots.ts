@@ -50,6 +50,8 @@ interface Reading {
   /** The pieces before it whose answers may have been lost. */
   readonly kept: SnapshotPiece[];
   isFinished: boolean;
+  /** Whether the scan was closed early, because the disk needed its files. */
+  isEvicted?: true;
   crc: number;
 }
 
@@ -76,6 +78,8 @@ const busyShare = 1 / 6;
 const busyBytesPerSecondMin = 32 * 1024 * 1024;
 const busyText = "Too many requests wait already; try again in a moment";
 const goneText = "The snapshot is not kept any more; begin again";
+const evictedText =
+  "The snapshot was ended, because the member's disk is nearly full and needed the space of its files; begin again";
 
 /**
  * Serves snapshots of the replicated state, piece by piece: to members that are too far behind to catch up from the log, and
@@ -119,8 +123,8 @@ export class Snapshots {
    */
   get heldIndex(): Index {
     let held = Number.POSITIVE_INFINITY;
-    for (const { scan, peer } of this.#readings.values())
-      if (peer !== undefined && this.#replica.log.bytes < heldLogBytesMin + 2 * scan.bytes)
+    for (const { scan, peer, isEvicted } of this.#readings.values())
+      if (peer !== undefined && !isEvicted && this.#replica.log.bytes < heldLogBytesMin + 2 * scan.bytes)
         held = Math.min(held, scan.applied.index);
     return held;
   }
@@ -135,7 +139,8 @@ export class Snapshots {
   open(caller: SnapshotCaller<SnapshotHead>, isFresh: boolean, remainingMs: number): void {
     const isClient = caller.peer === undefined;
     const open =
-      [...this.#readings.values()].filter(({ isFinished }) => !isFinished).length + this.#openings.length;
+      [...this.#readings.values()].filter(({ isFinished, isEvicted }) => !isFinished && !isEvicted).length +
+      this.#openings.length;
     if (this.#isStopped || open >= (isClient ? clientSnapshotsMax : snapshotsMax))
       return caller.refused("ErrBusy", busyText);
     const problem = isClient ? this.#problemOfBackup() : undefined;
@@ -171,13 +176,17 @@ export class Snapshots {
     }
   }
 
-  /** Closes the snapshots that nobody reads any more, and answers those who waited for a flush. */
+  /** Closes the snapshots that nobody reads any more or whose files the disk needs, and answers those who waited. */
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [token, reading] of this.#readings) {
       const { readAtMs, lostAtMs = Number.POSITIVE_INFINITY } = reading;
       if (nowMs - readAtMs > snapshotIdleMsMax || nowMs - lostAtMs > snapshotLostMsMax)
         this.#close(token, reading);
+      else if (this.#replica.space.isShort && reading.scan.view.pinsObsoleteFiles) {
+        reading.scan.close();
+        reading.isEvicted = true;
+      }
     }
     this.#openings = this.#openings.filter((opening) => !this.#settle(opening, nowMs));
   }
@@ -245,6 +254,7 @@ export class Snapshots {
   #answer({ caller, token, number, scale }: PieceRequest, nowMs: number): void {
     const reading = this.#readings.get(token);
     if (reading === undefined || reading.peer !== caller.peer) return caller.refused("ErrSnapshot", goneText);
+    if (reading.isEvicted) return caller.refused("ErrSnapshot", evictedText);
     const beganMs = this.#clock.monotonicMs();
     try {
       if (number === reading.next && !reading.isFinished) this.#advance(reading, scale);

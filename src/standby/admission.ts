@@ -1,4 +1,6 @@
 /** What a standby does not take from its source. These checks depend on settings, so they run before a proposal. */
+
+import { ServiceError } from "../api/service-error.ts";
 import type { Limits, ServerConfig } from "../config/config.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
 import { attachedBytesMax, leasesMax } from "../kv/state-limits.ts";
@@ -34,11 +36,16 @@ export function checkSizes(key: Bytes, valueBytes: number, limits: Limits): void
 
 /**
  * The standby's own quota does not count: it would refuse the very deletions that free the space. A corrupt member that
- * waits for its repair cannot free any, so its log holds the standby up.
+ * waits for its repair cannot free any, so its log holds the standby up. On a full disk, `bytes` of changes may use
+ * the reserve, because deletions may lie behind them.
  */
-export function checkRoom({ retiredLogs, machine }: Replica): void {
-  if (retiredLogs.problem !== "")
-    throw new SourceError("halted", `The standby cannot follow. ${retiredLogs.problem}`);
+export function checkRoom({ clusterSpace, space, machine }: Replica, bytes: number): void {
+  if (clusterSpace.retiredRefusal !== "")
+    throw new SourceError("halted", `The standby cannot follow. ${clusterSpace.retiredRefusal}`);
+  if (!space.take(bytes) && !space.takeFromReserve(bytes)) {
+    if (space.admit(bytes) === "soon") throw new ServiceError("ErrBusy", "The standby is freeing disk space");
+    throw halt("its disk is full", "free space on that disk, or enlarge it");
+  }
   if (
     machine.areLeasesWhole &&
     (machine.leases.size > leasesMax || machine.leases.attachedBytes > attachedBytesMax)

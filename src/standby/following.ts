@@ -102,8 +102,16 @@ export class Following extends Duty {
         let batch = await feed.next();
         batch !== undefined && !this.scope.isClosed;
         batch = await feed.next()
-      )
+      ) {
+        // A full standby may not be able to take the batch, after which it would compact.
+        if (
+          batch.current?.role === "primary" &&
+          this.host.replica.space.isFull &&
+          batch.clusterId === from.clusterId
+        )
+          await this.#compact(batch.current.compactRevision);
         await this.#add(mirror, batch);
+      }
     } catch (error) {
       if (!(error instanceof OtherIdentity)) throw error;
       await mirror.finish();

@@ -58,7 +58,8 @@ export class Mirror {
   ): Promise<void> {
     this.#throwFailure();
     const { env, config, replica } = this.#host;
-    if (batch.changes.length > 0) checkRoom(replica);
+    const bytes = batch.changes.reduce((sum, change) => sum + bytesOf(change), 0);
+    if (batch.changes.length > 0) checkRoom(replica, bytes);
     for (const change of batch.changes) checkChange(change, config);
     const nowMs = env.clock.monotonicMs();
     const isNoted = currency === undefined || nowMs - this.#notedAtMs < noteEveryMs;

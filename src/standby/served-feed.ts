@@ -3,7 +3,7 @@ import { ServiceError } from "../api/service-error.ts";
 import { shareMs } from "../env/scheduler.ts";
 import { Scope } from "../env/tasks/scope.ts";
 import { Wakeup } from "../env/tasks/wakeup.ts";
-import type { ChangeFeed } from "../kv/history/change-feed.ts";
+import { type ChangeFeed, EvictedRead } from "../kv/history/change-feed.ts";
 import type { ChangeSteps } from "../kv/history/history-view.ts";
 import type { StateChange } from "../kv/history/state-change.ts";
 import { encodeMirrored } from "../kv/standby/mirrored-changes.ts";
@@ -63,6 +63,7 @@ export class ServedFeed {
       return { ...(await this.#fill(this.#reading!)), heldMs: Math.floor(beganMs - arrivedMs) };
     } catch (error) {
       if (!(error instanceof KvraftError)) throw error;
+      if (error instanceof EvictedRead) throw lostFeed();
       if (error.code === "COMPACTED") return error.message;
       throw new ServiceError("ErrLevelDB", error.message);
     }

@@ -1,5 +1,4 @@
 import { RequestSize } from "../../client/request-size.ts";
-import { formatSize } from "../../config/units.ts";
 import { digitsWanted } from "../../json/byte-fields.ts";
 import { fromBase64 } from "../../lib/base64.ts";
 import { type Bytes, fromHex, fromUtf8, toHex } from "../../lib/bytes.ts";
@@ -92,12 +91,4 @@ function toBase64(bytes: Bytes): string {
 /** Returns a text like "1 key" or "5 keys". */
 export function keysText(count: number): string {
   return count === 1 ? "1 key" : `${count} keys`;
-}
-
-/** Formats a number of bytes for people, like 1.5MiB, with one digit after the point. */
-export function roundedSize(bytes: number): string {
-  for (const unit of [1024 ** 3, 1024 ** 2, 1024]) {
-    if (bytes >= unit) return `${(bytes / unit).toFixed(1)}${formatSize(unit).slice(1)}`;
-  }
-  return formatSize(bytes);
 }

@@ -3,12 +3,12 @@ import { type ForkSide, forkSidesOf } from "../../backup/chain/forks.ts";
 import { type Stretch, stretchesOf } from "../../backup/chain/spans.ts";
 import type { ListedBackup } from "../../backup/listing.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
-import { withoutControls } from "../../lib/text.ts";
+import { roundedSize, withoutControls } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { alignColumns, cellOf } from "../output/columns.ts";
-import { jsonLine, roundedSize } from "../output/output.ts";
+import { jsonLine } from "../output/output.ts";
 import { showBytes } from "../prompt/quoting.ts";
 import { accessOf, storageFlags, withStorage } from "./places.ts";
 

@@ -3,9 +3,9 @@ import { givenFileChunks, openGivenFile } from "../../env/disk/read-given-file.t
 import { withCopy } from "../../env/storage/storage.ts";
 import { inTemporaryFolder } from "../../env/storage/temporary-folder.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
+import { roundedSize } from "../../lib/text.ts";
 import type { Context } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
-import { roundedSize } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 
 /**

@@ -1,10 +1,11 @@
 import { clusterRoleOf } from "../../api/cluster-role.ts";
 import type { Verification } from "../../client/kv-client.ts";
 import { KVError } from "../../client/kv-error.ts";
+import { roundedSize } from "../../lib/text.ts";
 import type { Client, Command, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
-import { encodeText, jsonField, jsonLine, keysText, roundedSize } from "../output/output.ts";
+import { encodeText, jsonField, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";

@@ -1,12 +1,13 @@
 import type { Space, Usage } from "../../client/kv-client.ts";
 import { usageJson } from "../../json/reports.ts";
 import { spaceOf, usageDepthMax } from "../../kv/reports/usage-page.ts";
+import { roundedSize } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Command, Encoding } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { numberFlag } from "../kv/range-flags.ts";
-import { decodeArgument, jsonLine, keysText, roundedSize } from "../output/output.ts";
+import { decodeArgument, jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
 import { figureLines, nameCell } from "./figure-table.ts";

@@ -1,8 +1,9 @@
 import type { NodeStatus } from "../../client/kv-client.ts";
+import { roundedSize } from "../../lib/text.ts";
 import type { Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { alignColumns } from "../output/columns.ts";
-import { jsonLine, roundedSize } from "../output/output.ts";
+import { jsonLine } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
 import { problemsOf } from "./condition-lines.ts";

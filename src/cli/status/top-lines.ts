@@ -1,8 +1,7 @@
 import type { Activity, LoadRates, NodeStatus, RequestSender } from "../../client/kv-client.ts";
-import { startOfBytes } from "../../lib/text.ts";
+import { roundedSize, startOfBytes } from "../../lib/text.ts";
 import { printableQuote } from "../../rpc/printable.ts";
 import type { Encoding } from "../context.ts";
-import { roundedSize } from "../output/output.ts";
 import { figureLines, nameCell } from "./figure-table.ts";
 
 export const topTables = ["prefix", "key", "client"] as const;

@@ -68,6 +68,10 @@ export class BunDisk implements Disk {
     return found && `${found.dev}:${found.ino}`;
   }
 
+  isLinked(path: string): boolean {
+    return (attempt("look at", path, () => fs.statSync(path, { throwIfNoEntry: false }))?.nlink ?? 0) > 1;
+  }
+
   forgetCached(path: string): void {
     attempt("open", path, () => forgetCached(path));
   }

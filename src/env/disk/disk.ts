@@ -22,6 +22,8 @@ export interface Disk {
    * while this file is open. Only the real disk has this method.
    */
   fileId?(path: string): string | undefined;
+  /** Whether the file has a second name, so that its removal frees no space. */
+  isLinked?(path: string): boolean;
   /** Makes the next read of the file come from the device instead of memory, if possible. Only the real disk has this. */
   forgetCached?(path: string): void;
   /** Returns the whole content of a small file, or undefined when the file does not exist. */

@@ -1,4 +1,5 @@
 import type { Bytes } from "../../lib/bytes.ts";
+import { isNoSpace } from "../../lib/error.ts";
 import type { Disk } from "./disk.ts";
 
 /**
@@ -13,6 +14,9 @@ export function replaceFile(disk: Disk, folder: string, name: string, content: B
   try {
     file.write(0, content);
     file.sync();
+  } catch (error) {
+    if (isNoSpace(error)) disk.remove(temporary);
+    throw error;
   } finally {
     file.close();
   }

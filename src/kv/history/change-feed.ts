@@ -20,6 +20,13 @@ export interface FeedPosition {
 const [viewsMin, viewsMax] = [3, 256];
 const heldBytesMax = 64 * 1024 * 1024;
 
+/** A read was ended because the disk needed the files of its views. A new feed may still find all history. */
+export class EvictedRead extends KvraftError {
+  constructor() {
+    super("COMPACTED", "the disk is nearly full, and needed the space of the history that was being read");
+  }
+}
+
 /**
  * Tells one reader what has changed since its last read. It holds up neither writes nor compactions: before a compaction
  * discards unread revisions, it takes a view of them. A reader that is too slow for the bound on views meets a gap.
@@ -35,12 +42,15 @@ export class ChangeFeed {
   #leases: Set<string> | undefined;
   /** The permission revision at the last read. */
   #usersRevision: number | undefined;
+  /** The read under way. */
+  #steps: ChangeSteps | undefined;
 
   constructor(state: State, holding: () => void) {
     this.#state = state;
     this.#holding = holding;
     state.compactionListeners.add(this.#beforeCompaction);
     state.leases.listeners.add(this.#leaseChanged);
+    state.feeds.add(this);
   }
 
   /**
@@ -56,7 +66,15 @@ export class ChangeFeed {
     this.#usersRevision = revision;
     const present = new HistoryView(this.#state);
     this.#views.push(present);
-    return this.#changesUpTo(present, leases, withUsers ? users : undefined);
+    this.#steps = this.#changesUpTo(present, leases, withUsers ? users : undefined);
+    return this.#untilEvicted(this.#steps);
+  }
+
+  /** Releases all views if they keep merged files. A read under way throws EvictedRead, and a later one may meet a gap. */
+  evict(): void {
+    if (!this.#views.some((view) => view.pinsObsoleteFiles)) return;
+    this.#steps = undefined;
+    for (const view of this.#views.splice(0)) view.release();
   }
 
   /** Returns `FeedPosition.stamp` of a revision, or undefined if the history lacks it. No large command may be writing. */
@@ -74,7 +92,17 @@ export class ChangeFeed {
   close(): void {
     this.#state.compactionListeners.delete(this.#beforeCompaction);
     this.#state.leases.listeners.delete(this.#leaseChanged);
+    this.#state.feeds.delete(this);
     for (const view of this.#views.splice(0)) view.release();
+  }
+
+  *#untilEvicted(steps: ChangeSteps): ChangeSteps {
+    for (;;) {
+      if (this.#steps !== steps) throw new EvictedRead();
+      const { done, value } = steps.next();
+      if (done) return;
+      yield value;
+    }
   }
 
   *#changesUpTo(

@@ -40,6 +40,10 @@ export class HistoryView {
     this.#pin.keep();
   }
 
+  get pinsObsoleteFiles(): boolean {
+    return this.#pin.pinsObsoleteFiles;
+  }
+
   release(): void {
     this.#pin.release();
   }

@@ -87,6 +87,11 @@ export class Pin implements ReadState, ReadStore {
     this.#snapshot ??= this.#state.store.getSnapshot();
   }
 
+  /** Whether it keeps files on the disk that the store no longer needs. */
+  get pinsObsoleteFiles(): boolean {
+    return this.#snapshot?.view.pinsObsoleteFiles === true;
+  }
+
   /** Keeps the pin for one more holder, who must release it too. */
   share(): Pin {
     this.keep();

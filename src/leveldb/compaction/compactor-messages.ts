@@ -5,6 +5,7 @@ import type { MemtableParts } from "../memtable/memtable.ts";
 import type { Retention } from "../retention.ts";
 import type { TableLayout } from "../run/table-layout.ts";
 import type { CompactedRange } from "./compacted-range.ts";
+import type { RationedWork, SpaceAllowance } from "./space-ration.ts";
 
 /** Options of the worker: the thread that writes and merges the files of a store (compactor.ts). */
 export interface CompactorOptions extends Retention {
@@ -51,6 +52,8 @@ export type CompactorOrder =
   | { readonly kind: "rest"; readonly isResting: boolean }
   /** Write files with this layout from now on. */
   | { readonly kind: "layout"; readonly layout: TableLayout }
+  /** Also wakes a worker that waits for space. */
+  | { readonly kind: "space"; readonly allowance: SpaceAllowance }
   | ({ readonly kind: "install" } & InstallOrder);
 
 /** Cumulative statistics of flushes and merges since the worker thread started. */
@@ -100,6 +103,12 @@ export type CompactorReport =
       readonly mergeDebtBytes: number;
     }
   | { readonly kind: "compacted" }
+  /** Work has run out of space, and will be tried again. No MANIFEST will list the built files `unneeded`. */
+  | {
+      readonly kind: "no space";
+      readonly work: RationedWork | undefined;
+      readonly unneeded: readonly number[];
+    }
   | ({ readonly kind: "install" } & InstallReport)
   /** A line for the log of the server. */
   | { readonly kind: "line"; readonly text: string }

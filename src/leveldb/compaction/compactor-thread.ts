@@ -22,6 +22,7 @@ import {
   noWork,
 } from "./compactor-messages.ts";
 import { descriptorRetryMs, waitingLine } from "./patient-env.ts";
+import type { RationedWork, SpaceAllowance } from "./space-ration.ts";
 
 /**
  * A sealed (immutable) memtable that waits for its flush. `sequence` and `applied` are the store's last sequence number and
@@ -53,6 +54,8 @@ export interface CompactorThreadOptions extends CompactorOptions {
  */
 export class CompactorThread {
   readonly runs: RunFolder;
+  /** The kinds of work whose last attempt has run out of space. */
+  readonly waitsForSpace = new Set<RationedWork>();
   readonly #env: StoreEnv;
   #options: CompactorThreadOptions;
   readonly #lockId: string | undefined;
@@ -75,6 +78,7 @@ export class CompactorThread {
   /** Queue of pending `compactRange` requests. Only the first one has been sent to the worker. */
   readonly #compacted: CompactedRange[] = [];
   #isResting = false;
+  #allowance: SpaceAllowance | undefined;
   #failure: KvraftError | undefined;
   #work = noWork;
   #spaceRatio = 1;
@@ -163,6 +167,11 @@ export class CompactorThread {
     if (this.#thread !== undefined) this.#send({ kind: "layout", layout });
   }
 
+  allowSpace(allowance: SpaceAllowance): void {
+    this.#allowance = allowance;
+    if (this.#thread !== undefined) this.#send({ kind: "space", allowance });
+  }
+
   /** Has a run merged with all newer ones, also those of the memtables that are sealed by now. */
   mergeDownTo({ id }: Run): void {
     this.#send({ kind: "merge", oldest: id });
@@ -177,12 +186,15 @@ export class CompactorThread {
   }
 
   /**
-   * Blocks until all sealed memtables are durable. Throws the worker's error if the worker has failed, and IO_ERROR
-   * if it makes no progress for 5 s.
+   * Blocks until all sealed memtables are durable. Throws the worker's error if the worker has failed, NO_SPACE
+   * if it waits for space, and IO_ERROR if the worker makes no progress for 5 s.
    */
   finishFlushes(): void {
     this.#checkFailure();
-    this.#waitWhile(() => this.#sealed.length > 0);
+    this.#waitWhile(() => this.#sealed.length > 0 && this.waitsForSpace.size === 0);
+    if (this.#sealed.length === 0) return;
+    const action = `flush the store in "${this.#options.folder}"`;
+    throw new KvraftError("NO_SPACE", { action, problem: "the disk is full" });
   }
 
   #waitWhile(isBusy: () => boolean): void {
@@ -257,6 +269,7 @@ export class CompactorThread {
         manifest: this.runs.manifest,
         options,
       } satisfies CompactorOrder);
+      if (this.#allowance !== undefined) this.allowSpace(this.#allowance);
     }
     this.#thread.post(order);
   }
@@ -297,8 +310,12 @@ export class CompactorThread {
         return this.#built(report.file);
       case "compacted":
         this.#compacted.shift();
+        this.waitsForSpace.delete("merge");
         if (this.isCompacting) this.#send({ kind: "compact", range: this.#compacted[0]! });
         return;
+      case "no space":
+        if (report.work !== undefined) this.waitsForSpace.add(report.work);
+        return this.runs.forget(report.unneeded);
       case "install":
         return this.#receiveInstall(report);
       case "line":
@@ -337,7 +354,9 @@ export class CompactorThread {
     const isNew = install !== undefined;
     const follow = () => (isNew ? this.runs.replace(manifest) : this.runs.follow(manifest));
     if (!this.#reading(follow)) return;
+    this.waitsForSpace.delete(isFlush ? "flush" : "merge");
     if (isNew) {
+      this.waitsForSpace.clear();
       this.#dropSealed();
       this.#install!.installed();
     } else if (isFlush) {

@@ -42,10 +42,11 @@ import {
   noWork,
 } from "./compactor-messages.ts";
 import type { MergeRules } from "./merge.ts";
-import { type MergeRange, pickMerge } from "./merge-policy.ts";
+import { filesPerRun, type MergeRange, pickMerge } from "./merge-policy.ts";
 import { patientEnv } from "./patient-env.ts";
 import { RunBuild } from "./run-build.ts";
 import { bytesOfRun, estimateSpace, totalFileBytes } from "./space-estimate.ts";
+import { type RationedWork, SpaceRation } from "./space-ration.ts";
 
 /** A merge saves its progress in MANIFEST after at most this many keys, even if its output file is not full yet. */
 const keysPerStepMax = 1_000_000;
@@ -83,10 +84,11 @@ interface MergeStep {
  *
  * A merge writes one file per step and then updates MANIFEST, so it needs little temporary space and resumes after a
  * crash. Flushes normally take priority, even in the middle of a step. After an error the worker stops, because the state
- * of the disk is unknown.
+ * of the disk is unknown. But work that runs out of space only loses its files, and is tried again (space-ration.ts).
  */
 export class Compactor implements WorkerService {
   readonly #env: WorkerEnv;
+  readonly #ration: SpaceRation;
   readonly #send: (report: CompactorReport) => void;
   #folder = "";
   #lockId: string | undefined;
@@ -95,7 +97,12 @@ export class Compactor implements WorkerService {
   #nextNumber = 0;
   /** A sample of the keys of each file in MANIFEST, by file number. Used to estimate how much space merges can free. */
   readonly #samples = new Map<number, FileSample>();
+  /** The oldest first. A flush stays here until MANIFEST has it. */
   readonly #flushes: Flush[] = [];
+  /** The complete files of the present flush and merge step, which MANIFEST does not list yet. */
+  readonly #unlisted = new Set<number>();
+  /** How long the present flush and the present merge step have run. */
+  readonly #spentMs: Record<RationedWork, number> = { flush: 0, merge: 0 };
   #flush: { readonly flush: Flush; readonly build: RunBuild } | undefined;
   #step: MergeStep | undefined;
   /** The readers of a merge stay open for its next step, because each may stand on a large value. */
@@ -120,7 +127,8 @@ export class Compactor implements WorkerService {
 
   constructor(env: WorkerEnv, send: (report: CompactorReport) => void) {
     const checked = checkedEnv(env, () => checkOwnFolder(env.disk, this.#folder, this.#lockId));
-    this.#env = patientEnv(checked, (text) => send({ kind: "line", text }));
+    this.#ration = new SpaceRation(checked);
+    this.#env = patientEnv(this.#ration.env, (text) => send({ kind: "line", text }));
     this.#send = send;
   }
 
@@ -140,15 +148,15 @@ export class Compactor implements WorkerService {
       if (this.#incoming?.isFinishing === true) {
         this.#continueInstall(this.#incoming);
         pace = "busy";
-      } else if (this.#flush !== undefined || (this.#flushes.length > 0 && !this.#mustMergeFirst())) {
-        this.#continueFlush();
-        this.#work.flushMs += this.#env.monotonicMs() - beganMs;
+      } else if (this.#flush !== undefined || (this.#hasFlush && !this.#mustMergeFirst())) {
+        this.#orPause("flush", () => this.#continueFlush());
+        this.#work.flushMs += this.#spend("flush", beganMs);
         pace = "busy";
-      } else if (this.#flushes.length === 0 && this.#incoming?.hasWork === true) {
+      } else if (!this.#hasFlush && this.#incoming?.hasWork === true) {
         this.#continueInstall(this.#incoming);
         pace = "busy";
-      } else if (this.#continueMerge()) {
-        this.#work.mergeMs += this.#env.monotonicMs() - beganMs;
+      } else if (this.#mayMerge && this.#orPause("merge", () => this.#continueMerge()) !== false) {
+        this.#work.mergeMs += this.#spend("merge", beganMs);
         pace = this.#isUrgent ? "busy" : "gentle";
       }
     });
@@ -157,9 +165,7 @@ export class Compactor implements WorkerService {
 
   /** Cancels any running flush, merge step and install. The next `open` removes their leftover files. */
   end(): void {
-    this.#flush?.build.abandon();
-    this.#flush = undefined;
-    this.#abandonStep();
+    this.#abandonBuilds();
     this.#compaction?.search?.return(new Set());
     this.#incoming?.abandon();
     this.#incoming = undefined;
@@ -187,6 +193,8 @@ export class Compactor implements WorkerService {
       case "layout":
         this.#options = { ...this.#options, layout: order.layout };
         return;
+      case "space":
+        return this.#ration.allow(order.allowance);
       case "install":
         return this.#receiveInstall(order);
       default:
@@ -221,10 +229,51 @@ export class Compactor implements WorkerService {
     }
   }
 
+  // ---- Running out of space ----
+
+  /** Returns undefined if `run` has run out of space. */
+  #orPause<Result>(work: RationedWork, run: () => Result): Result | undefined {
+    try {
+      return run();
+    } catch (error) {
+      if (!this.#ration.mayRetry(error)) throw error;
+      this.#ration.pause(work, this.#spentMs[work]);
+      // Either kind of work may be the one that frees space, so they take turns.
+      this.#mergeFirstBytes = work === "flush" ? 1 : 0;
+      this.#giveSpaceBack(work);
+      return undefined;
+    }
+  }
+
+  /** Drops the files of the present flush and merge step, so that whatever is tried next has all the space. */
+  #giveSpaceBack(work: RationedWork | undefined): void {
+    this.#abandonBuilds();
+    this.#send({ kind: "no space", work, unneeded: [...this.#unlisted] });
+    this.#unlisted.clear();
+  }
+
+  #spend(work: RationedWork, beganMs: number): number {
+    const ms = this.#env.monotonicMs() - beganMs;
+    this.#spentMs[work] += ms;
+    return ms;
+  }
+
+  get #tableBytesMax(): number {
+    return Math.min(this.#options.tableBytesMax, this.#ration.allowance?.fileBytes ?? Infinity);
+  }
+
+  get #isTight(): boolean {
+    return this.#ration.allowance?.isTight === true;
+  }
+
   // ---- Flushing memtables to disk ----
 
+  get #hasFlush(): boolean {
+    return this.#flushes.length > 0 && !this.#ration.isPaused("flush");
+  }
+
   #continueFlush(): void {
-    this.#flush ??= this.#beginFlush(this.#flushes.shift()!);
+    this.#flush ??= this.#beginFlush(this.#flushes[0]!);
     const { flush, build } = this.#flush;
     if (!build.work()) return;
     this.#flush = undefined;
@@ -236,10 +285,13 @@ export class Compactor implements WorkerService {
     const { sequence, applied, historyFloor } = flush;
     const changed = { ...this.#known, sequence, applied, historyFloor };
     this.#install({ ...changed, runs: files.length === 0 ? runs : [run, ...runs] }, build, true);
-    if (this.#isShortOfSpace) this.#mergeFirstBytes += mergedBytesPerFlushedByte * totalFileBytes(files);
+    this.#flushes.shift();
+    const hasGarbage = this.#isShortOfSpace || (this.#isTight && this.#spaceRatio > spaceRatioResting);
+    if (hasGarbage) this.#mergeFirstBytes += mergedBytesPerFlushedByte * totalFileBytes(files);
   }
 
   #beginFlush(flush: Flush): { flush: Flush; build: RunBuild } {
+    this.#spentMs.flush = 0;
     const chunks = flush.parts.chunks.map((chunk) => new Uint8Array(chunk));
     const words = flush.parts.chunks.map((chunk) => new Uint32Array(chunk));
     const source = new MemtableSource(flush.parts, new EntryMemory(chunks, words));
@@ -249,7 +301,7 @@ export class Compactor implements WorkerService {
       // A tombstone is needed only to hide older values in other runs. So if the disk has no runs, this flush may drop
       // tombstones (`isBottom`). No other run can appear during the flush.
       rules: this.#rules(this.#known.runs.length === 0, flush.historyFloor),
-      tableBytesMax: this.#options.tableBytesMax,
+      tableBytesMax: this.#tableBytesMax,
       keysMax: Infinity,
       filesMax: Infinity,
       what: "a memtable",
@@ -259,7 +311,10 @@ export class Compactor implements WorkerService {
 
   #writerOptions(): RunWriterOptions {
     const { dropped, layout } = this.#options;
-    const built = (file: TableFile) => this.#send({ kind: "built", file });
+    const built = (file: TableFile): void => {
+      this.#unlisted.add(file.number);
+      this.#send({ kind: "built", file });
+    };
     return { folder: this.#folder, nextNumber: () => this.#nextNumber++, dropped, layout, built };
   }
 
@@ -270,12 +325,18 @@ export class Compactor implements WorkerService {
 
   // ---- Merging runs (compaction) ----
 
+  /** An install makes all merges needless, so they must not take its space. */
+  get #mayMerge(): boolean {
+    if (this.#ration.isPaused("merge") || (this.#step === undefined && this.#ration.isStale)) return false;
+    return !this.#isTight || this.#incoming === undefined;
+  }
+
   /**
    * Whether the next flush must wait for a merge step, because the store has too much garbage. Delaying flushes slows down
    * the writers, so the garbage cannot grow without limit.
    */
   #mustMergeFirst(): boolean {
-    if (this.#mergeFirstBytes <= 0) return false;
+    if (this.#mergeFirstBytes <= 0 || !this.#mayMerge) return false;
     this.#step ??= this.#beginStep();
     if (this.#step === undefined) this.#mergeFirstBytes = 0;
     return this.#step !== undefined;
@@ -337,6 +398,7 @@ export class Compactor implements WorkerService {
     if (this.#canBeginAnother) this.#beginMerge(this.#pick());
     const merge = this.#smallestMerge();
     if (merge === undefined) return undefined;
+    this.#spentMs.merge = 0;
     const open = (file: TableFile) => this.#open(file);
     const inputs = this.#runsOf(merge.inputs);
     if (this.#reading?.merge !== merge) this.#closeSources();
@@ -351,7 +413,7 @@ export class Compactor implements WorkerService {
       // see. Pass the floor that is saved in MANIFEST, because the store goes back to that floor after a crash. With a
       // higher floor, the merge could drop versions that are readable again after the crash.
       rules: this.#rules(merge.isBottom, this.#known.historyFloor),
-      tableBytesMax: Math.max(this.#options.tableBytesMax, this.#bytesOfMerge(merge) / filesPerRun),
+      tableBytesMax: Math.max(this.#tableBytesMax, this.#bytesOfMerge(merge) / filesPerRun),
       keysMax: keysPerStepMax,
       filesMax: 1,
       what: `runs ${names.slice(0, 16).join(", ")}`,
@@ -390,7 +452,7 @@ export class Compactor implements WorkerService {
       runsMax: this.#options.runsMax,
       spaceRatio: this.#spaceRatio,
       wantedRuns: runs.findIndex(({ id }) => id === this.#oldestWanted) + 1,
-      spaceRatioMax: this.#isResting ? spaceRatioResting : spaceRatioBusy,
+      spaceRatioMax: this.#isResting || this.#isTight ? spaceRatioResting : spaceRatioBusy,
     });
   }
 
@@ -462,11 +524,12 @@ export class Compactor implements WorkerService {
 
   /**
    * Whether merges run at full speed, instead of pausing every few milliseconds. They do when too many runs slow down
-   * reads, when there is too much garbage, or when a caller waits for `compactRange`.
+   * reads, when there is too much garbage or little space, or when a caller waits for `compactRange`.
    */
   get #isUrgent(): boolean {
     return (
       this.#compaction !== undefined ||
+      this.#isTight ||
       this.#known.runs.length > 2 * this.#options.runsMax ||
       this.#spaceRatio > spaceRatioBusy
     );
@@ -488,7 +551,7 @@ export class Compactor implements WorkerService {
     return new InstallBuild(this.#env, {
       install,
       folder: this.#folder,
-      tableBytesMax: this.#options.tableBytesMax,
+      tableBytesMax: this.#tableBytesMax,
       nextNumber: () => this.#nextNumber++,
       dropped: this.#options.dropped,
       layout: this.#options.layout,
@@ -502,9 +565,17 @@ export class Compactor implements WorkerService {
       const state = incoming.work();
       if (state !== undefined) this.#replace(incoming, state);
     } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
+      if (!(error instanceof DecodeError || this.#ration.mayRetry(error))) throw error;
+      const lacksSpace = !(error instanceof DecodeError);
+      if (lacksSpace) this.#giveSpaceBack(undefined);
       this.#dropIncoming();
-      this.#send({ kind: "install", step: "refused", install: incoming.install, why: error.message });
+      this.#send({
+        kind: "install",
+        step: "refused",
+        install: incoming.install,
+        why: error.message,
+        lacksSpace,
+      });
     }
   }
 
@@ -516,7 +587,6 @@ export class Compactor implements WorkerService {
   /** Replaces the store's content: cancels all flushes and merges, and writes a MANIFEST with only `incoming`'s files. */
   #replace(incoming: InstallBuild, { sequence, applied, historyFloor = sequence }: InstallState): void {
     this.end();
-    this.#flushes.length = 0;
     this.#mergeFirstBytes = 0;
     // Replacing the content cancels all merges. So a pending `compactRange` request must start again.
     this.#compaction &&= { range: this.#compaction.range };
@@ -524,6 +594,8 @@ export class Compactor implements WorkerService {
     const runs = parts.length === 0 ? [] : [{ id: this.#nextNumber++, parts }];
     const changed = { sequence, applied, historyFloor, logStart: applied, runs, merges: [] };
     this.#install({ ...this.#known, ...changed }, incoming, false, incoming.install);
+    this.#flushes.length = 0;
+    this.#unlisted.clear();
   }
 
   // ---- Updating MANIFEST ----
@@ -542,7 +614,10 @@ export class Compactor implements WorkerService {
     const installed = { ...manifest, nextNumber: this.#nextNumber };
     writeManifest(this.#env.disk, this.#folder, installed);
     this.#manifest = installed;
-    for (const { file, sample } of build.outputs) this.#samples.set(file.number, sample);
+    for (const { file, sample } of build.outputs) {
+      this.#samples.set(file.number, sample);
+      this.#unlisted.delete(file.number);
+    }
     const present = new Set(filesOf(installed).map((file) => file.number));
     for (const number of this.#samples.keys()) if (!present.has(number)) this.#samples.delete(number);
     this.#estimate();
@@ -583,7 +658,9 @@ export class Compactor implements WorkerService {
     return this.#manifest;
   }
 
-  #abandonStep(): void {
+  #abandonBuilds(): void {
+    this.#flush?.build.abandon();
+    this.#flush = undefined;
     this.#step?.build.abandon();
     this.#step = undefined;
     this.#closeSources();
@@ -608,11 +685,6 @@ export class Compactor implements WorkerService {
   }
 }
 
-/**
- * The approximate maximum number of files in a run that a merge writes. A large merge writes larger files instead of more
- * files. This limits the number of open files.
- */
-const filesPerRun = 64;
 /** Number of merges that may be under way at once. */
 const mergesMax = 4;
 

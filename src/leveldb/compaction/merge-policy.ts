@@ -37,6 +37,12 @@ const mergeRunsMin = 8;
 const largestPart = 1 / 4;
 
 /**
+ * The approximate maximum number of files in a run that a merge writes. A large merge writes larger files instead of more
+ * files. This limits the number of open files.
+ */
+export const filesPerRun = 64;
+
+/**
  * Chooses the adjacent runs to merge next; undefined if no merge is needed. The first matching rule wins:
  *
  * 1. Too much garbage: merge all runs, even if there is only one.

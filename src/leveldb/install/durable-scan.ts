@@ -56,7 +56,7 @@ export class DurableScan {
   readonly bytes: number;
   /** Number of rows that were read so far. */
   rows = 0;
-  readonly #view: View;
+  readonly view: View;
   readonly #sources: RunSource[] = [];
   readonly #parts: readonly (readonly OpenPart[])[];
   readonly #closed: (scan: DurableScan) => void;
@@ -84,7 +84,7 @@ export class DurableScan {
     this.applied = applied;
     this.sequence = sequence;
     this.#closed = closed;
-    this.#view = View.take([], runs, sequence);
+    this.view = View.take([], runs, sequence);
     this.#parts = runs.map(({ parts }) =>
       parts.filter(({ table }) => limit === undefined || compareBytes(table.file.smallest, limit) < 0),
     );
@@ -123,7 +123,7 @@ export class DurableScan {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const source of this.#sources) source.close();
-    this.#view.release();
+    this.view.release();
     this.#closed(this);
   }
 

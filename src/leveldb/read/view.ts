@@ -44,6 +44,11 @@ export class View {
     return this.#isReleased;
   }
 
+  /** Whether it keeps files on the disk that the store no longer needs. */
+  get pinsObsoleteFiles(): boolean {
+    return !this.#isReleased && this.runs.some(({ parts }) => parts.some(({ table }) => table.isObsolete));
+  }
+
   /** Returns another view of the same state. Each of the two views must be released. */
   share(): View {
     assert(!this.#isReleased, "a released view is not shared");

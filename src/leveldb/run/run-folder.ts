@@ -62,6 +62,8 @@ export function createStore(disk: Disk, folder: string): void {
 export class RunFolder {
   /** The size of all files that MANIFEST names, in bytes. */
   fileBytes = 0;
+  /** The size of the files that MANIFEST has dropped, and that views keep on the disk. */
+  pinnedBytes = 0;
   /** Hears of the damage in all files that have been opened. */
   onDamage: DamageListener | undefined;
   readonly #tables: Tables;
@@ -120,6 +122,13 @@ export class RunFolder {
     return this.#runs;
   }
 
+  /** The size of the complete files that MANIFEST does not name yet. */
+  get preparedBytes(): number {
+    let bytes = -this.fileBytes;
+    for (const { file } of this.#open.values()) bytes += file.bytes;
+    return Math.max(0, bytes);
+  }
+
   /** Memory that the open files use for filters and indexes, in bytes. */
   get residentBytes(): number {
     let bytes = 0;
@@ -152,6 +161,8 @@ export class RunFolder {
       const table = this.#open.get(number);
       if (present.has(number) || table === undefined) continue;
       this.#open.delete(number);
+      table.isObsolete = true;
+      this.pinnedBytes += table.file.bytes;
       table.release();
     }
   }
@@ -184,6 +195,7 @@ export class RunFolder {
 
   #openTable(file: TableFile): void {
     const released = (table: Table): void => {
+      if (table.isObsolete) this.pinnedBytes -= file.bytes;
       if (this.#open.get(file.number) !== table) this.#unneeded(file.number);
     };
     const table = new Table(this.#tables, this.#folder, file, this.#cache, released);

@@ -36,6 +36,8 @@ export class Table {
   /** Whether a block is mostly one value that is too large to be read just for its key. */
   readonly hasHugeValues: boolean;
   onDamage: DamageListener = (error) => error;
+  /** Whether MANIFEST has dropped the file, so that only its readers keep it on the disk. */
+  isObsolete = false;
   readonly #blocks: TableBlocks;
   /** The Bloom filter of the keys. The first call of `mayContain` reads it from the file. */
   #filter: Bytes | undefined;

@@ -42,6 +42,7 @@ import { newId } from "./ids.ts";
  * - `admitted`: the last known process start, term and log index of each other node
  * - `log`: the Raft log
  * - `store`: the store
+ * - `reserve-start`, `reserve-running`: keep a little space free (space/reserve-file.ts)
  * - `condemned`: exists only if this node's replicated state was found to differ from that of a majority
  * - `condemned-boots`: exists only if the folder is a copy, or was rolled back to an earlier state
  *

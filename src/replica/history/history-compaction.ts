@@ -20,9 +20,10 @@ export interface HistoryCompactionOptions {
   readonly history: History;
   /**
    * `staysExceeded` is true if disk usage has been over the quota for some time. The leader then discards old revisions
-   * early, as if the setting `history.revisions` were 0. This frees the space of deleted keys sooner.
+   * early, as if the setting `history.revisions` were 0. This frees the space of deleted keys sooner. `staysFull`
+   * says the same of a disk, and has that effect unless the operator compacts the history.
    */
-  readonly quota?: { readonly staysExceeded: boolean };
+  readonly quota?: { readonly staysExceeded: boolean; readonly staysFull?: boolean };
   readonly machine: StateMachine;
   readonly raft: Pick<Raft, "term">;
   readonly driver: Pick<Driver, "isReady" | "propose" | "sealUpTo" | "applied">;
@@ -118,7 +119,7 @@ export class HistoryCompaction {
     this.#search = undefined;
     // A standby compacts where its source has.
     const isAutomatic = history.automatic !== false && machine.role.role === "primary";
-    if (!driver.isReady || (!isAutomatic && this.#options.quota?.staysExceeded !== true)) return;
+    if (!driver.isReady || (!isAutomatic && !this.#isPressed)) return;
     if (this.#leading.term !== raft.term) this.#leading = { term: raft.term, sinceMs: nowMs };
     const isDue = waiting !== undefined || nowMs - this.#lookedAtMs >= history.leastMs / looksPerLeast;
     if (!isDue || !time.isRunning) return;
@@ -165,7 +166,7 @@ export class HistoryCompaction {
     const { revisions, ageMs, bytes, leastMs } = history;
     const nowMs = time.leaseMs;
     const unneeded = Math.max(
-      machine.revision - (this.#options.quota?.staysExceeded ? 0 : revisions),
+      machine.revision - (this.#isPressed ? 0 : revisions),
       yield* machine.revisionAt(nowMs - ageMs),
       yield* machine.revisionBeforeBytes(bytes),
     );
@@ -177,6 +178,14 @@ export class HistoryCompaction {
       yield* machine.revisionBeforeBytes(heldBytesFactor * bytes),
     );
     return Math.min(wanted, Math.max(this.#oldestInUse, latest));
+  }
+
+  get #isPressed(): boolean {
+    const { quota, history } = this.#options;
+    return (
+      quota !== undefined &&
+      (quota.staysExceeded || (quota.staysFull === true && history.automatic !== false))
+    );
   }
 
   get #oldestInUse(): number {

@@ -86,6 +86,7 @@ export class HealthObserver {
         ...(role === "following" && attempt !== undefined && { isPromoting: true }),
       },
       reserved: servingNode?.services.members.reserved,
+      disk: servingNode?.diskStatus,
       backup: this.#parts.backups?.status,
     };
   }
@@ -95,7 +96,7 @@ export class HealthObserver {
     return {
       TakingOver:
         raft.isLeader && !driver.isReady && "This node was elected, and has not applied its log yet",
-      OverQuota: replica.quota.problem,
+      OverQuota: replica.quota.ownProblem || replica.clusterSpace.retiredRefusal,
       MembersRefused: replica.boots.problem,
       VotersMissing: lateVoterProblemOf(replica),
       Corrupt: scrub.damage && inDialect(scrub.damage, this.#sources.config.dialect).message,

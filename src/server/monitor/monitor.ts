@@ -52,9 +52,9 @@ export class Monitor {
     if (this.#isMeasuringDisk) return;
     const { env, config } = this.#options;
     this.#isMeasuringDisk = true;
-    env.measureFreeDiskBytes?.(config.dataDir, (bytes) => {
+    env.fileSystems?.measure(config.dataDir, (space) => {
       this.#isMeasuringDisk = false;
-      this.#freeDiskBytes = bytes;
+      this.#freeDiskBytes = space?.freeBytes;
     });
   }
 

@@ -99,7 +99,7 @@ function writeNetwork(out: Exposition, { replica, clientTraffic }: Node): void {
   );
 }
 
-function writeLog(out: Exposition, { log, driver: { meter }, quota }: Replica): void {
+function writeLog(out: Exposition, { log, driver: { meter }, quota, space, store }: Replica): void {
   out.gauge("log_bytes", "The size of the Raft log on the disk.", log.bytes);
   out.gauge("log_entries", "Entries in the Raft log.", log.lastIndex + 1 - log.firstIndex);
   out.counter("log_written_entries_total", "Entries written to the Raft log.", meter.logEntries);
@@ -107,7 +107,17 @@ function writeLog(out: Exposition, { log, driver: { meter }, quota }: Replica): 
   out.counter("snapshots_installed_total", "Snapshots that replaced this node's state.", meter.snapshots);
   out.gauge("data_bytes", "The size of log and store, which the quota limits.", quota.usedBytes);
   out.gauge("quota_bytes", "The setting limits.quotaBytes. 0 means no quota.", quota.bytesMax);
-  out.gauge("quota_exceeded", "1 while the data folder is over its quota.", Number(quota.isExceeded));
+  out.gauge("quota_exceeded", "1 while the data folder is over its quota.", Number(quota.ownProblem !== ""));
+  out.gauge(
+    "disk_writable_bytes",
+    "Free space for new data, without the reserve.",
+    space.scarcest?.writableBytes,
+  );
+  out.gauge(
+    "store_pinned_bytes",
+    "Merged files that snapshots and backups still keep.",
+    store.state.runs.pinnedBytes,
+  );
 }
 
 function writeStore(out: Exposition, { store }: Replica): void {

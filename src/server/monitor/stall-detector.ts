@@ -11,6 +11,8 @@ const loopStallShownMs = 3_000;
 export interface StallDetectorOptions {
   readonly clock: Clock;
   readonly meter: Pick<DriverMeter, "writeBeganMs" | "storeHeldUpMs" | "commandBeganMs">;
+  /** A write that waits for disk space is no stall: no restart would help it, and the status of the disk reports it. */
+  readonly waitsForSpace?: () => boolean;
   readonly dataDir: string;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
@@ -56,7 +58,7 @@ export class StallDetector {
     // the write.
     const sinceMs =
       this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
-    this.#update("log", nowMs - sinceMs);
+    this.#update("log", this.#options.waitsForSpace?.() ? 0 : nowMs - sinceMs);
     this.#update("store", meter.storeHeldUpMs);
     this.#update("apply", nowMs - meter.commandBeganMs);
   }

@@ -16,7 +16,7 @@ import { type Address, placeOf } from "../../lib/address.ts";
 import { advice } from "../../lib/advice.ts";
 import { assert } from "../../lib/assert.ts";
 import { isDamage } from "../../lib/damage.ts";
-import { KvraftError, LostFolder, messageOf, withoutAdvice } from "../../lib/error.ts";
+import { isNoSpace, KvraftError, LostFolder, messageOf, withoutAdvice } from "../../lib/error.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../../replica/folder/data-folder.ts";
 import {
@@ -30,6 +30,7 @@ import { newId } from "../../replica/folder/ids.ts";
 import type { Members } from "../../replica/members/members.ts";
 import { joinAddressOf, ownProfile, ownServer, titleOf } from "../../replica/members/profile.ts";
 import { nameOf, placesOf, predecessorOf } from "../../replica/members/succession.ts";
+import { releaseReserves } from "../../replica/space/reserve-file.ts";
 import { noId } from "../../rpc/hello.ts";
 import type { StandbySource } from "../../standby/source.ts";
 import type { Node, NodeOptions } from "../node.ts";
@@ -48,7 +49,10 @@ export interface NodeLifecycleOptions {
   readonly join: Address | undefined;
   readonly log: (level: LogLevel, line: string) => void;
   readonly makeNode: (
-    own: Pick<NodeOptions, "identity" | "folder" | "failed" | "retired" | "source" | "spooled">,
+    own: Pick<
+      NodeOptions,
+      "identity" | "folder" | "failed" | "retired" | "becameFull" | "source" | "spooled"
+    >,
   ) => Node;
   readonly openSource: () => StandbySource | undefined;
   /** Called when clients, and perhaps peers, must connect anew, because another node or none answers them now. */
@@ -220,7 +224,7 @@ export class NodeLifecycle {
     if (config.rejoin === undefined || this.#others.length === 0) return failed(error);
     if (this.#isStopped) return failed(error, isDamage(error));
     if (this.whyGone !== undefined) return this.#beginAnew();
-    if (this.#makesRoom(error)) {
+    if (isNoSpace(error) && this.#deleteSpareFolders()) {
       this.#leave();
       return this.#orFail(() => this.#reopen());
     }
@@ -339,7 +343,7 @@ export class NodeLifecycle {
     );
   }
 
-  /** Runs `work`. If the disk is full, deletes the old folders that nobody needs, and runs it again. */
+  /** Runs `work`. If the disk is full, deletes the files that nobody needs, and runs it again. */
   #withRoom(work: () => void): void {
     try {
       work();
@@ -349,10 +353,15 @@ export class NodeLifecycle {
     }
   }
 
-  /** Returns whether `error` says that the disk is full, and folders that were set aside could be deleted. */
+  /** Returns whether `error` says that the disk is full, and the start has freed some space. */
   #makesRoom(error: unknown): boolean {
+    const { env, config } = this.#options;
+    return isNoSpace(error) && (this.#deleteSpareFolders() || releaseReserves(env.disk, config.dataDir));
+  }
+
+  /** Returns whether there were folders that were set aside and could be deleted. */
+  #deleteSpareFolders(): boolean {
     const { env, config, log } = this.#options;
-    if (!(error instanceof KvraftError && error.code === "NO_SPACE")) return false;
     const paths = deleteSpareFolders(env.disk, config.dataDir);
     for (const path of paths)
       log(
@@ -380,6 +389,7 @@ export class NodeLifecycle {
         spooled,
         failed: whileOwn((error) => this.fail(error)),
         retired: whileOwn((error) => this.#retired(error)),
+        becameFull: () => this.#orFail(() => this.#deleteSpareFolders()),
       });
     } catch (error) {
       spooled?.close();

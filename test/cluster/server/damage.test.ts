@@ -210,10 +210,8 @@ for (const limit of ["disk", "quota"])
     const bytesMax = 400_000;
     const leader = await filled();
     const [damaged, away] = othersThan(leader);
-    const usedBytes = () =>
-      [...damaged.disk.snapshot().keys()].reduce((sum, path) => sum + damaged.disk.read(path).length, 0);
     await damaged.stop();
-    if (limit === "disk") damaged.freeBytes = () => bytesMax - usedBytes();
+    if (limit === "disk") damaged.diskBytes = bytesMax;
     const quotaBytes = limit === "quota" ? bytesMax / 2 : 0;
     damaged.start({ ...settings, limits: { ...damaged.config.limits, quotaBytes } });
     await allReady();
@@ -226,7 +224,7 @@ for (const limit of ["disk", "quota"])
       refusal = await world.wait(client.put("z", "v".repeat(4000)).catch((error) => error));
       await world.run(30);
     }
-    expect(usedBytes()).toBeWithin(bytesMax / 3, bytesMax);
+    expect(damaged.disk.usedBytes).toBeWithin(bytesMax / 3, bytesMax);
     expect([refusal.code, refusal.message]).toEqual(["ErrQuota", expect.stringContaining(nameOf(damaged))]);
     // The changes of the members that follow need the acknowledgements of the damaged one.
     wipe(away);

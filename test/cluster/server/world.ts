@@ -149,7 +149,8 @@ export class Machine {
   clock: ProcessClock | undefined;
   tables: MemoryTables | undefined;
   spoil: MemoryTables["spoil"];
-  freeBytes: (() => number) | undefined;
+  /** The size of the disk, as the server measures it. Writes beyond it do not fail. */
+  diskBytes: number | undefined;
   usage: ProcessUsage | undefined;
   #net: ProcessNet | undefined;
   /** The error with which the last process ended by itself. Undefined while it runs. */
@@ -212,7 +213,7 @@ export class Machine {
       workers: new MemoryWorkers({ disk, tables: workerTables }, (run) => clock.soon(run)),
       passwords: quickPasswords(clock),
       ...(this.usage && { usage: () => this.usage! }),
-      ...(this.freeBytes && { measureFreeDiskBytes: (_, done) => done(this.freeBytes!()) }),
+      ...(this.diskBytes !== undefined && { fileSystems: this.#fileSystems(clock) }),
       random32: () => this.world.prng.u32(),
     };
     this.lines = [];
@@ -234,6 +235,19 @@ export class Machine {
       if (this.server === server) this.server = undefined;
     });
     return server;
+  }
+
+  #fileSystems(clock: Clock): Env["fileSystems"] {
+    const spaceOf = () => ({
+      totalBytes: this.diskBytes!,
+      freeBytes: Math.max(0, this.diskBytes! - this.disk.usedBytes),
+      lacksInodes: false,
+    });
+    return {
+      idOf: () => `disk${this.place}`,
+      spaceOf,
+      measure: (_, done) => clock.soon(() => done(spaceOf())),
+    };
   }
 
   /** While the process is mute, the network holds back all that it sends. Afterwards these bytes arrive. */

@@ -66,6 +66,7 @@ class Scene {
     isJoining: () => false,
     writeRefusal: () => undefined,
     quota: { isExceeded: false, problem: "" },
+    space: { take: () => true },
     clock: this.clock,
     machine: new StateMachine(new MapStore(), 0),
     driver: this.driver,

@@ -259,11 +259,11 @@ test("stop() ends a node whose store cannot be written, and returns the reason",
   await answered(world, new RawClient(world, machine!).put("a", "1"));
   machine!.disk.failure = (action, path) =>
     action === "create" && path.includes("/store/")
-      ? new KvraftError("NO_SPACE", "the disk is full")
+      ? new KvraftError("IO_ERROR", "the disk is broken")
       : undefined;
   const { server } = machine!;
   await machine!.stop();
-  expect(await world.wait(server!.stopped)).toMatchObject({ code: "NO_SPACE" });
+  expect(await world.wait(server!.stopped)).toMatchObject({ code: "IO_ERROR" });
   machine!.disk.failure = undefined;
   machine!.start();
   await world.until(() => world.leader !== undefined, "it leads again");
@@ -278,12 +278,12 @@ test("a node whose store cannot be written ends by itself, also without new writ
   const [machine] = world.machines;
   machine!.disk.failure = (action, path) =>
     action === "create" && path.includes("/store/")
-      ? new KvraftError("NO_SPACE", "the disk is full")
+      ? new KvraftError("IO_ERROR", "the disk is broken")
       : undefined;
   const value = "v".repeat(30_000);
   new RawClient(world, machine!).put("a", value);
   await world.until(() => machine!.failure !== undefined, "the node stops");
-  expect(machine!.failure).toMatchObject({ code: "NO_SPACE" });
+  expect(machine!.failure).toMatchObject({ code: "IO_ERROR" });
   machine!.disk.failure = undefined;
   machine!.start();
   await world.until(() => world.leader !== undefined, "it leads again");

@@ -8,8 +8,8 @@ import { cleanUp, temporaryFolder } from "../processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
 import { until } from "../wait.ts";
 
-// The disk is full or refuses a write. Goal: the node stops with status 1 and a clear message, keeps every acknowledged
-// write, and works again when the disk has room.
+// The disk is full or refuses a write. The node keeps every acknowledged write, and works again when the disk does.
+// disk-space.test.ts fills disks under load.
 
 afterAll(cleanUp);
 
@@ -43,57 +43,7 @@ function bytesIn(folder: string): number {
     .reduce((bytes, blocks) => bytes + blocks * 512, 0);
 }
 
-describe("a node whose log cannot be written stops with status 1 and a clear last word, and recovers", () => {
-  test.if(canMount)(
-    "the disk is full",
-    async () => {
-      const disk = mountTmpfs("16m")!;
-      await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
-      const acknowledged = await putUntilItEnds(cluster, 50_000);
-      expect(await cluster.servers[0]!.ended()).toBe(1);
-      const lastWord = cluster.logOf(0).trimEnd().split("\n").at(-1)!;
-      expect(lastWord).toMatch(/Cannot .*"\/.*data.*": .*(no space|full|ENOSPC)/i);
-      expect(cluster.logOf(0)).not.toContain("bug in kvraft");
-      expect(acknowledged.length).toBeGreaterThan(50);
-
-      // The disk is still full. The node does not start, or starts and stops again, and loses nothing.
-      cluster.restart(0);
-      await until(
-        "it gives up or works",
-        async () => !cluster.servers[0]!.isRunning || (await cluster.leader()) === 0,
-      );
-      await cluster.kill9(0);
-      expect(cluster.logOf(0)).not.toContain("bug in kvraft");
-
-      expect(resizeTmpfs(disk, "256m")).toBe(true);
-      cluster.restart(0);
-      await cluster.awaitLeader();
-      await expectAll(cluster, acknowledged, 50_000);
-    },
-    120_000,
-  );
-
-  test.if(canMount)(
-    "the disk of one of three servers is full, and the others continue",
-    async () => {
-      const disk = mountTmpfs("12m")!;
-      const ordinary = temporaryFolder();
-      await using cluster = await Cluster.start({
-        dataDir: (index) => join(index === 0 ? disk : ordinary, `server${index + 1}`),
-      });
-      const client = cluster.client({ timeoutMs: 10_000 });
-      let number = 0;
-      const put = () => client.put(`key ${number}`, String(number).padStart(50_000, "."));
-      for (; number < 500 && cluster.servers[0]!.isRunning; number++) await put();
-      expect(await cluster.servers[0]!.ended()).toBe(1);
-      for (const end = number + 30; number < end; number++) await put();
-      expect(resizeTmpfs(disk, "256m")).toBe(true);
-      cluster.restart(0);
-      await cluster.awaitEqual();
-    },
-    120_000,
-  );
-
+describe("a node whose log cannot be written recovers", () => {
   test.if(canMount)(
     "the disk is full of the server's own unfinished files, which it removes before it starts",
     async () => {
@@ -155,17 +105,14 @@ describe.if(canMount)("over HTTP", () => {
     await using cluster = new Cluster({ nodes: 1, dataDir: () => join(disk, "data") });
     const [url] = (await startWithHttp(cluster)) as [string];
     const acknowledged: number[] = [];
-    for (let number = 0; cluster.servers[0]!.isRunning && number < 1000; number++) {
-      const status = await put(url, number);
-      expect([0, 201, 503, 504]).toContain(status);
+    for (let number = 0, status = 0; status !== 507; number++) {
+      status = await put(url, number);
+      expect([201, 503, 507]).toContain(status);
       if (status === 201) acknowledged.push(number);
     }
-    expect(await cluster.servers[0]!.ended()).toBe(1);
-    expect(cluster.logOf(0)).not.toContain("bug in kvraft");
     expect(acknowledged.length).toBeGreaterThan(50);
     expect(resizeTmpfs(disk, "256m")).toBe(true);
-    cluster.restart(0);
-    await cluster.awaitLeader();
+    await until("a put succeeds", async () => (await put(url, 1000)) === 201);
     await expectAll(cluster, acknowledged, valueBytes);
   });
 

@@ -47,6 +47,8 @@ export interface Canary {
   readonly hasForce?: boolean;
   /** Search only runs with etcd's layout. */
   readonly hasLayout?: boolean;
+  /** Search only runs with small disks. */
+  readonly hasSpace?: boolean;
   /** Search only worlds with `rejoin` and these kinds of loss. */
   readonly losses?: readonly LossKind[];
   /**

@@ -48,6 +48,8 @@ export interface DrawOptions {
   readonly hasForce?: boolean | undefined;
   /** Whether a machine with etcd's layout follows. Default: in another eighth. */
   readonly hasLayout?: boolean | undefined;
+  /** Whether a cluster on small disks follows. Default: in another eighth. */
+  readonly hasSpace?: boolean | undefined;
   /** Whether a majority may form the cluster. Default: in some worlds, if no other option is given. */
   readonly hasLateFounders?: boolean | undefined;
   /** A world with `rejoin`, and these kinds of loss or "any". Default: some worlds, if no other option is given. */
@@ -85,6 +87,7 @@ const incidentKinds: readonly IncidentKind[] = [
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
   const { hasForce = Object.keys(options).length === 0 && seed > 1000 && seed % 8 === 0 } = options;
   const { hasLayout = Object.keys(options).length === 0 && seed > 1000 && seed % 8 === 4 } = options;
+  const { hasSpace = Object.keys(options).length === 0 && seed > 1000 && seed % 8 === 2 } = options;
   const plan = drawFirstWorld(seed, options);
   const { hasLongCommands = Object.keys(options).length === 0 && seed > 1000 && seed % 3 === 0 } = options;
   const long = hasLongCommands && plan.holders !== undefined && { longCommandMs: 200 + (seed % 7) * 200 };
@@ -92,7 +95,12 @@ export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
   // They have no login, and could not tell another cluster from their own.
   const mayUseEtcd = !plan.guests && !plan.incidents.some(({ kind }) => kind === "foreign");
   const etcd = hasEtcdClients && mayUseEtcd && { etcdClients: 1 + (seed % 2) };
-  return { ...plan, ...long, ...etcd, ...(hasForce && { hasForce }), ...(hasLayout && { hasLayout }) };
+  const following = {
+    ...(hasForce && { hasForce }),
+    ...(hasLayout && { hasLayout }),
+    ...(hasSpace && { hasSpace }),
+  };
+  return { ...plan, ...long, ...etcd, ...following };
 }
 
 function drawFirstWorld(seed: number, options: DrawOptions): Plan {

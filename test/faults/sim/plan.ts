@@ -326,6 +326,8 @@ export interface Plan {
   readonly hasForce?: boolean;
   /** A second world follows, in which a machine crashes while it changes etcd's layout. */
   readonly hasLayout?: boolean;
+  /** A second world follows, in which clients and other programs fill small disks. */
+  readonly hasSpace?: boolean;
   /** The port for the other servers. Undefined when the servers use the port for clients. */
   readonly peerPort?: number;
   readonly clients: readonly ClientPlan[];

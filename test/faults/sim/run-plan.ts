@@ -7,6 +7,7 @@ import type { LossKind } from "./losses.ts";
 import type { IncidentKind, Plan } from "./plan.ts";
 import type { StoreWork } from "./sim-workers.ts";
 import { Simulation } from "./simulation.ts";
+import { SpaceWorld } from "./space-world.ts";
 
 /** The result of one run. */
 export interface Report {
@@ -55,12 +56,14 @@ function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Rep
   simulation.trace.onLine = onLine;
   const forced = plan.hasForce ? new ForceWorld(plan, (line) => simulation.trace.add(line)) : undefined;
   const layout = plan.hasLayout ? new LayoutWorld(plan, (line) => simulation.trace.add(line)) : undefined;
+  const space = plan.hasSpace ? new SpaceWorld(plan.seed, (line) => simulation.trace.add(line)) : undefined;
   let reason: string | undefined;
   let stack = "";
   try {
     simulation.run();
     forced?.run();
     layout?.run();
+    space?.run();
   } catch (error) {
     reason = messageOf(error);
     stack = stackOf(error);
@@ -76,7 +79,7 @@ function simulate(plan: Plan, onLine: ((line: string) => void) | undefined): Rep
     events,
     virtualMs: timeline.nowMs,
     storeWork: simulation.storeWork,
-    coverage: { ...simulation.coverage, ...forced?.counts, ...layout?.counts },
+    coverage: { ...simulation.coverage, ...forced?.counts, ...layout?.counts, ...space?.counts },
     effects: simulation.effects,
     lossesDone: simulation.lossesDone,
     fingerprint: Bun.hash(

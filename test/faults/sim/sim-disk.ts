@@ -6,6 +6,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import type { Fate } from "./plan.ts";
 import { SimFile, type UnsyncedWrite } from "./sim-file.ts";
 import type { SimProcess } from "./sim-process.ts";
+import { inBlocks, type SimVolume } from "./sim-volume.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** The present state of a disk. Incidents change it. Times are in ms. */
@@ -67,6 +68,10 @@ export class SimDisk {
   /** Whether only the sync of the target folder makes a move durable. Otherwise that of either folder does. */
   movesNeedTargetSync = false;
   hasLinks = true;
+  /** Gives the disk a capacity. */
+  volumeOf: ((path: string) => SimVolume) | undefined;
+  /** What each file with a name takes of its volume. */
+  readonly #charges = new Map<SimFile, { readonly volume: SimVolume; bytes: number }>();
   readonly #timeline: Timeline;
   readonly #prng: Prng;
   readonly #fates: Prng;
@@ -104,6 +109,7 @@ export class SimDisk {
     this.#names = new Map(this.#durableNames);
     for (const file of new Set(this.#names.values())) file.powerCut(fate, this.#fates);
     this.#locks.clear();
+    this.#recount();
   }
 
   /** Replaces the disk by an empty one. No process may use the disk. */
@@ -189,7 +195,7 @@ export class SimDisk {
     if (!isNew) return this.#file("open", path);
     if (this.#names.has(path))
       throw new KvraftError("IO_ERROR", { action: `create "${path}"`, problem: "it exists already" });
-    this.#needRoom("create", path);
+    this.#needRoom("create", path, this.volumeOf?.(path).taken === "inodes");
     const file = new SimFile();
     this.#change(path, (names) => names.set(path, file));
     return file;
@@ -247,6 +253,18 @@ export class SimDisk {
     if (this.#weather.isFull && offset + bytes.length > file.bytes.length) {
       file.write(offset, bytes.subarray(0, this.#prng.int(0, bytes.length)));
       this.#needRoom("write", path);
+    }
+    const charge = this.#charges.get(file);
+    if (charge !== undefined) {
+      const fitting = Math.max(
+        0,
+        Math.min(bytes.length, charge.bytes + charge.volume.writableBytes - offset),
+      );
+      const moreBytes = fitting === 0 ? 0 : Math.max(0, inBlocks(offset + fitting) - charge.bytes);
+      charge.bytes += moreBytes;
+      charge.volume.usedBytes += moreBytes;
+      if (fitting > 0 && fitting < bytes.length) file.write(offset, bytes.subarray(0, fitting));
+      this.#needRoom("write", path, fitting < bytes.length);
     }
     return file.write(offset, bytes);
   }
@@ -335,6 +353,7 @@ export class SimDisk {
 
   #change(path: string, change: NameChange): void {
     change(this.#names);
+    this.#recount();
     const folder = folderOf(path);
     const changes = this.#unsyncedNames.get(folder);
     if (changes === undefined) this.#unsyncedNames.set(folder, [change]);
@@ -360,8 +379,17 @@ export class SimDisk {
     return min + ((max - min) * this.#prng.int(0, 1000)) / 1000;
   }
 
-  #needRoom(action: string, path: string): void {
-    if (!this.#weather.isFull) return;
+  #recount(): void {
+    if (this.volumeOf === undefined) return;
+    for (const { volume, bytes } of this.#charges.values()) volume.usedBytes -= bytes;
+    this.#charges.clear();
+    for (const [path, file] of this.#names)
+      this.#charges.set(file, { volume: this.volumeOf(path), bytes: inBlocks(file.bytes.length) });
+    for (const { volume, bytes } of this.#charges.values()) volume.usedBytes += bytes;
+  }
+
+  #needRoom(action: string, path: string, isAtCapacity = false): void {
+    if (!this.#weather.isFull && !isAtCapacity) return;
     this.counts.hindered++;
     throw new KvraftError("NO_SPACE", {
       action: `${action} "${path}"`,

@@ -11,6 +11,9 @@ const embeddedOnly = { because: "no server uses the embedded database; test/unit
 
 /** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
 const sites: Record<string, { readonly canary: string } | { readonly because: string }> = {
+  "src/replica/space/reserve-file.ts: file.writeDurably(0, incompressible(bytes), (error) => {": {
+    because: "a reserve file holds no data",
+  },
   "src/cli/output/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
     because: "no server writes an export",
   },

@@ -117,6 +117,10 @@ export class CrashDisk implements Disk {
   readonly #unsyncedNames = new Map<string, NameChange[]>();
   #pending: Pending[] = [];
 
+  get usedBytes(): number {
+    return this.#names.values().reduce((sum, { content }) => sum + content.view().length, 0);
+  }
+
   get pendingCount(): number {
     return this.#pending.length;
   }

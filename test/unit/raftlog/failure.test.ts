@@ -58,10 +58,43 @@ test("after a failed write of zeros the log accepts nothing more, also while a b
   });
   expect(disk.pendingCount).toBe(2);
   disk.failLast(noSpace);
-  expect(outcome).toBe(noSpace);
   disk.run();
+  expect(outcome).toBe(noSpace);
   expect(log.lastIndex).toBe(0);
   expect(reportedError(log)).toBe(noSpace);
+});
+
+test("with an owner of the space, a save that finds none waits, and no crash loses what was acknowledged", () => {
+  for (const bytes of [10, 600])
+    for (const crash of ["lost", "kept", "torn"] as const) {
+      const disk = new CrashDisk();
+      const { log } = openLog(disk, { ...smallOptions, aheadBytes: 0 });
+      log.mayGrow = () => true;
+      const [first, second] = [entries(1, 5, 1, 800), entries(5, 7, 1, bytes)];
+      save(disk, log, { hardState: state(1), entries: first });
+      const outcomes: unknown[] = [];
+      log.saveRaftState({ hardState: state(2), entries: second }, (error) => outcomes.push(error));
+      for (let attempt = 0; attempt < 3; attempt++) {
+        while (disk.pendingCount > 0) disk.failLast(noSpace);
+        expect([outcomes, log.waitsForSpace]).toEqual([[], true]);
+        log.retry();
+      }
+      disk.run();
+      expect([outcomes, log.waitsForSpace]).toEqual([[undefined], false]);
+      const again = openLog(disk.crash(crash, new Prng(seedOfRun))).log;
+      expect(contentOf(again).entries).toEqual([...first, ...second].map(print));
+      expect(again.readRaftState().hardState.term).toBe(2);
+    }
+});
+
+test("a full segment grows while there is no inode for the next one", () => {
+  const disk = new CrashDisk();
+  const { log } = openLog(disk, { ...smallOptions, aheadBytes: 0 });
+  disk.failure = (now) => (now === "create" ? noSpace : undefined);
+  for (let index = 1; index < 20; index++)
+    save(disk, log, { hardState: state(1), entries: entries(index, index + 1, 1, 800) });
+  expect(disk.list(folder)).toHaveLength(1);
+  expect(openLog(disk.crash("lost", new Prng(seedOfRun))).log.lastIndex).toBe(19);
 });
 
 test("if a step of a new segment fails, the log accepts nothing more, and the next start has all acknowledged entries", () => {
@@ -70,10 +103,11 @@ test("if a step of a new segment fails, the log accepts nothing more, and the ne
     const { log } = openLog(disk, { ...smallOptions, aheadBytes: 0 });
     save(disk, log, { hardState: state(1), entries: entries(1, 5, 1, 800) });
     const filesBefore = disk.list(folder).length;
-    disk.failure = (now) => (now === action ? noSpace : undefined);
+    const failure = action === "syncFolder" ? noSpace : new KvraftError("IO_ERROR", "Cannot write");
+    disk.failure = (now) => (now === action ? failure : undefined);
     const error = errorOf(() => save(disk, log, { entries: entries(5, 7, 1, 600) }));
-    expect(error?.code).toBe("NO_SPACE");
-    expect(reportedError(log)).toBe(noSpace);
+    expect(error?.code).toBe(failure.code);
+    expect(reportedError(log)).toBe(failure);
     log.close();
     disk.failure = undefined;
     const { log: again } = openLog(disk.crash("torn", new Prng(seedOfRun)));

@@ -30,6 +30,7 @@ function fetching(write: (number: number, body: ByteWriter) => void) {
   const events: string[] = [];
   const fetch = new SnapshotFetch({
     scope: new Scope(clock),
+    space: { freeBytes: Infinity, lackedSnapshot: undefined },
     level: 1,
     store: {
       sequence: 50,
@@ -181,6 +182,7 @@ function slowFetching(pieceMs: number, pieceCount: number) {
   };
   const fetch = new SnapshotFetch({
     scope: new Scope(clock),
+    space: { freeBytes: Infinity, lackedSnapshot: undefined },
     level: 1,
     silentMs: electionMs,
     store: {
@@ -332,6 +334,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
   const driver = { applied: { index: 5 }, beginInstall: () => true };
   new SnapshotFetch({
     scope: new Scope(clock),
+    space: { freeBytes: Infinity, lackedSnapshot: undefined },
     level,
     ask: askThrough(call),
     driver,

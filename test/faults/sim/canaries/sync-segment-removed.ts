@@ -8,13 +8,13 @@ export const canary: Canary = {
       from: `    file.writeDurably(0, bytes, (error) => {
       file.close();
       if (this.#isClosed) return;
-      if (error === undefined) this.#publish(header, bytes.length, done);
-      else done(error, undefined);
+      if (error === undefined) this.#publish(header, bytes.length, done, unfinished);
+      else unfinished(error);
     });`,
       to: `    file.write(0, bytes);
     queueMicrotask(() => {
       file.close();
-      if (!this.#isClosed) this.#publish(header, bytes.length, done);
+      if (!this.#isClosed) this.#publish(header, bytes.length, done, unfinished);
     });`,
     },
   ],

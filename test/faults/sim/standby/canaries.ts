@@ -72,7 +72,7 @@ export const canaries = {
   "a standby over its quota halts": {
     ...edit(
       "standby/mirror",
-      "if (batch.changes.length > 0) checkRoom(replica);",
+      "if (batch.changes.length > 0) checkRoom(replica, bytes);",
       'if (replica.quota.isExceeded) throw halt("quota", "raise it");',
     ),
     seed: 7,

@@ -1,0 +1,54 @@
+import { readFileSync, type StatsFs, statfs, statfsSync, statSync } from "node:fs";
+import { hostname } from "node:os";
+import { toUtf8 } from "../../lib/bytes.ts";
+import { crc32 } from "../../lib/checksum.ts";
+import { freeBytesOf } from "../process-usage.ts";
+
+export interface FileSystemSpace {
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  /** Whether hardly any further file can be created, whatever the free bytes. */
+  readonly lacksInodes: boolean;
+}
+
+/** Each method takes a path on the file system that is meant, and gives undefined if the system does not tell. */
+export interface FileSystems {
+  /** Returns a text that is the same for all processes that write to this file system, and differs for any other. */
+  idOf(path: string): string | undefined;
+  /** Blocks while the file system hangs, so only a start calls it. */
+  spaceOf(path: string): FileSystemSpace | undefined;
+  /** Does the same as `spaceOf` beside the event loop. */
+  measure(path: string, done: (space: FileSystemSpace | undefined) => void): void;
+}
+
+/** A flush, a merge and the log together create about this many files before they remove one. */
+const inodesMin = 32;
+
+export const realFileSystems: FileSystems = {
+  idOf(path) {
+    const device = orUndefined(() => statSync(path).dev);
+    // Containers have names of their own, but share the kernel of their host.
+    const machine = orUndefined(() => readFileSync("/proc/sys/kernel/random/boot_id", "utf8")) ?? hostname();
+    return device === undefined ? undefined : `${crc32(toUtf8(machine)).toString(16)}-${device}`;
+  },
+  spaceOf: (path) => orUndefined(() => spaceIn(statfsSync(path))),
+  measure: (path, done) => statfs(path, (error, system) => done(error ? undefined : spaceIn(system))),
+};
+
+/** Some file systems report no blocks, and those that make inodes on demand report no inodes. */
+export function spaceIn(system: StatsFs): FileSystemSpace | undefined {
+  if (system.blocks === 0) return undefined;
+  return {
+    totalBytes: freeBytesOf({ ...system, bsize: system.bsize, bavail: system.blocks }),
+    freeBytes: freeBytesOf(system),
+    lacksInodes: system.files > 0 && system.ffree < inodesMin,
+  };
+}
+
+function orUndefined<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

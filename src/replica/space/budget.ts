@@ -1,0 +1,102 @@
+/** The arithmetic of disk space: how the free space of one file system is divided, and how large files may be on it. */
+import type { FileSystemStatus } from "../../api/status.ts";
+
+const kibibyte = 1024;
+const mebibyte = 1024 * kibibyte;
+/** A row takes this many times its size in a table file, because pages are not full. */
+const flushFactor = 1.25;
+/** Without a tail, the log still has its newest segment, the one before it, and the zeros ahead. */
+const lastingSegments = 3;
+
+/** What a member holds, and what it has promised to write. */
+export interface SpaceUsage {
+  readonly logBytes: number;
+  /** The files that MANIFEST names, those that views pin, and those that it will name. */
+  readonly storeBytes: number;
+  readonly pinnedBytes: number;
+  readonly preparedBytes: number;
+  /** Commands that are proposed, and are not in the log yet. */
+  readonly unloggedBytes: number;
+  /** Commands and rows that are in the log, and not in the store's files yet. */
+  readonly unflushedBytes: number;
+  /** See leveldb/space-needs.ts. */
+  readonly mergeBytes: number;
+  readonly unbegunMergeBytes: number;
+  readonly deletionBytes: number;
+}
+
+export interface Budget {
+  readonly holds: FileSystemStatus["holds"];
+  /** This member's share of the free space. */
+  readonly freeBytes: number;
+  readonly offeredBytes: number;
+  readonly reservedBytes: number;
+  /** The part of the reserve for renewals, elections and small files. */
+  readonly workingBytes: number;
+  /** The space that one byte of a command takes until its log segment is dropped. */
+  readonly costPerByte: number;
+  /** The space for new data now. It is negative while the reserve is in use. */
+  readonly headroomBytes: number;
+  /** The headroom once the log is cut and the views have given way. */
+  readonly settledBytes: number;
+  /** The space for deletions: all but what the merge that follows them needs. */
+  readonly deletableBytes: number;
+  /** The space for any entry: all but what the flush needs, without which no segment could ever be dropped. */
+  readonly appendableBytes: number;
+}
+
+export function budgetOf(holds: Budget["holds"], freeBytes: number, usage: SpaceUsage): Budget {
+  const [log, store] = [Number(holds !== "store"), Number(holds !== "log")];
+  const { logBytes, storeBytes, pinnedBytes, preparedBytes, unloggedBytes, unflushedBytes } = usage;
+  const offeredBytes = freeBytes + log * logBytes + store * (storeBytes + pinnedBytes + preparedBytes);
+  const workingBytes = within(offeredBytes / (holds === "log" ? 16 : 64), 64 * kibibyte, 256 * mebibyte);
+  const reservedBytes =
+    workingBytes + store * (usage.mergeBytes + Math.min(usage.deletionBytes, offeredBytes / 32));
+  const costPerByte = log + store * flushFactor;
+  const appendableBytes = freeBytes - store * Math.max(0, flushFactor * unflushedBytes - preparedBytes);
+  const unpromisedBytes = appendableBytes - costPerByte * unloggedBytes;
+  const passingLogBytes = Math.max(
+    0,
+    logBytes + unloggedBytes - lastingSegments * segmentBytesOn(offeredBytes),
+  );
+  const headroomBytes = unpromisedBytes - reservedBytes;
+  return {
+    holds,
+    freeBytes,
+    offeredBytes,
+    reservedBytes,
+    workingBytes,
+    costPerByte,
+    headroomBytes,
+    settledBytes: headroomBytes + log * passingLogBytes + store * pinnedBytes,
+    deletableBytes: unpromisedBytes - store * usage.unbegunMergeBytes,
+    appendableBytes,
+  };
+}
+
+/** Whether the member should keep its log short and merge early, to put off refusing writes. */
+export function isTightBudget({ headroomBytes, offeredBytes }: Budget): boolean {
+  return headroomBytes < Math.min(offeredBytes / 8, 1024 * mebibyte);
+}
+
+/** The following sizes replace those of the settings where they are smaller. So the reserve shrinks with the disk. */
+export function segmentBytesOn(offeredBytes: number): number {
+  return within(offeredBytes / 128, 64 * kibibyte, 1024 * mebibyte);
+}
+
+export function memtableBytesOn(offeredBytes: number): number {
+  return Math.max(offeredBytes / 32, 128 * kibibyte);
+}
+
+/** A power of two, so that it seldom changes. */
+export function fileBytesOn(offeredBytes: number): number {
+  return 2 ** Math.floor(Math.log2(within(offeredBytes / 384, 32 * kibibyte, 8 * mebibyte)));
+}
+
+export function reserveFileBytesOn(totalBytes: number): number {
+  return within(totalBytes / 128, 16 * kibibyte, 2 * mebibyte);
+}
+
+function within(bytes: number, least: number, most: number): number {
+  return Math.floor(Math.min(Math.max(bytes, least), most));
+}

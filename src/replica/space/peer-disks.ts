@@ -1,0 +1,99 @@
+import { adminCalls } from "../../api/admin-calls.ts";
+import { type DiskStatus, nodeStatusOf } from "../../api/status.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { MemberParts } from "./member-parts.ts";
+
+/** From this feature level on, members know the message LogFull, which has no body. */
+export const logFullLevel = 6;
+/** A LogFull counts for this long, so a member that has left takes nothing back. */
+const validMs = 2_000;
+/** A full member repeats LogFull more often than this. After a longer pause, its status is asked whether it has space. */
+const pauseMsMax = 300;
+const statusMsMax = 1_000;
+
+export interface PeerDisk {
+  readonly bootId: string;
+  askedAtMs: number;
+  isAsking: boolean;
+  /** The last answer, and when it was asked for. A member before 0.10.0, and a retired one, reports no `disk`. */
+  report: { readonly disk: DiskStatus | undefined; readonly atMs: number } | undefined;
+  /** When the present series of LogFull messages began, and when its last one came. */
+  full: { readonly sinceMs: number; readonly atMs: number } | undefined;
+}
+
+/**
+ * What a member knows about the disks of the others. It uses only messages that 0.9.0 knows: a member that wants new data
+ * refused repeats LogFull, and all else is read from its status.
+ */
+export class PeerDisks {
+  readonly #clock: Clock;
+  readonly #replica: MemberParts;
+  readonly #peers = new Map<NodeId, PeerDisk>();
+
+  constructor(clock: Clock, replica: MemberParts) {
+    this.#clock = clock;
+    this.#replica = replica;
+  }
+
+  /** The peers that were asked or have complained. */
+  get all(): ReadonlyMap<NodeId, Readonly<PeerDisk>> {
+    return this.#peers;
+  }
+
+  heardFull(id: NodeId): void {
+    const [peer, atMs] = [this.#peerOf(id), this.#clock.monotonicMs()];
+    peer.full = { sinceMs: peer.full?.sinceMs ?? atMs, atMs };
+  }
+
+  /** Asks a peer for its status if the known one is of another process, or older than `ageMsMax`. */
+  refresh(id: NodeId, ageMsMax: number, nowMs: number): void {
+    const { peers, boots } = this.#replica;
+    if (!peers.isMet(id) || boots.admittedBoot(id) === undefined) return;
+    const peer = this.#peerOf(id);
+    const pauseMs = peer.report === undefined ? Math.min(ageMsMax, pauseMsMax) : ageMsMax;
+    if (peer.isAsking || nowMs - peer.askedAtMs < pauseMs) return;
+    [peer.isAsking, peer.askedAtMs] = [true, nowMs];
+    void peers.ask(id, adminCalls.status, false, statusMsMax).then((reply) => {
+      peer.isAsking = false;
+      if (reply.kind === "answer") peer.report = { disk: diskIn(reply.payload), atMs: nowMs };
+      else if (reply.code !== "Unreachable") peer.report = { disk: undefined, atMs: nowMs };
+    });
+  }
+
+  /** Learns why a peer has begun to send LogFull, and whether it has stopped. */
+  tick(): void {
+    for (const [id, peer] of this.#peers) {
+      if (!this.#replica.members.isMember(id)) this.#peers.delete(id);
+      const { full, report } = peer;
+      if (full === undefined) continue;
+      const nowMs = this.#clock.monotonicMs();
+      const isDenied = report?.disk !== undefined && report.atMs > full.atMs && !holdsUpWrites(report.disk);
+      if (isDenied || nowMs - full.atMs >= validMs) peer.full = undefined;
+      else if (report === undefined || report.atMs < full.sinceMs) this.refresh(id, 0, nowMs);
+      else if (nowMs - full.atMs > pauseMsMax) this.refresh(id, pauseMsMax, nowMs);
+    }
+  }
+
+  #peerOf(id: NodeId): PeerDisk {
+    const bootId = this.#replica.boots.admittedBoot(id) ?? "";
+    const known = this.#peers.get(id);
+    if (known?.bootId === bootId) return known;
+    const peer = { bootId, askedAtMs: -Infinity, isAsking: false, report: undefined, full: undefined };
+    this.#peers.set(id, peer);
+    return peer;
+  }
+}
+
+function holdsUpWrites({ isFull, isLeftBehind }: DiskStatus): boolean {
+  return isFull === true && isLeftBehind !== true;
+}
+
+function diskIn(json: string): DiskStatus | undefined {
+  try {
+    return nodeStatusOf("", json).disk;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,23 @@
+import type { DiskStatus } from "../api/status.ts";
+import { roleOf } from "../directory/layout.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { Replica } from "../replica/replica.ts";
+
+/** Returns the status of a member's disk space. Only when that is tight, it looks for directories that could be deleted. */
+export function diskReportOf(disk: Disk, dataDir: string, { space, clusterSpace }: Replica): DiskStatus {
+  const oldDirectories = space.isTight ? oldDirectoriesIn(disk, dataDir) : [];
+  return { ...clusterSpace.status, ...(oldDirectories.length > 0 && { oldDirectories }) };
+}
+
+function oldDirectoriesIn(disk: Disk, dataDir: string): string[] {
+  try {
+    return disk
+      .listFolders(dataDir)
+      .filter((name) => roleOf(name) === "old node" && disk.list(`${dataDir}/${name}/store`).length > 0);
+  } catch (error) {
+    // A status must be given also when no descriptor is free.
+    if (error instanceof KvraftError) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,185 @@
+import { afterAll, describe, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { KVClient } from "../../../src/client/kv-client.ts";
+import { Cluster } from "../cluster.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
+import { until } from "../wait.ts";
+
+// Clients or other programs fill real disks. No server ends, and writes resume when there is space again.
+
+afterAll(cleanUp);
+
+const isSlow = process.env["SLOW"] === "1";
+const mebibyte = 1024 * 1024;
+const value = randomBytes(100_000);
+
+/** Writes new keys until the cluster refuses them. Returns those that were acknowledged. */
+async function fill(client: KVClient, bytesMin: number): Promise<string[]> {
+  const keys: string[] = [];
+  let number = 0;
+  const write = async () => {
+    for (;;) {
+      const key = `k/${number++}`;
+      const failure = await client.put(key, value).then(
+        () => void keys.push(key),
+        (error) => error,
+      );
+      if (failure?.code === "ErrQuota") return;
+    }
+  };
+  // Garbage that is not merged yet may end the first attempt early.
+  await until("the disks are full", async () => {
+    await Promise.all(Array.from({ length: 8 }, write));
+    return keys.length * value.length >= bytesMin;
+  });
+  return keys;
+}
+
+async function expectKeys(client: KVClient, keys: readonly string[]): Promise<void> {
+  const found = await Array.fromAsync(client.scan({ prefix: "k/" }), ({ keyText }) => keyText);
+  expect(found).toEqual(expect.arrayContaining([...keys]));
+}
+
+function untilItWrites(client: KVClient): Promise<unknown> {
+  return until("a write succeeds", () =>
+    client.put("again", value).then(
+      () => true,
+      () => false,
+    ),
+  );
+}
+
+async function conditionOf(cluster: Cluster, index: number, code: string): Promise<string | undefined> {
+  const nodes = await cluster.status();
+  return nodes[index]!.conditions?.find((each) => each.code === code)?.message;
+}
+
+function takeAllBlocks(disk: string): void {
+  Bun.spawnSync([
+    "dd",
+    "if=/dev/zero",
+    `of=${join(disk, "filler")}`,
+    "bs=4096",
+    "oflag=append",
+    "conv=notrunc",
+  ]);
+}
+
+function takeAllInodes(disk: string): void {
+  Bun.spawnSync(["mount", "-o", "remount,nr_inodes=200", disk]);
+  mkdirSync(join(disk, "filler"));
+  for (let number = 0; statfsSync(disk).ffree > 0; number++)
+    try {
+      writeFileSync(join(disk, "filler", String(number)), "");
+    } catch (error) {
+      // The server has taken the last one.
+      expect(error.code).toBe("ENOSPC");
+    }
+}
+
+function expectAllRun(cluster: Cluster): void {
+  expect(cluster.servers.map(({ isRunning }) => isRunning)).not.toContain(false);
+}
+
+describe.if(canMount)("on small disks", () => {
+  test("three members fill their disks again and again, with backups on, and a deletion frees them", async () => {
+    const megabytes = isSlow ? 64 : 24;
+    const disks = [0, 1, 2].map(() => mountTmpfs(`${megabytes}m`)!);
+    const backup = { to: temporaryFolder(), every: "2s", keep: 1, continuous: "200ms" };
+    await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data"), backup });
+    const client = cluster.client({ timeoutMs: 20_000 });
+    const lease = await client.leases.grant({ ttlMs: 3_600_000 });
+    for (let round = 0; round < (isSlow ? 10 : 2); round++) {
+      const keys = await fill(client, 0.6 * megabytes * mebibyte);
+      await cluster.awaitEqual();
+      await expectKeys(client, keys);
+      await client.leases.renew(lease);
+      await until("status tells what holds the space", async () =>
+        /(is|nearly) full.*: .* free, .* reserved for deletions and compaction; store /.test(
+          (await cluster.cli(["status"])).stdout.replace(/\s+/g, " "),
+        ),
+      );
+      await client.deleteRange({ prefix: "k/" });
+      await client.compact();
+      await untilItWrites(client);
+      expectAllRun(cluster);
+    }
+  }, 600_000);
+
+  test("a server that has filled its disk starts again after a kill, and takes writes on a larger disk", async () => {
+    const disk = mountTmpfs("16m")!;
+    await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+    const client = cluster.client({ timeoutMs: 20_000 });
+    const keys = await fill(client, 10 * mebibyte);
+    for (let start = 0; start < 2; start++) {
+      await cluster.kill9(0);
+      cluster.restart(0);
+      await cluster.awaitLeader();
+    }
+    await expectKeys(client, keys);
+    expect(resizeTmpfs(disk, "64m")).toBe(true);
+    await untilItWrites(client);
+    await until("the server is healthy", async () => (await cluster.status())[0]!.conditions?.length === 0);
+  });
+
+  test.each([
+    ["block", takeAllBlocks, /free, .* other files/],
+    ["inode", takeAllInodes, /no free inodes/],
+  ])(
+    "when another program takes the last %s of the leader, the others go on, and it catches up",
+    async (_, take, why) => {
+      const disks = [0, 1, 2].map(() => mountTmpfs("64m")!);
+      await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data") });
+      const client = cluster.client({ timeoutMs: 20_000 });
+      const victim = await cluster.awaitLeader();
+      take(disks[victim]!);
+      const isLeftBehind = async () =>
+        (await conditionOf(cluster, victim, "DiskFull"))?.includes("goes on without");
+      await until("the member is left behind", async () => (await isLeftBehind()) === true);
+      expect(await conditionOf(cluster, victim, "DiskFull")).toMatch(why);
+      await untilItWrites(client);
+      const keys = Array.from({ length: 40 }, (_, number) => `k/${number}`);
+      for (const key of keys) await client.put(key, value);
+      expect(await cluster.awaitLeader()).not.toBe(victim);
+      rmSync(join(disks[victim]!, "filler"), { recursive: true });
+      await cluster.awaitEqual();
+      await expectKeys(client, keys);
+      expectAllRun(cluster);
+    },
+  );
+
+  test("a server starts on a disk that another program has filled, says why it cannot write, and goes on", async () => {
+    const disk = mountTmpfs("32m")!;
+    await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+    const client = cluster.client({ timeoutMs: 20_000 });
+    await client.put("k/kept", "safe");
+    await cluster.kill9(0);
+    takeAllBlocks(disk);
+    cluster.restart(0);
+    await cluster.awaitLeader();
+    expect(await client.get("k/kept")).toBe("safe");
+    await expect(client.put("k/new", randomBytes(500_000))).rejects.toThrow(
+      /disk .* is full|disk has no space/,
+    );
+    expect(await conditionOf(cluster, 0, "DiskLow")).toContain("other files");
+    rmSync(join(disk, "filler"));
+    await untilItWrites(client);
+    expectAllRun(cluster);
+  });
+
+  test("a paused snapshot gives way when the files that it keeps would fill the disk", async () => {
+    const disk = mountTmpfs("32m")!;
+    await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
+    const client = cluster.client({ timeoutMs: 20_000 });
+    await fill(client, 20 * mebibyte);
+    const snapshot = await client.snapshot();
+    await client.deleteRange({ prefix: "k/" });
+    await client.compact();
+    await fill(client, 20 * mebibyte);
+    await expect(Array.fromAsync(snapshot)).rejects.toThrow("nearly full");
+    expectAllRun(cluster);
+  });
+});
