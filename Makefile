@@ -84,7 +84,7 @@ dist/console: $(STAMP) $(wildcard web/*.* web/*/* src/json/kubernetes/* src/api/
 dist/notices: $(CODE) dist/console ops/package/notices.ts
 	ops/package/build.sh notices
 
-dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json ops/package/commonjs.ts
+dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json $(patsubst %,ops/package/%.ts,commonjs prune reached)
 	ops/package/build.sh library
 	@touch $@
 

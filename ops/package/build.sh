@@ -43,6 +43,7 @@ notices() {
 
 library() {
   "$bun" node_modules/typescript/bin/tsc -p tsconfig.library.json --outDir "$1"
+  "$bun" ops/package/prune.ts "$1"
   "$bun" ops/package/commonjs.ts "$1"
 }
 

@@ -6,13 +6,15 @@
  */
 import { cpSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { reachedFrom } from "./reached.ts";
 
 const library = resolve(process.argv[2]!);
 const target = join(library, "commonjs");
 const entries = ["client/kv-client", "cluster-level/cluster-level"];
 
 // TypeScript takes a declaration for CommonJS only below such a package.json.
-for (const file of [...new Bun.Glob("**/*.d.ts").scanSync(library)]) cpSync(join(library, file), join(target, file));
+const declarations = reachedFrom(library, entries.map((entry) => `${entry}.d.ts`));
+for (const file of declarations) cpSync(join(library, file), join(target, file));
 writeFileSync(join(target, "package.json"), '{"type": "commonjs"}\n');
 
 // Each entry point loads on demand, because abstract-level is optional.

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { Glob } from "bun";
 import { publint } from "publint";
+import { reachedFrom } from "../../../ops/package/reached.ts";
 import { devDependencies, exports, optionalDependencies } from "../../../package.json";
 import { isThorough } from "../../faults/repetitions.ts";
 import { Cluster } from "../cluster.ts";
@@ -228,11 +229,7 @@ describe("with abstract-level", () => {
   });
 
   test("the declarations of kvraft/server reach none of the server's inner parts", () => {
-    const library = join(root, "dist/library");
-    const reached = new Set(["server/embedded-server.d.ts"]);
-    for (const file of reached)
-      for (const [, path] of readFileSync(join(library, file), "utf8").matchAll(/"(\.[^"]+)\.[jt]s"/g))
-        reached.add(join(file, `../${path}.d.ts`));
+    const reached = reachedFrom(join(root, "dist/library"), ["server/embedded-server.d.ts"]);
     expect(reached).toContain("server/kv-server.d.ts");
     expect(
       [...reached].filter((file) => /^(service|native|standby|raft|raftlog|leveldb)\//.test(file)),
