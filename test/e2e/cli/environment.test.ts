@@ -80,7 +80,7 @@ test("the cluster tells names, client addresses and peer addresses, and keeps to
   );
   expect((await run("put", "long", "x".repeat(2000))).code).toBe(4);
   const status = await run("status");
-  expect(status.stdout).toMatch(/ NAME\n.* alpha\n.* beta\n.* gamma\n/);
+  expect(status.stdout).toMatch(/ NAME .*\n.* alpha .*\n.* beta .*\n.* gamma /);
   await until("beta is connected to alpha", async () =>
     (await Bun.file(logOf("beta")).text()).includes(`connected to alpha at 127.0.0.1:${peerPorts[0]}`),
   );

@@ -33,7 +33,7 @@ test("status, health, the log and the console name the slow disk of a follower",
 
   const line = `${cluster.address(sick)}: ${sentence}\n`;
   const [status, health] = [await cluster.cli(["status"]), await cluster.cli(["health", "--wait", "20s"])];
-  expect(status.stdout).toMatch(new RegExp(`^ADDRESS .* LOG +SYNC +RTT +LOOP\n[^]*\n${line}`));
+  expect(status.stdout).toMatch(new RegExp(`^ADDRESS .* LOG +SYNC +RTT +LOOP +VERSION\n[^]*\n${line}`));
   expect(health.stdout).toMatch(new RegExp(`^healthy: [^]*\n  ${line}`));
   expect([status.code, health.code]).toEqual([0, 0]);
   expect(cluster.servers[sick]!.log.match(/warn +On this member the disk needs/g)).toHaveLength(1);

@@ -53,7 +53,7 @@ test("member list shows three voters", async () => {
   const { stdout, stderr, code } = await cluster.cli(["member", "list"]);
   expect({ stderr, code }).toEqual({ stderr: "", code: 0 });
   const [header, ...rows] = stdout.split("\n\n")[0]!.split("\n");
-  expect(header).toMatch(/^ID +ADDRESS +ROLE +MATCH +LAG$/);
+  expect(header).toMatch(/^ID +ADDRESS +ROLE +MATCH +LAG +VERSION$/);
   expect(rows.map((row) => row.split(/ +/).slice(1, 3).join(" "))).toEqual(
     [0, 1, 2].map((index) => `${cluster.address(index)} voter`),
   );
