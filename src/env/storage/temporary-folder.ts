@@ -26,7 +26,12 @@ export async function inTemporaryFolder<T>(
   const lock = claim(folder);
   held.defer(() => lock?.release());
   held.adopt(folder, remove);
-  return await use(folder);
+  try {
+    return await use(folder);
+  } finally {
+    // A signal that came during synchronous work is delivered only later, and would be lost with its listener.
+    await Bun.sleep(1);
+  }
 }
 
 /** The lock goes last, so that an interrupted removal can be finished. */

@@ -28,6 +28,14 @@ test.each(["HUP", "INT", "QUIT", "TERM", "ABRT", "USR1", "USR2", "ALRM", "VTALRM
   },
 );
 
+test("a signal during the last synchronous work still ends the process", async () => {
+  const { child, folder } = await holder(temporaryFolder(), { args: ["blocks"] });
+  child.kill("SIGINT");
+  child.stdin.end();
+  await child.exited;
+  expect([child.signalCode, existsSync(folder)]).toEqual(["SIGINT", false]);
+});
+
 test("a program that handles the first signal itself keeps its directory until the second", async () => {
   const { child, line, folder } = await holder(temporaryFolder(), { args: ["listens"] });
   child.kill("SIGTERM");
