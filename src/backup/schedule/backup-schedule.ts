@@ -74,6 +74,7 @@ const levelProblem = `backup.continuous needs level ${incarnationLevel}; upgrade
 export class BackupSchedule {
   readonly #options: ScheduleOptions;
   readonly #startedAtMs: number;
+  #awaitsVotersUntilMs: number | undefined;
   readonly #checkMs: number;
   #last: ReturnType<typeof lastBackupOf>;
   /** The last `Shift.saved` of any member. */
@@ -279,8 +280,10 @@ export class BackupSchedule {
     const { writerCount, publicKey } = record.value;
     // After a restore, only the configurations of the voters say that the backups were encrypted.
     const mayMissKey = writerCount === 0 && publicKey === undefined && this.#voters.includes("silent");
-    if (mayMissKey && clock.monotonicMs() - this.#startedAtMs < silentVoterChecks * this.#checkMs)
-      return false;
+    if (mayMissKey) {
+      this.#awaitsVotersUntilMs ??= clock.monotonicMs() + silentVoterChecks * this.#checkMs;
+      if (clock.monotonicMs() < this.#awaitsVotersUntilMs) return false;
+    }
     const isFree = this.#others.every((role) => role === "failing" || role === "relieved");
     if (!isFree) this.#idleLooks = 0;
     return isFree && keyObstacleOf(keys, this.#voters, record) === undefined;

@@ -94,10 +94,11 @@ export function startBackups(server: KVServer, options: BackupOptions): void {
     },
     async askPeers() {
       return (await gateway.askPeersForStatus(true)).map(({ member, result }): PeerBackups => {
-        const { reachable, nodeId, backup } = statusOfReply(member.address, result);
+        const { nodeId, role, backup } = statusOfReply(member.address, result);
         return {
           isVoter: member.role !== "learner",
-          status: reachable && nodeId !== undefined ? backup : "silent",
+          // A server whose member does not run says nothing about its settings, and may be the one that has a key.
+          status: nodeId !== undefined && role !== "waiting" ? backup : "silent",
         };
       });
     },
