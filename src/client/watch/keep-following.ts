@@ -71,9 +71,10 @@ export async function keepFollowing(
         follower.update(update);
       }
     } catch (error) {
-      // A running watch bridges outages by itself, so its other errors are final.
+      // A running watch bridges outages by itself, so its other errors are final. But a standby's halt can be cured.
+      const mayPass = hasCode(error, "ErrStandby") || (!isWatching && isOutage(error));
       if (hasCode(error, "ErrCompacted")) revision = undefined;
-      else if (!hasStarted || isWatching || !isOutage(error)) throw error;
+      else if (!hasStarted || !mayPass) throw error;
       tell((error as KVError).message);
       await sleep(clock, reloadPauseMs);
     }

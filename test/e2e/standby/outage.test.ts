@@ -2,6 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { GrpcClient } from "../etcd/clients.ts";
 import { cleanUp } from "../processes.ts";
+import { until } from "../wait.ts";
 import { awaitTrouble, killAll, patient, Sites, says, startAll, wipe, withHttp } from "./sites.ts";
 
 afterAll(cleanUp);
@@ -38,6 +39,7 @@ test("stale reads show a standby without its source, and after a halt its watche
 
   using watch = atStandby.watch({ ...patient, prefix: "" });
   await watch.started;
+  await using cache = await atStandby.cache({ prefix: "" });
   using grpc = new GrpcClient(new URL(standby.etcdUrls[0]).host);
   const etcdWatch = await grpc.watch({ key: "later" });
   const stream = await fetch(`${url}/v1/watch?key=later`);
@@ -64,6 +66,12 @@ test("stale reads show a standby without its source, and after a halt its watche
   expect((await fetch(`${url}/v1/watch?key=later&from=${from + 1}`)).status).toBe(421);
   expect(await standby.cli(["list"])).toMatchObject(says(4, "Only stale reads are possible"));
   await expectStaleReads();
+
+  // A cache only waits, and goes on when the halt is over.
+  await until("the cache knows that it is out of date", () => !cache.isCurrent);
+  await atStandby.standby.promote({ force: true });
+  await atStandby.put("after", "3");
+  await until("the cache follows again", () => cache.isCurrent && cache.get("after") === "3");
 });
 
 test("stale reads show a fenced cluster", async () => {
