@@ -62,6 +62,8 @@ interface Rule {
   readonly isImplied?: true;
 }
 
+export const formingMessage = "This server is no member of a cluster yet";
+
 const error = (remedy: string, more?: Partial<Rule>): Rule => ({ severity: "error", remedy, ...more });
 const warning = (remedy: string, more?: Partial<Rule>): Rule => ({ severity: "warning", remedy, ...more });
 const ofStandby = { topic: "standby", isShared: true } as const;
@@ -76,7 +78,10 @@ const starts = ["Forming", "Joining", "Seeding", "Rejoining"];
 const rules = {
   Stopping: error("Start the server again", { ready: "running", isImplied: true }),
   Forming: error("Start the other servers; the log names those that are missing", { ready: "member" }),
-  Joining: error("Check that the cluster runs, and that this server reaches it", { ready: "member" }),
+  Joining: error("Check that the cluster runs, and that this server reaches it", {
+    ready: "member",
+    reason: formingMessage,
+  }),
   Seeding: error("Wait for the seed to finish", {
     ready: "member",
     reason: "This server is seeding a standby",
@@ -209,7 +214,7 @@ export function conditionsOf(node: NodeStatus): readonly HealthCondition[] {
   if (node.conditions !== undefined) return node.conditions;
   const { standby, reserved, backup } = node;
   const isWaiting = node.role === "waiting";
-  // Such a server lists its problems in a fixed order, with those of the quota, the files and the role at the end.
+  // Such a server lists stalls first, and then the quota, the files and the role. A rarer cause may swap two messages.
   const problems = (node.problems ?? []).filter((text) => text !== standby?.trouble?.text);
   const isFenced = standby?.role === "fenced";
   const found: Messages = {
@@ -223,8 +228,6 @@ export function conditionsOf(node: NodeStatus): readonly HealthCondition[] {
   };
   return judge({ found, knowsLeader: !isWaiting && node.leader !== "", standby, reserved, backup });
 }
-
-export const formingMessage = "This server is no member of a cluster yet";
 
 /** Leaves out the conditions that another one explains. */
 export function withoutInhibited(conditions: readonly HealthCondition[]): HealthCondition[] {

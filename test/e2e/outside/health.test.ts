@@ -86,7 +86,8 @@ async function openConsole(cluster, index) {
   return page;
 }
 
-async function expectState(state, cluster, index = 0) {
+/** `renew` runs before each look, for a state that turns into another one with time. */
+async function expectState(state, cluster, index = 0, renew = async () => {}) {
   const { codes, health, healthy, probes, firing } = states.get(state);
   const shown = codes.slice(0, 1);
   const statuses = (probe) => Array(3).fill(probes.includes(probe) ? 200 : 503);
@@ -97,8 +98,12 @@ async function expectState(state, cluster, index = 0) {
     probes.includes("primary") && "primary",
   ];
   await using page = await openConsole(cluster, index);
-  await expectAtOnce(state, async () => (await scrape(cluster, index)).holding.sort(), codes.toSorted());
   const observe = async () => {
+    await renew();
+    // The other surfaces take much longer to ask.
+    const hasBegun = async () =>
+      Bun.deepEquals((await scrape(cluster, index)).holding.sort(), codes.toSorted());
+    await until(`the conditions ${codes}`, hasBegun, hangMs / 2).catch(() => {});
     const { samples, holding } = await scrape(cluster, index);
     return {
       metrics: holding.sort(),
@@ -168,16 +173,25 @@ test("healthy, stalled, and corrupt", async () => {
   mkdirSync(hangs);
   startAll(withListeners(cluster, { KVRAFT_TEST_HANGS: hangs }));
   await expectState("healthy", cluster);
-  writeFileSync(join(hangs, "log"), "");
-  const beganMs = Date.now();
-  const put = cluster.client({ timeoutMs: 3 * hangMs }).put("k", "v");
-  await expectState("stalled", cluster);
+  const client = cluster.client({ timeoutMs: 3 * hangMs });
+  let [put, beganMs] = [undefined, 0];
+  const heal = async () => {
+    rmSync(join(hangs, "log"), { force: true });
+    await put;
+  };
+  // After a minute, a stall would also fail /livez.
+  await expectState("stalled", cluster, 0, async () => {
+    await heal();
+    await until("the stall is over", async () => (await scrape(cluster, 0)).holding.length === 0);
+    beganMs = Date.now();
+    writeFileSync(join(hangs, "log"), "");
+    put = client.put("k", "v");
+  });
   const sinceOf = async () =>
     (await cluster.status())[0].conditions.find(({ code }) => code === "LogStalled").sinceMs;
   expect(await sinceOf()).toBeWithin(beganMs, Date.now());
   expect(await sinceOf()).toBe(await sinceOf());
-  rmSync(join(hangs, "log"));
-  await put;
+  await heal();
   damageLog(cluster.dataDir(0));
   await cluster.cli(["scrub"]);
   await expectState("corrupt", cluster);

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isStandbyLagging } from "../../../src/api/conditions.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
+import { checkAlerts } from "./health-surfaces.ts";
 import { installDebianPackages } from "./install.ts";
 
 afterAll(cleanUp);
@@ -60,4 +61,26 @@ test("each trouble of a standby fires its own alert, and one late member fires n
   writeFileSync(path, JSON.stringify({ rule_files: [resolve("ops/monitoring/alerts.yml")], tests }));
   const { stdout, stderr, exitCode } = Bun.spawnSync([join(root, "usr/bin/promtool"), "test", "rules", path]);
   expect(exitCode, `${stdout}${stderr}`).toBe(0);
+}, 600_000);
+
+test("the alerts that read a condition also fire for a cluster that lacks the metric", async () => {
+  const promtool = join((await installDebianPackages("prometheus")).root, "usr/bin/promtool");
+  const values = {
+    ...{ backup_age: 121, backup_interval: 60, backup_lag: 16, backup_continuous: 5 },
+    ...{ backup_gap_age: 1, standby_lag: 11 },
+  };
+  const older = Object.entries(values).map(([name, value]) => ["", `kvraft_${name}_seconds`, "", value]);
+  const alerts = ["BackupOld", "BackupLagging", "BackupGap", "StandbyLagging"].map((name) => `Kvraft${name}`);
+  const withConditions = (value) => [
+    ...older,
+    ...["BackupOverdue", "BackupLagging", "BackupGap", "StandbyLagging"].map((code) => [
+      "",
+      "kvraft_condition",
+      `code="${code}"`,
+      value,
+    ]),
+  ];
+  expect(checkAlerts(promtool, older, alerts, alerts)).toBe("");
+  expect(checkAlerts(promtool, withConditions(1), alerts, alerts)).toBe("");
+  expect(checkAlerts(promtool, withConditions(0), alerts, [])).toBe("");
 }, 600_000);
