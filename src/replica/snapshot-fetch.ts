@@ -229,6 +229,8 @@ class Transfer {
       const startMs = clock.monotonicMs();
       const piece = await this.#piece(head.token, number, window);
       if (typeof piece === "string") return piece;
+      // The store may have refused an earlier piece while this one was on its way.
+      if (this.#refusal !== undefined) return this.#whyEnded();
       if (piece.rows.length > 0) {
         this.#crc = crc32(piece.rows, this.#crc);
         this.#receivedBytes += piece.rows.length;

@@ -49,6 +49,8 @@ export class ClusterSpace {
   /** On a leader: each voter's match index, and since when it is that. */
   readonly #matches = new Map<NodeId, { readonly match: Index; readonly sinceMs: number }>();
   #heldIndex = Number.POSITIVE_INFINITY;
+  /** The same for a tight disk. The disk may become tight between two ticks, and the log is cut at once then. */
+  #heldIndexIfTight = Number.POSITIVE_INFINITY;
   #toldAtMs = Number.NEGATIVE_INFINITY;
   #offeredAtMs = Number.NEGATIVE_INFINITY;
   #logged: "refusing" | "left behind" | undefined;
@@ -60,7 +62,7 @@ export class ClusterSpace {
 
   /** The entries after this index stay in the log, for a voter that may have no space for a snapshot. */
   get heldIndex(): Index {
-    return this.#heldIndex;
+    return this.#options.replica.space.isTight ? this.#heldIndexIfTight : this.#heldIndex;
   }
 
   get status(): DiskStatus {
@@ -99,7 +101,7 @@ export class ClusterSpace {
   #watchVoters(nowMs: number): void {
     const { space, raft, store, log, members } = this.#options.replica;
     const storeBytes = store.state.runs.fileBytes;
-    this.#heldIndex = Number.POSITIVE_INFINITY;
+    this.#heldIndex = this.#heldIndexIfTight = Number.POSITIVE_INFINITY;
     for (const id of this.#matches.keys()) if (!raft.progress.has(id)) this.#matches.delete(id);
     for (const { nodeId: id } of members.others) {
       const progress = raft.progress.get(id);
@@ -112,9 +114,10 @@ export class ClusterSpace {
       // A voter that is away probably has as much space as this member.
       const reportedBytes =
         this.peers.all.get(id)?.report?.disk?.fileSystems[0]?.freeBytes ?? Number.POSITIVE_INFINITY;
-      const needsLog = space.isTight || Math.min(reportedBytes, space.freeBytes) < storeBytes;
       const isInTheWay = space.isShort && isLagging && nowMs - this.#matches.get(id)!.sinceMs >= stuckMs;
-      if (needsLog && !isInTheWay && log.bytesAfter(match) < keptBytesMax)
+      if (isInTheWay || log.bytesAfter(match) >= keptBytesMax) continue;
+      this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, match);
+      if (Math.min(reportedBytes, space.freeBytes) < storeBytes)
         this.#heldIndex = Math.min(this.#heldIndex, match);
     }
   }
@@ -127,10 +130,10 @@ export class ClusterSpace {
     const { raft, identity, space, peers } = this.#options.replica;
     if (!isVoter(raft.configuration, identity.nodeId) || this.#needsSnapshot) return true;
     const own = space.scarcest;
-    const ownBytes = own === undefined || space.cannotAppend ? 0 : own.offeredBytes;
+    const ownBytes = own === undefined || isStuck(space.status) ? 0 : own.offeredBytes;
     return isQuorum(raft.configuration, (id) => {
       const report = this.peers.all.get(id)?.report;
-      if (report === undefined || !peers.isMet(id) || report.disk?.waits === "log") return false;
+      if (report === undefined || !peers.isMet(id) || isStuck(report.disk)) return false;
       const offer = own?.holds === "log" ? report.disk?.fileSystems.at(-1) : report.disk?.fileSystems[0];
       // A member that does not tell is taken to have a disk of the same size to itself.
       return ownBytes < equalPart * (offer?.offeredBytes ?? own?.totalBytes ?? Number.POSITIVE_INFINITY);
@@ -189,4 +192,10 @@ export class ClusterSpace {
     if (own.lacksInodes) return "it has no free inodes";
     return `${roundedSize(own.freeBytes)} free, ${roundedSize(own.reservedBytes)} reserved for deletions and compaction`;
   }
+}
+
+/** Whether a disk takes no writes, whatever it offers. A quota of the user, for example, does not show in the free space. */
+function isStuck(disk: DiskStatus | undefined): boolean {
+  if (disk?.waits !== "store") return disk?.waits === "log";
+  return disk.isFull === true && disk.fileSystems.every((each) => each.writableBytes > each.offeredBytes / 8);
 }

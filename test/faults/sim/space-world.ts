@@ -218,7 +218,7 @@ export class SpaceWorld {
     const [hasCrash, keys] = [prng.chance(1, 3), prng.pick([Infinity, Infinity, 30])];
     const victim = prng.pick(machines);
     if (hasCrash) victim.atOperation(() => victim.restart());
-    const bytesMax = 3 * this.#diskBytes;
+    const [bytesMax, term] = [3 * this.#diskBytes, this.#term];
     const paused = prng.chance(1, 2)
       ? this.#sleep(prng.int(0, 300)).then(() => this.#pauseSnapshot())
       : undefined;
@@ -240,7 +240,7 @@ export class SpaceWorld {
     if (bytes < bytesMax) this.counts.ownFills++;
 
     this.#begin("a full cluster keeps all its members");
-    await this.#awaitInStep(hasCrash);
+    await this.#awaitInStep(hasCrash || this.#term !== term);
     if (prng.chance(1, 3)) {
       this.counts.fullStarts++;
       for (const machine of machines) machine.restart();
@@ -362,7 +362,11 @@ export class SpaceWorld {
     }
   }
 
-  /** After a crash, the new leader may lack the log that a voter needs, and that voter may have no space for a snapshot. */
+  get #term(): number {
+    return Math.max(...this.machines.map(({ member }) => member?.status.term ?? 0));
+  }
+
+  /** A new leader may lack the log that a voter needs, and that voter may have no space for a snapshot. */
   async #awaitInStep(mayLackSnapshot = false) {
     const { indexes } = await this.#insist(
       async () => this.machines.find(({ server }) => server?.isLeader).member.status,

@@ -7,6 +7,7 @@ import { Prng } from "../../../src/env/prng.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
 import { statusNumber } from "../../../src/kv/result-status.ts";
 import { ByteReader, ByteWriter } from "../../../src/lib/codec.ts";
+import { KvraftError } from "../../../src/lib/error.ts";
 import { adminHandlersOf } from "../../../src/native/handlers.ts";
 import type { NodeId } from "../../../src/raft/types.ts";
 import { SnapshotFetch, type SnapshotFetchOptions } from "../../../src/replica/snapshot-fetch.ts";
@@ -271,7 +272,7 @@ test("a slow source that has ended is replaced as fast as a fast one", async () 
 });
 
 /** Fetches 60 pieces from the real sender, over a link that loses some requests and replies. */
-async function fetchOverLink(level: number, lostPercent: number, seed: number, delayMs = 10) {
+async function fetchOverLink(level: number, lostPercent: number, seed: number, delayMs = 10, fullAt = -1) {
   const [clock, prng, applied] = [new ManualClock(), new Prng(seed), { index: 9, term: 1 }];
   const seen = { pieces: [] as number[], underWayMax: 0, isFinished: false };
   let [next, underWay] = [0, 0];
@@ -321,9 +322,10 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
         },
       });
     });
-  const beginInstall = ({ consumed }) => ({
+  const beginInstall = ({ consumed, refused }) => ({
     add(rows) {
       seen.pieces.push(rows[0]);
+      if (rows[0] === fullAt) clock.after(0, () => refused(new KvraftError("NO_SPACE", "the disk is full")));
       consumed(rows.length);
     },
     finish() {
@@ -331,7 +333,7 @@ async function fetchOverLink(level: number, lostPercent: number, seed: number, d
     },
     abandon() {},
   });
-  const driver = { applied: { index: 5 }, beginInstall: () => true };
+  const driver = { applied: { index: 5 }, beginInstall: () => true, abandonInstall() {} };
   new SnapshotFetch({
     scope: new Scope(clock),
     space: { freeBytes: Infinity, lackedSnapshot: undefined },
@@ -359,4 +361,8 @@ test("a member asks ahead, but not in a cluster that may have a sender of 0.6.0,
 test("a transfer that asks ahead goes on after lost requests and replies", async () => {
   for (let seed = 1; seed <= 20; seed++)
     expect(await fetchOverLink(6, 10, seed), `seed ${seed}`).toMatchObject(whole);
+});
+
+test("no piece is added after the store has found no space for an earlier one", async () => {
+  expect(await fetchOverLink(5, 0, 1, 10, 3)).toMatchObject({ pieces: [0, 1, 2, 3], isFinished: false });
 });
