@@ -1,8 +1,8 @@
 // Goal: the work of a standby ends with its scope, and no read passes unless the standby has the source's state.
 import { expect, test } from "bun:test";
+import { ServiceError } from "../../../src/api/service-error.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
 import { Duty } from "../../../src/standby/duty.ts";
-import { StandbyRefusal } from "../../../src/standby/host.ts";
 import { SourceBarrier } from "../../../src/standby/source-barrier.ts";
 import { SourceSide } from "../../../src/standby/source-side.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
@@ -56,7 +56,7 @@ test("the pauses after failures double, and begin anew after a success", async (
   const stepsMs = [];
   new ScriptedDuty(host, async (own) => {
     if (stepsMs.push(clock.monotonicMs()) === 4) own.succeeded();
-    throw new StandbyRefusal("ErrBusy", "busy");
+    throw new ServiceError("ErrBusy", "busy");
   }).start();
   await pass(170);
   expect(stepsMs).toEqual([0, 20, 60, 140, 160]);
