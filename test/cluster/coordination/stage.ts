@@ -68,9 +68,9 @@ export interface Stage {
 }
 
 /** Returns a test that runs with real servers and clients in virtual time. */
-export function onStage(run: (stage: Stage) => Promise<void>, servers = 1): () => Promise<void> {
+export function onStage(run: (stage: Stage) => Promise<void>, servers = 1, seed = 1): () => Promise<void> {
   return async () => {
-    const world = new World(servers);
+    const world = new World(servers, seed);
     world.start();
     const sleep = (ms: number) => new Promise<void>((resume) => world.clock.after(ms, resume));
     const program = async () => {

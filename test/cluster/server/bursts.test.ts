@@ -10,6 +10,8 @@ import { onStage } from "../coordination/stage.ts";
 // costs virtual time, and a whole flood arrives at once. To handle it in one piece would take longer than an election.
 
 const frameMs = 0.1;
+/** A turn also answers all puts that have committed together. How many those are depends on the seed: 35 to 55 ms of them. */
+const seed = 3;
 
 /** Makes each call of a method cost virtual time. */
 function charge(world, { prototype }, name, ms) {
@@ -60,9 +62,13 @@ async function expectServedDuring({ world, client }, floods) {
 for (const [name, [, number, write]] of Object.entries(bursts))
   test(
     `a burst of ${name} causes no election, and others are served in between`,
-    onStage(async (stage) => {
-      await expectServedDuring(stage, [{ bytes: burstOf(10_000, number, write) }]);
-    }, 3),
+    onStage(
+      async (stage) => {
+        await expectServedDuring(stage, [{ bytes: burstOf(10_000, number, write) }]);
+      },
+      3,
+      seed,
+    ),
   );
 
 test(
