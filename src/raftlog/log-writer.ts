@@ -224,7 +224,7 @@ export class LogWriter {
     appender.append(bytes, (error) => {
       if (this.#isClosed) return;
       segment.fileBytes = appender.fileBytes;
-      // The system reports a failed sync only once, so the write of zeros may have got the error of this batch.
+      // After a failed write of zeros, the content of the file is unknown.
       const failure = error ?? this.#lack;
       if (failure === undefined)
         return done(undefined, { segment, begins: false, offset, limit: offset + bytes.length });

@@ -238,7 +238,7 @@ export class Persister implements LogView {
    *
    * After a failed write the content of the file is unknown. Retrying the sync would not help, because the kernel does not
    * write the failed pages again. So the log accepts no more writes, and every later save reports the same error. In this
-   * case `done` may run before this method returns.
+   * case `done` may run before this method returns. Only a lack of space is no such failure, if the log has `mayGrow`.
    */
   saveRaftState(state: SavedState, done: Done): void {
     assert(!this.#isClosed, "a log is not written after it was closed");

@@ -29,6 +29,8 @@ function zerosOf(length: number): Bytes {
  */
 export class SegmentAppender {
   readonly #file: DiskFile;
+  /** Linux reports a failed sync once to each open file. With a shared one, the zeros could get the error of a batch. */
+  readonly #zerosFile: DiskFile;
   readonly #options: LogOptions;
   /** Called when preallocation (writing zeros) fails. The content of the file is unknown from then on. */
   readonly #failed: (error: Error) => void;
@@ -48,6 +50,12 @@ export class SegmentAppender {
     failed: (error: Error) => void,
   ) {
     this.#file = disk.open(path, "write");
+    try {
+      this.#zerosFile = disk.open(path, "write");
+    } catch (error) {
+      this.#file.close();
+      throw error;
+    }
     this.#position = position;
     this.#filledTo = position;
     this.#options = options;
@@ -86,6 +94,7 @@ export class SegmentAppender {
     this.#isClosed = true;
     this.#waiting = undefined;
     this.#file.close();
+    this.#zerosFile.close();
   }
 
   /**
@@ -102,7 +111,7 @@ export class SegmentAppender {
     const length = Math.min(fillBytes, limit - offset);
     if (length <= 0) return;
     this.#fillingTo = offset + length;
-    this.#file.writeDurably(offset, zerosOf(length), (error) => this.#filled(error));
+    this.#zerosFile.writeDurably(offset, zerosOf(length), (error) => this.#filled(error));
   }
 
   #filled(error: Error | undefined): void {

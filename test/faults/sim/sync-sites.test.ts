@@ -104,7 +104,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/raftlog/segment-appender.ts: this.#file.writeDurably(offset, bytes, done);": {
     canary: "sync-batch-removed",
   },
-  "src/raftlog/segment-appender.ts: this.#file.writeDurably(offset, zerosOf(length), (error) => this.#filled(error));":
+  "src/raftlog/segment-appender.ts: this.#zerosFile.writeDurably(offset, zerosOf(length), (error) => this.#filled(error));":
     {
       because:
         "zeros that are written ahead contain no data; their sync only makes the sync of a batch cheaper",

@@ -205,7 +205,8 @@ test("a dropped segment is not read again, and none of its files stays open", ()
   const wanted = contentOf(again).entries;
   expect(disk.openFiles).toBeGreaterThan(4);
   while (again.compact({ upTo: 200, ...nothing }));
-  expect(disk.openFiles).toBeLessThan(3);
+  // The newest segment is open for batches, for zeros and for reading.
+  expect(disk.openFiles).toBe(3);
   expect(again.slice(again.firstIndex, 201, 1e9).map(print)).toEqual(wanted.slice(again.firstIndex - 1));
 });
 
