@@ -23,6 +23,8 @@ export interface FileSystems {
 
 /** A flush, a merge and the log together create about this many files before they remove one. */
 const inodesMin = 32;
+/** CephFS and FUSE, whose count of free inodes may be 0 or -1 for "no limit". A failed write still shows a real lack. */
+const uncountedTypes = [0x00c36400, 0x65735546];
 
 export const realFileSystems: FileSystems = {
   idOf(path) {
@@ -41,7 +43,11 @@ export function spaceIn(system: StatsFs): FileSystemSpace | undefined {
   return {
     totalBytes: freeBytesOf({ ...system, bsize: system.bsize, bavail: system.blocks }),
     freeBytes: freeBytesOf(system),
-    lacksInodes: system.files > 0 && system.ffree < inodesMin,
+    lacksInodes:
+      system.files > 0 &&
+      system.ffree >= 0 &&
+      system.ffree < inodesMin &&
+      !uncountedTypes.includes(system.type),
   };
 }
 
