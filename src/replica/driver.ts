@@ -456,6 +456,7 @@ export class Driver {
 
   #avoidLeading(): void {
     const { raft, tickMs, leaderlessMsMax } = this.#options;
+    this.meter.storeHeldUpMs = 0;
     this.#leaderlessMs = raft.leader === undefined ? this.#leaderlessMs + tickMs : 0;
     raft.reportStore(this.#leaderlessMs < leaderlessMsMax);
     if (raft.isLeader && !raft.isTransferring) raft.transferLeadership();

@@ -23,6 +23,8 @@ export interface SpaceUsage {
   readonly mergeBytes: number;
   readonly unbegunMergeBytes: number;
   readonly deletionBytes: number;
+  /** What the deletion of all keys with a lease or a TTL would add. Nobody can refuse that, or divide it. */
+  readonly expiryBytes: number;
 }
 
 export interface Budget {
@@ -50,8 +52,8 @@ export function budgetOf(holds: Budget["holds"], freeBytes: number, usage: Space
   const { logBytes, storeBytes, pinnedBytes, preparedBytes, unloggedBytes, unflushedBytes } = usage;
   const offeredBytes = freeBytes + log * logBytes + store * (storeBytes + pinnedBytes + preparedBytes);
   const workingBytes = within(offeredBytes / (holds === "log" ? 16 : 64), 64 * kibibyte, 256 * mebibyte);
-  const reservedBytes =
-    workingBytes + store * (usage.mergeBytes + Math.min(usage.deletionBytes, offeredBytes / 32));
+  const deletionBytes = Math.max(usage.expiryBytes, Math.min(usage.deletionBytes, offeredBytes / 32));
+  const reservedBytes = workingBytes + store * (usage.mergeBytes + deletionBytes);
   const costPerByte = log + store * flushFactor;
   const appendableBytes = freeBytes - store * Math.max(0, flushFactor * unflushedBytes - preparedBytes);
   const unpromisedBytes = appendableBytes - costPerByte * unloggedBytes;

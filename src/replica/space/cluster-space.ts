@@ -14,7 +14,7 @@ export interface ClusterSpaceOptions {
   readonly config: ServerConfig;
   readonly replica: MemberParts & {
     readonly space: DiskSpace;
-    readonly quota: { readonly bytesMax: number; readonly usedBytes: number };
+    readonly quota: { readonly bytesMax: number; readonly usedBytes: number; readonly isTight: boolean };
   };
   /** Sends LogFull to all other members. */
   readonly tellFull: () => void;
@@ -27,7 +27,7 @@ const tellEveryMs = 100;
 const refreshEveryMs = 1_000;
 /** A leader repeats the offer of a snapshot far more often than this. */
 const offerValidMs = 2_000;
-/** When writes need the space, a leader gives up the log for a voter that has not advanced for this long. */
+/** When writes need the space or the quota, a leader gives up the log for a voter that has not advanced for this long. */
 const stuckMs = 3_000;
 /** A start reads the whole log, so a leader keeps no more than this for a voter. */
 const keptBytesMax = 4 * 1024 ** 3;
@@ -99,7 +99,7 @@ export class ClusterSpace {
   }
 
   #watchVoters(nowMs: number): void {
-    const { space, raft, store, log, members } = this.#options.replica;
+    const { space, quota, raft, store, log, members } = this.#options.replica;
     const storeBytes = store.state.runs.fileBytes;
     this.#heldIndex = this.#heldIndexIfTight = Number.POSITIVE_INFINITY;
     for (const id of this.#matches.keys()) if (!raft.progress.has(id)) this.#matches.delete(id);
@@ -114,7 +114,8 @@ export class ClusterSpace {
       // A voter that is away probably has as much space as this member.
       const reportedBytes =
         this.peers.all.get(id)?.report?.disk?.fileSystems[0]?.freeBytes ?? Number.POSITIVE_INFINITY;
-      const isInTheWay = space.isShort && isLagging && nowMs - this.#matches.get(id)!.sinceMs >= stuckMs;
+      const isStuckBehind = isLagging && nowMs - this.#matches.get(id)!.sinceMs >= stuckMs;
+      const isInTheWay = isStuckBehind && (space.isShort || quota.isTight);
       if (isInTheWay || log.bytesAfter(match) >= keptBytesMax) continue;
       this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, match);
       if (Math.min(reportedBytes, space.freeBytes) < storeBytes)

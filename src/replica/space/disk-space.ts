@@ -3,7 +3,8 @@ import type { ServerConfig } from "../../config/config.ts";
 import type { FileSystemSpace } from "../../env/disk/file-systems.ts";
 import type { Env } from "../../env/env.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
-import { userKey, userKeysEnd } from "../../kv/keys.ts";
+import { expiryPrefix, userKey, userKeysEnd } from "../../kv/keys.ts";
+import { approximateSize } from "../../leveldb/properties.ts";
 import type { Run } from "../../leveldb/run/run.ts";
 import { deletionBytesOf, mergeBytesOf } from "../../leveldb/space-needs.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -54,6 +55,9 @@ const shortMsMax = 5_000;
 const waitMsMax = 1_000;
 /** What the log and the store add to each command. */
 const commandOverheadBytes = 64;
+/** The end of a key with a lease or a TTL writes its name this often: a tombstone, an event, and one in the index. */
+const namesPerExpiry = 3;
+const expiryIndex = { start: Uint8Array.of(expiryPrefix), limit: Uint8Array.of(expiryPrefix + 1) };
 
 /**
  * The one owner of a member's free disk space. It measures the file systems of the store and the log beside the event loop,
@@ -85,6 +89,8 @@ export class DiskSpace {
     unbegunMergeBytes: 0,
     deletionBytes: 0,
   };
+  /** The size of the expiry index in the files. */
+  #expiryIndex: { readonly runs?: readonly Run[]; readonly bytes: number } = { bytes: 0 };
   /** The parts of `Budget` that are left since the last measurement, in bytes of commands. */
   #headroom = Number.POSITIVE_INFINITY;
   #settled = Number.POSITIVE_INFINITY;
@@ -338,6 +344,7 @@ export class DiskSpace {
     const unappliedBytes = index < log.lastIndex ? log.bytesAfter(index) : 0;
     return {
       ...this.#needs,
+      expiryBytes: this.#expiryBytes,
       logBytes: log.bytes,
       storeBytes,
       pinnedBytes,
@@ -349,6 +356,18 @@ export class DiskSpace {
       // A retired member flushes nothing.
       unflushedBytes: driver.isRetired ? 0 : memtableBytes + sealedBytes + unappliedBytes,
     };
+  }
+
+  get #expiryBytes(): number {
+    const { store, machine } = this.#options.replica;
+    const { runs, fileBytes } = store.state.runs;
+    // Measuring the index may read from the disk, so it waits until the result could matter.
+    const mayMatter =
+      this.#fileSystems[0] !== undefined && this.#fileSystems[0].space.freeBytes < 16 * fileBytes;
+    if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || !mayMatter) this.#expiryIndex = { bytes: 0 };
+    else if (this.#expiryIndex.runs !== runs)
+      this.#expiryIndex = { runs, bytes: orZeroIfDamaged(() => approximateSize(runs, expiryIndex)) };
+    return namesPerExpiry * (this.#expiryIndex.bytes + machine.leases.attachedBytes);
   }
 
   /** Members that share a file system write the same bytes, so each counts on an equal part of its free space. */
@@ -421,13 +440,7 @@ export class DiskSpace {
     const { runs } = this.#options.replica.store.state.runs;
     const bytesOf = ({ start, end }: KeyRange): number =>
       deletionBytesOf(runs, { start: userKey(start), limit: end === undefined ? userKeysEnd : userKey(end) });
-    try {
-      return ranges.reduce((sum, range) => sum + bytesOf(range), 0);
-    } catch (error) {
-      // The command itself will meet the damage, and report it.
-      if (error instanceof KvraftError) return 0;
-      throw error;
-    }
+    return orZeroIfDamaged(() => ranges.reduce((sum, range) => sum + bytesOf(range), 0));
   }
 
   get #statuses(): FileSystemStatus[] {
@@ -454,4 +467,14 @@ function fileSystemsOf({ fileSystems }: Env, dataDir: string, logBytes: number):
   });
   if (store === undefined || log === undefined) return [];
   return store.id === log.id ? [{ ...store, holds: "data" }] : [store, log];
+}
+
+/** A command that reads the damaged file reports it. */
+function orZeroIfDamaged(estimate: () => number): number {
+  try {
+    return estimate();
+  } catch (error) {
+    if (error instanceof KvraftError) return 0;
+    throw error;
+  }
 }

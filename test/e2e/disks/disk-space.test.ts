@@ -6,7 +6,7 @@ import type { KVClient } from "../../../src/client/kv-client.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp, temporaryFolder } from "../processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "../tmpfs.ts";
-import { until } from "../wait.ts";
+import { hangMs, until } from "../wait.ts";
 
 // Clients or other programs fill real disks. No server ends, and writes resume when there is space again.
 
@@ -27,13 +27,14 @@ async function fill(client: KVClient, bytesMin: number): Promise<string[]> {
         () => void keys.push(key),
         (error) => error,
       );
-      if (failure?.code === "ErrQuota") return;
+      // After any other failure, `until` begins again, and so bounds the attempts.
+      if (failure !== undefined) return failure.code === "ErrQuota";
     }
   };
   // Garbage that is not merged yet may end the first attempt early.
   await until("the disks are full", async () => {
-    await Promise.all(Array.from({ length: 8 }, write));
-    return keys.length * value.length >= bytesMin;
+    const wereRefused = await Promise.all(Array.from({ length: 8 }, write));
+    return !wereRefused.includes(false) && keys.length * value.length >= bytesMin;
   });
   return keys;
 }
@@ -108,6 +109,53 @@ describe.if(canMount)("on small disks", () => {
       expectAllRun(cluster);
     }
   }, 600_000);
+
+  test.each(["ttl", "lease"])(
+    "a disk that is full of long keys with a %s takes writes after they end",
+    async (kind) => {
+      const disk = mountTmpfs("16m")!;
+      await using cluster = new Cluster({ nodes: 1, dataDir: () => join(disk, "data") });
+      const clock = join(cluster.folder, "clock");
+      writeFileSync(clock, "0");
+      cluster.servers[0]!.environment = { KVRAFT_TEST_CLOCK: clock };
+      cluster.restart(0);
+      const client = cluster.client({ timeoutMs: hangMs });
+      const lease = await client.leases.grant({ ttlMs: 3_600_000 });
+      const options = kind === "ttl" ? { ttlMs: 3_600_000 } : { lease };
+      const put = () => client.put(`k/${randomBytes(150).toString("hex")}`, "v", options);
+      await until("the disk is full", async () => {
+        const outcomes = await Promise.allSettled(Array.from({ length: 200 }, put));
+        return outcomes.some(({ reason }) => reason?.code === "ErrQuota");
+      });
+      if (kind === "lease") await client.leases.revoke(lease);
+      else {
+        await cluster.stop(0);
+        writeFileSync(clock, "7200000");
+        cluster.restart(0);
+      }
+      await until("all keys have ended", async () => (await client.count({ prefix: "k/" })) === 0);
+      await until("most of the disk is free again", async () => {
+        await client.compact().catch(() => {});
+        return (await cluster.status())[0]!.disk!.storeBytes < 2 * mebibyte;
+      });
+      await untilItWrites(client);
+    },
+  );
+
+  test("the log that a leader keeps for a voter with a full disk gives way to the quota", async () => {
+    const disks = [0, 1, 2].map((index) => (index === 2 ? mountTmpfs("32m")! : temporaryFolder()));
+    const limits = { quotaBytes: "12MiB", segmentBytes: "1MiB", memtableBytes: "1MiB", valueBytes: "128KiB" };
+    await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data"), limits });
+    const client = cluster.client({ timeoutMs: hangMs });
+    for (let number = 0; number < 30; number++) await client.put(`k/${number}`, value);
+    await cluster.awaitEqual();
+    takeAllBlocks(disks[2]!);
+    await until("member 2 is left behind", async () => (await cluster.status())[2]!.disk?.isLeftBehind);
+    for (let number = 0; number < 200; number++) {
+      await untilItWrites(client);
+      if (number % 10 === 0) await client.compact().catch(() => {});
+    }
+  });
 
   test("a server that has filled its disk starts again after a kill, and takes writes on a larger disk", async () => {
     const disk = mountTmpfs("16m")!;
