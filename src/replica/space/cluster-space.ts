@@ -27,7 +27,7 @@ const tellEveryMs = 100;
 const refreshEveryMs = 1_000;
 /** A leader repeats the offer of a snapshot far more often than this. */
 const offerValidMs = 2_000;
-/** When writes need the space or the quota, a leader gives up the log for a voter that has not advanced for this long. */
+/** When writes need the space, a leader gives up the log for a voter that has not advanced for this long. */
 const stuckMs = 3_000;
 /** A start reads the whole log, so a leader keeps no more than this for a voter. */
 const keptBytesMax = 4 * 1024 ** 3;
@@ -114,9 +114,9 @@ export class ClusterSpace {
       // A voter that is away probably has as much space as this member.
       const reportedBytes =
         this.peers.all.get(id)?.report?.disk?.fileSystems[0]?.freeBytes ?? Number.POSITIVE_INFINITY;
-      const isStuckBehind = isLagging && nowMs - this.#matches.get(id)!.sinceMs >= stuckMs;
-      const isInTheWay = isStuckBehind && (space.isShort || quota.isTight);
-      if (isInTheWay || log.bytesAfter(match) >= keptBytesMax) continue;
+      const isInTheWay = space.isShort && isLagging && nowMs - this.#matches.get(id)!.sinceMs >= stuckMs;
+      // The log counts against the quota, so keeping it would slow all writes down to the pace of this voter.
+      if (isInTheWay || quota.isTight || log.bytesAfter(match) >= keptBytesMax) continue;
       this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, match);
       if (Math.min(reportedBytes, space.freeBytes) < storeBytes)
         this.#heldIndex = Math.min(this.#heldIndex, match);

@@ -151,10 +151,13 @@ describe.if(canMount)("on small disks", () => {
     await cluster.awaitEqual();
     takeAllBlocks(disks[2]!);
     await until("member 2 is left behind", async () => (await cluster.status())[2]!.disk?.isLeftBehind);
-    for (let number = 0; number < 200; number++) {
-      await untilItWrites(client);
-      if (number % 10 === 0) await client.compact().catch(() => {});
-    }
+    await until("the others have dropped the entries that member 2 lacks", async () => {
+      for (let number = 0; number < 10; number++) await untilItWrites(client);
+      await client.compact().catch(() => {});
+      const [first, second, behind] = await cluster.status();
+      return Math.min(first!.firstIndex!, second!.firstIndex!) > behind!.lastIndex! + 1;
+    });
+    await untilItWrites(client);
   });
 
   test("a server that has filled its disk starts again after a kill, and takes writes on a larger disk", async () => {
