@@ -36,7 +36,10 @@ test("a cluster with users keeps its newest backups, outlives its leader, and co
   await client.users.grant("root", "admin");
   await client.auth.enable();
   const admin = cluster.client({ timeoutMs: 20_000, user: "root", password: "long-enough-password" });
-  const leader = (await admin.status()).findIndex(({ role }) => role === "leader");
+  const leader = await until("a leader", async () => {
+    const index = (await admin.status()).findIndex(({ role }) => role === "leader");
+    return index >= 0 && index;
+  });
   await cluster.kill9(leader);
   const revision = await admin.put("a", "2");
   const hasPut = () => madeIn(cluster).some((name) => parseBackupName(name)!.revision >= revision);

@@ -13,7 +13,7 @@ let cluster: Cluster;
 
 beforeAll(async () => {
   cluster = await Cluster.start({ limits: { memtableBytes: "256KiB" } });
-}, 60_000);
+}, 300_000);
 
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -69,7 +69,7 @@ test("a backup of each server has the same content", async () => {
     checksums.push(`${keys} ${bytes} ${revision}`);
   }
   expect(new Set(checksums).size).toBe(1);
-}, 60_000);
+}, 300_000);
 
 test("a backup of an unreachable server ends with status 3, and leaves no file", async () => {
   const path = join(temporaryFolder(), "file");

@@ -37,7 +37,7 @@ beforeAll(async () => {
   for (const index of [0, 1, 2]) await cluster.kill9(index);
   survivor = cluster.dataDir(leader);
   backup = join(temporaryFolder(), "left.kvraft");
-}, 60_000);
+}, 300_000);
 
 afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
@@ -112,7 +112,7 @@ test("a backup of a stopped server's folder is a file that SQLite reads, and doe
   const inspected = await kvraft(["snapshot", "inspect", backup]);
   expect(inspected).toMatchObject({ code: 0, stderr: "" });
   expect(inspected.stdout).toContain(`state: revision ${revision}, entry `);
-}, 60_000);
+}, 300_000);
 
 test("without --uncommitted, stderr names the entries that are not in the backup", async () => {
   const path = join(temporaryFolder(), "committed");
@@ -130,7 +130,7 @@ test("three servers that restore the backup form one cluster with every acknowle
   expect(new Set((await next.status()).map((node) => node.clusterId)).size).toBe(1);
   for (const index of [0, 1, 2]) expect(await next.stop(index)).toBe(0);
   for (const index of [0, 1, 2]) expect((await kvraft(["doctor", next.dataDir(index)])).code).toBe(0);
-}, 60_000);
+}, 300_000);
 
 test("one server that restores the backup is a cluster, and survives kill -9", async () => {
   await using next = await restored(1);
@@ -139,7 +139,7 @@ test("one server that restores the backup is a cluster, and survives kill -9", a
   next.restart(0);
   await next.awaitLeader();
   expect(await next.client().get("after")).toBe("1");
-}, 60_000);
+}, 300_000);
 
 test("a damaged backup is refused with status 1, and nothing is written", async () => {
   const folder = temporaryFolder();

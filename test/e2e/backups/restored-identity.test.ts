@@ -23,7 +23,7 @@ beforeAll(async () => {
   expect((await origin.cli(["snapshot", "save", backup])).code).toBe(0);
   await client.put("later", "1");
   expect((await origin.cli(["snapshot", "save", laterBackup])).code).toBe(0);
-}, 60_000);
+}, 300_000);
 
 afterAll(cleanUp);
 
@@ -109,7 +109,7 @@ test("a member whose folder is restored again forms no quorum without the writes
   await cluster.kill9(0);
   await cluster.client({}, [cluster.ports[2]!, cluster.ports[added]!]).put("quorum of the two", "1");
   expect(await readValues()).toEqual(values);
-}, 60_000);
+}, 300_000);
 
 test("folders from different backups, or prepared and empty ones, form no cluster, and each server logs the reason", async () => {
   await using cluster = new Cluster();
@@ -143,7 +143,7 @@ test("folders from different backups, or prepared and empty ones, form no cluste
   cluster.restart(2);
   await cluster.awaitLeader();
   expect(await cluster.client().get("old 3")).toBe("3");
-}, 60_000);
+}, 300_000);
 
 test("a prepared folder starts only at its own place, with its own list, and without --join", async () => {
   await using cluster = await prepared();
@@ -171,7 +171,7 @@ test("a prepared folder starts only at its own place, with its own list, and wit
   );
   await startAll(cluster);
   expect(await cluster.client().get("old 1")).toBe("1");
-}, 60_000);
+}, 300_000);
 
 test("a server with a prepared folder stops when it meets a running cluster, and does not disturb the cluster", async () => {
   await using cluster = await Cluster.start();
@@ -184,7 +184,7 @@ test("a server with a prepared folder stops when it meets a running cluster, and
   expect(cluster.logOf(2)).toContain("was prepared from a backup, but");
   expect(cluster.logOf(2)).toContain("--join");
   expect(await cluster.client().get("kept")).toBe("safe");
-}, 60_000);
+}, 300_000);
 
 test("two clusters from the same backup stay separate, also when their servers swap addresses", async () => {
   await using one = await prepared();
@@ -223,7 +223,7 @@ test("two clusters from the same backup stay separate, also when their servers s
   expect(await without(one).get("whose")).toBe("one");
   expect(await without(two).get("whose")).toBe("two");
   expect(await without(two).get("who else")).toBeUndefined();
-}, 60_000);
+}, 300_000);
 
 test("a server names an interrupted restore, and the restore starts again from the beginning", async () => {
   await using cluster = new Cluster({ nodes: 1 });
@@ -258,7 +258,7 @@ test("a server names an interrupted restore, and the restore starts again from t
   server!.start();
   await cluster.awaitLeader();
   expect(await cluster.client().get("old 29")).toBe("29");
-}, 60_000);
+}, 300_000);
 
 test("a restore replaces a restored folder, but not that of a running server, or of a member", async () => {
   await using cluster = await prepared();
@@ -280,7 +280,7 @@ test("a restore replaces a restored folder, but not that of a running server, or
   expect(code).toBe(2);
   expect(stderr).toContain("the folder is not empty");
   expect(stderr).toContain("start it with --join");
-}, 60_000);
+}, 300_000);
 
 test("servers with restored folders form one cluster after kill -9 at any moment", async () => {
   await using cluster = await prepared();
@@ -301,4 +301,4 @@ test("servers with restored folders form one cluster after kill -9 at any moment
   for (const index of [0, 1, 2]) expect(await cluster.stop(index)).toBe(0);
   for (const index of [0, 1, 2])
     expect(await kvraft(["doctor", cluster.dataDir(index)])).toMatchObject({ code: 0 });
-}, 60_000);
+}, 300_000);

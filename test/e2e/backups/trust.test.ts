@@ -18,7 +18,8 @@ const statusSays = (cluster, pattern) =>
   until(
     `the status says ${pattern}`,
     async () => pattern.test((await cluster.cli(["status"])).stdout.replaceAll(/\s+/g, " ")),
-    60_000,
+    // A helper process has a low priority, so a busy machine leaves it a hundredth of a core.
+    300_000,
     () => cluster.logOf(0),
   );
 
@@ -117,19 +118,24 @@ test("the status and the metrics tell of the restore test, and of a store that w
   expect((await snapshot("inspect", to, "--to", "latest")).stdout).toContain("revision 3,");
 });
 
-test.skipIf(!canMount)("a restore test without room is reported as skipped", async () => {
-  const disk = mountTmpfs("160m");
-  await using cluster = new Cluster({
-    nodes: 1,
-    backup: { to: temporaryFolder(), every: "8s", testEvery: "1s" },
-  });
-  cluster.servers[0].environment = { KVRAFT_DATADIR: `${disk}/data`, TMPDIR: `${disk}/missing` };
-  cluster.servers[0].start();
-  const client = cluster.client({ timeoutMs: 60_000 });
-  for (let at = 0; at < 20; at++) await client.put(`${at}`, randomBytes(1_000_000));
-  await statusSays(cluster, /restore test: skipped: it needs about \d+ bytes.*make room/);
-  expect((await client.status())[0].backup.gaps).toBe(0);
-});
+test.skipIf(!canMount)(
+  "a restore test without room is reported as skipped",
+  async () => {
+    const disk = mountTmpfs("160m");
+    await using cluster = new Cluster({ nodes: 1 });
+    cluster.servers[0].environment = { KVRAFT_DATADIR: `${disk}/data`, TMPDIR: `${disk}/missing` };
+    cluster.restart(0);
+    const client = cluster.client({ timeoutMs: 60_000 });
+    for (let at = 0; at < 20; at++) await client.put(`${at}`, randomBytes(1_000_000));
+    // Only one backup is made, because no test begins while backups follow each other without a pause.
+    await cluster.stop(0);
+    cluster.configure(0, undefined, { backup: { to: temporaryFolder(), every: "1h", testEvery: "1s" } });
+    cluster.restart(0);
+    await statusSays(cluster, /restore test: skipped: it needs about \d+ bytes.*make room/);
+    expect((await client.status())[0].backup.gaps).toBe(0);
+  },
+  400_000,
+);
 
 test("backups by hand are encrypted with a key, pass through pipes, and tell what is wrong", async () => {
   const folder = temporaryFolder();

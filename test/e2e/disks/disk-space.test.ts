@@ -91,6 +91,8 @@ describe.if(canMount)("on small disks", () => {
     const disks = [0, 1, 2].map(() => mountTmpfs(`${megabytes}m`)!);
     const backup = { to: temporaryFolder(), every: "2s", keep: 1, continuous: "200ms" };
     await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data"), backup });
+    // Only a leader keeps its log for a voter that lags, so after an election that voter may need a snapshot.
+    await cluster.pinLeader();
     const client = cluster.client({ timeoutMs: 20_000 });
     const lease = await client.leases.grant({ ttlMs: 3_600_000 });
     for (let round = 0; round < (isSlow ? 10 : 2); round++) {

@@ -52,8 +52,11 @@ test("lists beyond the memory for all clients arrive together, in any order, bes
       [{ minModRevision: 12 }, keys.slice(10)],
     ].map(list),
   );
-  const gets = await Promise.all([...keys, ...keys].map((key) => etcd.call("Range", { key })));
-  expect(gets.every(({ kvs }) => isIntact(kvs[0]))).toBe(true);
+  // Each round exceeds the limit. Both at once could also exceed the 7 s that the server gives a call.
+  for (let round = 0; round < 2; round++) {
+    const gets = await Promise.all(keys.map((key) => etcd.call("Range", { key })));
+    expect(gets.every(({ kvs }) => isIntact(kvs[0]))).toBe(true);
+  }
   const body = JSON.stringify({ key: btoa("big/"), range_end: btoa("big0") });
   const json = await (await fetch(`${cluster.etcdUrls[0]}/v3/kv/range`, { method: "POST", body })).json();
   expect([json.count, json.kvs.map(({ value }) => atob(value).slice(0, 9))]).toEqual(["200", keys]);

@@ -7,7 +7,7 @@ import { startWithHttp } from "../http-cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { smallLimits } from "../small-limits.ts";
 import { Stranger } from "../stranger.ts";
-import { until } from "../wait.ts";
+import { hangMs, until } from "../wait.ts";
 
 // Real servers with few file descriptors. Strangers and clients take as many as they can. Goal: the log, the store and
 // the members always get a descriptor, and no accepted client loses its connection.
@@ -78,7 +78,7 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
   await using cluster = await Cluster.start({ wrapper: limitedTo(200), limits: small });
   const leader = await cluster.awaitLeader();
   const away = (leader + 1) % 3;
-  const client = cluster.client({ timeoutMs: 20_000 });
+  const client = cluster.client({ timeoutMs: hangMs });
   const value = "x".repeat(1_000);
   // A merge can remove hundreds of files at any moment, so the test counts them after each step.
   const runs: number[] = [];
@@ -98,7 +98,7 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
   for (const index of [leader, (leader + 2) % 3])
     silent.push(...(await Stranger.flood(cluster.ports[index]!, 300)));
   cluster.restart(away);
-  await cluster.awaitEqual(30_000);
+  await cluster.awaitEqual();
   expect(cluster.logOf(away)).toContain("Installed the state");
   countFiles();
   process.stdout.write(`runs ${runs.join(", ")}; descriptors ${open.join(", ")}\n`);

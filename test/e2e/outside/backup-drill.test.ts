@@ -72,7 +72,11 @@ test("after a drill beside production and the loss of all machines, the printed 
   };
   await until("both sides have rotated their backups", haveRotated, 300_000, logs);
   await awaitSaved(client, await client.put("last", secret));
-  const { stdout: status } = await cluster.cli(["status"]);
+  const tested = async () => {
+    const { stdout } = await cluster.cli(["status"]);
+    return stdout.includes("restore test: passed") && stdout;
+  };
+  const status = await until("a restore test has passed", tested, 300_000, logs);
   expect(status).toMatch(/encrypted\).*restore test: passed.*the backups forked/s);
   const own = /-i\w+/.exec((await client.status()).find((node) => node.backup.saver).backup.last)[0];
   for (const index of [0, 1, 2]) {

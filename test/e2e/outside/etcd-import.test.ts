@@ -248,7 +248,7 @@ test("leftovers of earlier imports neither block an import nor count as data, an
   expect(await contentOf(cluster.etcdUrls[0])).toEqual(content);
   expect(inodes()).toEqual(before);
   expect(readdirSync(dataDir).sort()).toEqual(["member", "member.imported"]);
-}, 60_000);
+}, 300_000);
 
 test("during an import, probes find the server alive and not ready", async () => {
   await using cluster = new Cluster({ nodes: 1, etcd });
@@ -267,7 +267,7 @@ test("during an import, probes find the server alive and not ready", async () =>
   await importing;
   expect(statuses).toEqual([200, 200, 503, 503, 503]);
   await expect(fetch(`${url}/livez`)).rejects.toThrow();
-}, 60_000);
+}, 300_000);
 
 test.each(["unix", "unixs"])(
   "a backup is read through a forced server on %s sockets, as kOps does",

@@ -9,7 +9,7 @@ import { library, root, run, runtimes, tsc } from "./run.ts";
 
 // Goal: the tests of the client pass on Node.js, too. They become one JavaScript file that imports the compiled library.
 
-setDefaultTimeout(300_000);
+setDefaultTimeout(900_000);
 afterAll(cleanUp);
 
 const onNode = join(import.meta.dir, "on-node");

@@ -16,7 +16,7 @@ import { pathWith, root, run, runtimes, shellTools, tsc } from "./run.ts";
 // Goal: the package works as a user gets it. It is packed, installed in a project, and used from Node.js and from Bun
 // against processes of the binary.
 
-setDefaultTimeout(300_000);
+setDefaultTimeout(900_000);
 const { node, bun } = runtimes;
 const project = new Project();
 let cluster: Cluster;

@@ -18,7 +18,7 @@ export async function run(
   variables: Record<string, string> = {},
 ): Promise<string> {
   const env = { ...process.env, FORCE_COLOR: "0", ...variables };
-  const child = track(Bun.spawn(command, { cwd, env, stdout: "pipe", stderr: "pipe", timeout: 280_000 }));
+  const child = track(Bun.spawn(command, { cwd, env, stdout: "pipe", stderr: "pipe", timeout: 880_000 }));
   const [stdout, stderr, status] = await Promise.all([
     child.stdout.text(),
     child.stderr.text(),

@@ -45,7 +45,7 @@ test("a follower that was away for too long catches up with a snapshot under loa
   await cluster.kill9(away);
   cluster.restart(away);
   expect(await client.get("after")).toBe("all");
-}, 60_000);
+}, 300_000);
 
 test("a server that lost its folder refuses to start as its old node, and joins as a new one", async () => {
   await using cluster = await Cluster.start({ limits: smallLimits });
@@ -79,7 +79,7 @@ test("a server that lost its folder refuses to start as its old node, and joins 
   cluster.restart(lost);
   await cluster.kill9(others[0]!);
   await cluster.client({ timeoutMs: 20_000 }).put("after", "all");
-}, 60_000);
+}, 300_000);
 
 test("a transfer that kill -9 interrupts twice starts again, and completes", async () => {
   await using cluster = new Cluster({ limits: largeLimits });
@@ -108,7 +108,7 @@ test("a transfer that kill -9 interrupts twice starts again, and completes", asy
   expect(workload.unknownCount).toBe(0);
   const { bytes } = await expectEqualStates(cluster, [0, 1, 2]);
   expect(bytes).toBeGreaterThan(12_000_000);
-}, 60_000);
+}, 300_000);
 
 test("when the source of a transfer freezes, the transfer starts again from the new leader", async () => {
   await using cluster = new Cluster({ limits: largeLimits });

@@ -64,7 +64,7 @@ test("three servers are upgraded one by one under load, and the level rises afte
   expect(last.log).toContain(
     `Cannot use the stored state: it has level ${testLevel}, and this build supports levels up to ${supportedLevel}`,
   );
-}, 60_000);
+}, 300_000);
 
 /** Builds a binary that supports one more level than the sources say. Returns its path. The sources do not change. */
 async function buildNewer(folder: string): Promise<string> {

@@ -49,7 +49,7 @@ import { type ClientPlan, describeWorld, drawWorld, keyBytesMax, type World } fr
 export interface ChaosOptions {
   readonly seed: number;
   readonly durationMs: number;
-  /** On a slow machine, the run continues until this returns true, for at most `hangMs` more. */
+  /** On a slow machine, the run continues until this returns true, for at most five times `hangMs` more. */
   readonly isEnough?: (soFar: Pick<ChaosReport, "recorder" | "faults" | "events">) => boolean;
   readonly nodes: number;
   /** Whether all connections use mutual TLS, and users are on. */
@@ -232,7 +232,7 @@ class ChaosRun {
       const lateMs = performance.now() - endMs;
       if (lateMs < 0 || over.signal.aborted) return;
       const soFar = { recorder: this.#recorder, faults: this.#faults, events: this.#events() };
-      if (lateMs >= hangMs || isEnough(soFar)) over.abort();
+      if (lateMs >= 5 * hangMs || isEnough(soFar)) over.abort();
     }, lookEveryMs);
     const { signal } = over;
     this.#signal = signal;

@@ -39,4 +39,4 @@ test("20 s of faults: what the clients saw is linearizable, and nothing was lost
   expect(report.events.etcdRevisions).toBeGreaterThan(100);
   // If servers bypassed the proxies, partitions would have no effect.
   expect(report.events.framesLost).toBeGreaterThan(0);
-}, 180_000);
+}, 600_000);

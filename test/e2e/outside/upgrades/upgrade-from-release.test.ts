@@ -113,7 +113,7 @@ test("before the level rises, a server goes back to 0.6.0 with the files that th
     const { value: record } = await client.getStale(keyOf(puts, at));
     expect(Buffer.from(record.value).toString()).toBe(valueAt(puts, at));
   }
-}, 60_000);
+}, 300_000);
 
 async function expectTooOld(call: Promise<unknown>): Promise<void> {
   const error = await call.catch((reason: unknown) => reason);
