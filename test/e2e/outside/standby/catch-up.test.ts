@@ -148,6 +148,8 @@ test("a standby that refuses its backlog does not fetch it at each try", async (
   await until("the feed has run for a while", () => copy.count("Range") > 12);
   expect([copy.count("Snapshot"), copy.count("Watch")]).toEqual([0, 0]);
   [fetched.untilMs, copy.admit] = [0, () => {}];
+  copy.stop();
+  copy.follow();
   await copy.isEqual();
 });
 
