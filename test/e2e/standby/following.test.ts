@@ -304,7 +304,10 @@ test("a deletion of very many keys arrives as one revision", async () => {
   const seen = new Set([await look()]);
   const header = { revision: (await writer.call("Range", { key: "k" })).header.revision + 1n };
   // On a busy machine the deletion outlasts the 7 s that the server gives a call, and is applied all the same.
-  expect(await failureOf(writer.call("DeleteRange", prefix("k")))).toMatch(/^no error$|request timed out/);
+  await writer.call("DeleteRange", prefix("k")).then(
+    (answer) => expect([answer.deleted, answer.header.revision]).toEqual([BigInt(keyCount), header.revision]),
+    (error) => expect(error.message).toBe("etcdserver: request timed out"),
+  );
   await until(
     "the deletion",
     async () => seen.add(await look()).has(`0 keys at ${header.revision}`),
