@@ -267,7 +267,7 @@ export class Persister implements LogView {
   }
 
   /** Changes these limits for all later writes. */
-  resize(limits: Pick<LogOptions, "segmentBytesMax" | "aheadBytes">): void {
+  resize(limits: Pick<LogOptions, "segmentBytesMax" | "batchBytesMax" | "aheadBytes">): void {
     Object.assign(this.#options, limits);
   }
 

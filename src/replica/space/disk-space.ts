@@ -384,6 +384,8 @@ export class DiskSpace {
     this.#segmentBytes = Math.min(config.limits.segmentBytes, segmentBytesOn(offers.at(-1)!));
     replica.log.resize({
       segmentBytesMax: this.#segmentBytes,
+      // A start writes the last batch again, so the reserve must hold one.
+      batchBytesMax: Math.min(defaultLogOptions.batchBytesMax, segmentBytesOn(offers.at(-1)!)),
       aheadBytes: this.isFull ? 0 : defaultLogOptions.aheadBytes,
     });
   }
