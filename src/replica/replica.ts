@@ -593,7 +593,10 @@ export class Replica {
           ...[...this.raft.progress.values()].map(({ match }) => match),
         ),
       heldIndex: () =>
-        Math.min(this.space.isFull ? Infinity : this.#options.heldIndex(), this.clusterSpace.heldIndex),
+        Math.min(
+          this.space.isFull ? Infinity : this.#options.heldIndex(),
+          this.clusterSpace.retention.heldIndex,
+        ),
     });
   }
 

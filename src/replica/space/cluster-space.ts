@@ -4,17 +4,15 @@ import type { Clock } from "../../env/clock.ts";
 import { advice, worded } from "../../lib/advice.ts";
 import { roundedSize } from "../../lib/text.ts";
 import { isQuorum, isVoter } from "../../raft/quorum.ts";
-import type { Index, NodeId } from "../../raft/types.ts";
-import type { DiskSpace } from "./disk-space.ts";
-import type { MemberParts } from "./member-parts.ts";
+import type { NodeId } from "../../raft/types.ts";
+import { LogRetention, type LogRetentionParts } from "./log-retention.ts";
 import { logFullLevel, PeerDisks } from "./peer-disks.ts";
 
 export interface ClusterSpaceOptions {
   readonly clock: Clock;
   readonly config: ServerConfig;
-  readonly replica: MemberParts & {
-    readonly space: DiskSpace;
-    readonly quota: { readonly bytesMax: number; readonly usedBytes: number; readonly isTight: boolean };
+  readonly replica: LogRetentionParts & {
+    readonly quota: { readonly bytesMax: number; readonly usedBytes: number };
   };
   /** Sends LogFull to all other members. */
   readonly tellFull: () => void;
@@ -24,13 +22,8 @@ export interface ClusterSpaceOptions {
 /** A full member is left behind if its disk offers it less than this part of what those of a quorum offer. */
 const equalPart = 0.9;
 const tellEveryMs = 100;
-const refreshEveryMs = 1_000;
 /** A leader repeats the offer of a snapshot far more often than this. */
 const offerValidMs = 2_000;
-/** When writes need the space, a leader gives up the log for a voter that has not advanced for this long. */
-const stuckMs = 3_000;
-/** A start reads the whole log, so a leader keeps no more than this for a voter. */
-const keptBytesMax = 4 * 1024 ** 3;
 
 /**
  * Decides what one member's lack of space means for the cluster. A follower that is left behind may never return, because
@@ -45,12 +38,8 @@ export class ClusterSpace {
   /** Whether the cluster goes on without this member, which is full. */
   isLeftBehind = false;
   readonly peers: PeerDisks;
+  readonly retention: LogRetention;
   readonly #options: ClusterSpaceOptions;
-  /** On a leader: each voter's match index, and since when it is that. */
-  readonly #matches = new Map<NodeId, { readonly match: Index; readonly sinceMs: number }>();
-  #heldIndex = Number.POSITIVE_INFINITY;
-  /** The same for a tight disk. The disk may become tight between two ticks, and the log is cut at once then. */
-  #heldIndexIfTight = Number.POSITIVE_INFINITY;
   #toldAtMs = Number.NEGATIVE_INFINITY;
   #offeredAtMs = Number.NEGATIVE_INFINITY;
   #logged: "refusing" | "left behind" | undefined;
@@ -58,11 +47,7 @@ export class ClusterSpace {
   constructor(options: ClusterSpaceOptions) {
     this.#options = options;
     this.peers = new PeerDisks(options.clock, options.replica);
-  }
-
-  /** The entries after this index stay in the log, for a voter that may have no space for a snapshot. */
-  get heldIndex(): Index {
-    return this.#options.replica.space.isTight ? this.#heldIndexIfTight : this.#heldIndex;
+    this.retention = new LogRetention(options.replica, this.peers);
   }
 
   get status(): DiskStatus {
@@ -90,37 +75,12 @@ export class ClusterSpace {
   tick(): void {
     const { space, driver } = this.#options.replica;
     this.peers.tick();
-    if (space.isMeasured) this.#watchVoters(this.#options.clock.monotonicMs());
+    if (space.isMeasured) this.retention.tick(this.#options.clock.monotonicMs());
     this.isLeftBehind = space.isFull && !driver.isRetired && this.#mayBeLeftBehind;
     driver.avoidsLeading = this.isLeftBehind;
     const holdsUp = driver.isRetired ? this.#isRetiredLogFull : space.isFull && !this.isLeftBehind;
     if (holdsUp) this.#tell();
     this.#explain(holdsUp && space.isFull);
-  }
-
-  #watchVoters(nowMs: number): void {
-    const { space, quota, raft, store, log, members } = this.#options.replica;
-    const storeBytes = store.state.runs.fileBytes;
-    this.#heldIndex = this.#heldIndexIfTight = Number.POSITIVE_INFINITY;
-    for (const id of this.#matches.keys()) if (!raft.progress.has(id)) this.#matches.delete(id);
-    for (const { nodeId: id } of members.others) {
-      const progress = raft.progress.get(id);
-      const isLagging = progress !== undefined && progress.match < store.applied.index;
-      this.peers.refresh(id, space.isTight || isLagging ? refreshEveryMs : Number.POSITIVE_INFINITY, nowMs);
-      if (progress === undefined || progress.state === "snapshot" || !isVoter(raft.configuration, id))
-        continue;
-      const { match } = progress;
-      if (this.#matches.get(id)?.match !== match) this.#matches.set(id, { match, sinceMs: nowMs });
-      // A voter that is away probably has as much space as this member.
-      const reportedBytes =
-        this.peers.all.get(id)?.report?.disk?.fileSystems[0]?.freeBytes ?? Number.POSITIVE_INFINITY;
-      const isInTheWay = space.isShort && isLagging && nowMs - this.#matches.get(id)!.sinceMs >= stuckMs;
-      // The log counts against the quota, so keeping it would slow all writes down to the pace of this voter.
-      if (isInTheWay || quota.isTight || log.bytesAfter(match) >= keptBytesMax) continue;
-      this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, match);
-      if (Math.min(reportedBytes, space.freeBytes) < storeBytes)
-        this.#heldIndex = Math.min(this.#heldIndex, match);
-    }
   }
 
   get #needsSnapshot(): boolean {
@@ -136,6 +96,8 @@ export class ClusterSpace {
       const report = this.peers.all.get(id)?.report;
       if (report === undefined || !peers.isMet(id) || isStuck(report.disk)) return false;
       const offer = own?.holds === "log" ? report.disk?.fileSystems.at(-1) : report.disk?.fileSystems[0];
+      // On a shared disk, a member that lags has a smaller part only because the others have written first.
+      if (own !== undefined && offer?.id === own.id) return false;
       // A member that does not tell is taken to have a disk of the same size to itself.
       return ownBytes < equalPart * (offer?.offeredBytes ?? own?.totalBytes ?? Number.POSITIVE_INFINITY);
     });

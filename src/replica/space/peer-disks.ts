@@ -1,5 +1,5 @@
 import { adminCalls } from "../../api/admin-calls.ts";
-import { type DiskStatus, nodeStatusOf } from "../../api/status.ts";
+import { type DiskStatus, type NodeStatus, nodeStatusOf } from "../../api/status.ts";
 import type { Clock } from "../../env/clock.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { MemberParts } from "./member-parts.ts";
@@ -12,12 +12,14 @@ const validMs = 2_000;
 const pauseMsMax = 300;
 const statusMsMax = 1_000;
 
+type PeerReport = Pick<NodeStatus, "disk" | "applied">;
+
 export interface PeerDisk {
   readonly bootId: string;
   askedAtMs: number;
   isAsking: boolean;
   /** The last answer, and when it was asked for. A member before 0.10.0, and a retired one, reports no `disk`. */
-  report: { readonly disk: DiskStatus | undefined; readonly atMs: number } | undefined;
+  report: (PeerReport & { readonly atMs: number }) | undefined;
   /** When the present series of LogFull messages began, and when its last one came. */
   full: { readonly sinceMs: number; readonly atMs: number } | undefined;
 }
@@ -56,8 +58,8 @@ export class PeerDisks {
     [peer.isAsking, peer.askedAtMs] = [true, nowMs];
     void peers.ask(id, adminCalls.status, false, statusMsMax).then((reply) => {
       peer.isAsking = false;
-      if (reply.kind === "answer") peer.report = { disk: diskIn(reply.payload), atMs: nowMs };
-      else if (reply.code !== "Unreachable") peer.report = { disk: undefined, atMs: nowMs };
+      if (reply.kind === "answer") peer.report = { ...reportIn(reply.payload), atMs: nowMs };
+      else if (reply.code !== "Unreachable") peer.report = { atMs: nowMs };
     });
   }
 
@@ -89,11 +91,12 @@ function holdsUpWrites({ isFull, isLeftBehind }: DiskStatus): boolean {
   return isFull === true && isLeftBehind !== true;
 }
 
-function diskIn(json: string): DiskStatus | undefined {
+function reportIn(json: string): PeerReport {
   try {
-    return nodeStatusOf("", json).disk;
+    const { disk, applied } = nodeStatusOf("", json);
+    return { ...(disk !== undefined && { disk }), ...(applied !== undefined && { applied }) };
   } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
+    if (error instanceof SyntaxError) return {};
     throw error;
   }
 }

@@ -16,8 +16,8 @@ const isSlow = process.env["SLOW"] === "1";
 const mebibyte = 1024 * 1024;
 const value = randomBytes(100_000);
 
-/** Writes new keys until the cluster refuses them. Returns those that were acknowledged. */
-async function fill(client: KVClient, bytesMin: number): Promise<string[]> {
+/** Writes new keys until the cluster refuses them, and `isFull` agrees. Returns those that were acknowledged. */
+async function fill(client: KVClient, bytesMin: number, isFull = async () => true): Promise<string[]> {
   const keys: string[] = [];
   let number = 0;
   const write = async () => {
@@ -31,10 +31,10 @@ async function fill(client: KVClient, bytesMin: number): Promise<string[]> {
       if (failure !== undefined) return failure.code === "ErrQuota";
     }
   };
-  // Garbage that is not merged yet may end the first attempt early.
+  // Garbage that is not merged yet, or the log that is kept for a slow voter, may end an attempt early.
   await until("the disks are full", async () => {
     const wereRefused = await Promise.all(Array.from({ length: 8 }, write));
-    return !wereRefused.includes(false) && keys.length * value.length >= bytesMin;
+    return !wereRefused.includes(false) && keys.length * value.length >= bytesMin && (await isFull());
   });
   return keys;
 }
@@ -91,20 +91,17 @@ describe.if(canMount)("on small disks", () => {
     const disks = [0, 1, 2].map(() => mountTmpfs(`${megabytes}m`)!);
     const backup = { to: temporaryFolder(), every: "2s", keep: 1, continuous: "200ms" };
     await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data"), backup });
-    // Only a leader keeps its log for a voter that lags, so after an election that voter may need a snapshot.
-    await cluster.pinLeader();
-    const client = cluster.client({ timeoutMs: 20_000 });
+    const client = cluster.client({ timeoutMs: hangMs });
     const lease = await client.leases.grant({ ttlMs: 3_600_000 });
+    const tellsWhatHoldsTheSpace = async () =>
+      /(is|nearly) full.*: .* free, .* reserved for deletions and compaction; store /.test(
+        (await cluster.cli(["status"])).stdout.replace(/\s+/g, " "),
+      );
     for (let round = 0; round < (isSlow ? 10 : 2); round++) {
-      const keys = await fill(client, 0.6 * megabytes * mebibyte);
+      const keys = await fill(client, 0.6 * megabytes * mebibyte, tellsWhatHoldsTheSpace);
       await cluster.awaitEqual();
       await expectKeys(client, keys);
       await client.leases.renew(lease);
-      await until("status tells what holds the space", async () =>
-        /(is|nearly) full.*: .* free, .* reserved for deletions and compaction; store /.test(
-          (await cluster.cli(["status"])).stdout.replace(/\s+/g, " "),
-        ),
-      );
       await client.deleteRange({ prefix: "k/" });
       await client.compact();
       await untilItWrites(client);
@@ -165,7 +162,7 @@ describe.if(canMount)("on small disks", () => {
   test("a server that has filled its disk starts again after a kill, and takes writes on a larger disk", async () => {
     const disk = mountTmpfs("16m")!;
     await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
-    const client = cluster.client({ timeoutMs: 20_000 });
+    const client = cluster.client({ timeoutMs: hangMs });
     const keys = await fill(client, 10 * mebibyte);
     for (let start = 0; start < 2; start++) {
       await cluster.kill9(0);
@@ -186,7 +183,7 @@ describe.if(canMount)("on small disks", () => {
     async (_, take, why) => {
       const disks = [0, 1, 2].map(() => mountTmpfs("64m")!);
       await using cluster = await Cluster.start({ dataDir: (index) => join(disks[index]!, "data") });
-      const client = cluster.client({ timeoutMs: 20_000 });
+      const client = cluster.client({ timeoutMs: hangMs });
       const victim = await cluster.awaitLeader();
       take(disks[victim]!);
       const isLeftBehind = async () =>
@@ -207,7 +204,7 @@ describe.if(canMount)("on small disks", () => {
   test("a server starts on a disk that another program has filled, says why it cannot write, and goes on", async () => {
     const disk = mountTmpfs("32m")!;
     await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
-    const client = cluster.client({ timeoutMs: 20_000 });
+    const client = cluster.client({ timeoutMs: hangMs });
     await client.put("k/kept", "safe");
     await cluster.kill9(0);
     takeAllBlocks(disk);
@@ -226,7 +223,7 @@ describe.if(canMount)("on small disks", () => {
   test("a paused snapshot gives way when the files that it keeps would fill the disk", async () => {
     const disk = mountTmpfs("32m")!;
     await using cluster = await Cluster.start({ nodes: 1, dataDir: () => join(disk, "data") });
-    const client = cluster.client({ timeoutMs: 20_000 });
+    const client = cluster.client({ timeoutMs: hangMs });
     await fill(client, 20 * mebibyte);
     const snapshot = await client.snapshot();
     await client.deleteRange({ prefix: "k/" });

@@ -218,7 +218,9 @@ export class SpaceWorld {
     const [hasCrash, keys] = [prng.chance(1, 3), prng.pick([Infinity, Infinity, 30])];
     const victim = prng.pick(machines);
     if (hasCrash) victim.atOperation(() => victim.restart());
-    const [bytesMax, term] = [3 * this.#diskBytes, this.#term];
+    const mayLag = !hasCrash && machines.length > 1;
+    const lag = mayLag && prng.chance(2, 3) ? await this.#makeVoterLag() : undefined;
+    const bytesMax = 3 * this.#diskBytes;
     const paused = prng.chance(1, 2)
       ? this.#sleep(prng.int(0, 300)).then(() => this.#pauseSnapshot())
       : undefined;
@@ -237,10 +239,11 @@ export class SpaceWorld {
     // A burst, or garbage that is not merged yet, may make a member refuse writes for a while.
     while (bytes < this.#diskBytes / 3) await this.#sleep(300).then(write);
     victim.disk.stopAt("", 0, () => {});
+    await lag?.ended;
     if (bytes < bytesMax) this.counts.ownFills++;
 
     this.#begin("a full cluster keeps all its members");
-    await this.#awaitInStep(hasCrash || this.#term !== term);
+    await this.#awaitInStep();
     if (prng.chance(1, 3)) {
       this.counts.fullStarts++;
       for (const machine of machines) machine.restart();
@@ -250,6 +253,18 @@ export class SpaceWorld {
     await this.#insist(() => client.leases.renew(lease));
     await (await paused)?.();
     await this.#clear();
+  }
+
+  /** After an idle time, a follower is down while the disks fill. Another member may lead when it returns. */
+  async #makeVoterLag() {
+    const { machines, prng } = this;
+    await this.#sleep(prng.pick([0, 16_000]));
+    const downMs = prng.int(1000, 4000);
+    prng.pick(machines.filter(({ server }) => !server?.isLeader)).restart("kill", downMs);
+    const ended = this.#sleep(downMs).then(() => {
+      if (prng.chance(1, 2)) machines.find(({ server }) => server?.isLeader)?.restart("kill", 3000);
+    });
+    return { ended };
   }
 
   async #fillByOthers() {
@@ -362,20 +377,12 @@ export class SpaceWorld {
     }
   }
 
-  get #term(): number {
-    return Math.max(...this.machines.map(({ member }) => member?.status.term ?? 0));
-  }
-
-  /** A new leader may lack the log that a voter needs, and that voter may have no space for a snapshot. */
-  async #awaitInStep(mayLackSnapshot = false) {
+  async #awaitInStep() {
     const { indexes } = await this.#insist(
       async () => this.machines.find(({ server }) => server?.isLeader).member.status,
     );
-    const isInStep = async ({ member }: Machine, at: number) =>
-      member?.status.indexes.applied >= indexes.commit ||
-      (mayLackSnapshot && (await this.#client.status())[at].disk?.snapshotBytes !== undefined);
-    for (const [at, machine] of this.machines.entries())
-      while (!(await isInStep(machine, at))) await this.#sleep(50);
+    for (const machine of this.machines)
+      while (!(machine.member?.status.indexes.applied >= indexes.commit)) await this.#sleep(50);
   }
 
   async #insist<T>(call: () => Promise<T>, msMax = stepMsMax / 2): Promise<T> {

@@ -1,0 +1,90 @@
+import { isVoter } from "../../raft/quorum.ts";
+import type { Index, NodeId } from "../../raft/types.ts";
+import type { DiskSpace } from "./disk-space.ts";
+import type { MemberParts } from "./member-parts.ts";
+import type { PeerDisks } from "./peer-disks.ts";
+
+export interface LogRetentionParts extends MemberParts {
+  readonly space: DiskSpace;
+  readonly quota: { readonly isTight: boolean };
+}
+
+interface VoterProgress {
+  /** The voter has at least the entries up to this index. */
+  readonly index: Index;
+  /** Since when the voter lacks flushed entries, without having advanced. */
+  readonly sinceMs: number;
+  /** Set when the log for this voter has given way to writes. */
+  isAbandoned: boolean;
+}
+
+const refreshEveryMs = 1_000;
+/** While writes wait for the log to be cut, an old report of a voter's progress delays them. */
+const shortRefreshEveryMs = 100;
+/** When writes need the space, the log is given up for a voter that has not advanced for this long. It outlasts a restart. */
+const stuckMs = 15_000;
+const leftBehindStuckMs = 3_000;
+/** A start reads the whole log, so no more than this is kept for a voter. */
+const keptBytesMax = 4 * 1024 ** 3;
+
+/**
+ * Keeps the log for a voter that lags and may have no space for a snapshot. Followers keep it too, because each of them may
+ * win the next election. They learn a voter's progress from its status.
+ */
+export class LogRetention {
+  readonly #replica: LogRetentionParts;
+  readonly #peers: PeerDisks;
+  readonly #voters = new Map<NodeId, VoterProgress>();
+  #heldIndex = Number.POSITIVE_INFINITY;
+  /** The same for a tight disk. The disk may become tight between two ticks, and the log is cut at once then. */
+  #heldIndexIfTight = Number.POSITIVE_INFINITY;
+
+  constructor(replica: LogRetentionParts, peers: PeerDisks) {
+    this.#replica = replica;
+    this.#peers = peers;
+  }
+
+  /** The entries after this index stay in the log. */
+  get heldIndex(): Index {
+    return this.#replica.space.isTight ? this.#heldIndexIfTight : this.#heldIndex;
+  }
+
+  tick(nowMs: number): void {
+    const { space, quota, raft, store, log, members } = this.#replica;
+    this.#heldIndex = this.#heldIndexIfTight = Number.POSITIVE_INFINITY;
+    for (const id of this.#voters.keys()) if (!members.isMember(id)) this.#voters.delete(id);
+    for (const { nodeId: id } of members.others) {
+      const voter = this.#progressOf(id, nowMs);
+      const isLagging = voter.index < store.applied.index;
+      const refreshMs = space.isShort && isLagging ? shortRefreshEveryMs : refreshEveryMs;
+      this.#peers.refresh(id, space.isTight || isLagging ? refreshMs : Number.POSITIVE_INFINITY, nowMs);
+      const disk = this.#peers.all.get(id)?.report?.disk;
+      const needsSnapshot = raft.progress.get(id)?.state === "snapshot" || disk?.snapshotBytes !== undefined;
+      if (needsSnapshot || !isVoter(raft.configuration, id)) continue;
+      const isStuck = nowMs - voter.sinceMs >= (disk?.isLeftBehind === true ? leftBehindStuckMs : stuckMs);
+      if (space.isShort && isLagging && isStuck) voter.isAbandoned = true;
+      // The log counts against the quota, so keeping it would slow all writes down to the pace of this voter.
+      if (voter.isAbandoned || quota.isTight || log.bytesAfter(voter.index) >= keptBytesMax) continue;
+      this.#heldIndexIfTight = Math.min(this.#heldIndexIfTight, voter.index);
+      // A voter that has not answered probably has as much space as this member.
+      const freeBytes = Math.min(
+        disk?.fileSystems[0]?.freeBytes ?? Number.POSITIVE_INFINITY,
+        space.freeBytes,
+      );
+      if (freeBytes < store.state.runs.fileBytes) this.#heldIndex = Math.min(this.#heldIndex, voter.index);
+    }
+  }
+
+  #progressOf(id: NodeId, nowMs: number): VoterProgress {
+    const { raft, store, driver } = this.#replica;
+    const known = this.#voters.get(id);
+    const reported = this.#peers.all.get(id)?.report?.applied ?? 0;
+    // Another leader may replace entries that are not committed.
+    const matched = Math.min(raft.progress.get(id)?.match ?? 0, driver.applied.index);
+    const index = Math.max(matched, reported, known?.index ?? 0);
+    if (known?.index === index && index < store.applied.index) return known;
+    const progress = { index, sinceMs: nowMs, isAbandoned: false };
+    this.#voters.set(id, progress);
+    return progress;
+  }
+}
