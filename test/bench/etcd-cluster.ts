@@ -22,7 +22,12 @@ function delayed(url, delayMs) {
 }
 
 /** `command` is another program that takes etcd's flags. */
-export async function startEtcdCluster(nodes = 3, command = undefined, roundTripMs = 0) {
+export async function startEtcdCluster(
+  nodes = 3,
+  command = undefined,
+  roundTripMs = 0,
+  directory = temporaryFolder(),
+) {
   const program = command ?? [await goProgram("etcd")];
   const all = freePorts(2 * nodes).map((port) => `http://127.0.0.1:${port}`);
   const [urls, listened] = [all.slice(0, nodes), all.slice(nodes)];
@@ -32,7 +37,7 @@ export async function startEtcdCluster(nodes = 3, command = undefined, roundTrip
       ...program,
       "--quota-backend-bytes=8000000000",
       `--name=${at}`,
-      `--data-dir=${join(temporaryFolder(), "etcd")}`,
+      `--data-dir=${join(directory, `etcd-${at}`)}`,
       `--listen-client-urls=${url}`,
       `--advertise-client-urls=${url}`,
       `--listen-peer-urls=${listened[at]}`,

@@ -23,8 +23,16 @@ export function totalMegabytes(pids: readonly number[]): number {
 
 /** Returns how many bytes these processes have read from the disk. Reads from the kernel's page cache do not count. */
 export function totalDiskReadBytes(pids: readonly number[]): number {
-  const bytesOf = (pid: number) => /^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1];
-  return pids.reduce((sum, pid) => sum + Number(bytesOf(pid)), 0);
+  return totalIo(pids, /^read_bytes: (\d+)/m);
+}
+
+/** Returns how many bytes of the page cache these processes have made dirty. iotop shows this count. */
+export function totalDirtiedBytes(pids: readonly number[]): number {
+  return totalIo(pids, /^write_bytes: (\d+)/m);
+}
+
+function totalIo(pids: readonly number[], field: RegExp): number {
+  return pids.reduce((sum, pid) => sum + Number(field.exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1]), 0);
 }
 
 /** Of the whole machine. A process's own count has a whole folio of the page cache, such as 256 KiB, for each small write. */

@@ -21,11 +21,13 @@ export const shapeColumns = [
   "memory MB",
 ];
 
-async function runByGo(urls, steps) {
+/** Returns what the steps have printed. */
+export async function runByGo(urls, steps) {
   const command = [await goProgram("steps"), urls.join(), JSON.stringify(steps)];
   const child = track(Bun.spawn(command, { stderr: "pipe", timeout: 900_000 }));
-  const problem = (await child.stderr.text()).trim().split("\n").at(-1);
-  if ((await child.exited) !== 0) throw new Error(problem);
+  const [output, errors] = await Promise.all([child.stdout.text(), child.stderr.text()]);
+  if ((await child.exited) !== 0) throw new Error(errors.trim().split("\n").at(-1));
+  return output;
 }
 
 function startNeighbours() {

@@ -3,7 +3,7 @@
  * `once` prepares the cluster, `before` each round, and only `run` is measured.
  */
 
-const step = (kind, fields) => ({
+export const step = (kind, fields) => ({
   do: kind,
   prefix: "/registry/pods/",
   callers: 1,
@@ -13,7 +13,7 @@ const step = (kind, fields) => ({
 });
 
 /** Leaves each key with that many versions. */
-function fill(keys, bytes, versions = 1, fields = {}) {
+export function fill(keys, bytes, versions = 1, fields = {}) {
   const batch = Math.min(100, keys, 1e6 / bytes);
   return step("fill", { keys, bytes, batch, callers: 4, count: (versions * keys) / batch, ...fields });
 }
@@ -21,7 +21,7 @@ function fill(keys, bytes, versions = 1, fields = {}) {
 /** Deletes all but `kept` of each hundred keys. */
 const thin = (keys, kept, fields) =>
   step("thin", { keys, kept, batch: 100, callers: 4, count: keys / 100, ...fields });
-const puts = (callers, count, keys, bytes) => step("put", { callers, count, keys, bytes });
+export const puts = (callers, count, keys, bytes) => step("put", { callers, count, keys, bytes });
 const lists = (count, rows, fields) => step("list", { count, rows, ...fields });
 const gets = (kind, keys, fields) => step(kind, { callers: 64, count: 10_000, keys, rows: 1, ...fields });
 const elsewhere = { prefix: "/registry/nodes/" };

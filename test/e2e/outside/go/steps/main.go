@@ -1,5 +1,5 @@
 // Steps runs a list of steps through etcd's own client: steps ENDPOINTS JSON. test/bench/shapes/steps.ts explains them, and
-// has the same ones for kvraft's client.
+// has the same ones for kvraft's client. test/bench/steady-workloads.ts explains the steps that only this program has.
 package main
 
 import (
@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -22,7 +23,7 @@ import (
 type step struct {
 	Do, Prefix                                      string
 	Callers, Count, Keys, First, Bytes, Batch, Rows int
-	Kept                                            int
+	Kept, Ms, LargeEvery, LargeBytes, ListEvery     int
 	Limit, Back                                     int64
 	KeysOnly, Reverse                               bool
 	// The revision that lies Back before the start of the step, or 0.
@@ -106,10 +107,58 @@ func (s step) request(at int) {
 		session := must(concurrency.NewSession(client))
 		must(0, concurrency.NewMutex(session, s.Prefix+"lock").Lock(ctx))
 		must(0, session.Close())
+	case "update":
+		if at%s.ListEvery == 0 {
+			s.listInPages()
+		}
+		for !s.update(rand.Intn(s.Keys)) {
+		}
+	case "compact":
+		must(client.Compact(ctx, must(client.Get(ctx, "flag")).Header.Revision-s.Back))
+	case "defragment":
+		for _, endpoint := range endpoints {
+			must(client.Defragment(ctx, endpoint))
+		}
+	case "pause":
+		time.Sleep(time.Duration(s.Ms) * time.Millisecond)
+	case "probe":
+		go probe()
 	case "snapshot":
 		must(io.Copy(io.Discard, must(client.Snapshot(ctx))))
 	default:
 		log.Fatalf("there is no step %q", s.Do)
+	}
+}
+
+// update reads a key and replaces it, as Kubernetes does. It returns false if another caller was quicker.
+func (s step) update(at int) bool {
+	if at%s.LargeEvery == 0 {
+		s.Bytes = s.LargeBytes
+	}
+	key := s.key(at)
+	isUnchanged := clientv3.Compare(clientv3.ModRevision(key), "=", must(client.Get(ctx, key)).Kvs[0].ModRevision)
+	return must(client.Txn(ctx).If(isUnchanged).Then(clientv3.OpPut(key, s.value())).Commit()).Succeeded
+}
+
+func (s step) listInPages() {
+	rest := clientv3.WithRange(clientv3.GetPrefixRangeEnd(s.Prefix))
+	for from, revision, more := s.Prefix, int64(0), true; more; {
+		page := must(client.Get(ctx, from, rest, clientv3.WithRev(revision), clientv3.WithLimit(s.Limit)))
+		if revision == 0 {
+			revision = page.Header.Revision
+		}
+		from, more = string(page.Kvs[len(page.Kvs)-1].Key)+"\x00", page.More
+	}
+}
+
+// probe prints the milliseconds of a small put and a get, until the program ends.
+func probe() {
+	own := connect(endpoints...)
+	for range time.Tick(10 * time.Millisecond) {
+		began := time.Now()
+		must(own.Put(ctx, "probe", "v"))
+		must(own.Get(ctx, "probe"))
+		fmt.Println(time.Since(began).Seconds() * 1000)
 	}
 }
 
