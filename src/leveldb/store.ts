@@ -32,6 +32,7 @@ import {
 import { scrubTable } from "./check/scrub-table.ts";
 import { CompactorThread } from "./compaction/compactor-thread.ts";
 import { HiddenRows } from "./compaction/hidden-rows.ts";
+import type { GarbageTolerance } from "./compaction/merge-policy.ts";
 import type { RationedWork, SpaceAllowance } from "./compaction/space-ration.ts";
 import { DurableScan, type DurableScanOptions } from "./install/durable-scan.ts";
 import type { Install, InstallHooks } from "./install/install.ts";
@@ -576,14 +577,15 @@ export class Store {
     });
   }
 
-  /**
-   * Tells the store whether the write load is low (`isResting`). Under low load, the worker merges more eagerly to reclaim
-   * disk space. The store also frees most of the memory that it has kept from flushed memtables for reuse.
-   */
-  rest(isResting: boolean): void {
+  /** Sets how much garbage the worker leaves in the files. It is "usual" at first. */
+  tolerateGarbage(tolerance: GarbageTolerance): void {
     this.#checkOpen();
-    if (isResting) this.#pool.shrink();
-    if (this.failure === undefined) this.#compactor.rest(isResting);
+    if (this.failure === undefined) this.#compactor.tolerateGarbage(tolerance);
+  }
+
+  /** Frees most of the memory that the store has kept from flushed memtables for reuse. Call it while writes are rare. */
+  releaseMemory(): void {
+    this.#pool.shrink();
   }
 
   /**

@@ -15,7 +15,7 @@ import {
   segmentName,
   unfinishedName,
 } from "./segment.ts";
-import { SegmentAppender } from "./segment-appender.ts";
+import { type LogWritten, SegmentAppender } from "./segment-appender.ts";
 import { StoredSegment } from "./stored-segment.ts";
 
 /** The state of the log at the point where a new segment file begins. It is stored in that file's header. */
@@ -58,6 +58,7 @@ const fileOverheadBytes = 8192;
  * has failed is never written again: the next batch goes into a new file, and follows the last durable batch.
  */
 export class LogWriter {
+  readonly written: LogWritten = { entries: 0, zeros: 0 };
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #owner: LogOwner;
@@ -199,6 +200,7 @@ export class LogWriter {
   #sealBatch(number: number, link: number): void {
     this.#link = sealBatch(this.#writer, segmentHeaderBytes, number, link, this.#seed);
     this.#number = this.#after = number;
+    this.written.entries += this.#writer.length - segmentHeaderBytes;
   }
 
   /** Removes an unfinished segment that has found no space. Returns the error of its batch. */
@@ -275,7 +277,7 @@ export class LogWriter {
     this.#appender?.close();
     this.#segment = new StoredSegment(path, header, length);
     this.#lack = undefined;
-    this.#appender = new SegmentAppender(this.#disk, path, length, this.#options, (error) => {
+    this.#appender = new SegmentAppender(this.#disk, path, length, this.#options, this.written, (error) => {
       if (isNoSpace(error)) this.#lack = error;
       else this.#failed(error);
     });

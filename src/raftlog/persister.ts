@@ -22,6 +22,7 @@ import {
 import { describeCut, type RecoveredLog, recoverLog } from "./recovery.ts";
 import { scrubSegment } from "./scrub-segment.ts";
 import { isStartOfLog } from "./segment.ts";
+import type { LogWritten } from "./segment-appender.ts";
 import { SegmentFiles } from "./segment-files.ts";
 import type { StoredSegment } from "./stored-segment.ts";
 
@@ -162,6 +163,10 @@ export class Persister implements LogView {
     let bytes = 0;
     for (const segment of this.#map.segments) bytes += segment.fileBytes;
     return bytes;
+  }
+
+  get written(): Readonly<LogWritten> {
+    return this.#writer.written;
   }
 
   /** The approximate memory used by the cache of recent log entries, in bytes. */

@@ -6,8 +6,19 @@ import type { LogOptions } from "./log-options.ts";
 /** How many bytes to preallocate in a new segment file. Later preallocations are larger, up to the option `aheadBytes`. */
 const firstAheadBytes = 256 * 1024;
 
-/** Ahead of batches of this size, zeros cost more than they save: each byte would go to the disk twice. */
-const largeBatchBytes = 64 * 1024;
+/**
+ * A sync that grows the file also writes about this much journal and metadata. Zeros avoid that, but send each byte to the
+ * disk twice. So they pay only while the average batch is smaller.
+ */
+const growthCostBytes = 16 * 1024;
+/** The average follows about this many batches, so that a few small ones between large ones cause no zeros. */
+const averagedBatches = 64;
+
+/** The bytes that a log has written to its files since it was opened. */
+export interface LogWritten {
+  entries: number;
+  zeros: number;
+}
 
 type Done = (error?: Error) => void;
 
@@ -20,9 +31,9 @@ function zerosOf(length: number): Bytes {
 }
 
 /**
- * Appends batches to the newest segment file. Preallocates space by writing zeros after the last batch, because a sync is
- * faster if the file size has not changed. If a new batch would overlap zeros that are still being written, the batch waits
- * until they are written. The file's layout:
+ * Appends batches to the newest segment file. While batches are small, preallocates space by writing zeros after the last
+ * one, because a sync is cheaper if the file size has not changed. If a new batch would overlap zeros that are still being
+ * written, the batch waits until they are written. The file's layout:
  *
  *     header, batches | zeros, durable | zeros being written |
  *                 #position        #filledTo            #fillingTo
@@ -32,11 +43,13 @@ export class SegmentAppender {
   /** Linux reports a failed sync once to each open file. With a shared one, the zeros could get the error of a batch. */
   readonly #zerosFile: DiskFile;
   readonly #options: LogOptions;
+  readonly #written: LogWritten;
   /** Called when preallocation (writing zeros) fails. The content of the file is unknown from then on. */
   readonly #failed: (error: Error) => void;
   /** The file offset at which the next batch will be written. */
   #position: number;
   #filledTo: number;
+  #averageBatchBytes: number;
   /** The file offset up to which zeros are being written to preallocate space. Undefined if no such write is in flight. */
   #fillingTo: number | undefined;
   #waiting: { bytes: Bytes; done: Done } | undefined;
@@ -47,6 +60,7 @@ export class SegmentAppender {
     path: string,
     position: number,
     options: LogOptions,
+    written: LogWritten,
     failed: (error: Error) => void,
   ) {
     this.#file = disk.open(path, "write");
@@ -58,7 +72,9 @@ export class SegmentAppender {
     }
     this.#position = position;
     this.#filledTo = position;
+    this.#averageBatchBytes = position;
     this.#options = options;
+    this.#written = written;
     this.#failed = failed;
   }
 
@@ -85,7 +101,8 @@ export class SegmentAppender {
     this.#position += bytes.length;
     this.#file.writeDurably(offset, bytes, done);
     this.#filledTo = Math.max(this.#filledTo, this.#position);
-    if (bytes.length < largeBatchBytes) this.#fill();
+    this.#averageBatchBytes += (bytes.length - this.#averageBatchBytes) / averagedBatches;
+    this.#fill();
   }
 
   /** Closes the file. An `append` in progress may still call `done`. An `append` that is only queued never calls `done`. */
@@ -105,12 +122,13 @@ export class SegmentAppender {
     const { aheadBytes, fillBytes, segmentBytesMax } = this.#options;
     const ahead = Math.min(aheadBytes, Math.max(firstAheadBytes, this.#position));
     const limit = Math.min(this.#position + ahead, segmentBytesMax);
-    if (this.#isClosed || this.#fillingTo !== undefined) return;
+    if (this.#isClosed || this.#fillingTo !== undefined || this.#averageBatchBytes >= growthCostBytes) return;
     if (limit - this.#filledTo < Math.min(fillBytes, ahead / 2)) return;
     const offset = this.#filledTo;
     const length = Math.min(fillBytes, limit - offset);
     if (length <= 0) return;
     this.#fillingTo = offset + length;
+    this.#written.zeros += length;
     this.#zerosFile.writeDurably(offset, zerosOf(length), (error) => this.#filled(error));
   }
 

@@ -124,7 +124,7 @@ const savingSliceBytesMax = 16 * 1024;
 const pressedTickBytesMax = 512 * 1024;
 /**
  * Every `writeRateTicks` ticks, the driver counts the entries that it applied in that time. With `fewEntriesMax` or fewer,
- * it tells the store that the load is low. The store uses the quiet time for extra compactions, which free disk space.
+ * the load is low, and the store releases its spare memory.
  */
 const writeRateTicks = 200;
 const fewEntriesMax = 200;
@@ -201,10 +201,7 @@ export class Driver {
    */
   #hasWaited = false;
   #storeSteps = 0;
-  /**
-   * The ticks since the driver last reported the write rate to the store (`#reportWriteRate`). `#writeRateIndex` is the
-   * applied index at the time of that report.
-   */
+  /** The ticks since the last `#checkWriteRate`. `#writeRateIndex` is the applied index at that time. */
   #writeRateTicks = 0;
   #writeRateIndex = 0;
 
@@ -446,7 +443,7 @@ export class Driver {
       if (this.#isRetired || this.avoidsLeading) this.#avoidLeading();
       else this.#checkStore();
       this.#raft.tick();
-      this.#reportWriteRate();
+      this.#checkWriteRate();
       this.#evictEntries();
       // A retired node sends no snapshot, so a voter that is behind can catch up with it only from its log.
       if (!this.#isInstalling && !this.#isRetired) this.#options.compaction.tick();
@@ -496,11 +493,10 @@ export class Driver {
     this.#hasWaited ||= this.#appliedIndex < Math.min(commit, durable);
   }
 
-  /** Every `writeRateTicks` ticks, tells the store whether writes are rare. If so, the store runs extra compactions. */
-  #reportWriteRate(): void {
+  #checkWriteRate(): void {
     if (this.#isInstalling) return;
     if (++this.#writeRateTicks < writeRateTicks) return;
-    this.#options.store.rest(this.#appliedIndex - this.#writeRateIndex <= fewEntriesMax);
+    if (this.#appliedIndex - this.#writeRateIndex <= fewEntriesMax) this.#options.store.releaseMemory();
     this.#writeRateTicks = 0;
     this.#writeRateIndex = this.#appliedIndex;
   }

@@ -8,6 +8,7 @@ import { advice, type Dialect, worded } from "../lib/advice.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import type { Defragmentation, Done } from "./defragmentation.ts";
 import type { Driver } from "./driver.ts";
+import { GarbageLimit } from "./garbage-limit.ts";
 import type { ClusterSpace } from "./space/cluster-space.ts";
 import type { DiskSpace } from "./space/disk-space.ts";
 
@@ -18,9 +19,9 @@ export interface QuotaOptions {
   readonly dialect?: Dialect | undefined;
   readonly store: Store;
   readonly machine: Pick<StateMachine, "freedCount">;
-  readonly persister: Pick<Persister, "bytes">;
+  readonly persister: Pick<Persister, "bytes" | "written">;
   readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
-  readonly space: Pick<DiskSpace, "isFull">;
+  readonly space: Pick<DiskSpace, "isFull" | "freeBytes">;
   readonly clusterSpace: Pick<ClusterSpace, "refusal" | "retiredRefusal">;
   readonly defragmentation: Defragmentation;
   readonly log: (level: "warn" | "info", line: string) => void;
@@ -55,6 +56,7 @@ export class Quota {
   ownProblem = "";
   readonly defragmentation: Defragmentation;
   readonly #options: QuotaOptions;
+  readonly #garbageLimit = new GarbageLimit();
   #exceededAtMs = 0;
   #fullSinceMs: number | undefined;
   #freedAtMs = Number.NEGATIVE_INFINITY;
@@ -109,6 +111,7 @@ export class Quota {
     if (wasExceeded && this.ownProblem === "") log("info", "The data folder is within its quota again");
     this.#checkDisks();
     if (this.isTight || this.staysFull) this.#freeSpace();
+    this.#limitGarbage();
     this.defragmentation.check();
   }
 
@@ -141,6 +144,16 @@ export class Quota {
     this.#fullSinceMs = isFull ? (this.#fullSinceMs ?? clock.monotonicMs()) : undefined;
     this.staysFull =
       this.#fullSinceMs !== undefined && clock.monotonicMs() - this.#fullSinceMs >= staysExceededMs;
+  }
+
+  #limitGarbage(): void {
+    const { clock, store, persister, space } = this.#options;
+    const tolerance = this.#garbageLimit.toleranceAt(clock.monotonicMs(), {
+      loggedBytes: persister.written.entries,
+      storeBytes: fileBytesOf(store.state),
+      spareBytes: Math.min(space.freeBytes, this.bytesMax > 0 ? this.bytesMax - this.usedBytes : Infinity),
+    });
+    store.tolerateGarbage(tolerance);
   }
 
   #freeSpace(): void {

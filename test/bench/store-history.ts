@@ -40,7 +40,7 @@ await write((at) => at);
 await write(shuffled(keys, seed + 1));
 await flush();
 const { mainMs } = processorTimeSince(began);
-db.rest(true);
+db.tolerateGarbage("low");
 await settle();
 const { allMs } = processorTimeSince(began);
 const rowBytes = keyBytes + valueBytes;

@@ -82,7 +82,7 @@ const loadedBytes = folderBytes(folder);
 const loaded = read();
 const { overwrite, memtableHitUs } = await overwriteAll();
 const overwrittenBytes = folderBytes(folder);
-db.rest(true);
+db.tolerateGarbage("low");
 await settle("merges at rest");
 const restedBytes = folderBytes(folder);
 const rested = read();

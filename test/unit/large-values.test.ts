@@ -5,7 +5,6 @@ import { MessageReader, prefixOf } from "../../src/etcd/transport/message-reader
 import { Arena, ChunkPool } from "../../src/leveldb/memtable/arena.ts";
 import { defaultLogOptions } from "../../src/raftlog/log-options.ts";
 import { LogWriter } from "../../src/raftlog/log-writer.ts";
-import { SegmentAppender } from "../../src/raftlog/segment-appender.ts";
 import { ByteLink } from "../../src/rpc/byte-link.ts";
 import { CrashDisk } from "./raftlog/crash-disk.ts";
 import { ManualClock } from "./rpc/memory-net.ts";
@@ -41,14 +40,6 @@ test("the log keeps one buffer while large batches come, and then frees it", () 
     batch.skip(bytes);
     return batch.memory;
   });
-});
-
-test("the log writes no zeros ahead of large batches", () => {
-  const lengths = [];
-  const disk = { open: () => ({ writeDurably: (_, bytes) => lengths.push(bytes.length) }) };
-  const appender = new SegmentAppender(disk, "/segment", 0, defaultLogOptions, () => {});
-  for (const bytes of [200_000, 200_000, 100]) appender.append(new Uint8Array(bytes), () => {});
-  expect(lengths).toEqual([200_000, 200_000, 100, defaultLogOptions.fillBytes]);
 });
 
 test.each([200_000, 530_000, 1_000_000])(

@@ -5,6 +5,7 @@ import type { MemtableParts } from "../memtable/memtable.ts";
 import type { Retention } from "../retention.ts";
 import type { TableLayout } from "../run/table-layout.ts";
 import type { CompactedRange } from "./compacted-range.ts";
+import type { GarbageTolerance } from "./merge-policy.ts";
 import type { RationedWork, SpaceAllowance } from "./space-ration.ts";
 
 /** Options of the worker: the thread that writes and merges the files of a store (compactor.ts). */
@@ -48,8 +49,8 @@ export type CompactorOrder =
   | { readonly kind: "compact"; readonly range: CompactedRange }
   /** Merge the run with this id and all newer ones, because scans pass many hidden rows there. */
   | { readonly kind: "merge"; readonly oldest: number }
-  /** Says whether the write load is low. Under low load, the worker merges more eagerly to reclaim disk space. */
-  | { readonly kind: "rest"; readonly isResting: boolean }
+  /** Says how much garbage may stay. */
+  | { readonly kind: "garbage"; readonly tolerance: GarbageTolerance }
   /** Write files with this layout from now on. */
   | { readonly kind: "layout"; readonly layout: TableLayout }
   /** Also wakes a worker that waits for space. */
@@ -65,6 +66,7 @@ export interface CompactorWork {
   readonly flushedBytes: number;
   readonly mergeReadBytes: number;
   readonly mergeWrittenBytes: number;
+  readonly installedBytes: number;
 }
 
 export const noWork: CompactorWork = {
@@ -75,6 +77,7 @@ export const noWork: CompactorWork = {
   flushedBytes: 0,
   mergeReadBytes: 0,
   mergeWrittenBytes: 0,
+  installedBytes: 0,
 };
 
 /** A report from the worker to its store. */

@@ -21,6 +21,7 @@ import {
   type CompactorWork,
   noWork,
 } from "./compactor-messages.ts";
+import type { GarbageTolerance } from "./merge-policy.ts";
 import { descriptorRetryMs, waitingLine } from "./patient-env.ts";
 import type { RationedWork, SpaceAllowance } from "./space-ration.ts";
 
@@ -77,7 +78,7 @@ export class CompactorThread {
   #retry: Timer | undefined;
   /** Queue of pending `compactRange` requests. Only the first one has been sent to the worker. */
   readonly #compacted: CompactedRange[] = [];
-  #isResting = false;
+  #tolerance: GarbageTolerance = "usual";
   #allowance: SpaceAllowance | undefined;
   #failure: KvraftError | undefined;
   #work = noWork;
@@ -177,12 +178,12 @@ export class CompactorThread {
     this.#send({ kind: "merge", oldest: id });
   }
 
-  rest(isResting: boolean): void {
-    // Do nothing if the state is unchanged. Also do nothing if the worker thread has not started yet and the store has no
-    // runs (sorted files): `#send` would start the thread, although there is nothing to merge.
-    if (isResting === this.#isResting || (this.#thread === undefined && this.runs.runs.length === 0)) return;
-    this.#isResting = isResting;
-    this.#send({ kind: "rest", isResting });
+  tolerateGarbage(tolerance: GarbageTolerance): void {
+    if (tolerance === this.#tolerance) return;
+    this.#tolerance = tolerance;
+    // `#send` starts the worker thread, which is worth it only if there may be something to merge.
+    if (this.#thread !== undefined || (tolerance === "low" && this.runs.runs.length > 0))
+      this.#send({ kind: "garbage", tolerance });
   }
 
   /**
@@ -270,6 +271,7 @@ export class CompactorThread {
         options,
       } satisfies CompactorOrder);
       if (this.#allowance !== undefined) this.allowSpace(this.#allowance);
+      if (this.#tolerance !== "usual") this.#thread.post({ kind: "garbage", tolerance: this.#tolerance });
     }
     this.#thread.post(order);
   }

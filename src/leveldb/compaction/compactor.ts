@@ -42,25 +42,20 @@ import {
   noWork,
 } from "./compactor-messages.ts";
 import type { MergeRules } from "./merge.ts";
-import { filesPerRun, type MergeRange, pickMerge } from "./merge-policy.ts";
+import {
+  filesPerRun,
+  type GarbageTolerance,
+  type MergeRange,
+  pickMerge,
+  spaceRatiosMax,
+} from "./merge-policy.ts";
 import { patientEnv } from "./patient-env.ts";
 import { RunBuild } from "./run-build.ts";
-import { bytesOfRun, estimateSpace, totalFileBytes } from "./space-estimate.ts";
+import { bytesOfRun, estimateSpace, type SpaceEstimate, totalFileBytes } from "./space-estimate.ts";
 import { type RationedWork, SpaceRation } from "./space-ration.ts";
 
 /** A merge saves its progress in MANIFEST after at most this many keys, even if its output file is not full yet. */
 const keysPerStepMax = 1_000_000;
-/**
- * Under write load, the store merges all runs when its space amplification (size of all files divided by size of the live
- * data) exceeds this number.
- */
-const spaceRatioBusy = 1.5;
-/**
- * The limit on space amplification (the size of the store's files divided by the size of the live data) while writes are
- * rare. Above it, the store merges all runs. The limit is lower than `spaceRatioBusy`, because a merge at a quiet time
- * delays few writes.
- */
-const spaceRatioResting = 1.1;
 /**
  * The number of bytes that merges must process for each flushed byte, while the store has too much garbage (obsolete rows).
  * The next flush waits until they have done so, which slows down writes.
@@ -109,11 +104,9 @@ export class Compactor implements WorkerService {
   #reading: { readonly merge: MergeState; readonly sources: readonly RunSource[] } | undefined;
   /** The install in progress, if any. An install replaces this store's whole content with a copy of another store. */
   #incoming: InstallBuild | undefined;
-  #isResting = false;
+  #tolerance: GarbageTolerance = "usual";
   /** The run of the last order to merge. Any merge of that run settles the order, because its id is gone then. */
   #oldestWanted: number | undefined;
-  /** Whether there is so much garbage that flushes must wait for merges. Always false in a small store. */
-  #isShortOfSpace = false;
   /**
    * Backpressure: the next flush may begin only after merges have processed this many more bytes. Delaying flushes slows
    * down the writers, so that they cannot add garbage faster than merges remove it.
@@ -121,7 +114,7 @@ export class Compactor implements WorkerService {
   #mergeFirstBytes = 0;
   /** The `compactRange` request in progress. It waits for running merges to finish, and keeps new ones from starting. */
   #compaction: Compaction | undefined;
-  #spaceRatio = 1;
+  #space: SpaceEstimate = { ratio: 1, garbageBytes: new Map(), isThrottling: false };
   #hasFailed = false;
   readonly #work = { ...noWork };
 
@@ -187,8 +180,8 @@ export class Compactor implements WorkerService {
       case "merge":
         this.#oldestWanted = order.oldest;
         return;
-      case "rest":
-        this.#isResting = order.isResting;
+      case "garbage":
+        this.#tolerance = order.tolerance;
         return;
       case "layout":
         this.#options = { ...this.#options, layout: order.layout };
@@ -213,7 +206,7 @@ export class Compactor implements WorkerService {
       this.#samples.set(file.number, { ...sample, sequenceMin, sequenceMax });
       table.release();
     }
-    this.#estimate();
+    this.#space = estimateSpace(manifest, this.#samples);
   }
 
   /**
@@ -286,7 +279,9 @@ export class Compactor implements WorkerService {
     const changed = { ...this.#known, sequence, applied, historyFloor };
     this.#install({ ...changed, runs: files.length === 0 ? runs : [run, ...runs] }, build, true);
     this.#flushes.shift();
-    const hasGarbage = this.#isShortOfSpace || (this.#isTight && this.#spaceRatio > spaceRatioResting);
+    const { ratio, isThrottling } = this.#space;
+    const hasGarbage =
+      (isThrottling && this.#hasExcessGarbage) || (this.#isTight && ratio > spaceRatiosMax.low);
     if (hasGarbage) this.#mergeFirstBytes += mergedBytesPerFlushedByte * totalFileBytes(files);
   }
 
@@ -447,12 +442,15 @@ export class Compactor implements WorkerService {
   #pick(): MergeRange | undefined {
     const { runs, merges } = this.#known;
     const merging = new Set(merges.flatMap(({ inputs, output }) => [...inputs, output]));
-    const sizes = runs.map((run) => ({ bytes: bytesOfRun(run), isMerging: merging.has(run.id) }));
+    const sizes = runs.map((run) => ({
+      bytes: bytesOfRun(run),
+      garbageBytes: this.#space.garbageBytes.get(run.id) ?? 0,
+      isMerging: merging.has(run.id),
+    }));
     return pickMerge(sizes, {
       runsMax: this.#options.runsMax,
-      spaceRatio: this.#spaceRatio,
       wantedRuns: runs.findIndex(({ id }) => id === this.#oldestWanted) + 1,
-      spaceRatioMax: this.#isResting || this.#isTight ? spaceRatioResting : spaceRatioBusy,
+      spaceRatioMax: spaceRatiosMax[this.#isTight ? "low" : this.#tolerance],
     });
   }
 
@@ -531,8 +529,13 @@ export class Compactor implements WorkerService {
       this.#compaction !== undefined ||
       this.#isTight ||
       this.#known.runs.length > 2 * this.#options.runsMax ||
-      this.#spaceRatio > spaceRatioBusy
+      this.#hasExcessGarbage
     );
+  }
+
+  /** Whether the store has more garbage than it may have under load. */
+  get #hasExcessGarbage(): boolean {
+    return this.#space.ratio > Math.max(spaceRatiosMax.usual, spaceRatiosMax[this.#tolerance]);
   }
 
   // ---- Replacing the store's content by a copy of another store ----
@@ -592,6 +595,7 @@ export class Compactor implements WorkerService {
     this.#compaction &&= { range: this.#compaction.range };
     const parts = incoming.outputs.map(({ file }) => ({ file, from: undefined }));
     const runs = parts.length === 0 ? [] : [{ id: this.#nextNumber++, parts }];
+    this.#work.installedBytes += totalFileBytes(parts.map(({ file }) => file));
     const changed = { sequence, applied, historyFloor, logStart: applied, runs, merges: [] };
     this.#install({ ...this.#known, ...changed }, incoming, false, incoming.install);
     this.#flushes.length = 0;
@@ -620,25 +624,19 @@ export class Compactor implements WorkerService {
     }
     const present = new Set(filesOf(installed).map((file) => file.number));
     for (const number of this.#samples.keys()) if (!present.has(number)) this.#samples.delete(number);
-    this.#estimate();
+    this.#space = estimateSpace(installed, this.#samples);
     this.#send({
       kind: "installed",
       manifest: installed,
       isFlush,
       install,
       work: { ...this.#work },
-      spaceRatio: this.#spaceRatio,
+      spaceRatio: this.#space.ratio,
       mergeDebtBytes: installed.merges.reduce(
         (sum, merge) => sum + this.#runsOf(merge.inputs).reduce((bytes, run) => bytes + bytesOfRun(run), 0),
         0,
       ),
     });
-  }
-
-  #estimate(): void {
-    const { ratio, isThrottling } = estimateSpace(this.#known, this.#samples);
-    this.#spaceRatio = ratio;
-    this.#isShortOfSpace = isThrottling && ratio > spaceRatioBusy;
   }
 
   #runsOf(ids: readonly number[]): RunState[] {

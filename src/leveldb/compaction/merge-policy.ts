@@ -1,6 +1,15 @@
+/**
+ * The limits on space amplification: the size of all files divided by the size of the live data. At a limit of R, merges
+ * write up to 1 / (R - 1) bytes for each byte that is overwritten: 10 at the lowest limit, and 1 at the highest.
+ */
+export const spaceRatiosMax = { low: 1.1, usual: 1.5, high: 2 } as const;
+export type GarbageTolerance = keyof typeof spaceRatiosMax;
+
 /** The properties of a run that `pickMerge` compares. */
 export interface RunSize {
   readonly bytes: number;
+  /** An estimate of the bytes that a merge with all newer runs would drop from this run. */
+  readonly garbageBytes: number;
   /** Whether the run is an input or the output of a merge that is under way. */
   readonly isMerging: boolean;
 }
@@ -11,9 +20,7 @@ export interface MergeGoals {
    * so their number must stay low.
    */
   readonly runsMax: number;
-  /** Estimated space amplification: the size of all files divided by the size of the live data. 1 means no garbage. */
-  readonly spaceRatio: number;
-  /** If `spaceRatio` is above this value, all runs are merged into one, to free the space of the garbage. */
+  /** One of `spaceRatiosMax`. */
   readonly spaceRatioMax: number;
   /** How many of the newest runs scans want merged (hidden-rows.ts). */
   readonly wantedRuns?: number;
@@ -36,6 +43,9 @@ const mergeRunsMin = 8;
  */
 const largestPart = 1 / 4;
 
+/** A merge for space leaves out the oldest runs only if it still drops this fraction of the garbage. */
+const dirtyPartMin = 3 / 4;
+
 /**
  * The approximate maximum number of files in a run that a merge writes. A large merge writes larger files instead of more
  * files. This limits the number of open files.
@@ -45,7 +55,7 @@ export const filesPerRun = 64;
 /**
  * Chooses the adjacent runs to merge next; undefined if no merge is needed. The first matching rule wins:
  *
- * 1. Too much garbage: merge all runs, even if there is only one.
+ * 1. Too much garbage: merge the newest runs that have most of it. A lone run is merged, too. Cold data stays where it is.
  * 2. Eight or more adjacent runs, none larger than a quarter of their total size: merge these.
  * 3. More than `runsMax` runs: merge enough adjacent runs to get down to `runsMax`. Choose those with the fewest bytes.
  * 4. Scans pass many hidden rows: merge the runs that they want.
@@ -57,7 +67,9 @@ export const filesPerRun = 64;
  */
 export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRange | undefined {
   const isQuiet = runs.every((run) => !run.isMerging);
-  if (isQuiet && runs.length > 0 && aims.spaceRatio > aims.spaceRatioMax) return { from: 0, to: runs.length };
+  const { liveBytes, garbageBytes } = totalOf(runs);
+  if (isQuiet && liveBytes + garbageBytes > aims.spaceRatioMax * liveBytes)
+    return { from: 0, to: dirtyUntil(runs) };
   for (const range of freeRanges(runs)) {
     for (let from = range.from; from + mergeRunsMin <= range.to; from++) {
       const to = similarUntil(runs, from, range.to);
@@ -67,6 +79,24 @@ export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRang
   if (!isQuiet) return undefined;
   if (runs.length > aims.runsMax) return cheapest(runs, Math.max(2, runs.length - aims.runsMax + 1));
   return aims.wantedRuns ? { from: 0, to: aims.wantedRuns } : undefined;
+}
+
+function totalOf(runs: readonly RunSize[]): { liveBytes: number; garbageBytes: number } {
+  const garbageBytes = runs.reduce((sum, run) => sum + run.garbageBytes, 0);
+  return { liveBytes: runs.reduce((sum, run) => sum + run.bytes, 0) - garbageBytes, garbageBytes };
+}
+
+/** Returns how many of the newest runs to merge: those that free the most for each written byte, and most of the garbage. */
+function dirtyUntil(runs: readonly RunSize[]): number {
+  const all = totalOf(runs);
+  let [until, best] = [runs.length, all];
+  for (let to = runs.length - 1; to > 1; to--) {
+    const newest = totalOf(runs.slice(0, to));
+    if (newest.garbageBytes < dirtyPartMin * all.garbageBytes) break;
+    if (newest.garbageBytes * best.liveBytes > best.garbageBytes * newest.liveBytes)
+      [until, best] = [to, newest];
+  }
+  return until;
 }
 
 /** Returns the ranges of adjacent runs that are not being merged. Each range is as long as possible. */

@@ -5,7 +5,7 @@
  * Each record says how many versions its key has had. If the record is not marked as complete (record.ts), this count leaves
  * out the versions in older sources. The merge then adds the counts from those sources.
  */
-import { type Bytes, compareRanges, concatBytes, copyBetween, copyRange } from "../../lib/bytes.ts";
+import { type Bytes, compareRanges, copyBetween, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { headOf } from "../key-head.ts";
 import {
@@ -301,8 +301,11 @@ export class Merge {
   }
 
   #addWaiting(sink: RunRowSink, { key, waiting }: OpenKey): void {
-    const row = concatBytes([key, tombstoneRecord]);
-    for (const sequence of waiting) sink.add(row, 0, key.length, row.length, sequence);
+    const length = key.length + tombstoneRecord.length;
+    const row = this.#scratchFor(length);
+    copyRange(key, 0, key.length, row, 0);
+    copyRange(tombstoneRecord, 0, tombstoneRecord.length, row, key.length);
+    for (const sequence of waiting) sink.add(row, 0, key.length, length, sequence);
     waiting.length = 0;
   }
 

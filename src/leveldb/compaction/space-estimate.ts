@@ -18,6 +18,8 @@ const agedBytesToThrottleMin = 64 * 1024 * 1024;
 export interface SpaceEstimate {
   /** Space amplification: the size of all files divided by the size of the readable data. 1 means no garbage. */
   readonly ratio: number;
+  /** For each run's id, the bytes that a merge with all newer runs would drop from it. */
+  readonly garbageBytes: ReadonlyMap<number, number>;
   /**
    * Whether the store is large enough for write throttling. If it is, flushes wait for merges whenever `ratio` is too high.
    */
@@ -29,25 +31,38 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
   const { runs, historyFloor } = manifest;
   const files = filesOf(manifest);
   const total = totalFileBytes(files);
-  const aging = files.reduce((sum, file) => sum + agedBytes(file.aging, Infinity), 0);
-  const aged = files.reduce((sum, file) => sum + agedBytes(file.aging, historyFloor), 0);
-  const newestFirst = files.map((file) => samples.get(file.number)!);
-  const { part, samples: count } = estimateGarbage(newestFirst, historyFloor);
-  let hidden = part * (total - aging);
-  if (count < samplesMin) hidden = hiddenAtWorst(manifest, samples);
-  // `hidden` estimates the bytes of old rows that newer runs have overwritten. A store with only one run has no such rows,
-  // so set `hidden` to 0. Otherwise a wrong estimate could make the store merge that run again and again.
-  if (runs.length <= 1) hidden = 0;
-  return {
-    ratio: total / Math.max(total - aged - hidden, 1),
-    isThrottling: count >= samplesToThrottleMin || aged >= agedBytesToThrottleMin,
+  const agedOf = (file: TableFile): number => agedBytes(file.aging, historyFloor);
+  const newestBytes = total - sumOf(files, (file) => agedBytes(file.aging, Infinity));
+  const { parts, samples: count } = estimateGarbage(
+    files.map((file) => samples.get(file.number)!),
+    historyFloor,
+  );
+  const sampled = new Map(files.map((file, at) => [file, parts[at]! * newestBytes]));
+  // `hidden` estimates the bytes of old rows that newer runs have overwritten. A store with only one run has no such rows.
+  // Otherwise a wrong estimate could make the store merge that run again and again.
+  const hiddenOf = (run: RunState): number => {
+    if (runs.length <= 1) return 0;
+    if (count >= samplesMin) return sumOf(run.parts, ({ file }) => sampled.get(file)!);
+    return run === runs.at(-1) ? hiddenAtWorst(manifest, samples) : 0;
   };
+  const garbageBytes = new Map(
+    runs.map((run) => [run.id, hiddenOf(run) + sumOf(run.parts, ({ file }) => agedOf(file))]),
+  );
+  return {
+    ratio: total / Math.max(total - sumOf(runs, ({ id }) => garbageBytes.get(id)!), 1),
+    garbageBytes,
+    isThrottling: count >= samplesToThrottleMin || sumOf(files, agedOf) >= agedBytesToThrottleMin,
+  };
+}
+
+function sumOf<Item>(items: readonly Item[], numberOf: (item: Item) => number): number {
+  return items.reduce((sum, item) => sum + numberOf(item), 0);
 }
 
 /**
  * Estimates the total size of overwritten rows, in bytes. Used when there are too few sampled keys for a better estimate.
  * Assumes the worst case: all runs have the same keys. Then all rows outside the largest run are garbage, except the
- * versions that are kept as history.
+ * versions that are kept as history. Nobody knows where these rows are, so they count for the oldest run.
  */
 function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<number, FileSample>): number {
   let [sum, largest, largestHidden] = [0, 0, 0];

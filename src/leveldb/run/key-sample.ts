@@ -67,17 +67,19 @@ export function decodeSample(reader: ByteReader): KeySample {
  * `historyFloor` is the oldest readable sequence number. A file's sample has only the newest version of each key, so older
  * versions in the same file are not counted.
  *
- * Returns `part`, the garbage's fraction of all bytes (0 to 1), and `samples`, the number of distinct keys examined.
+ * Returns `parts`, each file's garbage as a fraction (0 to 1) of the bytes of all files, and `samples`, the number of
+ * distinct keys examined.
  */
 export function estimateGarbage(
   newestFirst: Iterable<FileSample>,
   historyFloor: number,
-): { part: number; samples: number } {
+): { parts: number[]; samples: number } {
   /** Maps each key hash to the file in which the loop last saw it. The loop visits the files from newest to oldest. */
   const newer = new Map<number, FileSample>();
-  let garbage = 0;
+  const garbageOfFiles: number[] = [];
   let total = 0;
-  for (const file of newestFirst)
+  for (const file of newestFirst) {
+    let garbage = 0;
     for (let at = 0; at < file.hashes.length; at++) {
       const hash = file.hashes[at]!;
       const size = file.bytes[at]!;
@@ -89,7 +91,9 @@ export function estimateGarbage(
       else if (hiding !== undefined)
         garbage += Math.max(size, tombstoneBytes) * passedPart(hiding, historyFloor);
     }
-  return { part: total === 0 ? 0 : garbage / total, samples: newer.size };
+    garbageOfFiles.push(garbage);
+  }
+  return { parts: garbageOfFiles.map((garbage) => garbage / Math.max(total, 1)), samples: newer.size };
 }
 
 /** Estimates the fraction (0 to 1) of a file's rows whose sequence number is at most `historyFloor`. */

@@ -103,6 +103,11 @@ function writeLog(out: Exposition, { log, driver: { meter }, quota, space, store
   out.gauge("log_bytes", "The size of the Raft log on the disk.", log.bytes);
   out.gauge("log_entries", "Entries in the Raft log.", log.lastIndex + 1 - log.firstIndex);
   out.counter("log_written_entries_total", "Entries written to the Raft log.", meter.logEntries);
+  out.counter(
+    "log_written_bytes_total",
+    "Bytes written to the Raft log: its entries, and the zeros that preallocate its files.",
+    by("work", { ...log.written }),
+  );
   out.histogram("log_sync_duration_seconds", "One write of the Raft log, with its sync.", meter.logSync);
   out.counter("snapshots_installed_total", "Snapshots that replaced this node's state.", meter.snapshots);
   out.gauge("data_bytes", "The size of log and store, which the quota limits.", quota.usedBytes);
@@ -124,7 +129,6 @@ function writeStore(out: Exposition, { store }: Replica): void {
   const { state } = store;
   const { work, runs } = state;
   const bytes = fileBytesOf(state);
-  const jobs = (flush: number, merge: number) => by("work", { flush, merge });
   out.gauge("store_bytes", "The size of the store's files.", bytes);
   out.gauge(
     "store_live_bytes",
@@ -140,12 +144,12 @@ function writeStore(out: Exposition, { store }: Replica): void {
   out.counter(
     "store_work_seconds_total",
     "Time that the store's thread has worked.",
-    jobs(work.flushMs / 1000, work.mergeMs / 1000),
+    by("work", { flush: work.flushMs / 1000, merge: work.mergeMs / 1000 }),
   );
   out.counter(
     "store_written_bytes_total",
-    "Bytes that the store has written.",
-    jobs(work.flushedBytes, work.mergeWrittenBytes),
+    "Bytes that the store has written in flushes, in merges, and for snapshots that it has installed.",
+    by("work", { flush: work.flushedBytes, merge: work.mergeWrittenBytes, snapshot: work.installedBytes }),
   );
 }
 

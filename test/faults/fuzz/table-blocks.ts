@@ -160,8 +160,8 @@ function checkFooter(payload: Bytes): void {
   const { sample, sequenceMin, sequenceMax } = footer;
   const file = { ...sample, sequenceMin, sequenceMax };
   for (const floor of [0, sequenceMin, sequenceMax]) {
-    const { part } = estimateGarbage([file, file], floor);
-    ensure(part >= 0 && part <= 1, "garbage is a part of what is there");
+    const [newer, older] = estimateGarbage([file, file], floor).parts;
+    ensure(newer >= 0 && older >= 0 && newer + older <= 1 + 1e-9, "garbage is a part of what is there");
   }
   ensureEqual(decodeFooter(encodeFooter(footer)), footer, "what is read as a footer can be written and read");
 }

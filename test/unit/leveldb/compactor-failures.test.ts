@@ -93,7 +93,7 @@ describe("a failed disk operation", () => {
     for (let step = 1; ; step++) {
       const { db } = unmergedStore(5, 300);
       const failed = failAt(db, step);
-      db.store.rest(true);
+      db.store.tolerateGarbage("low");
       db.workers.settle();
       db.disk.beforeStep = undefined;
       const what = failed();

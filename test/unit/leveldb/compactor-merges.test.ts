@@ -84,7 +84,7 @@ describe("a merge", () => {
       db.workers.step();
       db.reopen();
       // A worker starts with its first order.
-      db.store.rest(true);
+      db.store.tolerateGarbage("low");
       reopens++;
       twin.check(`slice ${slice}`);
     }

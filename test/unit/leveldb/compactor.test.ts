@@ -173,8 +173,8 @@ test("a store with few writes frees space that it would keep during many writes"
   const bytes = () => Number(db.store.getProperty("kvraft.file-bytes"));
   const before = bytes();
   expect(manifestOf(db).runs.length).toBe(2);
-  db.store.rest(true);
-  db.store.rest(true);
+  db.store.tolerateGarbage("low");
+  db.store.tolerateGarbage("low");
   db.workers.settle();
   expect(manifestOf(db).runs.length).toBe(1);
   expect(bytes()).toBeLessThan(0.85 * before);

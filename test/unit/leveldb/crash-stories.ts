@@ -295,7 +295,7 @@ const inSlices: Story = {
     stage.step();
     stage.release();
     stage.settle();
-    stage.store.rest(true);
+    stage.store.tolerateGarbage("low");
     stage.settle();
   },
 };
@@ -305,4 +305,31 @@ function isMidMerge({ manifest }: Stage): boolean {
   return manifest.runs.some((run) => run.parts.some((part) => part.from !== undefined));
 }
 
-export const stories: readonly Story[] = [inline, inSlices];
+/** A few keys are overwritten above a cold run, and one cold key is deleted. Merges for space leave the cold run alone. */
+export const aboveColdRun: Story = {
+  name: "above a cold run",
+  rounds: 6,
+  options: { runsMax: 16, tableBytesMax: 2000, versioned: { start: new Uint8Array(0) } },
+  writes(round) {
+    const value = `round ${round}`.padEnd(300, ".");
+    if (round === 1) return sampledKeys.slice(0, 18).map((key) => ({ key, value }));
+    return [
+      ...sampledKeys.slice(18).map((key) => ({ key, value })),
+      { key: sampledKeys[0]!, value: undefined },
+    ];
+  },
+  play(stage) {
+    stage.store.tolerateGarbage("high");
+    for (let round = 1; round <= this.rounds; round++) {
+      stage.write(round);
+      stage.flush(round);
+      if (round === 5) stage.hold();
+      if (round === 6) stage.store.tolerateGarbage("low");
+      stage.settle();
+    }
+    stage.release();
+    stage.settle();
+  },
+};
+
+export const stories: readonly Story[] = [inline, inSlices, aboveColdRun];

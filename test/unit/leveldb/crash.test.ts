@@ -2,7 +2,7 @@
  * Goal: after a crash at any step, the store opens with the state of the last flush, or of the flush that was under
  * way, and finishes its merges.
  *
- * Method: two fixed stories (crash-stories.ts) run on a disk that forgets unsynced changes. The test opens every disk
+ * Method: fixed stories (crash-stories.ts) run on a disk that forgets unsynced changes. The test opens every disk
  * image that a crash before any step may leave. It also opens the images of a second crash, at any step of that open
  * and of the merges after it. Equal images are opened once. The present content of each store is checked. If two stores
  * have equal files after the open, only one is checked for its metadata and its past, and only that one continues.
@@ -17,6 +17,7 @@ import { KvraftError } from "../../../src/lib/error.ts";
 import { isThorough, repetitions } from "../../faults/repetitions.ts";
 import { imagesOf } from "./crash-images.ts";
 import {
+  aboveColdRun,
   floorOf,
   folder,
   lastSequenceOf,
@@ -46,7 +47,7 @@ beforeAll(() => {
 });
 
 test("the stories include merges in steps, with and without the oldest run, and two merges at a time", () => {
-  for (const story of stories) {
+  for (const story of stories.filter((each) => each !== aboveColdRun)) {
     const { moments, manifests } = stages.get(story)!;
     const parts = manifests.flatMap(({ runs }) => runs.flatMap((run) => run.parts));
     const merges = manifests.flatMap((manifest) => manifest.merges);
@@ -58,6 +59,14 @@ test("the stories include merges in steps, with and without the oldest run, and 
   const mergesAtOnce = stages.get(stories[1]!)!.manifests.map(({ merges }) => merges.length);
   expect(Math.max(...mergesAtOnce)).toBe(2);
   expect(stages.get(stories[0]!)!.manifests.at(-1)!.runs).toEqual([]);
+});
+
+test("the story above a cold run merges for space in steps, and keeps the cold run", () => {
+  const { manifests } = stages.get(aboveColdRun)!;
+  const merges = manifests.flatMap((manifest) => manifest.merges);
+  expect(merges.length).toBeGreaterThan(1);
+  expect(merges.some(({ isBottom }) => isBottom)).toBe(false);
+  expect(manifests.at(-1)!.runs.at(-1)).toEqual(manifests.find(({ runs }) => runs.length > 0)!.runs[0]!);
 });
 
 test.each(named)(
@@ -251,7 +260,7 @@ class Recovery {
       this.continued++;
       const snapshot = store.getSnapshot();
       const iterator = store.newIterator();
-      store.rest(true);
+      store.tolerateGarbage("low");
       work();
       this.#expectPresent(store, where);
       this.#expectHistory(store, where);

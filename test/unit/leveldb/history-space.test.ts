@@ -20,7 +20,7 @@ function put(db: TextStore, key: string): void {
 
 function rest(db: TextStore): void {
   db.flush();
-  db.store.rest(true);
+  db.store.tolerateGarbage("low");
   db.workers.settle();
 }
 

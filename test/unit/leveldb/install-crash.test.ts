@@ -149,7 +149,7 @@ class Play {
       this.write();
       this.flush(index);
     }
-    store.rest(true);
+    store.tolerateGarbage("low");
     workers.settle();
     store.close();
     this.#note();
@@ -185,7 +185,7 @@ function expectState(disk: MemoryDisk, store: Store, { applied: known }: Moment,
 
 /** Checks that the store still works: its merges end, and another state can be installed. */
 function goOn(disk: MemoryDisk, store: Store, workers: MemoryWorkers, place: number, where: string): void {
-  store.rest(true);
+  store.tolerateGarbage("low");
   workers.settle();
   expect(describeIterator(store.newIterator()), where).toBe(states[place]!.shown);
   let isInstalled = false;

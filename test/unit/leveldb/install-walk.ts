@@ -265,7 +265,7 @@ export class InstallWalk {
     if (dice <= 11) side.write();
     else if (dice <= 15) side.seal();
     else if (dice <= 17) side.flush();
-    else if (dice === 18) side.store.rest(this.#prng.chance(1, 2));
+    else if (dice === 18) side.store.tolerateGarbage(this.#prng.pick(["low", "low", "usual", "high"]));
     else if (dice === 19 && this.#prng.chance(1, 2)) side.raiseFloor();
     else if (dice === 19 && this.#prng.chance(1, 4)) side.store.compactRange();
     else side.check();

@@ -231,7 +231,7 @@ describe("an install", () => {
 
   test("drops waiting flushes, and the unfinished step of a merge", () => {
     const { db } = unmergedStore(6, 300);
-    db.store.rest(true);
+    db.store.tolerateGarbage("low");
     const before = db.runFiles.length;
     // A step of the merge has begun its file and not completed it.
     while (db.runFiles.length === before) db.workers.step();
@@ -289,7 +289,7 @@ describe("an install", () => {
     const chunks = chunksOf(source(), 2000);
     for (const slices of [0, 1, 3, 6, 12]) {
       const { db } = unmergedStore(6, 300);
-      db.store.rest(true);
+      db.store.tolerateGarbage("low");
       for (let place = 0; place < 1000; place++) db.put(keyOf(place), "x".repeat(100));
       db.seal();
       db.put("sealed", "too");

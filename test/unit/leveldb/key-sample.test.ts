@@ -43,19 +43,23 @@ test("if several runs have a key, its newest version is alive and the others are
   const keys = 200_000;
   const [old, fresh] = [fileOf(0, keys, 100), fileOf(0, keys / 2, 60)];
   const expected = ((keys / 2) * 100) / ((keys / 2) * 60 + keys * 100);
-  expect(estimateGarbage([fresh, old], Infinity).part).toBeCloseTo(expected, 1);
-  expect(estimateGarbage([old, fresh], Infinity).part).toBeCloseTo((60 * expected) / 100, 1);
+  expect(estimateGarbage([fresh, old], Infinity).parts).toEqual([0, expect.closeTo(expected, 1)]);
+  expect(estimateGarbage([old, fresh], Infinity).parts).toEqual([
+    0,
+    expect.closeTo((60 * expected) / 100, 1),
+  ]);
 });
 
 test("a version is alive until the history floor has reached the version that hides it", () => {
   const [old, fresh] = [fileOf(0, 50_000, 100, 1, 10), fileOf(0, 50_000, 100, 11, 20)];
-  const partAt = (floor: number) => estimateGarbage([fresh, old], floor).part;
+  const partAt = (floor: number) => estimateGarbage([fresh, old], floor).parts[1];
   expect([partAt(1), partAt(10), partAt(15), partAt(20), partAt(90)]).toEqual([0, 0, 0.25, 0.5, 0.5]);
 });
 
 test("a tombstone is garbage when the history floor has reached it", () => {
   const [old, deleted] = [fileOf(0, 50_000, 100, 1, 1), fileOf(0, 50_000, 0, 2, 2)];
-  expect(estimateGarbage([deleted, old], 2)).toEqual({ part: 1, samples: old.hashes.length });
-  expect(estimateGarbage([deleted, old], 1).part).toBe(0);
-  expect(estimateGarbage([], 0)).toEqual({ part: 0, samples: 0 });
+  const parts = [expect.closeTo(24 / 124, 6), expect.closeTo(100 / 124, 6)];
+  expect(estimateGarbage([deleted, old], 2)).toEqual({ parts, samples: old.hashes.length });
+  expect(estimateGarbage([deleted, old], 1).parts).toEqual([0, 0]);
+  expect(estimateGarbage([], 0)).toEqual({ parts: [], samples: 0 });
 });

@@ -54,7 +54,7 @@ test("after a kill at any moment the store has its first writes, and at least al
       expectSame(store, model, where);
       // In half of the rounds the next writer finds merges that this one has begun.
       if (prng.chance(1, 2)) store.compactRange();
-      else store.rest(true);
+      else store.tolerateGarbage("low");
       expectSame(store, model, where);
       store.close();
     }

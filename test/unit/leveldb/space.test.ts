@@ -53,7 +53,7 @@ test.each([0, 12])(
       expect(peak).toBeGreaterThan(1);
       expect(peak).toBeLessThan(2.5);
       store.flush({ index: ++index, term: 1 });
-      store.rest(true);
+      store.tolerateGarbage("low");
       workers.settle();
       expect(Number(store.getProperty("kvraft.file-bytes")) / live).toBeLessThan(fileRatioMax);
       store.close();

@@ -107,7 +107,7 @@ export class StoreWalk {
     else if (dice <= 980) this.#flush();
     else if (dice <= 983) this.#flushOften();
     else if (dice <= 988) this.#compact();
-    else if (dice <= 993) this.#store.rest(this.#prng.chance(1, 2));
+    else if (dice <= 993) this.#store.tolerateGarbage(this.#prng.pick(["low", "low", "usual", "high"]));
     else if (dice <= 997) this.#checkAll();
     else this.#reopen();
   }

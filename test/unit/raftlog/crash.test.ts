@@ -23,10 +23,15 @@ const fates: readonly Fate[] = ["lost", "kept", "torn", "torn"];
  * Opens the log and does the steps. Returns the step that was in progress when the power was cut. The twin has all
  * acknowledged steps.
  */
-function runSteps(disk: CrashDisk, steps: readonly Step[], twin: Twin): { under: Step | undefined } {
+function runSteps(
+  disk: CrashDisk,
+  steps: readonly Step[],
+  twin: Twin,
+  options = smallOptions,
+): { under: Step | undefined } {
   let under: Step | undefined;
   try {
-    const { log } = openLog(disk);
+    const { log } = openLog(disk, options);
     expect(twin.holds(log)).toBe(true);
     for (const step of steps) {
       under = step;
@@ -59,7 +64,7 @@ function check(disk: CrashDisk, twin: Twin, under: Step | undefined, story: stri
  * Cuts the power at every operation of `steps`, for each fate of the unsynced changes. Then cuts the power again
  * during the next start.
  */
-function cutEverywhere(before: readonly Step[], steps: readonly Step[]): number {
+function cutEverywhere(before: readonly Step[], steps: readonly Step[], options = smallOptions): number {
   let cuts = 0;
   for (let powerCutAt = 0; ; powerCutAt++) {
     let isDone = true;
@@ -70,7 +75,7 @@ function cutEverywhere(before: readonly Step[], steps: readonly Step[]): number 
       runSteps(disk, before, twin);
       const next = disk.crash("kept", prng);
       next.powerCutAt = powerCutAt;
-      const { under } = runSteps(next, steps, twin);
+      const { under } = runSteps(next, steps, twin, options);
       isDone = isDone && next.operations < powerCutAt;
       const story = `SEED=${seedOfRun} operation ${powerCutAt} fate ${fate}`;
       cutStarts(next.crash(fate, prng), twin, under, prng, story);
@@ -117,6 +122,25 @@ describe("a power cut at any operation loses nothing that was acknowledged", () 
     const before = [{ hardState: state(1), entries: entries(1, 5, 1, 700) }];
     const steps = [{ hardState: state(1, 4), entries: entries(5, 7, 1, 600) }, { entries: entries(7, 8, 1) }];
     expect(cutEverywhere(before, steps)).toBeGreaterThan(50);
+  });
+
+  test("while large batches stop the zeros ahead, and small ones follow at the end of the file", () => {
+    const options = { ...smallOptions, segmentBytesMax: 36_000 };
+    const steps = [
+      { entries: entries(1, 2, 1, 23_000) },
+      { entries: entries(2, 3, 1, 13_000) },
+      ...[3, 4, 5, 6, 7].map((index) => ({ entries: entries(index, index + 1, 1) })),
+    ];
+    const disk = new CrashDisk();
+    const { log } = openLog(disk, options);
+    const zeros = steps.map((step) => {
+      save(disk, log, step);
+      return log.written.zeros;
+    });
+    // The second batch begins a segment, which gets zeros only when the average has fallen again.
+    expect(zeros[2]).toBe(zeros[0]!);
+    expect(zeros.at(-1)).toBeGreaterThan(zeros[0]!);
+    expect(cutEverywhere([], steps, options)).toBeGreaterThan(80);
   });
 
   test("while a start writes the last batch again, when this batch has only a hard state", () => {
