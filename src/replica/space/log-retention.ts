@@ -21,7 +21,7 @@ interface VoterProgress {
 const refreshEveryMs = 1_000;
 /** While writes wait for the log to be cut, an old report of a voter's progress delays them. */
 const shortRefreshEveryMs = 100;
-/** When writes need the space, the log is given up for a voter that has not advanced for this long. It outlasts a restart. */
+/** When writes need the space, the log is given up for a voter that has not advanced for longer than a restart takes. */
 const stuckMs = 15_000;
 const leftBehindStuckMs = 3_000;
 /** A start reads the whole log, so no more than this is kept for a voter. */
