@@ -6,6 +6,7 @@ import { KvraftError } from "../lib/error.ts";
 import { briefly } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
+import { foreignFlags, hintForCommand } from "./suggestions.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
 export const globalFlags: readonly Flag[] = [
@@ -62,12 +63,16 @@ export function parseCommandLine<Command extends Syntax>(
       "There is no flag --password, because other programs can see it; set KVRAFT_PASSWORD",
       undefined,
     );
+  // The value of an unknown flag looks like a positional, so it may stand in the place of the command.
+  const stray = given.find(({ name }) => foreignFlags.has(name));
+  if (stray !== undefined && !commands.some((command) => wordsOf(command, positionals) > 0))
+    checkFlag(stray, general, undefined, []);
   const topic = positionals.length === 0 ? undefined : findTopic(positionals, commands);
   const command = topic === undefined || isGroup(topic) ? undefined : topic;
   const isHelp = given.some(({ name }) => name === "help");
   if (topic !== undefined && isGroup(topic) && !isHelp) throw missingWord(positionals, topic);
   const known = [...general, ...(command?.flags ?? [])];
-  for (const flag of given) checkFlag(flag, known, command);
+  for (const flag of given) checkFlag(flag, known, command, positionals);
   if (command?.takesBytes !== true) for (const text of positionals) checkText(text, command);
   const values = new Map(given.map(({ name, value }) => [name, value ?? true] as const));
   if (values.has("help")) return { kind: "help", topic };
@@ -115,11 +120,7 @@ export function findTopic<Command extends Syntax>(
   const group = groupOf(first, commands);
   if (group.length > 0 && second === undefined) return group;
   const name = group.length > 0 ? `${first} ${second}` : first;
-  const names = group.length > 0 ? group.map((command) => command.name) : firstNames(commands);
-  const known = commands.find(({ foreignNames = [] }) => foreignNames.includes(name.toLowerCase()));
-  const near = known?.name ?? suggest(name, names);
-  const hint = near === undefined ? "" : `; did you mean ${JSON.stringify(near)}?`;
-  throw usageError(`Unknown command ${JSON.stringify(name)}${hint}`, group);
+  throw usageError(`Unknown command ${JSON.stringify(name)}${hintForCommand(words, group, commands)}`, group);
 }
 
 /** Whether `topic` is a group of commands with the same first word, such as `member`, rather than a single command. */
@@ -139,11 +140,6 @@ function wordsOf(command: Syntax, words: readonly string[]): number {
 /** Returns the two-word commands that begin with `first`. For `member`: `member list`, `member add` and so on. */
 function groupOf<Command extends Syntax>(first: string, commands: readonly Command[]): Command[] {
   return commands.filter((command) => command.name.startsWith(`${first} `));
-}
-
-/** Returns the first word of every command. */
-function firstNames(commands: readonly Syntax[]): Set<string> {
-  return new Set(commands.map((command) => command.name.split(" ")[0]!));
 }
 
 function missingWord([first]: readonly string[], group: readonly Syntax[]): UsageError {
@@ -297,19 +293,46 @@ function hintForDashes(command: Syntax | undefined): string {
   return command?.takesBytes ? "; write -- before a key or value that starts with -" : "";
 }
 
-function checkFlag(given: GivenFlag, known: readonly Flag[], command: Syntax | undefined): void {
+function hintForFlag({ name, raw }: GivenFlag, known: readonly Flag[], command: Syntax | undefined): string {
+  const names = known.filter(({ isHidden }) => !isHidden).map((flag) => flag.name);
+  const near = raw.startsWith("--") ? suggest(name, names) : undefined;
+  const meant = foreignFlags.get(name) ?? (near && `--${near}`);
+  return meant === undefined ? hintForDashes(command) : `; did you mean ${meant}?`;
+}
+
+function isFlagOf(word: string, known: readonly Flag[]): boolean {
+  const [spelling] = word.split("=", 1);
+  return known.some(
+    ({ name, short }) => spelling === `--${name}` || (short !== undefined && word === `-${short}`),
+  );
+}
+
+function checkFlag(
+  given: GivenFlag,
+  known: readonly Flag[],
+  command: Syntax | undefined,
+  positionals: readonly string[],
+): void {
   const flag = known.find(({ name }) => name === given.name);
-  if (flag === undefined) {
-    const near = suggest(
-      given.name,
-      known.filter(({ isHidden }) => !isHidden).map(({ name }) => name),
-    );
-    const hint =
-      near !== undefined && given.raw.startsWith("--") ? `; did you mean --${near}?` : hintForDashes(command);
-    throw usageError(`Unknown flag ${given.raw}${hint}`, command);
+  if (flag === undefined)
+    throw usageError(`Unknown flag ${given.raw}${hintForFlag(given, known, command)}`, command);
+  // After an unset variable, a flag would take the next flag for its value.
+  const next = given.isInline || flag.takesProgram ? undefined : given.value;
+  const isFlagNext = next !== undefined && isFlagOf(next, known);
+  if (flag.value !== undefined && (given.value === undefined || isFlagNext)) {
+    const problem = `${given.raw} needs a value`;
+    // etcdctl's --prefix has no value.
+    const word = command?.takesBytes ? positionals[wordsOf(command, positionals)] : undefined;
+    if (flag.name === "prefix" && word !== undefined)
+      throw usageError(
+        `${problem}; did you mean "${command!.name} --prefix ${word.toWellFormed()}"?`,
+        command,
+      );
+    const hint = isFlagNext
+      ? `, and found the flag ${next}; if that is the value, write --${flag.name}=${next}`
+      : `: ${given.raw} ${flag.value}`;
+    throw usageError(problem + hint, command);
   }
-  if (flag.value !== undefined && given.value === undefined)
-    throw usageError(`${given.raw} needs a value: ${given.raw} ${flag.value}`, command);
   if (flag.value === undefined && flag.optionalValue === undefined && given.isInline)
     throw usageError(`${given.raw} takes no value, found ${JSON.stringify(given.value)}`, command);
   if (given.value !== undefined && flag.takesBytes !== true) checkText(given.value, command);

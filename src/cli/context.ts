@@ -202,7 +202,7 @@ export interface Syntax {
   /** The command's name: one word, or two as in `member list`. */
   readonly name: string;
   readonly aliases?: readonly string[];
-  /** Names of this command in other tools, such as `set` for `put`. Typing one gives the error "did you mean ...?". */
+  /** Names of this command in other tools, such as `set` for `put`. Typing one gives a suggestion. */
   readonly foreignNames?: readonly string[];
   /** The arguments as help shows them: `<key> [value]`. */
   readonly usage: string;
@@ -223,7 +223,7 @@ export interface Command extends Syntax {
   readonly summary: string;
   /** How many of the first arguments are database keys. At the interactive prompt, Tab completes these arguments. */
   readonly keyArguments?: number;
-  /** The long description that `--help` prints below the summary. Lines have at most 120 columns. */
+  /** The long description that `--help` prints below the summary. Help fills its paragraphs to 80 columns. */
   readonly details?: string;
   readonly examples: readonly string[];
   /** Whether the command can be run only from a shell, and not at the interactive prompt. `server` is an example. */

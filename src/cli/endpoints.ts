@@ -55,7 +55,15 @@ export async function resolveEndpoints(
       : undefined;
   const timeoutMs = settings.timeoutMs ?? file?.config.timeoutMs ?? defaultTimeoutMs;
   const tls = resolveTls(settings.tls, context.environment, file?.config.tls);
-  if (listed !== undefined) return { ...listed, ...tls, timeoutMs, clusterId: file?.config.clusterId };
+  if (listed !== undefined) {
+    const { servers, source, needsTls } = listed;
+    if (needsTls && tls.tls === undefined)
+      throw new KvraftError(
+        "USAGE",
+        `Cannot use ${source}: https needs TLS; name the servers' CA with --cacert FILE`,
+      );
+    return { servers, source, ...tls, timeoutMs, clusterId: file?.config.clusterId };
+  }
   if (file !== undefined) {
     const { servers, clusterId } = file.config;
     return { servers, clusterId, timeoutMs, source: file.path, ...tls };
@@ -115,13 +123,15 @@ export function recordFor({ homeDir }: Context): GivenSettings {
 function listedEndpoints(
   context: Context,
   settings: Settings,
-): { servers: Address[]; source: string } | undefined {
+): { servers: Address[]; source: string; needsTls: boolean } | undefined {
   const variable = settings.configPath === undefined ? context.environment.KVRAFT_ENDPOINTS : undefined;
   const [text, source] =
     settings.endpoints !== undefined ? [settings.endpoints, "--endpoints"] : [variable, "KVRAFT_ENDPOINTS"];
   // Treat an empty KVRAFT_ENDPOINTS as unset, as shell users expect. An empty --endpoints fails in `parseEndpointList`.
   if (text === undefined || (text === "" && settings.endpoints === undefined)) return undefined;
-  return { servers: parseEndpointList(text, source), source };
+  // Users of etcdctl give URLs. The client port of `kvraft etcd` also serves the native protocol.
+  const addresses = text.replaceAll(/(?<=^|,)\s*https?:\/\/([^,/]*)\/?/gi, "$1");
+  return { servers: parseEndpointList(addresses, source), source, needsTls: /https:\/\//i.test(text) };
 }
 
 async function readConfigFile(

@@ -1,8 +1,29 @@
-import { findTopic, globalFlags, isGroup, usageOf } from "./args.ts";
+import { findTopic, globalFlags, isGroup, usageError, usageOf } from "./args.ts";
 import type { Command, CommandGroup, Flag, Settings } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { helpList } from "./output/columns.ts";
 import { jsonLine } from "./output/output.ts";
+import { wrapCommand, wrapHelp, wrapWords } from "./output/wrap.ts";
+
+/** The commands on the first screen of `kvraft help`. */
+const dailyCommands = [
+  ...[
+    "dev",
+    "server",
+    "repl",
+    "put",
+    "get",
+    "list",
+    "delete",
+    "watch",
+    "history",
+    "undo",
+    "import",
+    "export",
+    "lock",
+  ],
+  ...["status", "health", "member list", "snapshot save"],
+];
 
 export const helpCommand: Command = {
   name: "help",
@@ -10,12 +31,20 @@ export const helpCommand: Command = {
   usage: "[command]",
   argumentsMin: 0,
   argumentsMax: 2,
-  flags: [],
-  examples: ["kvraft help", "kvraft help put", "kvraft help member", "kvraft help member add"],
-  run: async (context, { positionals: words, settings }, groups) => {
+  flags: [{ name: "all", summary: "describe each command, the flags of every command, and the exit codes" }],
+  examples: [
+    "kvraft help",
+    "kvraft help --all",
+    "kvraft help put",
+    "kvraft help member",
+    "kvraft help member add",
+  ],
+  run: async (context, { positionals: words, settings, flags }, groups) => {
     const commands = groups.flatMap((group) => group.commands);
     const topic = words.length === 0 ? undefined : findTopic(words, commands);
-    context.stdout.write(helpOn(topic, groups, settings.format));
+    if (topic !== undefined && flags.has("all")) throw usageError("--all takes no command", helpCommand);
+    const isFull = flags.has("all") && settings.format === "plain";
+    context.stdout.write(isFull ? fullHelp(groups) : helpOn(topic, groups, settings.format));
     return exitStatus.done;
   },
 };
@@ -45,7 +74,7 @@ function groupHelp(group: readonly Command[]): string {
     ...commandTable(group),
     "",
     "Examples:",
-    ...group.flatMap(({ examples }) => examples.slice(0, 1).map((example) => `  ${example}`)),
+    ...group.flatMap(({ examples }) => exampleLines(examples.slice(0, 1))),
     "",
     `Help for one command: kvraft help ${first} <command>`,
     "",
@@ -56,10 +85,12 @@ function commandTable(commands: readonly Command[]): string[] {
   return helpList(commands.map((command) => [usageOf(command), command.summary]));
 }
 
-/** The list of commands, with the title of each group above it. */
-function groupTables(groups: readonly CommandGroup[]): string[] {
-  const rows = commandTable(groups.flatMap(({ commands }) => commands));
-  return groups.flatMap(({ title, commands }) => ["", `${title}:`, ...rows.splice(0, commands.length)]);
+function exampleLines(examples: readonly string[]): string[] {
+  return examples.flatMap((example) => wrapCommand(example, "  "));
+}
+
+function summaryTable(commands: readonly Command[]): string[] {
+  return helpList(commands.map(({ name, summary }) => [name, summary]));
 }
 
 export const endpointsHelp = [
@@ -77,27 +108,46 @@ export const exitStatusHelp = [
   "     output was lost, because stdout took no more data",
 ];
 
-/** The text of `kvraft help`. */
+const heading = [
+  "kvraft, a replicated key-value database",
+  "",
+  "Usage: kvraft <command> [arguments] [flags]",
+];
+
+/** The text of `kvraft help`: the daily commands, then only the names of the others. */
 export function generalHelp(groups: readonly CommandGroup[]): string {
+  const all = groups.flatMap(({ commands }) => commands);
+  const othersOf = (commands: readonly Command[]): string => {
+    const others = commands.filter(({ name }) => !dailyCommands.includes(name));
+    return [...new Set(others.map(({ name }) => name.split(" ")[0]))].join(", ");
+  };
   return [
-    "kvraft, a replicated key-value database",
+    ...heading,
     "",
-    "Usage: kvraft <command> [arguments] [flags]",
-    ...groupTables(groups),
+    ...summaryTable(dailyCommands.map((daily) => all.find(({ name }) => name === daily)!)),
+    "",
+    "More commands:",
+    ...helpList(groups.map(({ title, commands }) => [title, othersOf(commands)])),
+    "",
+    "Choose the servers with -e HOST:PORT,... and get JSON with -o json.",
+    "Help for one command:                kvraft help <command>",
+    "All commands, flags and exit codes:  kvraft help --all",
+    "",
+  ].join("\n");
+}
+
+function fullHelp(groups: readonly CommandGroup[]): string {
+  return [
+    ...heading,
+    ...groups.flatMap(({ title, commands }) => ["", `${title}:`, ...summaryTable(commands)]),
     "",
     "Flags of every command:",
     ...flagTable(globalFlags),
     "",
-    ...endpointsHelp,
+    ...wrapHelp(endpointsHelp.join("\n")),
     "",
-    "Examples:",
-    "  kvraft dev                   start three servers on this machine and open a prompt",
-    "  kvraft put greeting hello    store the value hello under the key greeting",
-    "  kvraft get greeting          print the value",
-    "  kvraft list                  print all keys and values",
-    "",
-    "Exit status:",
-    ...exitStatusHelp,
+    "Exit codes:",
+    ...wrapHelp(exitStatusHelp.join("\n")),
     "",
     "Help for one command: kvraft help <command>",
     "",
@@ -108,19 +158,19 @@ export function generalHelp(groups: readonly CommandGroup[]): string {
 function commandHelp(command: Command): string {
   const flags = flagTable(command.flags);
   return [
-    command.summary,
+    ...wrapWords(command.summary),
     "",
-    `Usage: kvraft ${usageOf(command)}`,
+    ...wrapWords(`kvraft ${usageOf(command)}`, "Usage: ", "         "),
     ...(command.aliases === undefined
       ? []
       : [`Also:  ${command.aliases.map((name) => `kvraft ${name}`).join(", ")}`]),
-    ...(command.details === undefined ? [] : ["", command.details]),
+    ...(command.details === undefined ? [] : ["", ...wrapHelp(command.details)]),
     ...(flags.length === 0 ? [] : ["", "Flags:", ...flags]),
     "",
     "Examples:",
-    ...command.examples.map((example) => `  ${example}`),
+    ...exampleLines(command.examples),
     "",
-    "Flags of every command: kvraft help",
+    "Flags of every command: kvraft help --all",
     "",
   ].join("\n");
 }
@@ -132,8 +182,8 @@ function commandHelp(command: Command): string {
 export function promptHelp(topic: Command | readonly Command[]): string {
   if (isGroup(topic)) return `${commandTable(topic).join("\n")}\n`;
   const flags = flagTable(topic.flags);
-  const details = topic.details === undefined ? [] : ["", topic.details];
-  const lines = [topic.summary, "", `Usage: ${usageOf(topic)}`, ...details];
+  const details = topic.details === undefined ? [] : ["", ...wrapHelp(topic.details)];
+  const lines = [...wrapWords(topic.summary), "", `Usage: ${usageOf(topic)}`, ...details];
   return `${[...lines, ...(flags.length === 0 ? [] : ["", "Flags:", ...flags])].join("\n")}\n`;
 }
 

@@ -13,6 +13,11 @@ export function suggest(word: string, candidates: Iterable<string>): string | un
   return best;
 }
 
+/** Whether one slip of a finger turns `candidate` into `word`. */
+export function isTypo(word: string, candidate: string): boolean {
+  return editDistance(fold(word), fold(candidate)) <= 1;
+}
+
 /** Normalizes a word for comparison: lower case, without `-` and `_`. So `data_dir` equals `dataDir`. */
 function fold(word: string): string {
   return word.slice(0, 256).toLowerCase().replaceAll(/[-_]/g, "").slice(0, 64);

@@ -185,6 +185,12 @@ export class Mapping {
   get(key: string): Located | undefined {
     const located = this.#find(key);
     if (located !== undefined) return this.#recorded(located);
+    const empty = this.#values.get(key);
+    if (empty !== undefined && isScalar(empty.node) && empty.node.source === "")
+      this.problems.warn(
+        empty.line,
+        `${empty.key} has no value, so the default is used; give one, or remove the line`,
+      );
     this.#source.given.record(this.pathOf(key), null);
     return undefined;
   }

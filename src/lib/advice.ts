@@ -65,8 +65,8 @@ export const advice = {
     'remove those that are gone with "etcdctl member remove"',
   ),
   restoreAll: either(
-    "run kvraft snapshot restore with the same backup for every server",
-    "run etcdutl snapshot restore with the same snapshot for every server",
+    "stop the servers, move their data directories aside, and run kvraft snapshot restore with the same backup for each",
+    "stop the members, move their data directories aside, and run etcdutl snapshot restore with the same snapshot for each",
   ),
   serverAt: (place: number): Advice => either(`the server with "me" ${place}`, "another server"),
   ownPlace: either('its own "me"', "its own --name and --initial-advertise-peer-urls"),

@@ -112,6 +112,11 @@ export class LostFolder extends KvraftError {
   }
 }
 
+/** Returns a message without its leading `Cannot ACTION: `, for a message that names an action of its own. */
+export function withoutAction(message: string): string {
+  return message.replace(/^Cannot [a-z ]+: /, "");
+}
+
 /** Returns the text of any thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);

@@ -187,7 +187,7 @@ export class Replica {
       createIfMissing: true,
       memtableBytesMax: config.limits.memtableBytes,
       memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
-      report: (line) => options.log("info", line),
+      report: (line) => options.log("debug", line),
       damaged: (error) => this.#readMetDamage(error),
       failed: (error) => {
         if (!isDamage(error) || !this.metDamage(error)) options.failed(error);

@@ -418,7 +418,7 @@ export class RequestProcessor {
       if (problem === undefined || machine.role.role === "primary")
         return this.#confirm(reads, problem === undefined);
       for (const read of this.#countAsReady(reads))
-        this.#refuseRead(read, `${problem}; a stale read needs no source`, "ErrBusy");
+        this.#refuseRead(read, `${problem}; use a stale read (--stale) for the local copy`, "ErrBusy");
     });
   }
 

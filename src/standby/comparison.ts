@@ -84,10 +84,7 @@ async function readSource(
     return await source.page(revision, start);
   } catch (error) {
     if (!(error instanceof SourceError)) throw error;
-    throw new ServiceError(
-      error.isCompacted ? "ErrCompacted" : "ErrStandby",
-      `Cannot read the source: ${error.message}`,
-    );
+    throw new ServiceError(error.isCompacted ? "ErrCompacted" : "ErrStandby", error.message);
   }
 }
 

@@ -14,7 +14,7 @@ import { standbyLevel, supportedLevel } from "../kv/feature-level.ts";
 import { decodeMirrored } from "../kv/standby/mirrored-changes.ts";
 import type { RoleRecord } from "../kv/standby/role-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
+import { KvraftError, withoutAction } from "../lib/error.ts";
 import type { OtherCluster } from "../lib/standby-status.ts";
 import { withCredentials } from "../rpc/dial-credentials.ts";
 import {
@@ -305,7 +305,7 @@ function asSourceError(error: unknown, { of }: StandbySettings): unknown {
   if (code === "ErrUnauthenticated" || code === "ErrPermission")
     return new SourceError(
       "halted",
-      `The source ${of} refuses the standby: ${message}. Name a user with the role admin in standby.user and ` +
+      `The source ${of} refuses the standby: ${withoutAction(message)}. Name a user with the role admin in standby.user and ` +
         "standby.passwordFile, or in the certificate standby.cert",
     );
   if (code === "ErrLevel" || code === "NoKeyValue")
@@ -315,5 +315,5 @@ function asSourceError(error: unknown, { of }: StandbySettings): unknown {
     );
   if (code === "ErrStandby" || code === "ErrCompacted" || code === "ErrFutureRevision")
     return new SourceError("halted", message, code === "ErrCompacted");
-  return new SourceError("unreachable", `The source ${of} does not answer: ${message}`);
+  return new SourceError("unreachable", `The source ${of} is unreachable (${withoutAction(message)})`);
 }

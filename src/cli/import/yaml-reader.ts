@@ -140,6 +140,7 @@ class PieceParser {
         yield* leafEntries([name], value, openYaml, this.#reading, line);
         continue;
       }
+      if (isMissing(value)) this.#reading.warn(line, `a key ${missingText("empty text")}`);
       const read = (): ImportedPut => ({
         type: "put",
         key: textBytes(name, "key"),
@@ -234,10 +235,20 @@ class PieceParser {
 const openYaml: Opener<unknown> = (value) => {
   if (value instanceof Map && value.size > 0) return [...value];
   if (typeof value === "string" || value instanceof Uint8Array) return { stored: value, isText: true };
+  if (isMissing(value)) return { stored: "null", isText: false, change: missingText("null") };
   if (value instanceof Plain) return { stored: value.isOddNumber ? value.text : value.json, isText: false };
   const change = becomesText(value) ? "has an item that will be exported as text, in quotes" : undefined;
   return { stored: jsonOf(value), isText: false, change };
 };
+
+/** Whether nothing follows a key, as after a template whose variable was not set. */
+function isMissing(value: unknown): boolean {
+  return value instanceof Plain && value.text === "";
+}
+
+function missingText(stored: string): string {
+  return `has no value, and is stored as ${stored}; write "" or null to say which is meant`;
+}
 
 function becomesText(value: unknown): boolean {
   if (value instanceof Map || Array.isArray(value)) return [...value.values()].some(becomesText);

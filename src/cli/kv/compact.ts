@@ -5,19 +5,24 @@ import type { Client, Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
+import { isYes } from "./delete.ts";
 import { wholeNumber } from "./range-flags.ts";
+
+const question = "Discard all history? No earlier change can be undone afterwards. [y/N] ";
 
 export const compactHistoryCommand: Command = {
   name: "compact",
-  foreignNames: ["compaction", "defrag", "vacuum", "gc", "trim"],
-  summary: "Forget old values, to free their space",
+  foreignNames: ["compaction"],
+  summary: "Discard the history of old values, to free its space",
   usage: "[revision]",
   argumentsMin: 0,
   argumentsMax: 1,
-  flags: [],
+  flags: [{ name: "yes", summary: "do not ask before all history is discarded" }],
   details: [
     "Prints the oldest revision that can still be read: REVISION, or without it the present one. The present values of all",
-    "keys stay. The servers also forget old values by themselves, as their setting history says.",
+    "keys stay. The servers also compact by themselves, as their setting history says.",
+    "",
+    "At a terminal, compact without REVISION asks first, because history, undo and rollback need the old values.",
   ].join("\n"),
   examples: ["kvraft compact", "kvraft compact 120"],
   run: async (context, call) => {
@@ -28,6 +33,12 @@ export const compactHistoryCommand: Command = {
         `compact found ${JSON.stringify(text)}, wanted a revision, a whole number from 1`,
         compactHistoryCommand,
       );
+    // A script that runs in a terminal reads the output, or redirects it.
+    const asks = text === undefined && context.stdin.isTerminal && context.stdout.isTerminal;
+    if (asks && !call.flags.has("yes") && !isYes(await context.ask(question))) {
+      context.stderr.write("nothing was compacted\n");
+      return exitStatus.negative;
+    }
     return withClient(context, call.settings, async (client) => {
       const oldestRevision = await compact(client, revision);
       context.stdout.write(

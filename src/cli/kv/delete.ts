@@ -12,7 +12,7 @@ import { bytesFlag, prefixFlag } from "./range-flags.ts";
 export const deleteCommand: Command = {
   name: "delete",
   aliases: ["del"],
-  foreignNames: ["rm", "remove", "unlink", "erase", "drop", "flushall", "flushdb", "clear", "truncate"],
+  foreignNames: ["rm", "remove", "unlink", "erase", "drop", "flushall", "flushdb", "truncate"],
   summary: "Remove keys",
   usage: "<key>... | --prefix P",
   argumentsMin: 0,

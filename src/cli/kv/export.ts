@@ -1,12 +1,13 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { nodeZlib } from "../../env/node-modules.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context, Output, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { backupFlags, wantedBackupOf, withBackupKeys } from "../history/backup-keys.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { writeLines } from "../output/line-writer.ts";
-import { tellProblem, tellWarning } from "../output/messages.ts";
+import { tellProblem, tellWarning, warnOfCompressedName } from "../output/messages.ts";
 import { NewFile } from "../output/new-file.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine } from "../output/progress-line.ts";
@@ -54,7 +55,7 @@ export const exportCommand: Command = {
   details: [
     "Writes one JSON object for each key into a new file, or to stdout. kvraft import reads them, in this or another",
     "cluster. Any bytes are kept: keys and values that are not UTF-8 text are in keyBase64 and valueBase64. All keys are",
-    "from the same moment.",
+    "from the same moment. A file whose name ends with .gz is compressed.",
     "",
     "The other formats are for other programs, and have only keys and values. json and yaml are one object with a text",
     "for each key. env has lines NAME='value' for a shell, and dotenv has such lines for Node.js, Bun, dotenv and",
@@ -72,7 +73,7 @@ export const exportCommand: Command = {
     "kvraft export all.jsonl",
     "kvraft export --prefix user/ users.jsonl",
     "kvraft export --stale rescued.jsonl",
-    "kvraft export | gzip > all.jsonl.gz",
+    "kvraft export all.jsonl.gz",
     "kvraft export --prefix app/ --strip-prefix --format env app.env",
     "kvraft export --prefix app/ --strip-prefix --format dotenv --env-names --fail-if-empty .env",
     "kvraft export --prefix app/ --strip-prefix --format yaml --nested",
@@ -90,7 +91,8 @@ export const exportCommand: Command = {
       throw usageError("--stale is for the servers; leave it out with --backup", exportCommand);
     const layout = layoutOf(context, call);
     const exportAll = async (records: Records, file: NewFile | undefined): Promise<number> => {
-      const run = () => write(context, call, records, layout, file ?? context.stdout);
+      const output = file === undefined ? context.stdout : await outputTo(file, path!);
+      const run = () => write(context, call, records, layout, output);
       const exported = await (file === undefined ? run() : untilInterrupted(context, run));
       if (exported === 0 && call.flags.has("fail-if-empty")) {
         tellProblem(
@@ -144,13 +146,25 @@ function layoutOf(context: Context, call: Call): Layout {
     );
   if (format !== undefined && settings.encoding !== "bytes")
     throw refusal(`--format ${name} writes text; leave out --${settings.encoding}`);
-  const ending = /\.(env|json|ya?ml|csv|tsv|properties)$/i.exec(call.positionals[0] ?? "")?.[0];
+  const path = (call.positionals[0] ?? "").replace(/\.gz$/i, "");
+  warnOfCompressedName(context, path);
+  const ending = /\.(env|json|ya?ml|csv|tsv|properties)$/i.exec(path)?.[0];
   if (!flags.has("format") && ending !== undefined)
     tellWarning(
       context,
       `the file gets lines of JSON, although it ends with ${ending}; give --format env, dotenv, json, yaml or kvraft`,
     );
   return { format, names, strippedBytes: strippedBytesOf(call) };
+}
+
+/** A name with `.gz` gets gzip. Its members may follow each other (RFC 1952), so each piece is compressed by itself. */
+async function outputTo(file: NewFile, path: string): Promise<Pick<Output, "send">> {
+  if (!/\.gz$/i.test(path)) return file;
+  const { gzipSync } = nodeZlib();
+  const send = (data: Bytes): Promise<boolean> => file.send(gzipSync(data));
+  // An export without keys must be valid gzip, too.
+  await send(emptyBytes);
+  return { send };
 }
 
 function strippedBytesOf(call: Call): number {

@@ -7,6 +7,7 @@ import { withClient } from "../with-client.ts";
 
 export const leaderTransferCommand: Command = {
   name: "leader transfer",
+  foreignNames: ["move-leader", "failover"],
   summary: "Make another voter the leader",
   usage: "[id | host:port | name]",
   argumentsMin: 0,

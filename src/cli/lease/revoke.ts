@@ -4,7 +4,7 @@ import { commandOnLease } from "./one-lease.ts";
 export const leaseRevokeCommand = commandOnLease(
   {
     name: "lease revoke",
-    foreignNames: ["lease rm", "lease del", "lease delete", "lease remove", "lease release", "unlock"],
+    foreignNames: ["lease rm", "lease del", "lease delete", "lease remove", "lease release"],
     summary: "End a lease, and delete its keys",
     flags: [],
     details:

@@ -45,7 +45,12 @@ export const memberListCommand: Command = {
       context.stdout.write(
         call.settings.format === "json"
           ? jsonLine(memberListJson({ ...list, members: withVersions(({ version }) => version) }))
-          : narrowTable(columns, rowsOf({ ...list, members: withVersions(versionOf) }), notesOf(list)),
+          : narrowTable(
+              columns,
+              rowsOf({ ...list, members: withVersions(versionOf) }),
+              notesOf(list),
+              context.stdout.isTerminal,
+            ),
       );
       return exitStatus.done;
     }),

@@ -5,6 +5,7 @@ import { findNode, noMember, parseMemberName } from "./name.ts";
 
 export const memberPromoteCommand: Command = {
   name: "member promote",
+  foreignNames: ["promote"],
   summary: "Make a learner a voter now, or fail if it has not caught up",
   usage: "<id | host:port>",
   argumentsMin: 1,

@@ -1,3 +1,8 @@
+import { wrapWords } from "./wrap.ts";
+
+/** A longer name in a help text gets a line of its own. */
+const nameColumnsMax = 26;
+
 /** Aligns the cells of all rows in columns, two spaces apart. Each row becomes one line without trailing spaces. */
 export function alignColumns(rows: readonly (readonly string[])[]): string {
   const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
@@ -13,6 +18,14 @@ export function cellOf(value: string | number | undefined): string {
 
 /** Formats names and their descriptions as two aligned, indented columns for a help text. */
 export function helpList(rows: readonly (readonly [name: string, description: string])[]): string[] {
-  const width = Math.max(0, ...rows.map(([name]) => name.length));
-  return rows.map(([name, description]) => `  ${name.padEnd(width)}  ${description}`.trimEnd());
+  const width = Math.max(
+    0,
+    ...rows.map(([name]) => name.length).filter((length) => length <= nameColumnsMax),
+  );
+  const indent = " ".repeat(width + 4);
+  return rows.flatMap(([name, description]) =>
+    name.length > width
+      ? [`  ${name}`, ...wrapWords(description, indent, indent)]
+      : wrapWords(description, `  ${name.padEnd(width)}  `, indent),
+  );
 }

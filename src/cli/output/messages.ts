@@ -46,6 +46,16 @@ export function tellWarning({ stderr }: WithStderr, text: string): void {
   stderr.write(`kvraft: warning: ${text}\n`);
 }
 
+/** Warns if the name of a file promises a compression that the command does not apply. */
+export function warnOfCompressedName(context: WithStderr, path: string): void {
+  const ending = /\.(gz|tgz|zst|xz|bz2|lz4|zip)$/i.exec(path)?.[0];
+  if (ending === undefined) return;
+  tellWarning(
+    context,
+    `the file is not compressed, although it ends with ${ending}; write to - and use a pipe`,
+  );
+}
+
 /** Reports a missing key, and returns the exit status for it. */
 export function keyNotFound(context: WithStderr, shownKey?: string): number {
   tellProblem(context, "ErrNoKey", shownKey === undefined ? "key not found" : `key not found: ${shownKey}`);

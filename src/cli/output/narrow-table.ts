@@ -1,11 +1,9 @@
 import { alignColumns, cellOf } from "./columns.ts";
-
-/** The width that tables should fit into: the default width of a terminal. */
-const columnsMax = 80;
+import { columnsMax, wrapWords } from "./wrap.ts";
 
 export interface Column<Row> {
   readonly title: string;
-  /** An explanation of the column, printed in the legend below the table. */
+  /** An explanation of the column, for the legend below the table. Only a terminal gets the legend. */
   readonly meaning?: string;
   /** Whether the column is left out when no row has a value. */
   readonly isOptional?: true;
@@ -26,7 +24,8 @@ export interface Column<Row> {
 export function narrowTable<Row>(
   all: readonly Column<Row>[],
   rows: readonly Row[],
-  notes: readonly string[] = [],
+  notes: readonly string[],
+  hasLegend: boolean,
 ): string {
   const columns = all.filter(
     ({ isOptional, cell }) => !isOptional || rows.some((row) => cell(row) !== undefined),
@@ -42,18 +41,17 @@ export function narrowTable<Row>(
     const long = cellsOf(columns.filter(({ isLong }) => isLong));
     table = long.map((cells, at) => `${wrap(cells.join(" "))}  ${short[at]}\n`).join("");
   }
-  const meanings = columns.flatMap(({ title, meaning }) => (meaning ? [`${title}: ${meaning}.`] : []));
-  const paragraphs = [table, notes.map((note) => wrap(note, "  ")).join(""), wrap(meanings.join(" "))];
+  const meanings = columns.flatMap(({ title, meaning }) =>
+    meaning && hasLegend ? [`${title}: ${meaning}.`] : [],
+  );
+  const paragraphs = [
+    table,
+    notes.map((note) => wrap(note, "  ")).join(""),
+    meanings.length > 0 ? wrap(meanings.join(" ")) : "",
+  ];
   return paragraphs.filter((text) => text !== "").join("\n");
 }
 
-/** Breaks a text into lines. All lines but the first begin with `indent`. */
 function wrap(text: string, indent = ""): string {
-  const [first, ...words] = text.trim().split(/[ \n]/);
-  const lines = [first!];
-  for (const word of words) {
-    if (lines.at(-1)!.length + word.length < columnsMax) lines.push(`${lines.pop()} ${word}`);
-    else lines.push(indent + word);
-  }
-  return `${lines.join("\n")}\n`;
+  return `${wrapWords(text, "", indent).join("\n")}\n`;
 }

@@ -24,6 +24,7 @@ import {
 import { helpCommand, promptHelp } from "../help.ts";
 import { chunksOf } from "../input.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
+import { wrapWords } from "../output/wrap.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { OpenQuote } from "./open-quote.ts";
 import { OpenTransaction } from "./open-transaction.ts";
@@ -42,8 +43,7 @@ const lineHelp = [
   'JSON on one line needs no quotes around it: put user {"name": "Anna"}.',
   "Each line takes -o json, --hex, --base64, --text (no digits), and --full (do not shorten long lines).",
   "Tab completes, Ctrl-R searches the history, and Ctrl-C ends the running command.",
-  "",
-].join("\n");
+].flatMap((line) => wrapWords(line, "", "  "));
 
 /**
  * The definition of the command `exit`, used only by the argument parser and the help. `ReplSession` executes `exit`
@@ -291,7 +291,7 @@ export class ReplSession {
 
   #help(topic: Command | readonly Command[] | undefined): number {
     this.#context.stdout.write(promptHelp(topic ?? this.commands));
-    if (topic === undefined) this.#context.stdout.write(lineHelp);
+    if (topic === undefined) this.#context.stdout.write(`${lineHelp.join("\n")}\n`);
     return exitStatus.done;
   }
 }

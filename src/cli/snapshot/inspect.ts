@@ -9,6 +9,7 @@ import { withBackup } from "./with-backup.ts";
 
 export const snapshotInspectCommand: Command = {
   name: "snapshot inspect",
+  foreignNames: ["snapshot status", "snapshot verify"],
   summary: "Check a backup, and show what it contains",
   usage: "<file> | <folder> | s3://... | -",
   argumentsMin: 1,

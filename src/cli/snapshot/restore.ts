@@ -12,6 +12,7 @@ import { withBackup } from "./with-backup.ts";
 
 export const snapshotRestoreCommand: Command = {
   name: "snapshot restore",
+  foreignNames: ["restore"],
   summary: "Make a data folder for a server of a new cluster from a backup",
   usage: "(<file> | <folder> | s3://... | -) [config.yml]",
   argumentsMin: 1,

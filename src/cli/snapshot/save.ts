@@ -14,7 +14,7 @@ import { roundedSize } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellProblem, tellWarning } from "../output/messages.ts";
+import { tellProblem, tellWarning, warnOfCompressedName } from "../output/messages.ts";
 import { jsonLine, keysText } from "../output/output.ts";
 import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { withClient } from "../with-client.ts";
@@ -24,6 +24,7 @@ import { sendThroughFile } from "./through-file.ts";
 
 export const snapshotSaveCommand: Command = {
   name: "snapshot save",
+  foreignNames: ["backup", "save", "bgsave"],
   summary: "Write a backup of all keys into a file",
   usage: "<file> | s3://BUCKET/NAME | -",
   argumentsMin: 1,
@@ -83,6 +84,7 @@ export const snapshotSaveCommand: Command = {
         "Cannot write a backup to a terminal or a prompt; name a file, or use a pipe",
         snapshotSaveCommand,
       );
+    warnOfCompressedName(context, path);
     const { server, folder } = sourceOf(call);
     const saveOwn = (file: string) =>
       folder === undefined

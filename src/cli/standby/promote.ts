@@ -17,7 +17,7 @@ const progressEveryMs = 1_000;
 
 export const standbyPromoteCommand: Command = {
   name: "standby promote",
-  foreignNames: ["failover", "switchover"],
+  foreignNames: ["promote", "failover", "switchover"],
   summary: "Make a standby the primary",
   usage: "",
   argumentsMin: 0,

@@ -5,7 +5,7 @@ type Counter = keyof NonNullable<NodeStatus["counters"]>;
 
 const columns: readonly Column<NodeStatus>[] = [
   { title: "ADDRESS", isLong: true, cell: ({ address }) => address },
-  { title: "TURNS", meaning: "turns of the event loop", cell: ({ counters }) => counters?.turns },
+  { title: "TURNS", meaning: "iterations of the event loop", cell: ({ counters }) => counters?.turns },
   { title: "SYNCS", meaning: "log writes", cell: ({ counters }) => counters?.logWrites },
   { title: "ENTRIES/SYNC", cell: ratio("logEntries", "logWrites") },
   {
@@ -18,8 +18,8 @@ const columns: readonly Column<NodeStatus>[] = [
 ];
 
 /** Formats the table of `kvraft status --debug`, which shows how well each server batches its work. */
-export function counterTable(nodes: readonly NodeStatus[]): string {
-  return narrowTable(columns, nodes, ["Counted since each server's start."]);
+export function counterTable(nodes: readonly NodeStatus[], hasLegend: boolean): string {
+  return narrowTable(columns, nodes, ["Counted since each server's start."], hasLegend);
 }
 
 function ratio(sum: Counter, count: Counter): Column<NodeStatus>["cell"] {

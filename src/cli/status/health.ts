@@ -31,7 +31,7 @@ interface Verdict {
 
 export const healthCommand: Command = {
   name: "health",
-  foreignNames: ["ping", "ready", "wait", "healthcheck"],
+  foreignNames: ["ping", "ready", "wait", "healthcheck", "endpoint health", "alarm"],
   summary: "Say whether the cluster works, or wait until it does",
   usage: "",
   argumentsMin: 0,

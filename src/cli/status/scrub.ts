@@ -19,6 +19,7 @@ interface Verdict {
 
 export const scrubCommand: Command = {
   name: "scrub",
+  foreignNames: ["endpoint hashkv", "hashkv", "fsck"],
   summary: "Make each server check all its files now",
   usage: "",
   argumentsMin: 0,

@@ -37,6 +37,7 @@ const delayColumns: readonly Column<NodeStatus>[] = [
 
 export const statusCommand: Command = {
   name: "status",
+  foreignNames: ["info", "endpoint", "cluster"],
   summary: "Show the state of each server",
   usage: "",
   argumentsMin: 0,
@@ -46,7 +47,7 @@ export const statusCommand: Command = {
     { name: "debug", summary: "show how well each server batches its work" },
   ],
   details: [
-    "Prints a table with a row for each server, their conditions with the remedies, and what the columns mean. An",
+    "Prints a table with a row for each server, their conditions with the remedies, and at a terminal a legend. An",
     "unknown value is shown as -. NAME appears when a server has a name, and LEVEL during an upgrade. The roles:",
     "",
     "  leader       orders all writes",
@@ -71,15 +72,15 @@ export const statusCommand: Command = {
     withClient(context, call.settings, async (client) => {
       if (call.flags.has("watch")) return watchStatus(context, client, call);
       const nodes = await client.status();
-      context.stdout.write(textOf(nodes, call));
+      context.stdout.write(textOf(nodes, call, context.stdout.isTerminal));
       return statusOf(nodes);
     }),
 };
 
-function textOf(nodes: readonly NodeStatus[], call: Call): string {
+function textOf(nodes: readonly NodeStatus[], call: Call, hasLegend: boolean): string {
   if (call.settings.format === "json")
     return jsonLine({ leader: leaderOf(nodes)?.address ?? null, standby: clusterRoleOf(nodes), nodes });
-  return call.flags.has("debug") ? counterTable(nodes) : statusTable(nodes);
+  return (call.flags.has("debug") ? counterTable : statusTable)(nodes, hasLegend);
 }
 
 /** Prints the status again and again, until Ctrl-C or until the reader closes stdout. */
@@ -88,7 +89,7 @@ async function watchStatus(context: Context, client: Client, call: Call): Promis
   const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
   await untilStopped(context, async (signal) => {
     for (;;) {
-      const text = textOf(await client.status(), call);
+      const text = textOf(await client.status(), call, stdout.isTerminal);
       const heading = call.settings.format === "json" ? "" : `${start}${new Date().toISOString()}\n`;
       if (!(await stdout.send(toUtf8(heading + text)))) return;
       const { setTimeout: sleep } = await import("node:timers/promises");
@@ -107,7 +108,7 @@ function statusOf(nodes: readonly NodeStatus[]): number {
  * Formats the table of `kvraft status`. A column's `meaning` is printed as a legend below the table. Keep the word "leader"
  * out of it, so that `kvraft status | grep leader` finds only the leader's row.
  */
-export function statusTable(nodes: readonly NodeStatus[]): string {
+export function statusTable(nodes: readonly NodeStatus[], hasLegend: boolean): string {
   const followers = leaderOf(nodes)?.followers ?? [];
   // Finds a node in the leader's list of followers. That list gives a node's name and lag even if the node is unreachable.
   const atLeader = ({ nodeId, address }: NodeStatus) =>
@@ -148,18 +149,24 @@ export function statusTable(nodes: readonly NodeStatus[]): string {
   const remedies = [...members.flatMap(({ own }) => own.filter(isListed)), ...shared].map(
     ({ code, remedy }) => `${code}: ${remedy}`,
   );
-  return narrowTable(columns, nodes, [
-    ...members.flatMap((member) => ownLines(member, isListed)),
-    ...nodes.flatMap(slowPartsOf),
-    ...nodes.flatMap(rejoinOf),
-    ...(leaderOf(nodes)?.reserved ?? []).map(
-      ({ address, role, nodeId }) => `${address}: is reserved for a ${role} (${nodeId}), and has not started`,
-    ),
-    ...backupLines(nodes),
-    ...standbyLines(clusterRoleOf(nodes)),
-    ...shared.map(({ message }) => message),
-    ...new Set(remedies),
-  ]);
+  return narrowTable(
+    columns,
+    nodes,
+    [
+      ...members.flatMap((member) => ownLines(member, isListed)),
+      ...nodes.flatMap(slowPartsOf),
+      ...nodes.flatMap(rejoinOf),
+      ...(leaderOf(nodes)?.reserved ?? []).map(
+        ({ address, role, nodeId }) =>
+          `${address}: is reserved for a ${role} (${nodeId}), and has not started`,
+      ),
+      ...backupLines(nodes),
+      ...standbyLines(clusterRoleOf(nodes)),
+      ...shared.map(({ message }) => message),
+      ...new Set(remedies),
+    ],
+    hasLegend,
+  );
 }
 
 function rejoinOf({ address, rejoinedAtMs }: NodeStatus): string[] {

@@ -45,7 +45,7 @@ export interface MemberBootsOptions {
   readonly admitted: (nodeId: NodeId, bootId: string) => void;
   /** Called when `problem` has another text, and with an empty one when there is a leader. */
   readonly problemChanged: (problem: string) => void;
-  readonly log: (level: "warn" | "info", line: string) => void;
+  readonly log: (level: "warn" | "debug", line: string) => void;
   readonly failed: (error: KvraftError) => void;
 }
 
@@ -113,7 +113,7 @@ export class MemberBoots {
     const { clock, folder, raft, silenceMs, isMember, links } = options;
     this.#options = options;
     this.#warnings = new RateLimitedLog(clock, (line) => options.log("warn", line));
-    this.#news = new RateLimitedLog(clock, (line) => options.log("info", line));
+    this.#news = new RateLimitedLog(clock, (line) => options.log("debug", line));
     const { term, last } = raft.getState();
     this.start = { boot: folder.boots.boot, term, index: last.index };
     this.#admission = new Admission({

@@ -82,7 +82,7 @@ export function whyForeign(
   }
   return (
     `still belongs to cluster ${reply.clusterId}: a restore makes a new cluster, so restore that server too ` +
-    "(a single lost member needs no restore: it is removed and added again)"
+    "into an empty directory (a single lost member needs no restore: it is removed and added again)"
   );
 }
 
@@ -102,7 +102,8 @@ export function differenceOfFolders(
   const wayOut =
     identity.origin?.founders === undefined
       ? `${worded(advice.restoreAll, dialect)}, or ${worded(advice.emptyAll, dialect)}`
-      : "run etcdutl snapshot restore on each machine with the same snapshot, members, token and --bump-revision";
+      : "stop the members, move their data directories aside, and " +
+        "run etcdutl snapshot restore on each machine with the same snapshot, members, token and --bump-revision";
   return `the data folders differ: ${told.join(", ")}; ${wayOut}`;
 }
 

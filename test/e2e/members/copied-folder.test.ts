@@ -18,6 +18,8 @@ import { hangMs, until } from "../wait.ts";
 afterAll(cleanUp);
 
 const timings = { heartbeat: "20ms", electionMin: "150ms", electionMax: "300ms" };
+/** The admission of a start is logged only at this level. */
+const logLevel = "debug";
 const numbers = Array.from({ length: 30 }, (_, at) => at);
 
 async function putAll(cluster: Cluster, name: string): Promise<void> {
@@ -63,7 +65,7 @@ async function awaitAdmitted(cluster: Cluster): Promise<void> {
 const saysWhatToDo = /it is a copy of the node's folder, or was set back.*must not vote.*--join/s;
 
 test("a folder that is set back to an older copy is condemned, and no write is lost", async () => {
-  await using cluster = await Cluster.start({ timings });
+  await using cluster = await Cluster.start({ timings, logLevel });
   await cluster.stop(2);
   const copy = copyFolder(cluster, 2);
   cluster.restart(2);
@@ -91,7 +93,7 @@ test("a folder that is set back to an older copy is condemned, and no write is l
 });
 
 test("a node that was set back forms no majority with a node that was away, and no write is lost", async () => {
-  await using cluster = await Cluster.start({ timings });
+  await using cluster = await Cluster.start({ timings, logLevel });
   await cluster.stop(2);
   const copy = copyFolder(cluster, 2);
   cluster.restart(2);
@@ -111,7 +113,7 @@ test("a node that was set back forms no majority with a node that was away, and 
 });
 
 test("a copy of a folder waits while the original node answers, and is refused when it does not", async () => {
-  await using cluster = await Cluster.start({ timings });
+  await using cluster = await Cluster.start({ timings, logLevel });
   await cluster.stop(2);
   const copy = copyFolder(cluster, 2);
   cluster.restart(2);
@@ -148,7 +150,7 @@ test("a copy of a folder waits while the original node answers, and is refused w
 
 test("a complete copy does not take the place of a running original, whether leader or follower", async () => {
   // With the short timings, a busy machine could cause an election.
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start({ logLevel });
   await putAll(cluster, "key");
   await cluster.awaitEqual();
   const leader = await cluster.awaitLeader();
@@ -179,7 +181,7 @@ test("a complete copy does not take the place of a running original, whether lea
 });
 
 test("a complete copy waits at a member that has lost its link to the original, while the third member hears it", async () => {
-  await using cluster = new Cluster();
+  await using cluster = new Cluster({ logLevel });
   const proxies = await startProxied(cluster, new Prng(1));
   await putAll(cluster, "before");
   const leader = await cluster.awaitLeader();
@@ -247,7 +249,7 @@ test("the true folder is accepted after a copy was refused because its log is to
 });
 
 test("a node that was killed right after each of 50 starts is still accepted as itself", async () => {
-  await using cluster = await Cluster.start({ timings });
+  await using cluster = await Cluster.start({ timings, logLevel });
   await putAll(cluster, "key");
   await cluster.kill9(2);
   const path = join(cluster.dataDir(2), "boots");
@@ -264,7 +266,7 @@ test("a node that was killed right after each of 50 starts is still accepted as 
 });
 
 test("new members refuse a folder that was set back, although they never met its last process", async () => {
-  await using cluster = await Cluster.start({ timings });
+  await using cluster = await Cluster.start({ timings, logLevel });
   await cluster.stop(2);
   const copy = copyFolder(cluster, 2);
   cluster.restart(2);

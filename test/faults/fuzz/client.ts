@@ -115,7 +115,7 @@ function read(client: KVClient, prng: Prng): Call[] {
     client.getRecord(key),
     client.status().then((nodes) => {
       leaderOf(nodes);
-      const shown = statusTable(nodes).replaceAll("\n", "");
+      const shown = statusTable(nodes, true).replaceAll("\n", "");
       ensure(!/\p{Cc}/u.test(shown), "what a server says of itself cannot control a terminal");
     }),
   ];

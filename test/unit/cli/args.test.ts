@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { flagsIn, type Parsed, parseCommandLine } from "../../../src/cli/args.ts";
 import { commands } from "../../../src/cli/commands.ts";
 import type { Command } from "../../../src/cli/context.ts";
+import { destructiveCommands } from "../../../src/cli/suggestions.ts";
 import { World } from "./world.ts";
 
 function parse(...args: string[]): Extract<Parsed<Command>, { kind: "call" }> {
@@ -68,7 +69,72 @@ describe("a command line", () => {
       );
     const names = commands.flatMap(({ name, aliases = [] }) => [name, ...aliases]);
     const foreign = commands.flatMap(({ foreignNames = [] }) => foreignNames);
-    expect(new Set([...names, ...foreign]).size).toBe(names.length + foreign.length);
+    expect(new Set(names).size).toBe(names.length);
+    expect(foreign.filter((name) => names.includes(name))).toEqual([]);
+  });
+
+  test.each([
+    ["get app/ --prefix", '"get --prefix app/"'],
+    ["get app/ --prefix -o json", '"get --prefix app/"'],
+    ["del app/ --prefix", '"delete --prefix app/"'],
+    ["-w json get a", "-o json"],
+    ["get a -w json", "-o json"],
+    ["member list --write-out=json", "-o json"],
+    ["get a --keys-only", '"list --keys"'],
+    ["endpoint health", '"health"'],
+    ["endpoint status", '"status"'],
+    ["snapshot status x.db", '"snapshot inspect"'],
+    ["move-leader 1", '"leader transfer"'],
+    ["backup x", '"snapshot save"'],
+    ["restore x", '"snapshot restore"'],
+    ["promote", '"member promote" or "standby promote"'],
+    ["INFO", '"status"'],
+  ])("of etcdctl or redis-cli gets the exact command: %s", async (line, meant) => {
+    const { status, err } = await new World().run(...line.split(" "));
+    expect([status, err]).toEqual([2, expect.stringContaining(`; did you mean ${meant}?\n`)]);
+  });
+
+  test("with a merely similar word gets no destructive command as a suggestion", async () => {
+    expect(commands.filter(({ name }) => destructiveCommands.has(name))).toHaveLength(
+      destructiveCommands.size,
+    );
+    const lines = [
+      "defrag",
+      "vacuum",
+      "clear",
+      "compare",
+      "roll",
+      "unlock",
+      "report",
+      "cert renew",
+      "standby attach",
+    ];
+    for (const line of [
+      ...lines,
+      "member move",
+      "user disable",
+      "lease renewal",
+      "snapshot store",
+      "format",
+    ]) {
+      const { status, err } = await new World().run(...line.split(" "));
+      expect([line, status, [...destructiveCommands].find((name) => err.includes(`"${name}"`))]).toEqual([
+        line,
+        2,
+        undefined,
+      ]);
+    }
+    expect((await new World().run("delte", "a")).err).toContain('did you mean "delete"?');
+  });
+
+  test("never takes a flag for the value of another, unless it follows =", async () => {
+    const world = new World();
+    world.files.set("f.json", Buffer.from('{"a": "1"}'));
+    const { status, err } = await world.run("import", "f.json", "--prefix", "--dry-run");
+    expect([status, world.client.records.size]).toEqual([2, 0]);
+    expect(err).toContain("found the flag --dry-run; if that is the value, write --prefix=--dry-run");
+    expect(parse("import", "f", "--prefix=--dry-run").call.flags).toEqual(new Map([["prefix", "--dry-run"]]));
+    expect(parse("list", "--start", "--no-flag").call.flags.get("start")).toBe("--no-flag");
   });
 
   test("treats everything after --, and a single -, as an argument", () => {
@@ -168,13 +234,25 @@ describe("a command line", () => {
 });
 
 describe("help", () => {
-  test("goes to stdout when the user asks for it, and names every command and flag", async () => {
+  const squeezed = (text: string) => text.replaceAll(/(\s|\\\n)+/g, " ");
+  const tooLong = (text: string) => text.split("\n").filter(({ length }) => length > 80);
+
+  test("goes to stdout, has the daily commands on its first screen, and names the first word of each other", async () => {
     for (const args of [["help"], ["--help"], ["-h"]]) {
       const { status, out, err } = await new World().run(...args);
-      expect([status, err]).toEqual([0, ""]);
-      for (const command of commands) expect(out).toContain(`\n  ${command.name} `);
-      expect(out).toContain("--endpoints");
+      expect([status, err, tooLong(out)]).toEqual([0, "", []]);
+      const screen = out.split("\n").slice(0, 24).join("\n");
+      for (const name of ["put", "get", "list", "delete", "status", "snapshot save"])
+        expect(screen).toContain(`\n  ${name} `);
+      for (const { name } of commands) expect(out).toContain(` ${name.split(" ")[0]}`);
     }
+  });
+
+  test("with --all names every command and flag", async () => {
+    const { status, out } = await new World().run("help", "--all");
+    expect([status, tooLong(out)]).toEqual([0, []]);
+    for (const command of commands) expect(out).toContain(`\n  ${command.name} `);
+    expect(out).toContain("--endpoints");
   });
 
   test("of a command shows its usage, flags and examples, and no hidden flag", async () => {
@@ -185,8 +263,10 @@ describe("help", () => {
       expect(out).toBe((await new World().run("help", ...words)).out);
       expect(out).toContain(`Usage: kvraft ${command.name}`);
       for (const flag of command.flags) expect(out.includes(`--${flag.name}`)).toBe(!flag.isHidden);
-      for (const example of command.examples) expect(out).toContain(example);
-      for (const line of out.split("\n")) expect(line.length).toBeLessThanOrEqual(120);
+      for (const text of [...command.examples, command.details ?? ""])
+        expect(squeezed(out)).toContain(squeezed(text));
+      expect(tooLong(out)).toEqual([]);
+      expect(tooLong((await new World().run("help", words[0])).out)).toEqual([]);
     }
   });
 

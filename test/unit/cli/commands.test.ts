@@ -190,6 +190,8 @@ describe("status", () => {
       { ...follower, nodeId: "b" },
       gone,
     ];
+    expect((await world.run("status")).out).toEndWith("or check the network\n");
+    world.stdout.isTerminal = true;
     const { status, out } = await world.run("status");
     expect(status).toBe(0);
     expect(out).toBe(

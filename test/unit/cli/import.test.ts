@@ -122,7 +122,7 @@ test.each<[string, Record<string, string>, ...string[]]>([
   ['cut off"}\n{"key":"a","value":"b"}\n', { a: "b" }, "--from", "2"],
   ['[\n{"key":"a"},\n{"key":"b","value":"2"}\n]', { b: "2" }, "--from", "3"],
   [
-    "zip: 01234\nday: 2031-03-04\nnone:\nok: yes\nbin: !!binary aGk=",
+    "zip: 01234\nday: 2031-03-04\nnone: ''\nok: yes\nbin: !!binary aGk=",
     { zip: "01234", day: "2031-03-04", none: "", ok: "yes", bin: "hi" },
   ],
   [

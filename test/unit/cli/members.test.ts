@@ -18,6 +18,7 @@ describe("member list", () => {
     world.client.nodes = [answers("00000000000000a1", "0.10.0"), answers("00000000000000a2", undefined)];
     const { members } = JSON.parse((await world.run("member", "list", "-o", "json")).out);
     expect(members.map(({ version }) => version)).toEqual(["0.10.0", undefined, undefined, undefined]);
+    world.stdout.isTerminal = true;
     expect(await world.run("member", "list")).toEqual({
       status: 0,
       out: [

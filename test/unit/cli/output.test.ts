@@ -96,7 +96,7 @@ test("control characters are quoted at a terminal, and raw in a pipe", async () 
 });
 
 test.each(["status", "member list"])(
-  "%s fits 80 columns with long names and numbers, at a terminal as in a pipe",
+  "%s fits 80 columns with long names and numbers, and only a terminal gets a legend",
   async (line) => {
     const world = new World();
     const [address, name, many] = [
@@ -112,9 +112,11 @@ test.each(["status", "member list"])(
     world.client.memberList = [{ ...memberOf(1, "outgoing", many), match: many, address, name }];
     const { out } = await world.run(...line.split(" "));
     expect(out.split("\n").filter((each) => each.length > 80)).toEqual([]);
-    for (const text of [address, name, `${many}`, "LAG:"]) expect(out).toContain(text);
+    for (const text of [address, name, `${many}`]) expect(out).toContain(text);
     world.stdout.isTerminal = true;
-    expect((await world.run(...line.split(" "))).out).toBe(out);
+    const legend = (await world.run(...line.split(" "))).out.replace(out, "");
+    expect([out.includes("LAG:"), legend.includes("LAG:")]).toEqual([false, true]);
+    expect(legend.split("\n").filter((each) => each.length > 80 || each.includes(address))).toEqual([]);
   },
 );
 

@@ -7,7 +7,7 @@ const other = { kind: "kvraft", clusterId: "c1", address: "kvraft://a:1" };
 const following = { role: "following", epoch: 0, other, lagMs: 120, bridgeMs: 600_000 };
 const nodeOf = (address, role, fields) =>
   nodeStatusOf(address, JSON.stringify({ nodeId: address, role, term: 2, leader: "b:1", ...fields }));
-const notesOf = (nodes) => statusTable(nodes).split("\n\n")[1].replaceAll("\n  ", " ").split("\n");
+const notesOf = (nodes) => statusTable(nodes, true).split("\n\n")[1].replaceAll("\n  ", " ").split("\n");
 
 test("the leader's lag counts, and a halt is told once", () => {
   const trouble = { kind: "halted", text: "The standby has \x1b[2Jhalted" };

@@ -327,7 +327,7 @@ test("a call of a source that is down names that cause, also if another call fai
     const read = b.client().get("plain").catch(expected);
     await world.sleep(2000);
     const { obstacle } = await world.ask(b, { type: "plan" });
-    expect(obstacle).toMatch(/does not answer: Cannot ask the source: .*a1:5001/);
+    expect(obstacle).toMatch(/is unreachable \((?!Cannot ask).*a1:5001/);
     await read;
   }));
 

@@ -1,0 +1,85 @@
+// Goal: a slip at the command line or in a file does no silent harm.
+import { afterAll, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { parseServerConfig } from "../../../src/config/server-config.ts";
+import { cleanUp, temporaryFolder } from "../../e2e/processes.ts";
+import { World } from "./world.ts";
+
+afterAll(cleanUp);
+
+test("a bare compact asks at a terminal, and only there", async () => {
+  const world = new World();
+  const { database } = world.client;
+  for (const value of ["1", "2"]) await world.run("put", "a", value);
+  const oldest = database.oldestRevision;
+  world.stdin.isTerminal = world.stdout.isTerminal = true;
+  world.answers.push("", "y");
+  expect(await world.run("compact")).toMatchObject({
+    status: 1,
+    err: expect.stringContaining("Discard all history?"),
+  });
+  expect(database.oldestRevision).toBe(oldest);
+  expect((await world.run("compact")).status).toBe(0);
+  expect(database.oldestRevision).toBe(database.revision);
+  expect(await world.run("compact", "--yes")).toMatchObject({ status: 0, err: "" });
+  world.stdout.isTerminal = false;
+  expect(await world.run("compact")).toMatchObject({ status: 0, err: "" });
+});
+
+test.each([
+  [[], "line 2: a key has no value, and is stored as empty text"],
+  [["--nested"], 'line 2: "password" has no value, and is stored as null'],
+])("import %j warns of a key of YAML without a value", async (flags, warning) => {
+  const world = new World();
+  world.files.set("a.yml", Buffer.from("user: anna\npassword:\n"));
+  world.files.set("b.yml", Buffer.from('user: null\npassword: ""\n'));
+  expect(await world.run("import", "a.yml", ...flags)).toMatchObject({
+    status: 0,
+    err: expect.stringContaining(warning),
+  });
+  expect(await world.run("import", "b.yml", ...flags)).toMatchObject({ status: 0, err: "" });
+});
+
+test("a setting without a value gets a warning", () => {
+  const warningsOf = (line: string) =>
+    parseServerConfig(`me: 0\nservers: [{ip: 127.0.0.1, port: 5001}]\n${line}\n`, "n.yml").warnings;
+  expect(warningsOf("dataDir:")).toEqual([
+    expect.stringContaining("n.yml:3: dataDir has no value, so the default is used"),
+  ]);
+  expect(warningsOf("limits:\n  quotaBytes:")).toEqual([
+    expect.stringContaining("n.yml:4: limits.quotaBytes has no value"),
+  ]);
+  expect(warningsOf("dataDir: null")).toEqual([]);
+});
+
+test("an export into a name with .gz is compressed, and another compression gets a warning", async () => {
+  const [world, folder] = [new World(), temporaryFolder()];
+  const exported = async (name: string) => {
+    expect(await world.run("export", join(folder, name))).toMatchObject({ status: 0, err: "" });
+    return readFileSync(join(folder, name));
+  };
+  expect(gunzipSync(await exported("empty.gz"))).toHaveLength(0);
+  for (let number = 0; number < 300; number++) await world.run("put", `k${number}`, "v".repeat(1000));
+  const packed = await exported("all.gz");
+  expect(gunzipSync(packed)).toEqual(await exported("all"));
+  expect(packed.length).toBeLessThan(30_000);
+  const other = new World();
+  other.files.set("all.gz", packed);
+  expect((await other.run("import", "all.gz")).status).toBe(0);
+  expect(other.client.records.size).toBe(300);
+  expect((await world.run("export", join(folder, "all.zst"))).err).toContain("the file is not compressed");
+});
+
+test("endpoints may be URLs, and https is never dialled without TLS", async () => {
+  const world = new World();
+  await world.run("-e", "http://a:2379,http://[::1]:2379/", "get", "k");
+  expect(world.opened.servers).toEqual(["a:2379", "[::1]:2379"]);
+  const refused = new World();
+  expect(await refused.run("-e", "https://a:2379", "get", "k")).toMatchObject({
+    status: 2,
+    err: expect.stringContaining("--cacert"),
+  });
+  expect(refused.opened).toBeUndefined();
+});
