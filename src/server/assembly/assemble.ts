@@ -3,6 +3,7 @@
 import type { ServerConfig } from "../../config/config.ts";
 import { isFlat } from "../../directory/layout.ts";
 import { bcrypt } from "../../env/crypto/passwords.ts";
+import { durabilityWarning } from "../../env/disk/durability.ts";
 import type { Env } from "../../env/env.ts";
 import { realEnv } from "../../env/real-env.ts";
 import type { KeyFile } from "../../env/storage/backup-keys.ts";
@@ -28,6 +29,7 @@ export async function assembleServer(
   stopsPreparing?: AbortSignal,
 ): Promise<KVServer> {
   const { env = realEnv(), log = () => {} } = options;
+  if (durabilityWarning !== undefined) log("warn", durabilityWarning);
   let config = withFolder(given, given.dataDir);
   try {
     const keys = await checkBackups(config);
