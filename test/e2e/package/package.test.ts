@@ -62,6 +62,26 @@ test("the package holds no tests and no binary, its pages have no dead links, an
   expect((await publint({ pack: { tarball }, strict: true })).messages).toEqual([]);
 });
 
+test("the package has the sources that its exports need, and the command only as its bundle", () => {
+  const sources = [...new Glob("src/**/*.ts").scanSync(join(project.folder, "node_modules/kvraft"))];
+  const entries = JSON.stringify(exports).match(/src\/[^"]+/g);
+  // Threads and helper processes begin in these files. Only the command goes on from main.ts to src/cli.
+  const reached = new Set([
+    ...entries,
+    "src/main.ts",
+    "src/backup/schedule/job-main.ts",
+    "src/embedded/worker.ts",
+  ]);
+  for (const file of reached)
+    for (const [, path] of readFileSync(join(root, file), "utf8").matchAll(
+      /(?:from |import\(?\s*)"(\.[^"]+\.ts)"/g,
+    ))
+      if (!path.includes("/cli/")) reached.add(join(file, "..", path));
+  expect(reached.size).toBeGreaterThan(500);
+  expect([...reached].filter((file) => !sources.includes(file))).toEqual([]);
+  expect(sources.filter((file) => file.startsWith("src/cli/"))).toEqual([]);
+});
+
 test("the package brings the Bun that the tests run on", () => {
   const brought = Object.entries(optionalDependencies).filter(([name]) => name.startsWith("@oven/bun-"));
   expect([...new Set(brought.map(([, version]) => version))]).toEqual([devDependencies.bun]);
