@@ -15,7 +15,7 @@ TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 SEARCHES := test/faults/sim/ \
 	$(patsubst %,test/%.test.ts,cluster/backup/continuous.model cluster/backup/invariants.model faults/history/linearizability unit/kv/pinned-reads unit/leveldb/crash unit/raft/random-cluster unit/raftlog/compaction-crash)
 # Only the searches run beside these: they take much memory or CPU time, or use the default ports.
-IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory ops/dev cli/large-inputs manual/readme)
+IN_TURN := $(patsubst %,test/e2e/%.test.ts,client/bursts network/client-memory ops/dev ops/laptops cli/large-inputs manual/readme)
 # These install and run programs of others and of earlier releases, so `make test-all` leaves them out.
 OUTSIDE := test/e2e/outside/
 # These emulate whole machines, which takes too long for `make test-all` and for CI.
@@ -101,7 +101,7 @@ run: dist/kvraft ## Build, start a three-node cluster on this machine, and open 
 PREFIX ?= /usr/local
 # The shell, sed or systemd would interpret these characters.
 PREFIX_FLAWS = $(strip $(foreach char," ' ` \ $$ % & |,$(findstring $(char),$(PREFIX))))
-.PHONY: install uninstall release
+.PHONY: install uninstall release image packages
 
 # Builds only when there is no binary: `sudo make install` must not run npm as root. Never strip the binary: that
 # removes the program and leaves only its runtime.
@@ -119,8 +119,17 @@ install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary 
 uninstall: ## Remove what `make install` has installed; configuration and data stay
 	rm -f "$(DESTDIR)$(PREFIX)/bin/kvraft" "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
 
-release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGETS=linux-x64,linux-arm64, ROOTS=folder
-	@ops/release.sh $(VERSION)
+release: dist/program/main.js ## Archives, image, packages, chart and SBOMs, reproducibly, in dist/release (needs Debian, Go): TARGETS=linux-x64,darwin-arm64, ROOTS=folder
+	@ops/release/release.sh
+
+COMMA := ,
+LINUX_BINARIES := $(patsubst %,dist/targets/%/kvraft,$(subst $(COMMA), ,$(or $(TARGETS),linux-x64 linux-arm64)))
+
+image: $(LINUX_BINARIES) ## The container image and kubeadm's variant, as OCI archives in dist/release (needs Debian): TARGETS=linux-x64
+	@ops/release/image.sh dist/release $^
+
+packages: dist/program/main.js $(LINUX_BINARIES) ## The deb and rpm packages, in dist/release (needs Go): TARGETS=linux-x64
+	@ops/release/packages.sh dist/release $(LINUX_BINARIES)
 
 .PHONY: test-all test-rest searches searches-when-idle unit-then-e2e
 # $(call WITHOUT,files) leaves the files out of a run, but only for `make test-rest`.
@@ -154,7 +163,7 @@ test-outside: build ## kvraft with Kubernetes, etcd, Patroni, nginx, S3 and its 
 	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
 
 .PHONY: test-machines
-test-machines: dist/kvraft dist/targets/linux-arm64/kvraft ## systemd, power cuts, memory limits, a kubelet and arm64, under QEMU (needs root, Debian on x64, Go, micromamba): ONLY=units
+test-machines: dist/kvraft dist/program/main.js dist/targets/linux-arm64/kvraft ## systemd, packages, power cuts, memory limits, kubeadm, Helm and arm64, under QEMU (needs root, Debian on x64, Go, micromamba): ONLY=units
 	$(TEST) --timeout 1800000 $(MACHINES)$(ONLY)
 
 unit-then-e2e:

@@ -77,7 +77,7 @@ servers:
 #   diskStall: 5s       # a leader whose disk hangs, or is much slower than the others, for this long gives way
 
 # A put with the longest key and value must fit into clientOutputBytes, clientBytes, segmentBytes and uncommittedBytes.
-# With less than 2GiB of memory, some defaults are lower (docs/deployment.md).
+# With less than 2GiB of memory, some defaults are lower (docs/reference/deployment.md).
 # limits:
 #   keyBytes: 64KiB           # the longest key
 #   valueBytes: 8MiB          # the longest value, at most 16MiB

@@ -5,7 +5,7 @@ set -eu
 usage='Usage: install.sh [--prefix FOLDER] [--sha256 SUM] RELEASE
 
 RELEASE is the https address or the folder that has the archives and SHA256SUMS, or one of these archives.
-  --prefix FOLDER  install FOLDER/bin/kvraft, and the systemd unit below FOLDER/lib (default: /usr/local)
+  --prefix FOLDER  install FOLDER/bin/kvraft, and on Linux the systemd unit below FOLDER/lib (default: /usr/local)
   --sha256 SUM     the checksum of the file SHA256SUMS, or of the given archive, from a source that you trust'
 
 fail() {
@@ -22,7 +22,8 @@ fetch() {
 }
 
 sum_of() {
-  sha256sum < "$work/$1" | cut -d ' ' -f 1
+  # Older versions of macOS lack sha256sum.
+  if command -v sha256sum > /dev/null; then sha256sum; else shasum -a 256; fi < "$work/$1" | cut -d ' ' -f 1
 }
 
 verify() {
@@ -72,6 +73,12 @@ fetch_archive() {
   verify "$archive" "${line%% *}"
 }
 
+install_unit() {
+  tar -xzOf "$work/$archive" "$top/ops/systemd/kvraft.service" > "$work/unit" || fail "$archive has no systemd unit"
+  mkdir -p "$prefix/lib/systemd/system" || fail "$prefix/lib cannot be written; use sudo, or --prefix ~/.local"
+  sed "s|/usr/local/bin/kvraft|\"$prefix/bin/kvraft\"|" "$work/unit" > "$prefix/lib/systemd/system/kvraft.service"
+}
+
 main() {
   prefix=/usr/local release='' trusted_sum=''
   while [ $# -gt 0 ]; do
@@ -119,9 +126,7 @@ main() {
   tar -xzOf "$work/$archive" "$top/kvraft" > "$new" || fail "$archive cannot be unpacked"
   chmod 755 "$new"
   version=$("$new" version) || fail "the binary does not start on this machine (Alpine needs: apk add libstdc++)"
-  tar -xzOf "$work/$archive" "$top/ops/systemd/kvraft.service" > "$work/unit" || fail "$archive has no systemd unit"
-  mkdir -p "$prefix/lib/systemd/system" || fail "$prefix/lib cannot be written; use sudo, or --prefix ~/.local"
-  sed "s|/usr/local/bin/kvraft|\"$prefix/bin/kvraft\"|" "$work/unit" > "$prefix/lib/systemd/system/kvraft.service"
+  case $target in linux-*) install_unit ;; esac
   mv -f "$new" "$prefix/bin/kvraft"
   echo "Installed $version as $prefix/bin/kvraft"
 }

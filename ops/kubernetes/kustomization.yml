@@ -1,5 +1,5 @@
 # kvraft.yml, with servers that repair themselves: kubectl apply -k ops/kubernetes
-# A new cluster then needs "kvraft form", once. docs/deployment.md explains the setup.
+# A new cluster then needs "kvraft form", once. docs/reference/deployment.md explains the setup.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [kvraft.yml]

@@ -1,32 +1,58 @@
-# Three servers in the namespace kvraft. docs/deployment.md explains the setup.
+# Three servers in the namespace kvraft. Replace the image with yours; docs/reference/deployment.md explains the setup.
+# Written from ops/helm/kvraft by: UPDATE=1 make test-outside ONLY=chart
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kvraft
+  namespace: "kvraft"
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: kvraft
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: kvraft
-  namespace: kvraft
+  namespace: "kvraft"
 data:
   # All pods use this file. Each pod finds its own entry by its host name.
   kvraft.yml: |
+    clusterKey:
+    - /etc/kvraft-secret/cluster.key
+    dataDir: /var/lib/kvraft/data
+    http:
+      hosts:
+      - http
+      - http.kvraft
+      - http.kvraft.svc
+      - http.kvraft.svc.cluster.local
+      listen: 0.0.0.0:8001
+    limits:
+      quotaBytes: 4GiB
+    listen: 0.0.0.0:5001
+    logFormat: json
     me: hostname
     servers:
-      - {name: kvraft-0, ip: kvraft-0.members.kvraft.svc, port: 5001}
-      - {name: kvraft-1, ip: kvraft-1.members.kvraft.svc, port: 5001}
-      - {name: kvraft-2, ip: kvraft-2.members.kvraft.svc, port: 5001}
-    listen: 0.0.0.0:5001
-    http: {listen: 0.0.0.0:8001, hosts: [http, http.kvraft, http.kvraft.svc, http.kvraft.svc.cluster.local]}
-    clusterKey: [/etc/kvraft-secret/cluster.key]
-    # A folder below the mount point, because the root of a volume may contain lost+found.
-    dataDir: /var/lib/kvraft/data
-    # Merges and a copy from the leader need room beside the data. Raise this together with the volume.
-    limits: {quotaBytes: 4GiB}
-    logFormat: json
+    - ip: kvraft-0.members.kvraft.svc
+      name: kvraft-0
+      port: 5001
+    - ip: kvraft-1.members.kvraft.svc
+      name: kvraft-1
+      port: 5001
+    - ip: kvraft-2.members.kvraft.svc
+      name: kvraft-2
+      port: 5001
 ---
 # Gives each pod its name in DNS.
 apiVersion: v1
 kind: Service
 metadata:
   name: members
-  namespace: kvraft
+  namespace: "kvraft"
+  labels:
+    app.kubernetes.io/name: kvraft
 spec:
   clusterIP: None
   # A pod is ready only when there is a leader, and an election needs the names.
@@ -41,29 +67,18 @@ apiVersion: v1
 kind: Service
 metadata:
   name: http
-  namespace: kvraft
+  namespace: "kvraft"
 spec:
   selector:
     app.kubernetes.io/name: kvraft
   ports:
     - {name: http, port: 8001}
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: kvraft
-  namespace: kvraft
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: kvraft
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: kvraft
-  namespace: kvraft
+  namespace: "kvraft"
 spec:
   serviceName: members
   # This number does not change the members of the cluster. Only "kvraft member" does.
@@ -80,6 +95,9 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: kvraft
+      annotations:
+        # A change of this annotation restarts the pods, which then read the new configuration.
+        checksum/config: "48804e72da248803ad717490bccce534cb4faf68949183553e4fb4ca5d9b9245"
     spec:
       # The variables of a service whose name starts with kvraft would look like settings.
       enableServiceLinks: false
@@ -101,28 +119,15 @@ spec:
                   app.kubernetes.io/name: kvraft
       containers:
         - name: kvraft
-          # Replace this with the image that you have built from ops/container/Containerfile.
-          image: registry.example.org/kvraft:0.10.0
           args: [server, /etc/kvraft/kvraft.yml]
-          ports:
-            - {name: native, containerPort: 5001}
-            - {name: http, containerPort: 8001}
-          startupProbe:
-            httpGet: {path: /livez, port: http}
-            periodSeconds: 2
-            failureThreshold: 300
-          livenessProbe:
-            httpGet: {path: /livez, port: http}
-            timeoutSeconds: 5
-            failureThreshold: 6
-          # Without the check "role", so that the pods of a fenced cluster can be restarted one by one.
-          readinessProbe:
-            httpGet: {path: /readyz, port: http, httpHeaders: [{name: Prefer, value: exclude=role}]}
-            periodSeconds: 2
-          # There is no processor limit: a throttled leader misses its heartbeats.
+          image: registry.example.org/kvraft:0.10.0
+          imagePullPolicy: IfNotPresent
           resources:
-            requests: {cpu: 500m, memory: 512Mi}
-            limits: {memory: 2Gi}
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -132,6 +137,23 @@ spec:
             - {name: config, mountPath: /etc/kvraft, readOnly: true}
             - {name: secret, mountPath: /etc/kvraft-secret, readOnly: true}
             - {name: temporary, mountPath: /tmp}
+          ports:
+            - {name: native, containerPort: 5001}
+            - {name: http, containerPort: 8001}
+          startupProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Without the check "role", so that the pods of a fenced cluster can be restarted one by one.
+          readinessProbe:
+            httpGet: {path: /readyz, port: http, httpHeaders: [{name: Prefer, value: exclude=role}]}
+            periodSeconds: 2
+            timeoutSeconds: 5
       volumes:
         # A backup over HTTP is written to a temporary file first.
         - name: temporary
@@ -140,7 +162,7 @@ spec:
           configMap: {name: kvraft}
         - name: secret
           # 288 is the mode 0440.
-          secret: {secretName: kvraft, defaultMode: 288}
+          secret: {secretName: "kvraft", defaultMode: 288}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

@@ -5,23 +5,37 @@ import { join, resolve } from "node:path";
 const root = join(import.meta.dir, "../..");
 const rule = "=".repeat(80);
 
-/** Returns the notices of the packages that these files import, directly or not. Throws if a package has no licence. */
-export async function noticesOf(entrypoints: string[]): Promise<string> {
-  const { metafile } = await Bun.build({ entrypoints, target: "bun", splitting: true, metafile: true, external: ["*.txt"] });
-  const folders = Object.keys(metafile!.inputs).flatMap((path) => /.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
-  const packages = [...new Set(folders)].sort().map((folder) => packageIn(resolve(folder)));
-  const byText = Map.groupBy(packages, ({ text }) => text);
-  return Array.from(byText, ([text, all]) => section(all.map(({ title }) => title).join("\n"), text)).join("");
+export const programEntrypoints = ["src/main.ts", "web/main.tsx", "web/editor/main.ts"].map((path) => join(root, path));
+
+interface BundledPackage {
+  readonly name: string;
+  readonly version: string;
+  readonly license: string;
+  /** The text of the licence. */
+  readonly text: string;
 }
 
-function packageIn(folder: string): { title: string; text: string } {
+/** Returns the packages that these files import, directly or not. Throws if a package has no licence. */
+export async function bundledPackages(entrypoints: string[]): Promise<BundledPackage[]> {
+  const { metafile } = await Bun.build({ entrypoints, target: "bun", splitting: true, metafile: true, external: ["*.txt"] });
+  const folders = Object.keys(metafile!.inputs).flatMap((path) => /.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+  return [...new Set(folders)].sort().map((folder) => packageIn(resolve(folder)));
+}
+
+export async function noticesOf(entrypoints: string[]): Promise<string> {
+  const byText = Map.groupBy(await bundledPackages(entrypoints), ({ text }) => text);
+  const titleOf = ({ name, version, license }: BundledPackage): string => `${name} ${version} (${license})`;
+  return Array.from(byText, ([text, all]) => section(all.map(titleOf).join("\n"), text)).join("");
+}
+
+function packageIn(folder: string): BundledPackage {
   const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   const files = readdirSync(folder).filter((file) => /^(licen[cs]e|notice|copying|copyrightnotice)/i.test(file));
   const texts = files.sort().map((file) => readFileSync(join(folder, file), "utf8"));
   if (texts.length === 0) texts.push(...headersIn(folder, license));
   if (texts.length === 0)
     throw new Error(`Cannot bundle ${name}: it has no licence in ${folder}; use a package that has one`);
-  return { title: `${name} ${version} (${license})`, text: texts.join("\n") };
+  return { name, version, license, text: texts.join("\n") };
 }
 
 /** Some packages have their licence only at the head of their source files, which for Apache's is just a reference. */
@@ -41,6 +55,6 @@ if (import.meta.main) {
   await Bun.write(join(process.argv[2]!, "notices.txt"), [
     "kvraft contains the following software of others.\n",
     section(`Bun ${Bun.version} (MIT), the runtime in the binary`, bun.replace(/^---.*?---/s, "").replace(/([ -])\1{3,}/g, "$1")),
-    await noticesOf(["src/main.ts", "web/main.tsx", "web/editor/main.ts"].map((path) => join(root, path))),
+    await noticesOf(programEntrypoints),
   ]);
 }

@@ -8,7 +8,7 @@ export HOME=/root PATH=/usr/local/bin:/opt:/usr/sbin:/usr/bin ETCDCTL_DIAL_TIMEO
 echo 0
 while read -r script; do
   base64 -d <<< "$script" > /run/script
-  timeout 10m bash -e -o pipefail /run/script < /dev/null > /run/output 2>&1
+  timeout 30m bash -e -o pipefail /run/script < /dev/null > /run/output 2>&1
   status=$?
   [ $status = 0 ] || journalctl --lines 40 --output cat >> /run/output
   echo "$status $(base64 -w 0 /run/output)"

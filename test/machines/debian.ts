@@ -6,6 +6,7 @@ const release = "bookworm";
 const packages = [
   ...["linux-image-cloud-amd64", "busybox-static", "zstd", "systemd", "systemd-sysv", "dbus", "udev", "kmod"],
   ...["xfsprogs", "e2fsprogs", "iproute2", "procps", "curl", "etcd-server", "runc", "containerd", "iptables"],
+  "rpm",
 ];
 
 /** Returns the root folder of a Debian with a kernel, systemd, containerd and the unit of etcd. Needs root. */

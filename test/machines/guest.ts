@@ -2,7 +2,7 @@
  * An emulated machine without a network device. Tests change kernel settings and cgroups only there. QEMU is unpacked and
  * not installed, because its packages can register themselves with the kernel.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { $ } from "bun";
@@ -14,14 +14,14 @@ import { installImage } from "./debian.ts";
 
 export const installQemu = () => installDebianPackages("qemu-system-x86", "qemu-user", "libc6-arm64-cross");
 
-/** `/usr/bin/etcd` is kvraft. Only the empty disk `/dev/vdc` keeps its content from one boot to the next. */
+/** `/usr/bin/etcd` is kvraft. Only the disk `/dev/vdc` keeps its content from one boot to the next. */
 export class Guest {
   readonly #folder = temporaryFolder();
   #qemu;
   #answers;
 
-  /** `files` appear in /opt, beside kvraft, etcdctl, writer and ops. */
-  static async start({ files = [], ...machine } = {}) {
+  /** `files` appear in /opt, beside kvraft, etcdctl, writer and ops. The directory `data` becomes the content of /dev/vdc. */
+  static async start({ files = [], data = undefined, ...machine } = {}) {
     const guest = new Guest();
     const all = [
       ...files,
@@ -33,19 +33,22 @@ export class Guest {
       mke2fs -q -t ext4 -d opt programs 1G && rm -r opt && truncate -s 1G data`
       .cwd(guest.#folder)
       .quiet();
+    if (data !== undefined) await $`mke2fs -q -t ext4 -d ${data} data 4G`.cwd(guest.#folder).quiet();
     await guest.boot(machine);
     return guest;
   }
 
-  /** Nehalem is the oldest processor with SSE4.2. */
-  async boot({ processor = "Nehalem", kernelFlags = "" } = {}) {
+  /** Nehalem is the oldest processor with SSE4.2. Under KVM, the instructions of newer processors would not fail. */
+  async boot({ processor = "Nehalem", kernelFlags = "", memory = "3G", mayUseKvm = true } = {}) {
     const [{ root, environment }, image] = [await installQemu(), await installImage()];
     const disks = [`${image}/root,snapshot=on`, "programs,readonly=on", "data"];
     const command = [
-      ..."setpriv --pdeathsig KILL qemu-system-x86_64 -accel tcg -m 3G -nodefaults -nic none -display none".split(
+      ..."setpriv --pdeathsig KILL nice -n 5 qemu-system-x86_64 -nodefaults -nic none -display none".split(
         " ",
       ),
-      ...["-cpu", processor, "-device", "virtio-rng-pci"],
+      // QEMU takes the first accelerator that works.
+      ...(mayUseKvm && existsSync("/dev/kvm") ? ["-accel", "kvm"] : []),
+      ...["-accel", "tcg", "-m", memory, "-cpu", processor, "-device", "virtio-rng-pci"],
       ...["-L", `${root}/usr/share/qemu`, "-L", `${root}/usr/share/seabios`],
       ...["-kernel", `${image}/kernel`, "-initrd", `${image}/initrd`, "-no-reboot", "-append"],
       `root=/dev/vda rw console=ttyS0 quiet fsck.mode=skip panic=-1 mitigations=off no_timer_check tsc=reliable ${kernelFlags}`,

@@ -1,8 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { version } from "../../package.json";
 import { planMembers } from "../e2e/etcd/as-etcd.ts";
+import { buildArtifacts } from "../e2e/outside/artifacts.ts";
 import { goProgram, outputOf } from "../e2e/outside/programs.ts";
+import { freePorts } from "../e2e/ports.ts";
 import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
 import { until } from "../e2e/wait.ts";
 import { Guest, installQemu, withoutSystemd } from "./guest.ts";
@@ -10,7 +13,7 @@ import { Guest, installQemu, withoutSystemd } from "./guest.ts";
 afterAll(cleanUp);
 
 test("on QEMU's default processor, the installer and the npm command name what it lacks", async () => {
-  await using guest = await Guest.start({ ...withoutSystemd, processor: "qemu64" });
+  await using guest = await Guest.start({ ...withoutSystemd, processor: "qemu64", mayUseKvm: false });
   for (const script of ["install.sh /opt", "package/kvraft version"])
     expect(await guest.run(`! sh /opt/ops/${script}`)).toContain("the processor lacks SSE4.2");
 });
@@ -36,4 +39,15 @@ test("the binary for arm64 takes turns with that for x64 on one data folder", as
     expect(await etcdctl("get --prefix key --print-value-only")).toBe("flushed\nlogged\n".repeat(turn));
     for (const words of [`put key${turn}a flushed`, "defrag", `put key${turn}b logged`]) await etcdctl(words);
   }
+});
+
+test("the files of the image for arm64 pass the smoke test", async () => {
+  const { environment } = await installQemu();
+  const cwd = await buildArtifacts("image", [resolve("dist/targets/linux-arm64/kvraft")]);
+  const unpack = `tar -xf kvraft-${version}-image.tar; mkdir root
+    for blob in blobs/sha256/*; do if gzip -t $blob 2> /dev/null; then tar -C root -xzf $blob; fi; done`;
+  await outputOf(["sh", "-ec", unpack], { cwd });
+  const program = ["qemu-aarch64", "-L", `${cwd}/root`, `${cwd}/root/usr/local/bin/kvraft`];
+  const env = { ...environment, PORT: `${freePorts(1)[0]}` };
+  expect(await outputOf(["ops/release/smoke.sh", ...program], { env })).toContain("has passed");
 });

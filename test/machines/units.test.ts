@@ -1,10 +1,20 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { cleanUp } from "../e2e/processes.ts";
+import { resolve } from "node:path";
+import { $ } from "bun";
+import { version } from "../../package.json";
+import { binary } from "../e2e/binary.ts";
+import { manualBlocks } from "../e2e/outside/artifacts.ts";
+import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
 import { Guest, startServer } from "./guest.ts";
 
 let guest;
 beforeAll(async () => {
-  guest = await Guest.start();
+  const [cwd, name] = [temporaryFolder(), `kvraft-${version}-linux-x64`];
+  await $`mkdir download ${name} && cp -rL ${binary} ${resolve("ops")} ${name} && cp ${name}/ops/install.sh download
+    tar -c ${name} | gzip -1 > download/${name}.tar.gz && cd download && sha256sum *.gz > SHA256SUMS`.cwd(
+    cwd,
+  );
+  guest = await Guest.start({ files: [`${cwd}/download`] });
 });
 afterAll(cleanUp);
 
@@ -13,11 +23,10 @@ const crash = (unit) => `systemctl kill -s KILL ${unit}
 const stop = (unit) => `systemctl stop ${unit}; systemctl show -P Result ${unit}`;
 
 test("kvraft's unit starts as the manual says, reloads, outlives a crash, and gives up on a bad configuration", async () => {
-  const [, commands] = /## systemd.*?```sh\n(.*?)```/s.exec(await Bun.file("docs/deployment.md").text());
+  const commands = [...manualBlocks("Binary"), ...manualBlocks("systemd")].join("");
   const client = "kvraft -e db1:5001 --timeout 5m";
-  await guest.run(`cp /opt/kvraft /usr/local/bin
-    install -D -m 644 -t /usr/local/lib/systemd/system /opt/ops/systemd/kvraft.service
-    ${commands.replaceAll("sudo ", "").replace("db1,db2,db3", "db1:5001,db1:5002,db1:5003").replace("--me db1", "--me 0")}
+  await guest.run(`cd /opt/download
+    ${commands.replace("db1,db2,db3", "db1:5001,db1:5002,db1:5003").replace("--me db1", "--me 0")}
     for me in 1 2; do
       systemd-run -q -u peer$me -p Type=notify -E KVRAFT_LISTEN=127.0.0.1:$((5001 + me)) -E KVRAFT_DATADIR=/srv/$me \\
         -E KVRAFT_HTTP_LISTEN=127.0.0.1:$((8001 + me)) kvraft server /etc/kvraft/kvraft.yml --me $me

@@ -86,3 +86,18 @@ test("install.sh takes a downloaded archive, and verifies it with what it is giv
   expect(await install("missing.tar.gz")).toMatch(/^1 .*cannot be read/s);
   expect(await $`${cwd}/here/bin/kvraft`.text()).toBe("good\n");
 });
+
+test("on macOS, install.sh takes that system's archive, and installs no unit", async () => {
+  const [prefix, tools, { folder }] = [
+    temporaryFolder(),
+    temporaryFolder(),
+    await releaseOf("echo mac", "darwin-arm64"),
+  ];
+  writeFileSync(`${tools}/uname`, '#!/bin/sh\nif [ "$1" = -s ]; then echo Darwin; else echo arm64; fi\n', {
+    mode: 0o755,
+  });
+  await $`sh ops/install.sh --prefix ${prefix} ${folder}`
+    .env({ PATH: `${tools}:${process.env["PATH"]}` })
+    .quiet();
+  expect([await $`${prefix}/bin/kvraft`.text(), readdirSync(prefix)]).toEqual(["mac\n", ["bin"]]);
+});

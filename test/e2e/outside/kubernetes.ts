@@ -10,7 +10,7 @@ export class Kubernetes {
   readonly #folder = temporaryFolder();
   readonly #port = freePorts(1)[0];
   readonly #token = randomBytes(16).toString("hex");
-  readonly #config = join(this.#folder, "config");
+  readonly config = join(this.#folder, "config");
   #bin;
   #ca;
 
@@ -37,7 +37,7 @@ export class Kubernetes {
       users: [{ name: "admin", user: { token: this.#token } }],
       clusters: [{ name: "test", cluster }],
     };
-    await Bun.write(this.#config, JSON.stringify(config));
+    await Bun.write(this.config, JSON.stringify(config));
   }
 
   /** `tls` has the files of a client certificate for the database. */
@@ -75,7 +75,7 @@ export class Kubernetes {
   startControllerManager(controllers, ...flags) {
     return background([
       join(this.#bin, "kube-controller-manager"),
-      `--kubeconfig=${this.#config}`,
+      `--kubeconfig=${this.config}`,
       "--secure-port=0",
       `--controllers=${controllers}`,
       ...flags,
@@ -85,7 +85,7 @@ export class Kubernetes {
   /** The command of kubectl with these words. */
   command(words) {
     const cache = `--cache-dir=${join(this.#folder, "cache")}`;
-    return [join(this.#bin, "kubectl"), `--kubeconfig=${this.#config}`, cache, ...words.split(" ")];
+    return [join(this.#bin, "kubectl"), `--kubeconfig=${this.config}`, cache, ...words.split(" ")];
   }
 
   kubectl(words, stdin) {

@@ -78,6 +78,7 @@ export async function startSeaweedFs() {
     endpoint,
     bucket,
     client,
+    socket: `${folder}/s3.sock`,
     environment: environmentOf(writer),
     readOnlyEnvironment: environmentOf(reader),
   };

@@ -6,10 +6,12 @@ import { Cluster } from "../cluster.ts";
 import { atEnd, cleanUp, temporaryFolder, track } from "../processes.ts";
 import { RoutedNetwork } from "../routed-network.ts";
 import { until } from "../wait.ts";
+import { installHelm, packChart } from "./artifacts.ts";
 import { Kubernetes } from "./kubernetes.ts";
 import { canContain, makeImage } from "./pods/container.ts";
 import { Kubelet } from "./pods/kubelet.ts";
-import { programOf } from "./release-programs.ts";
+import { outputOf } from "./programs.ts";
+import { programOf, released } from "./release-programs.ts";
 
 // Goal: the files of ops/kubernetes give a cluster that needs no person. Method: a real API server and real controllers,
 // whose own database is kvraft, and a stand-in for the kubelet. Each test begins where the one before it has ended.
@@ -119,8 +121,9 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
 
   afterAll(() => kubelet?.stop());
 
-  test("pods of 0.5.0 form a cluster from the plain file", async () => {
-    await kubectl("apply -f -", plainFile.replace(image, oldImage));
+  test("pods of 0.5.0 form a cluster from the plain file of 0.9.0", async () => {
+    const file = await outputOf(["git", "show", `${released["0.9.0"].commit}:ops/kubernetes/kvraft.yml`]);
+    await kubectl("apply -f -", file.replace(/image: .*/, `image: ${oldImage}`));
     await settled();
     expect((await kubelet.exec(names[0], "kvraft", "version")).stdout).toContain("0.5.0");
     const command = [process.execPath, join(import.meta.dir, "pods/writer.ts"), ...names.map(addressOf)];
@@ -138,6 +141,17 @@ describe.skipIf(network === undefined)("the StatefulSet", () => {
       const { stdout } = await kubelet.exec(names[0], "kvraft", "status", "-o", "json");
       return Number(/"level":(\d+)/.exec(stdout)?.[1]) > 4;
     });
+  });
+
+  test("Helm takes the cluster over as the manual says, and restarts no pod", async () => {
+    const pods = () => kubectl("get pods -o jsonpath={.items[*].metadata.uid}");
+    const before = await pods();
+    const [line] = /^helm .*--take-ownership.*/m.exec(readFileSync("docs/reference/deployment.md", "utf8"));
+    const words = line.replace(/\S+\.tgz/, await packChart()).replace("REGISTRY", image.split("/")[0]);
+    await outputOf([await installHelm(), `--kubeconfig=${kube.config}`, ...words.split(" ").slice(1)]);
+    expect(await kubectl("get statefulset/kvraft --show-labels")).toContain("managed-by=Helm");
+    await settled();
+    expect(await pods()).toBe(before);
   });
 
   test("a deleted leader is the same member again, also at a new address", async () => {

@@ -1,0 +1,25 @@
+{{- /* The mistakes that the schema cannot explain. This file makes no object. */}}
+{{- $name := include "kvraft.name" . }}
+{{- if not .Values.image.repository }}
+  {{- fail "Cannot deploy kvraft: image.repository is empty; set it to the repository to which you have pushed the image" }}
+{{- end }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) }}
+  {{- fail (printf "Cannot deploy kvraft as %s: the name must begin with a letter, and have no dot and at most 52 characters; choose another release name" $name) }}
+{{- end }}
+{{- if and (ne .Values.auth.clientCertificates "none") (not .Values.tls.secret) }}
+  {{- fail "Cannot deploy kvraft: auth.clientCertificates needs TLS; set tls.secret" }}
+{{- end }}
+{{- if and .Values.clusterKeySecret .Values.tls.secret }}
+  {{- fail "Cannot deploy kvraft: with TLS, the members use no cluster key; remove clusterKeySecret" }}
+{{- end }}
+{{- if and (or .Values.backup.keySecret .Values.backup.endpoint .Values.backup.region) (not .Values.backup.to) }}
+  {{- fail "Cannot deploy kvraft: the backups have settings but no destination; set backup.to" }}
+{{- end }}
+{{- if and .Values.prometheusRule.enabled (not .Values.serviceMonitor.enabled) }}
+  {{- fail "Cannot deploy kvraft: the alerts need metrics; set serviceMonitor.enabled" }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- if gt (int .spec.replicas) (int $.Values.replicas) }}
+    {{- fail (printf "Cannot reduce kvraft from %d to %d pods: the cluster could lose its quorum; first run kvraft member remove for the last pods, and then kubectl scale" (int .spec.replicas) (int $.Values.replicas)) }}
+  {{- end }}
+{{- end }}

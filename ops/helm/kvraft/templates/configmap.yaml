@@ -1,0 +1,8 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "kvraft.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+data:
+  # All pods use this file. Each pod finds its own entry by its host name.
+  kvraft.yml: | {{- include "kvraft.config" . | nindent 4 }}

@@ -1,0 +1,132 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "kvraft.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+spec:
+  serviceName: {{ include "kvraft.servicePrefix" . }}members
+  # This number does not change the members of the cluster. Only "kvraft member" does.
+  replicas: {{ .Values.replicas }}
+  # The first pod cannot become ready alone, so all pods start together. Updates still restart one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  # This is the default. It is written here, so that applying this file undoes a change to OnDelete.
+  updateStrategy: {type: RollingUpdate}
+  selector:
+    matchLabels:
+      {{ include "kvraft.label" . }}
+  template:
+    metadata:
+      labels:
+        {{ include "kvraft.label" . }}
+      annotations:
+        # A change of this annotation restarts the pods, which then read the new configuration.
+        checksum/config: {{ include "kvraft.config" . | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      # The variables of a service whose name starts with kvraft would look like settings.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- range $key, $value := pick .Values "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" "serviceAccountName" }}
+      {{- if $value }}{{ dict $key $value | toYaml | nindent 6 }}{{ end }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- if eq .Values.antiAffinity "required" }}
+      # Two voters on one node would fail together. So the pod of a drained node waits for a free node.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  {{ include "kvraft.label" . }}
+      {{- else if eq .Values.antiAffinity "preferred" }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    {{ include "kvraft.label" . }}
+      {{- end }}
+      {{- with .Values.restore.from }}
+      {{- $to := $.Values.restore.to }}
+      {{- /* Helm reads a revision as a floating-point number, which it would print with an exponent. */}}
+      {{- if kindIs "float64" $to }}{{ $to = int64 $to }}{{ end }}
+      initContainers:
+        - name: restore
+          args: [snapshot, restore, {{ quote . }}, /etc/kvraft/kvraft.yml{{ with $to }}, --to, {{ quote . }}{{ end }}]
+          {{- include "kvraft.container" $ | nindent 10 }}
+      {{- end }}
+      containers:
+        - name: kvraft
+          args: [server, /etc/kvraft/kvraft.yml{{ range .Values.extraArgs }}, {{ quote . }}{{ end }}]
+          {{- include "kvraft.container" . | nindent 10 }}
+          ports:
+            - {name: native, containerPort: 5001}
+            - {name: http, containerPort: 8001}
+            {{- if .Values.tls.secret }}
+            - {name: peer, containerPort: 6001}
+            {{- end }}
+            {{- if .Values.etcd.enabled }}
+            - {name: etcd, containerPort: 2379}
+            {{- end }}
+            {{- if include "kvraft.hasMetricsPort" . }}
+            - {name: metrics, containerPort: 2381}
+            {{- end }}
+          startupProbe:
+            httpGet: {path: /livez, {{ include "kvraft.probePort" . }}}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /livez, {{ include "kvraft.probePort" . }}}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Without the check "role", so that the pods of a fenced cluster can be restarted one by one.
+          readinessProbe:
+            {{- if eq .Values.auth.clientCertificates "required" }}
+            httpGet: {path: "/readyz?exclude=role", {{ include "kvraft.probePort" . }}}
+            {{- else }}
+            httpGet: {path: /readyz, {{ include "kvraft.probePort" . }}, httpHeaders: [{name: Prefer, value: exclude=role}]}
+            {{- end }}
+            periodSeconds: 2
+            timeoutSeconds: 5
+      volumes:
+        # A backup over HTTP is written to a temporary file first.
+        - name: temporary
+          emptyDir: {}
+        - name: config
+          configMap: {name: {{ include "kvraft.name" . }}}
+        {{- range $name, $secret := include "kvraft.secrets" . | fromYaml }}
+        - name: {{ $name }}
+          # 288 is the mode 0440.
+          secret: {secretName: {{ quote $secret }}, defaultMode: 288}
+        {{- end }}
+  {{- /* This template can never change, so it has no label with a version. */}}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.persistence.size }}}

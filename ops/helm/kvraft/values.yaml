@@ -1,0 +1,98 @@
+# The chart creates no Secret, so that no upgrade can replace a key. docs/deployment.md has the steps.
+
+image:
+  # Required: the repository to which you have pushed the release's image.
+  repository: ""
+  # The default is the chart's version.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # The names of Secrets.
+  pullSecrets: []
+
+# The number of pods. It does not change the members of a running cluster: only "kvraft member" does.
+replicas: 3
+
+# true: a pod replaces its lost or corrupt volume by itself, and empty volumes wait for "kvraft form".
+# false: empty volumes form a new cluster, also after the loss of all volumes.
+rejoin: true
+
+# Without TLS, the members authenticate each other with the key "cluster.key" of this Secret. The default is the
+# StatefulSet's name.
+clusterKeySecret: ""
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. It enables TLS for clients, and mutual TLS between the members. The certificate
+  # needs the usages serverAuth and clientAuth, and for each pod the names kvraft-0 and kvraft-0.members.NAMESPACE.svc.
+  # Choose this at the installation: a member with TLS does not talk to a member without.
+  secret: ""
+
+auth:
+  # none, optional or required. With "required", only clients with a certificate of ca.crt can connect. It needs tls.secret.
+  clientCertificates: none
+  # A Secret with the key "password". Commands in the pods log in with it as the user root. Users are data of the cluster, so
+  # you add root and enable authentication once, with the commands that the installation prints.
+  rootPasswordSecret: ""
+
+backup:
+  # s3://BUCKET/PREFIX enables automatic backups. The keys up to "region" are those of the server's setting "backup".
+  to: ""
+  every: 1h
+  keep: 48
+  # "" saves only full backups.
+  continuous: 5s
+  endpoint: ""
+  region: ""
+  # A Secret whose keys become variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  credentialsSecret: ""
+  # A Secret with the key "backup.key", from "kvraft snapshot keygen". It encrypts the backups.
+  keySecret: ""
+
+restore:
+  # s3://BUCKET/PREFIX, or one backup in it. Each pod restores it into its empty volume before the server starts. A pod with
+  # data does not start while this is set, so remove it when the cluster is ready.
+  from: ""
+  # latest, a revision, or a time with its zone. "" restores the full backup alone.
+  to: latest
+
+# etcd's API, on port 2379 of both Services.
+etcd:
+  enabled: false
+
+# Kubernetes does not let an upgrade change the size or the class.
+persistence:
+  size: 10Gi
+  # The default is the cluster's default class.
+  storageClass: ""
+
+# Further settings of the servers. Merges and snapshots need space beside the data, so keep the quota below half of the volume.
+config:
+  limits:
+    quotaBytes: 4GiB
+  logFormat: json
+
+# There is no CPU limit, because a throttled leader misses its heartbeats.
+resources:
+  requests: {cpu: 500m, memory: 512Mi}
+  limits: {memory: 2Gi}
+
+# required, preferred or none. Two voters on one node fail together, so with "required" a pod waits for a free node.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+# An existing ServiceAccount, such as one that may write to the bucket.
+serviceAccountName: ""
+podAnnotations: {}
+# Further flags of "kvraft server", such as --force-new-cluster.
+extraArgs: []
+
+# These two need the Prometheus Operator. The labels are those by which your Prometheus selects such objects.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+# The alerts need the ServiceMonitor. They cover every kvraft cluster that Prometheus scrapes, so enable them in one release.
+prometheusRule:
+  enabled: false
+  labels: {}

@@ -1,0 +1,17 @@
+#!/bin/sh
+# Starts and restarts no server: unattended upgrades could stop a majority of the members at once.
+set -e
+getent group kvraft > /dev/null || groupadd --system kvraft
+getent passwd kvraft > /dev/null ||
+  useradd --system --gid kvraft --home-dir /var/lib/kvraft --no-create-home --shell /usr/sbin/nologin kvraft
+# The package does not own this directory, so that no removal can touch the data.
+[ -e /var/lib/kvraft ] || install -d -o kvraft -g kvraft -m 700 /var/lib/kvraft
+
+if [ -e /usr/local/lib/systemd/system/kvraft.service ]; then
+  echo 'kvraft: The unit and the binary below /usr/local take precedence over this package; remove both to use the package.' >&2
+fi
+[ -d /run/systemd/system ] || exit 0
+systemctl daemon-reload
+if systemctl --quiet is-active kvraft; then
+  echo 'kvraft: The server still runs the previous binary. Run "systemctl restart kvraft" on one member at a time.'
+fi

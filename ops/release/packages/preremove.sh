@@ -1,0 +1,5 @@
+#!/bin/sh
+# An upgrade runs this script, too. For a removal, dpkg passes "remove", and rpm passes 0.
+set -e
+case $1 in remove | 0) ;; *) exit 0 ;; esac
+if [ -d /run/systemd/system ]; then systemctl disable --now kvraft; fi

@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# Makes all files of a release in dist/release. Run it as `make release`; CONTRIBUTING.md explains the variables.
+# A Linux target is released only if its binary has passed the smoke test on this machine, directly or under QEMU.
+. "$(dirname "$0")/common.sh"
+out=dist/release
+
+# Sets `runner` to the words that run a binary of the target. Fails if this machine cannot run the target.
+find_runner() {
+  local processor=x86_64 library=gnu own_library=gnu root
+  [[ $1 != *arm64* ]] || processor=aarch64
+  [[ $1 != *musl ]] || library=musl
+  [[ $(ldd --version 2>&1) != *musl* ]] || own_library=musl
+  runner=()
+  [ "$(uname -sm) $own_library" != "Linux $processor $library" ] || return 0
+  for root in {"${ROOTS:-/usr}",/usr}"/$processor-linux-$library"; do
+    if [ "$(uname -m)" = "$processor" ] && [ -x "$root/lib/ld-musl-$processor.so.1" ]; then
+      runner=("$root/lib/ld-musl-$processor.so.1" --library-path "$root/lib")
+      return 0
+    fi
+    runner=("qemu-$processor" -L "$root" -E "LD_LIBRARY_PATH=$root/lib")
+    if [ -d "$root/lib" ] && command -v "qemu-$processor" > /dev/null; then return 0; fi
+  done
+  lacks="the libraries in \$ROOTS/$processor-linux-$library/lib, and on another processor qemu-$processor"
+  return 1
+}
+
+pack() {
+  local name=kvraft-$version-$1
+  mkdir "$work/$name"
+  git ls-files -z LICENSE '*README*.md' CHANGELOG.md CONTRIBUTING.md SECURITY.md ORIGINAL-DESIGN.md config docs ops ':!src' ':!test' |
+    xargs -0 cp --parents -t "$work/$name"
+  cp "dist/targets/$1/kvraft" THIRD-PARTY-NOTICES "$work/$name"
+  ln -s kvraft "$work/$name/etcd"
+  reproducible_tar -C "$work" "$name" | gzip -n > "$out/$name.tar.gz"
+  rm -r "${work:?}/$name"
+}
+
+report() { printf '%-17s %s\n' "$1" "$2" | tee -a "$out/TARGETS.txt"; }
+
+rm -rf "$out"
+mkdir -p "$out"
+glibc_binaries=()
+for target in linux-x64 linux-arm64 linux-x64-musl linux-arm64-musl darwin-arm64 darwin-x64; do
+  binary=dist/targets/$target/kvraft
+  if [[ ,${TARGETS:-$target}, != *,$target,* ]]; then
+    report "$target" "no archive: not in TARGETS"
+  elif [[ $target = darwin-* ]]; then
+    # The release workflow runs the smoke test on macOS, and removes an archive that fails it.
+    make --silent "$binary"
+    pack "$target"
+    report "$target" "for the commands and dev; not started"
+  elif ! find_runner "$target"; then
+    report "$target" "no archive: a start needs $lacks"
+  else
+    make --silent "$binary"
+    ops/release/smoke.sh "${runner[@]}" "$binary"
+    pack "$target"
+    report "$target" "passed the smoke test, with $(basename "${runner[0]:-no emulator}")"
+    [[ $target = *musl ]] || glibc_binaries+=("$binary")
+  fi
+done
+report "Windows, FreeBSD" "no archive: never started"
+compgen -G "$out/*.tar.gz" > /dev/null || fail "Cannot make a release: no target has an archive; see $out/TARGETS.txt"
+
+if ((${#glibc_binaries[@]} > 0)); then
+  ops/release/image.sh "$out" "${glibc_binaries[@]}"
+  ops/release/packages.sh "$out" "${glibc_binaries[@]}"
+fi
+ops/release/chart.sh "$out"
+"$bun" ops/release/sbom.ts > "$out/kvraft-$version.cdx.json"
+cp ops/install.sh "$out"
+cd "$out"
+sha256sum -- kvraft* install.sh > SHA256SUMS
+echo "The release is in $out. Publish this checksum with it: $(sha256sum SHA256SUMS)"
