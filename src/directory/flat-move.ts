@@ -15,6 +15,7 @@ import { isDamage } from "../lib/damage.ts";
 import { KvraftError } from "../lib/error.ts";
 import { checkDataFolder } from "../replica/folder/data-folder.ts";
 import { readIdentity } from "../replica/folder/identity.ts";
+import { clearScratch } from "../replica/folder/scratch.ts";
 import type { Member } from "../replica/members/members.ts";
 import { profileOf, sharesPeerUrl, titleOf } from "../replica/members/profile.ts";
 import { layoutBelow, memberLayoutOf, names, namesWithRole, roleOf, writeWalNote } from "./layout.ts";
@@ -23,7 +24,7 @@ import { finishInterrupted, lockDataFolder } from "./open.ts";
 import { StoppedNode } from "./stopped-node.ts";
 
 /** The first feature level whose builds know the layout. */
-const layoutLevel = 7;
+export const layoutLevel = 7;
 const noteText =
   "This file holds no data: kvraft keeps the data of this member beside it. etcd needs a folder of this name, so the\n" +
   "file keeps it from starting here.\n";
@@ -96,13 +97,8 @@ function move(disk: Disk, dataDir: string): void {
     renameDurably(disk, newDb, db);
   }
   // etcdutl restores only into an empty directory, so nothing may remain when a person removes `member`.
-  removeDurably(disk, dataDir, [
-    ...namesWithRole("part"),
-    ...oldNodes,
-    names.startReserve,
-    names.runningReserve,
-    names.lock,
-  ]);
+  clearScratch(disk, dataDir);
+  removeDurably(disk, dataDir, [...namesWithRole("part"), ...oldNodes, names.lock]);
   assert(!disk.exists(`${dataDir}/${names.identity}`), "the node has left before the mark goes");
   disk.remove(moveMark);
   disk.syncFolder(dataDir);

@@ -10,7 +10,7 @@ import type { Disk } from "../env/disk/disk.ts";
 import { isFile } from "../env/disk/path-kind.ts";
 import { replaceFile } from "../env/disk/replace-file.ts";
 import { toUtf8 } from "../lib/bytes.ts";
-import { reserveNames } from "../replica/space/reserve-file.ts";
+import { scratchName } from "../replica/folder/scratch.ts";
 
 /**
  * What a name in a data folder is. Any other name, such as that of an audit log or a key, is a person's, and stays as it is.
@@ -37,8 +37,7 @@ const table = {
   authReset: ["auth-reset", "mark"],
   forceSpent: ["force-spent", "mark"],
   seeding: ["seeding", "mark"],
-  /** The temporary files of a seed. */
-  seed: ["standby-seed", "no data"],
+  scratch: [scratchName, "no data"],
   forceNew: ["force-new", "swap"],
   forceLeaving: ["force-leaving", "swap"],
   forceArriving: ["force-arriving", "swap"],
@@ -46,8 +45,6 @@ const table = {
   setAsideLearner: ["set-aside-learner", "old node"],
   /** The id of the forced cluster follows. */
   beforeForce: ["before-force-", "old node"],
-  startReserve: [reserveNames.start, "no data"],
-  runningReserve: [reserveNames.running, "no data"],
   lock: ["LOCK", "no data"],
   lostAndFound: ["lost+found", "no data"],
   /** In a flat directory, a file of this name keeps etcd out: the note. */

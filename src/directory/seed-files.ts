@@ -5,17 +5,18 @@ import type { Env } from "../env/env.ts";
 import { Store } from "../leveldb/store.ts";
 import { toUtf8 } from "../lib/bytes.ts";
 import { readIdentity } from "../replica/folder/identity.ts";
+import { clearScratch, keptScratchPaths } from "../replica/folder/scratch.ts";
 import { names } from "./layout.ts";
 
 const markText =
   "This server is copying the source of its standby. If that is interrupted, it begins again.\n";
 
-/** Returns an empty folder for temporary files. */
+/** Returns the folder for temporary files. */
 export function beginSeed(env: Env, dataDir: string): string {
   settleSeed(env, dataDir);
   replaceFile(env.disk, dataDir, names.seeding, toUtf8(markText));
-  env.disk.createFolder(`${dataDir}/${names.seed}`, "private");
-  return `${dataDir}/${names.seed}`;
+  env.disk.createFolder(`${dataDir}/${names.scratch}`, "private");
+  return `${dataDir}/${names.scratch}`;
 }
 
 /** Call it when the identity that names the seed is durable. A mark that a power cut brings back does no harm then. */
@@ -26,9 +27,7 @@ export function endSeed(disk: Disk, dataDir: string): void {
 /** Removes what an interrupted seed has left. The identity must be durable, as it is in an open `DataFolder`. */
 export function settleSeed(env: Env, dataDir: string): void {
   const { disk } = env;
-  const folder = `${dataDir}/${names.seed}`;
-  for (const name of disk.list(folder)) disk.remove(`${folder}/${name}`);
-  if (disk.exists(folder)) disk.removeFolder?.(folder);
+  clearScratch(disk, dataDir, Object.values(keptScratchPaths));
   if (!disk.exists(`${dataDir}/${names.seeding}`)) return;
   const identity = readIdentity(disk, dataDir);
   if (identity?.state === "alone" && identity.origin === undefined)

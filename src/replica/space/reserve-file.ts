@@ -2,12 +2,16 @@ import type { Disk } from "../../env/disk/disk.ts";
 import { Prng } from "../../env/prng.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { createScratchFile, keptScratchPaths } from "../folder/scratch.ts";
 
 /**
  * A running server may release `running`. Only a start releases `start`, because a program that keeps filling the disk takes
  * whatever is released.
  */
-export const reserveNames = { start: "reserve-start", running: "reserve-running" } as const;
+export const reserveNames = {
+  start: keptScratchPaths.startReserve,
+  running: keptScratchPaths.runningReserve,
+};
 
 /** Removes both files. Returns whether that has freed any space. */
 export function releaseReserves(disk: Disk, dataDir: string): boolean {
@@ -40,8 +44,7 @@ export class ReserveFile {
   ensure(bytes: number): void {
     if (this.#bytes >= bytes || this.#isWriting) return;
     this.#attempt(() => {
-      this.#disk.remove(this.#path);
-      const file = this.#disk.open(this.#path, "create");
+      const file = createScratchFile(this.#disk, this.#path);
       [this.#bytes, this.#isWriting] = [bytes, true];
       file.writeDurably(0, incompressible(bytes), (error) => {
         file.close();

@@ -1,0 +1,30 @@
+/**
+ * The directory for the files of a data directory that hold no data. Its name comes from its first use, and it stays because
+ * 0.9.0 knows it: that release empties the directory at each start, and its restore refuses any name that it does not know.
+ */
+import type { Disk, DiskFile } from "../../env/disk/disk.ts";
+
+export const scratchName = "standby-seed";
+
+/** The files that a start keeps, as paths below the data directory. All others are the leftovers of a seed. */
+export const keptScratchPaths = {
+  startReserve: `${scratchName}/reserve-start`,
+  runningReserve: `${scratchName}/reserve-running`,
+  upgradeWait: `${scratchName}/upgrade-wait`,
+} as const;
+
+/** Creates an empty file in the scratch directory, in place of an earlier one. */
+export function createScratchFile(disk: Disk, path: string): DiskFile {
+  const directory = path.slice(0, path.lastIndexOf("/"));
+  if (!disk.exists(directory)) disk.createFolder(directory, "private");
+  disk.remove(path);
+  return disk.open(path, "create");
+}
+
+/** Removes the scratch directory, except for the files in `kept`. */
+export function clearScratch(disk: Disk, dataDir: string, kept: readonly string[] = []): void {
+  const directory = `${dataDir}/${scratchName}`;
+  for (const name of disk.list(directory))
+    if (!kept.includes(`${scratchName}/${name}`)) disk.remove(`${directory}/${name}`);
+  if (disk.exists(directory)) disk.removeFolder?.(directory);
+}
