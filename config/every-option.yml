@@ -197,6 +197,12 @@ servers:
 # all members support. While the level is held back (levelMax: 1), a server can go back to the version before an upgrade.
 # levelMax: 65535
 
+# After the last member was upgraded to a release with a new feature level, the cluster waits this long before it raises
+# its level, which ends the possibility of a rollback. 0 is at once, and never leaves it to "kvraft upgrade finalize".
+# The longest wait of all members counts. Version 0.9.0 refuses this section, so remove it before a rollback.
+# upgrade:
+#   finalizeAfter: 7d
+
 # error, warn, info or debug. SIGHUP makes a server without a terminal read this file again: logLevel, history,
 # connections, requestsInFlight, logTailEntries, logTailBytes, uncommittedBytes, quotaBytes, transferBytesPerSecond
 # and the paths of certificates

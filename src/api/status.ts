@@ -195,6 +195,23 @@ const diskFields = {
 /** What a member reports about its disk space. */
 export interface DiskStatus extends Shape<typeof diskFields> {}
 
+const upgradeFields = {
+  /** The oldest release that can run this member at the cluster's feature level. */
+  oldestVersion: textField,
+  /** What each level adds that the member supports and the cluster has not reached. */
+  pending: withDefault(list(textField), []),
+  /** How long the member has run its release since all members support the next level. Time without one does not count. */
+  waitedMs: withDefault(numberField, 0),
+  /** The setting `upgrade.finalizeAfter`. Absent for `never`. */
+  finalizeAfterMs: numberField,
+  /** The setting `levelMax`, if it is given. */
+  levelMax: numberField,
+  /** The member's settings that `oldestVersion` refuses, as far as that is 0.9.0 or later. */
+  newSettings: withDefault(list(textField), []),
+};
+/** What a member reports about upgrades and rollbacks. */
+export interface MemberUpgradeStatus extends Shape<typeof upgradeFields> {}
+
 const conditionFields = {
   /** A stable name in PascalCase, such as `NoQuorum`. Later versions add codes. */
   code: withDefault(textField, ""),
@@ -243,6 +260,8 @@ const statusFields = {
    */
   level: numberField,
   supportedLevel: numberField,
+  /** Servers before 0.10.0 do not tell it. */
+  upgrade: record<MemberUpgradeStatus>(upgradeFields),
   /**
    * The readings of the cluster's lease clock (ms) and wall clock (ms since 1970). Absent when the node does not know
    * them.

@@ -37,6 +37,8 @@ import { scrubCommand } from "./status/scrub.ts";
 import { statusCommand } from "./status/status.ts";
 import { topCommand } from "./status/top.ts";
 import { txnCommand } from "./transaction/txn.ts";
+import { upgradeFinalizeCommand } from "./upgrade/finalize.ts";
+import { upgradeStatusCommand } from "./upgrade/status.ts";
 import { userCommands } from "./user/user-commands.ts";
 import { watchCommand } from "./watch/watch.ts";
 
@@ -88,6 +90,8 @@ export const clusterCommands: readonly Command[] = [
   standbyVerifyCommand,
   standbyPromoteCommand,
   standbyDetachCommand,
+  upgradeStatusCommand,
+  upgradeFinalizeCommand,
 ];
 
 /** The commands for users, roles and their permissions. */

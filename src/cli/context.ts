@@ -115,6 +115,8 @@ export type Client = Pick<
   | "status"
   | "allowFormation"
   | "scrub"
+  | "upgradeStatus"
+  | "finalizeUpgrade"
   | "activity"
   | "usage"
   | "members"

@@ -14,6 +14,7 @@
 
 import { adminCalls } from "../api/admin-calls.ts";
 import type { NodeStatus } from "../api/status.ts";
+import { judgeUpgrade, type UpgradeStatus } from "../api/upgrade.ts";
 import type { ListedLease } from "../kv/lease/lease-read.ts";
 import type { LoadRates } from "../kv/reports/activity-report.ts";
 import { type Address, parseAddress } from "../lib/address.ts";
@@ -22,6 +23,7 @@ import { noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
 import type { GivenBytes } from "./arguments/given-bytes.ts";
 import type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
+import { checkWhole } from "./arguments/given-numbers.ts";
 import { checkAddress, type GivenServers } from "./arguments/given-options.ts";
 import { type GivenRange, isRange } from "./arguments/given-range.ts";
 import { checkOptions, optionsOf } from "./arguments/unknown-options.ts";
@@ -90,6 +92,7 @@ import type {
 } from "./writes/transaction-builder.ts";
 
 export type { BackupStatus, HealthCondition, SeenStandby, StandbyStatus } from "../api/status.ts";
+export type { UpgradeMember, UpgradeStatus } from "../api/upgrade.ts";
 export type { CountedMember, RequestSender, SlowFacts } from "../kv/reports/activity-report.ts";
 export type { Access } from "../kv/users/user-change.ts";
 export type { Address } from "../lib/address.ts";
@@ -439,6 +442,33 @@ export class KVClient extends KeyClient {
    */
   usage(options: UsageOptions = {}): Promise<Usage> {
     return measureUsage(this.#core, options);
+  }
+
+  /**
+   * Returns each member's version, whether the members can be rolled back, and what waits for the next feature level.
+   * Rejects with a KVError when no member answers.
+   */
+  async upgradeStatus(): Promise<UpgradeStatus> {
+    const nodes = await this.status();
+    const status = judgeUpgrade(nodes);
+    if (status !== undefined) return status;
+    const causes = nodes.map(({ address, error = "it belongs to no cluster" }) => `${address}: ${error}`);
+    throw new KVError(
+      "not-done",
+      "Unreachable",
+      `Cannot ask for the upgrade: no member answers (${causes.join("; ")})`,
+    );
+  }
+
+  /**
+   * Raises the cluster to the feature level `level`, usually the `targetLevel` of `upgradeStatus`. After that, no member
+   * can be rolled back to a release without that level. Needs the role `admin`, and is safe to repeat. Rejects with the code
+   * `ErrLevel` if a member does not support the level.
+   */
+  async finalizeUpgrade(level: number, options: CallOptions = {}): Promise<void> {
+    checkOptions("finalize the upgrade", options, optionsOf.call);
+    checkWhole("level", level, 1);
+    await this.#core.calls.ask("finalize the upgrade", adminCalls.finalizeUpgrade, level, options);
   }
 
   /**

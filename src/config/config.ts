@@ -122,6 +122,11 @@ export interface ServerConfig extends SecurityConfig {
    * level decides which commands the Raft log may contain (kv/DESIGN.md).
    */
   readonly levelMax?: number;
+  /**
+   * Present if the setting is given. After the last member was upgraded, the cluster waits so long before it finalizes the
+   * upgrade, which ends the possibility of a rollback. Default: 7 days.
+   */
+  readonly upgrade?: { readonly finalizeAfterMs: number | "never" };
   /** Present if the server replaces its own member when its data folder is lost or damaged, at most `perDay` times. */
   readonly rejoin?: { readonly perDay: number };
   /** Makes this server the only member of a new cluster with its data. It counts once, until a start without it. */
@@ -310,4 +315,12 @@ export const serversMax = 15;
  */
 export function defaultDataDir(me: number): string {
   return `data/server${me + 1}`;
+}
+
+export const defaultFinalizeAfterMs = 7 * 24 * 3_600_000;
+
+/** Returns the setting `upgrade.finalizeAfter` in ms, or Infinity for `never`. */
+export function finalizeAfterMsOf({ upgrade }: Pick<ServerConfig, "upgrade">): number {
+  const { finalizeAfterMs = defaultFinalizeAfterMs } = upgrade ?? {};
+  return finalizeAfterMs === "never" ? Infinity : finalizeAfterMs;
 }

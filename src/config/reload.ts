@@ -63,6 +63,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "standby",
     "timings",
     "levelMax",
+    "upgrade",
     "rejoin",
     "forceNewCluster",
     "membership",

@@ -40,8 +40,9 @@ export function readDuration(
   key: string,
   range: NumberRange,
   otherwise: number,
+  examples = "50ms or 5s",
 ): number | undefined {
-  const wanted = `a duration from ${formatDuration(range.min)} to ${formatDuration(range.max)}, such as 50ms or 5s`;
+  const wanted = `a duration from ${formatDuration(range.min)} to ${formatDuration(range.max)}, such as ${examples}`;
   return read(
     from,
     key,

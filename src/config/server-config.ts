@@ -50,6 +50,7 @@ import { readSecurity } from "./security-settings.ts";
 import { readServers } from "./server-list.ts";
 import { readStandby } from "./standby-settings.ts";
 import { formatDuration, formatSize } from "./units.ts";
+import { readUpgrade } from "./upgrade-settings.ts";
 import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
 
 /**
@@ -83,6 +84,7 @@ export function parseServerConfig(
   });
   const logging = readLogging(file);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
+  const upgrade = readUpgrade(file);
   if (areForPeers) checkNativeClients(file, servers, levelMax);
   const standby = readStandby(file, { ...ownAddresses(servers, me, listens), levelMax });
   const separators = readKeySeparators(file);
@@ -105,6 +107,7 @@ export function parseServerConfig(
       ...separators,
       ...logging,
       ...held,
+      ...upgrade,
       ...repair,
       ...membership,
       ...(standby && { standby }),
@@ -135,6 +138,7 @@ export const serverKeys = [
   "logFormat",
   "slowRequest",
   "levelMax",
+  "upgrade",
   "rejoin",
   "rejoinsPerDay",
   "forceNewCluster",

@@ -182,6 +182,11 @@ export class Mapping {
     return this.get(key) !== undefined;
   }
 
+  /** Whether the file has the key, also with an empty value. */
+  isInFile(key: string): boolean {
+    return this.#values.has(key);
+  }
+
   get(key: string): Located | undefined {
     const located = this.#find(key);
     if (located !== undefined) return this.#recorded(located);

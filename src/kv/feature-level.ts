@@ -72,8 +72,36 @@ export const backupRecordLevel = 8;
 /** From this feature level on, a cluster has a role, and can be a standby or its source. */
 export const standbyLevel = 8;
 
+/** A cluster rises to this level as soon as all its members support it. Each later level waits for the finalization. */
+export const lastImmediateLevel = 8;
+
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: FeatureLevel = supportedLevel + 1;
+
+/** The first release of each level, from level 1 on, and what the level adds for users. */
+const releases: readonly { readonly version: string; readonly adds: string }[] = [
+  { version: "0.2.0", adds: "put, get and delete" },
+  { version: "0.3.0", adds: "transactions and history" },
+  { version: "0.4.0", adds: "TTLs, leases and locks" },
+  { version: "0.5.0", adds: "users and roles" },
+  { version: "0.6.0", adds: "etcd's API" },
+  { version: "0.7.0", adds: "reserved members and peer URLs" },
+  { version: "0.8.0", adds: "continuous backups" },
+  { version: "0.9.0", adds: "standbys and encrypted backups" },
+];
+
+/** Returns the oldest release that can be a member at this level. Undefined if this build knows none. */
+export function firstReleaseOf(level: FeatureLevel): string | undefined {
+  return releases[level - 1]?.version;
+}
+
+/** Describes what the levels above `level` add, up to `highest`. */
+export function featuresAbove(level: FeatureLevel, highest: FeatureLevel): string[] {
+  return Array.from(
+    { length: Math.max(0, highest - level) },
+    (_, at) => releases[level + at]?.adds ?? "a command for tests",
+  );
+}
 
 /** Lets the store write the forms of files that every build of this level can read. */
 export function allowFilesOf(level: FeatureLevel, store: { keepHeads(): void; splitFiles(): void }): void {

@@ -25,6 +25,8 @@ export function adminHandlersOf(services: MemberServices, statusJson: () => stri
     },
     activity: (_, caller) => caller.answerLater(services.activity.json()),
     usage: (request, caller) => caller.answerLater(services.usage.page(caller, request)),
+    finalizeUpgrade: (level, caller) =>
+      caller.answerLater(services.upgrades.finalize(level, caller.remainingMs)),
 
     members: (_, caller) => caller.answered(JSON.stringify(members.list())),
     changeMembers: (change, caller) => members.change(caller, change),

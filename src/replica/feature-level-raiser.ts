@@ -1,5 +1,8 @@
+import type { MemberUpgradeStatus } from "../api/status.ts";
+import { remainingWaitMs } from "../api/upgrade.ts";
+import type { Clock } from "../env/clock.ts";
 import { featureLevelCommand } from "../kv/command.ts";
-import type { FeatureLevel } from "../kv/feature-level.ts";
+import { type FeatureLevel, lastImmediateLevel } from "../kv/feature-level.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -8,8 +11,20 @@ import type { Driver } from "./driver.ts";
 import type { Member, Members } from "./members/members.ts";
 import { isJoint } from "./members/membership.ts";
 import { titleOf } from "./members/profile.ts";
+import type { UpgradeWait } from "./upgrade-wait.ts";
+
+/** The leader asks the other members for their waits at most this often. */
+const askEveryMs = 1_000;
+const finalizeCommand = '"kvraft upgrade finalize"';
 
 export interface FeatureLevelRaiserOptions {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly nodeId: NodeId;
+  readonly wait: Pick<UpgradeWait, "waitedMs" | "tick" | "reset" | "close">;
+  /** The setting `upgrade.finalizeAfter`. Infinity for `never`. */
+  readonly finalizeAfterMs: number;
+  /** Asks another member for its wait. Resolves with undefined if the member does not tell it. */
+  readonly askWait: (nodeId: NodeId) => Promise<MemberUpgradeStatus | undefined>;
   /** The highest feature level to which this server, as the leader, may raise the cluster. */
   readonly levelMax: FeatureLevel;
   /**
@@ -30,7 +45,8 @@ export interface FeatureLevelRaiserOptions {
 /**
  * Tracks the cluster's feature level, which decides what commands the log may contain (kv/DESIGN.md). The leader raises the
  * level by one when every member, learners included, is connected and supports the next level. It does not raise the level
- * above the setting `levelMax`.
+ * above the setting `levelMax`. A level above `lastImmediateLevel` also waits for the finalization: until an operator calls
+ * `finalize`, or every member has waited as long as the strictest one demands.
  */
 export class FeatureLevelRaiser {
   readonly #options: FeatureLevelRaiserOptions;
@@ -38,6 +54,12 @@ export class FeatureLevelRaiser {
   #proposed = { term: 0, level: 1 };
   /** The cluster's feature level at the last check, or at startup. Used to log a message only when the level has changed. */
   #told: number;
+  #hasToldWait = false;
+  /** When the leader may ask for the waits again. Infinity while it is asking. */
+  #askAtMs = 0;
+  /** Whether the last answers have shown a member that still waits. */
+  #isAwaitingOthers = false;
+  #isStopped = false;
 
   constructor(options: FeatureLevelRaiserOptions) {
     this.#options = options;
@@ -59,22 +81,100 @@ export class FeatureLevelRaiser {
    * next level, unless `#obstacleTo` finds a reason against it, such as a member with an old build.
    */
   tick(): void {
-    const { driver, raft, machine } = this.#options;
     this.#noticeRise();
-    const level = machine.featureLevel + 1;
-    if (!driver.isReady || this.inLog >= level || this.#obstacleTo(level) !== undefined) return;
-    if (driver.propose(featureLevelCommand(level)).ok) this.#proposed = { term: raft.term, level };
+    this.#countWait();
+    const level = this.#options.machine.featureLevel + 1;
+    if (!this.#mayPropose(level)) return;
+    if (level <= lastImmediateLevel) this.#propose(level);
+    else if (this.#hasWaited) void this.#proposeIfAllHaveWaited(level);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#options.wait.close();
+  }
+
+  /** This member's part of the wait for the finalization. */
+  get waitedMs(): number {
+    return this.#options.wait.waitedMs;
+  }
+
+  /** Returns the highest feature level that a member supports, or undefined if the member is not connected. */
+  supportedBy(nodeId: NodeId): FeatureLevel | undefined {
+    return this.#options.supportedBy(nodeId);
+  }
+
+  /** Proposes `level` without the wait. Returns the refusal, or undefined if the log has that level now. */
+  finalize(level: FeatureLevel): Refusal | undefined {
+    const { driver } = this.#options;
+    if (driver.isReady && this.inLog >= level) return undefined;
+    if (!driver.isReady) return { status: "ErrWrongLeader", text: "This node does not lead" };
+    const obstacle = this.#obstacleTo(level);
+    if (obstacle === undefined && this.#propose(level)) return undefined;
+    const text = `The cluster cannot rise to feature level ${level}: ${obstacle?.text ?? "the leader is busy; try again"}`;
+    return { status: obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
   }
 
   /**
    * Returns the error for a request that needs a higher feature level than the cluster has. The status is ErrLevel if an
-   * operator must upgrade a member or raise `levelMax`. Otherwise it is ErrBusy, and the client retries.
+   * operator must upgrade a member, raise `levelMax` or finalize the upgrade. Otherwise it is ErrBusy, and clients retry.
    */
-  refusalOf(level: FeatureLevel): { status: Status; text: string } {
+  refusalOf(level: FeatureLevel): Refusal {
     const obstacle = this.#obstacleTo(level);
-    const why = obstacle?.text ?? "the level rises in a moment: try again";
+    const steps = obstacle === undefined ? [] : [obstacle.text];
+    const isWaiting =
+      level > Math.max(lastImmediateLevel, this.inLog) && (!this.#hasWaited || this.#isAwaitingOthers);
+    if (isWaiting) steps.push(`run ${finalizeCommand}, after which the members cannot be rolled back`);
+    const why = steps.join(", and then ") || "the level rises in a moment: try again";
     const text = `The request needs level ${level}, and the cluster has level ${this.#options.machine.featureLevel}: ${why}`;
-    return { status: obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
+    return { status: isWaiting || obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
+  }
+
+  get #hasWaited(): boolean {
+    return this.waitedMs >= this.#options.finalizeAfterMs;
+  }
+
+  #mayPropose(level: FeatureLevel): boolean {
+    return this.#options.driver.isReady && this.inLog < level && this.#obstacleTo(level) === undefined;
+  }
+
+  #propose(level: FeatureLevel): boolean {
+    const { driver, raft } = this.#options;
+    const { ok } = driver.propose(featureLevelCommand(level));
+    if (ok) this.#proposed = { term: raft.term, level };
+    return ok;
+  }
+
+  /** The time counts only while every member is known to be upgraded, so the removal of the last old one ends no wait. */
+  #countWait(): void {
+    const { machine, members, supportedBy, nodeId, wait, finalizeAfterMs, log } = this.#options;
+    const level = machine.featureLevel;
+    if (level < lastImmediateLevel) return;
+    if (supportedBy(nodeId)! <= level) return wait.reset();
+    const levels = members().list.map((member) => supportedBy(member.nodeId));
+    if (levels.some((supported) => supported !== undefined && supported <= level)) wait.reset();
+    const isCounted = levels.every((supported = 0) => supported > level);
+    wait.tick(isCounted);
+    if (!isCounted || this.#hasToldWait || finalizeAfterMs === 0) return;
+    this.#hasToldWait = true;
+    log(
+      `All members support level ${level + 1}, and can be rolled back until the upgrade is finalized; ` +
+        '"kvraft upgrade status" tells when that happens',
+    );
+  }
+
+  async #proposeIfAllHaveWaited(level: FeatureLevel): Promise<void> {
+    const { clock, members, nodeId, askWait, finalizeAfterMs } = this.#options;
+    if (clock.monotonicMs() < this.#askAtMs) return;
+    this.#askAtMs = Infinity;
+    const asked = members().list.map((member) => member.nodeId);
+    const answers = await Promise.all(asked.filter((id) => id !== nodeId).map(askWait));
+    if (this.#isStopped) return;
+    this.#askAtMs = clock.monotonicMs() + askEveryMs;
+    if (!answers.every((answer) => answer !== undefined)) return;
+    this.#isAwaitingOthers = remainingWaitMs([{ waitedMs: this.waitedMs, finalizeAfterMs }, ...answers]) > 0;
+    const areAllAsked = members().list.every((member) => asked.includes(member.nodeId));
+    if (!this.#isAwaitingOthers && areAllAsked && this.#mayPropose(level)) this.#propose(level);
   }
 
   /** Returns why the cluster's feature level cannot be raised to `level` now, or undefined if it can. */
@@ -103,6 +203,11 @@ export class FeatureLevelRaiser {
     // already contain it.
     if (machine.featureLevel > firstLevel) driver.sealUpTo(driver.applied.index);
   }
+}
+
+interface Refusal {
+  readonly status: Status;
+  readonly text: string;
 }
 
 /** A reason why the cluster's feature level cannot rise. */

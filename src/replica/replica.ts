@@ -1,4 +1,6 @@
-import { defaultScrubEveryMs, type ServerConfig } from "../config/config.ts";
+import { adminCalls } from "../api/admin-calls.ts";
+import { type MemberUpgradeStatus, nodeStatusOf } from "../api/status.ts";
+import { defaultScrubEveryMs, finalizeAfterMsOf, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
 import { pollUntil } from "../env/tasks/waits.ts";
@@ -57,6 +59,7 @@ import { SnapshotFetch } from "./snapshot-fetch.ts";
 import { ClusterSpace } from "./space/cluster-space.ts";
 import { DiskSpace } from "./space/disk-space.ts";
 import { restTicksOf } from "./ticker.ts";
+import { UpgradeWait } from "./upgrade-wait.ts";
 
 /**
  * When the Raft log has grown by `unsealedMemtables * memtableBytes` bytes since the last flush, the node flushes the
@@ -72,6 +75,8 @@ const transferWrites = 8;
 const removedLingerMs = 500;
 /** A node that goes on with damage says so, and hands over, at most this often. The others may be damaged, too. */
 const damageEveryMs = 60_000;
+/** The leader waits so long for the answers about the wait for a finalization. Later ones may be out of date. */
+const askWaitMsMax = 1_000;
 
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends InboundPeers {
@@ -104,6 +109,8 @@ export interface ReplicaOptions {
   readonly config: ServerConfig;
   /** The highest feature level that this server supports. */
   readonly level: FeatureLevel;
+  /** The version of kvraft that this server runs. */
+  readonly version: string;
   readonly identity: Identity;
   readonly folder: DataFolder;
   readonly prng: Prng;
@@ -489,10 +496,17 @@ export class Replica {
   }
 
   #makeLevelRaiser(): FeatureLevelRaiser {
-    const { config, identity, accepted, level, log } = this.#options;
+    const { env, config, identity, folder, accepted, level, version, log } = this.#options;
+    const { clock, disk } = env;
+    const release = `${version}, level ${level}`;
     return new FeatureLevelRaiser({
+      clock,
+      nodeId: identity.nodeId,
+      wait: new UpgradeWait({ clock, disk, dataDir: config.dataDir, boots: folder.boots, release }),
+      finalizeAfterMs: finalizeAfterMsOf(config),
+      askWait: (nodeId) => this.#askWait(nodeId),
       levelMax: config.levelMax ?? Number.POSITIVE_INFINITY,
-      firstLevel: foundingLevel(identity.members),
+      firstLevel: foundingLevel(identity),
       raft: this.raft,
       machine: this.machine,
       driver: this.driver,
@@ -501,6 +515,16 @@ export class Replica {
         id === identity.nodeId ? level : accepted.levelOf(id, this.boots.admittedBoot(id) ?? ""),
       log: (line) => log("info", line),
     });
+  }
+
+  async #askWait(nodeId: NodeId): Promise<MemberUpgradeStatus | undefined> {
+    const reply = await this.peers.ask(nodeId, adminCalls.status, false, askWaitMsMax);
+    try {
+      return reply.kind === "failure" ? undefined : nodeStatusOf("", reply.payload).upgrade;
+    } catch (error) {
+      if (error instanceof SyntaxError) return undefined;
+      throw error;
+    }
   }
 
   #driverOwner(): DriverOwner {

@@ -48,6 +48,7 @@ export const method = {
   usage: 58,
   standby: 59,
   feed: 60,
+  finalizeUpgrade: 61,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */

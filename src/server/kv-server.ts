@@ -269,6 +269,7 @@ export class KVServer {
       env: this.#env,
       config: this.#config,
       level: this.#level,
+      version: packageJson.version,
       ...(join && { join }),
       prng: new Prng(this.#env.random32()),
       audit: this.#audit,

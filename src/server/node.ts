@@ -1,4 +1,4 @@
-import type { DiskStatus } from "../api/status.ts";
+import type { DiskStatus, MemberUpgradeStatus } from "../api/status.ts";
 import { defaultSlowRequestMs } from "../config/config.ts";
 import { Task } from "../env/tasks/scope.ts";
 import type { Address } from "../lib/address.ts";
@@ -26,6 +26,7 @@ import { RequestMeter } from "../service/request-meter.ts";
 import { RequestProcessor } from "../service/request-processor.ts";
 import type { MemberServices } from "../service/services.ts";
 import { Snapshots } from "../service/snapshots.ts";
+import { Upgrades } from "../service/upgrades.ts";
 import { openPortProblemOf } from "../standby/admission.ts";
 import type { StandbySource } from "../standby/source.ts";
 import type { SpooledFeed } from "../standby/spooled-feed.ts";
@@ -40,6 +41,7 @@ import { standbyHostOf } from "./node-standby.ts";
 import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { sidePortTitles } from "./side-ports.ts";
+import { upgradeReportOf } from "./upgrade-report.ts";
 
 /** How often the background jobs run, in ms. Requests time out with this precision. */
 const jobsEveryMs = 50;
@@ -253,6 +255,7 @@ export class Node implements Answerer {
       etcdTraffic: this.#etcdTraffic,
       activity: new ClusterActivity(replica, this.requestMeter.activity),
       usage: new UsagePages(env.clock, replica, db, service.authorizer, this.keySeparators),
+      upgrades: new Upgrades(replica),
     };
   }
 
@@ -311,6 +314,10 @@ export class Node implements Answerer {
 
   get diskStatus(): DiskStatus {
     return diskReportOf(this.#options.env.disk, this.#options.config.dataDir, this.replica);
+  }
+
+  get upgradeStatus(): MemberUpgradeStatus {
+    return upgradeReportOf(this.#options, this.replica);
   }
 
   /** Returns the pause before the next tick. */

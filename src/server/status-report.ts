@@ -55,6 +55,7 @@ function reportMember(node: Node): StatusReport {
     commit,
     applied: driver.applied.index,
     level: machine.featureLevel,
+    upgrade: node.upgradeStatus,
     revision: machine.revision,
     leases: machine.leases.size,
     firstIndex,

@@ -23,6 +23,7 @@ import type { Membership } from "./members/membership.ts";
 import type { PeerAnswer, ReplicaStatus } from "./replica-status.ts";
 import type { RequestMeter } from "./request-meter.ts";
 import type { Snapshots } from "./snapshots.ts";
+import type { Upgrades } from "./upgrades.ts";
 
 /** The typed calls of one member, which all ports share. */
 export interface MemberServices {
@@ -48,6 +49,7 @@ export interface MemberServices {
   readonly etcdTraffic: Traffic;
   readonly activity: ClusterActivity;
   readonly usage: UsagePages;
+  readonly upgrades: Upgrades;
 }
 
 /** The part of the server that takes connections. */

@@ -1,4 +1,5 @@
-/** The calls that ask one server about itself, or about its copy of the data. */
+/** The calls that ask one server about itself or its copy of the data, and the finalization of an upgrade. */
+import { lastImmediateLevel } from "../../kv/feature-level.ts";
 import {
   type NamedSize,
   spaceOf,
@@ -86,5 +87,19 @@ export const clusterCalls = {
     isCheckedLater: true,
     route: "local",
     since: "0.7.0",
+  }),
+  /** Raises the cluster to this feature level without the wait. It can be repeated. */
+  finalizeUpgrade: declareCall({
+    id: method.finalizeUpgrade,
+    request: varint,
+    response: codec.nothing,
+    permission: "finalize-upgrade",
+    route: "leader",
+    servers: ["member"],
+    leaderLevel: lastImmediateLevel + 1,
+    since: "0.10.0",
+    needsUsers: true,
+    isChange: () => true,
+    audit: (level) => ({ level }),
   }),
 };

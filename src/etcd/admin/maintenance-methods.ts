@@ -102,8 +102,11 @@ export const maintenanceMethods: readonly GrpcMethod[] = [
     output: "DowngradeResponse",
     async answer(call) {
       await permit(call, { type: "change-members" });
-      const way = "to keep the way back open, set levelMax before an upgrade";
-      throw ownError(code.unimplemented, `a cluster never lowers its feature level; ${way}`);
+      throw ownError(
+        code.unimplemented,
+        'a rollback needs no downgrade call: until "kvraft upgrade finalize" or upgrade.finalizeAfter has finalized an ' +
+          'upgrade, restart each member with the previous binary. "kvraft upgrade status" shows whether that is possible',
+      );
     },
   }),
 ];

@@ -22,6 +22,7 @@ export type PlainRequestType =
   | "change-members"
   | "transfer-leader"
   | "scrub"
+  | "finalize-upgrade"
   | "activity"
   | "usage"
   | "standby"
@@ -111,6 +112,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "change-members":
     case "transfer-leader":
     case "scrub":
+    case "finalize-upgrade":
     case "activity":
     case "snapshot":
     case "standby":

@@ -4,7 +4,7 @@ import { replaceFile } from "../../env/disk/replace-file.ts";
 import type { Env } from "../../env/env.ts";
 import { featureLevelCommand } from "../../kv/command.ts";
 import type { FeatureLevel } from "../../kv/feature-level.ts";
-import { checkFeatureLevel, supportedLevel } from "../../kv/feature-level.ts";
+import { checkFeatureLevel, lastImmediateLevel, supportedLevel } from "../../kv/feature-level.ts";
 import { manifestPath } from "../../leveldb/folder-names.ts";
 import { type Applied, readManifest } from "../../leveldb/manifest.ts";
 import { removeStoreLeftovers } from "../../leveldb/run/run-folder.ts";
@@ -42,7 +42,7 @@ import { newId } from "./ids.ts";
  * - `admitted`: the last known process start, term and log index of each other node
  * - `log`: the Raft log
  * - `store`: the store
- * - `reserve-start`, `reserve-running`: keep a little space free (space/reserve-file.ts)
+ * - `standby-seed`: files without data, such as those that keep a little space free (scratch.ts)
  * - `condemned`: exists only if this node's replicated state was found to differ from that of a majority
  * - `condemned-boots`: exists only if the folder is a copy, or was rolled back to an earlier state
  *
@@ -136,7 +136,7 @@ export class DataFolder {
   bootstrap(identity: Identity, done: (error?: Error) => void): void {
     const start = identity.origin === undefined ? undefined : restoredEntry;
     const index = 1 + (start?.index ?? 0);
-    const entries = foundingEntries(identity.members, index);
+    const entries = foundingEntries(identity, index);
     const log = this.openLog(identity);
     if (log.lastIndex < index) {
       const hardState = { term: 1, vote: undefined, commit: 0 };
@@ -345,18 +345,22 @@ export function corruptLog(dataDir: string, why: string): KvraftError {
  */
 export const restoredEntry: Applied = { index: 1, term: 1 };
 
-/** Returns the feature level of a new cluster: the highest that all its founding members support. */
-export function foundingLevel({ list }: Members): FeatureLevel {
-  return list.length === 0 ? 1 : Math.min(...list.map(({ level = 1 }) => level));
+/**
+ * Returns the feature level of a new cluster: the highest that all its founding members support. A restore, a quorum
+ * recovery or a seed must not finalize an upgrade, so it adds no level that has to wait.
+ */
+export function foundingLevel({ members: { list }, origin }: Identity): FeatureLevel {
+  const levelMax = origin === undefined ? Infinity : Math.max(origin.level, lastImmediateLevel);
+  return list.length === 0 ? 1 : Math.min(levelMax, ...list.map(({ level = 1 }) => level));
 }
 
 /**
  * Returns the first entries of a new cluster's log, starting at `index`: the list of members, and then a command that sets
  * the feature level, if that is above 1. See `DataFolder.bootstrap`.
  */
-function foundingEntries(members: Members, index: Index): Entry[] {
-  const entries: Entry[] = [{ kind: "config", term: 1, index, data: encodeMembers(members) }];
-  const level = foundingLevel(members);
+function foundingEntries(identity: Identity, index: Index): Entry[] {
+  const entries: Entry[] = [{ kind: "config", term: 1, index, data: encodeMembers(identity.members) }];
+  const level = foundingLevel(identity);
   if (level > 1)
     entries.push({ kind: "command", term: 1, index: index + 1, data: featureLevelCommand(level) });
   return entries;

@@ -91,6 +91,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   "change-members": "add, promote, replace or remove a member",
   "transfer-leader": "transfer the leadership",
   scrub: "start a check of all files",
+  "finalize-upgrade": "finalize an upgrade",
   activity: "see the busiest keys and clients",
   snapshot: "save a backup, or feed a standby",
   standby: "verify, promote or detach a standby; fence its source",

@@ -104,6 +104,7 @@ test("each call and its answer have the recorded bytes", async () => {
   await record("status", method.status, () => client.status());
   await record("scrub", method.scrub, () => client.scrub());
   await record("formCluster", method.formCluster, () => client.allowFormation());
+  await record("finalizeUpgrade", method.finalizeUpgrade, () => client.finalizeUpgrade(8));
   await record("members", method.members, () => client.members());
   await record("revisionBefore", method.revisionBefore, () => client.revisionBefore(0));
   await record(

@@ -54,6 +54,8 @@ const requests: [string, number, string, number?][] = [
   ["standby, describe", 59, "05"],
   ["standby, unknown", 59, "7f"],
   ["feed", 60, `010100${stranger}${text("sim:9")}00`],
+  ["finalizeUpgrade, level 7", 61, "07"],
+  ["finalizeUpgrade, level 99", 61, "63"],
   ["servers", 12, ""],
   ["unknown", 99, ""],
 ];

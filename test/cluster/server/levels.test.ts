@@ -3,37 +3,28 @@
  * older server comes in afterwards. Servers that support `testLevel` know one more command, `test`.
  */
 import { expect, test } from "bun:test";
-import { encodeCommand } from "../../../src/kv/command.ts";
-import { nobody } from "../../../src/kv/command-head.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import type { KvraftError } from "../../../src/lib/error.ts";
 import { readIdentity } from "../../../src/replica/folder/identity.ts";
-import { method } from "../../../src/rpc/method.ts";
 import { backupOf, prepare } from "../../unit/backup/prepared.ts";
-import { RawClient, type RawReply } from "../service/raw-client.ts";
+import { tryTest } from "./test-command.ts";
 import { type Machine, World } from "./world.ts";
 
 const shortLog = { memtableBytes: 4096, segmentBytes: 4096, logTailEntries: 0, logTailBytes: 0 };
 const small = { ...shortLog, keyBytes: 100, valueBytes: 1000 };
 
+/** The level rises without a wait here. finalization.test.ts tests that wait. */
+function worldOf(count: number, limits = {}): World {
+  return Object.assign(new World(count, 1, limits), { upgrade: { finalizeAfterMs: 0 } });
+}
+
 /** Starts a cluster whose servers support these levels. */
 async function started(levels: readonly number[], limits = {}): Promise<World> {
-  const world = new World(levels.length, 1, limits);
+  const world = worldOf(levels.length, limits);
   for (const [at, machine] of world.machines.entries()) machine.level = levels[at]!;
   world.start();
   await world.until(() => world.leader !== undefined, "a leader");
   return world;
-}
-
-/** Sends the command `test` to the server, and returns its reply. */
-async function tryTest(world: World, machine = world.leader!): Promise<RawReply> {
-  const client = new RawClient(world, machine);
-  const reply = client.call(method.propose, 5000, (body) =>
-    encodeCommand(body, { type: "test", timeMs: 0, session: undefined, ...nobody }),
-  );
-  await world.until(() => reply.status !== undefined, "a reply");
-  await world.wait(client.close());
-  return reply;
 }
 
 /** Returns what `kvraft status` shows as the level of each server. */
@@ -88,7 +79,7 @@ test("a new cluster has the highest level that all its servers support as soon a
   expect((await tryTest(world)).status).toBe("OK");
   // A founding server that is away does not hold the level back.
   await world.stop();
-  const other = new World(3);
+  const other = worldOf(3);
   for (const machine of other.machines) machine.level = testLevel;
   other.start();
   const isFormed = ({ lines }: Machine) => lines.some((line) => line.endsWith("is formed"));
@@ -122,7 +113,7 @@ test("a refusal names exactly the members that are too old", async () => {
 });
 
 test("a member that is not connected, or levelMax, holds the level back", async () => {
-  const world = new World(3);
+  const world = worldOf(3);
   for (const machine of world.machines) {
     machine.level = testLevel;
     machine.start({ levelMax: supportedLevel });
@@ -190,7 +181,7 @@ test("a server that is too old for its data folder says so and starts nothing", 
 });
 
 test("a member that missed the rise and comes back with an older build is refused by the others, and ends", async () => {
-  const world = new World(3);
+  const world = worldOf(3);
   for (const machine of world.machines) {
     machine.level = testLevel;
     machine.start({ levelMax: supportedLevel });
@@ -219,7 +210,7 @@ test("a member that missed the rise and comes back with an older build is refuse
 });
 
 test("a cluster that was restored begins at the level of its backup, and a server that is too old starts nothing", async () => {
-  const world = new World(3);
+  const world = worldOf(3);
   const { checked, rows } = backupOf("a");
   const backup = { checked: { ...checked, level: testLevel }, rows };
   const [first, second, third] = world.machines as [Machine, Machine, Machine];

@@ -172,7 +172,7 @@ export class Machine {
   }
 
   get config(): ServerConfig {
-    const { addresses, limits, timings } = this.world;
+    const { addresses, limits, timings, upgrade } = this.world;
     return {
       me: this.place,
       servers: addresses,
@@ -181,6 +181,7 @@ export class Machine {
       limits: { ...defaultLimits, ...limits },
       history: defaultHistory,
       logLevel: "info",
+      ...(upgrade && { upgrade }),
     };
   }
 
@@ -295,6 +296,7 @@ export class World {
   readonly limits: Partial<Limits>;
   /** Short ones, because each virtual millisecond costs real time. */
   timings = shortTimings;
+  upgrade: ServerConfig["upgrade"];
   /** The machines that form the cluster. Further machines join it. */
   readonly #count: number;
 

@@ -213,7 +213,7 @@ describe.each(["3.4", "3.7"])("etcdctl %s", (version) => {
     expect(await ctl.refusal(`member update ${idOf(1)} ${peer}`)).toContain("Peer URLs already exists");
     if (version === "3.7")
       for (const line of ["validate 3.6", "enable 3.6", "cancel"])
-        expect(await ctl.refusal(`downgrade ${line}`)).toContain("set levelMax before an upgrade");
+        expect(await ctl.refusal(`downgrade ${line}`)).toContain("kvraft upgrade finalize");
     if (process.env["SLOW"] === "1")
       expect(await ctl("check datascale")).toContain("PASS: Approximate system memory used");
 

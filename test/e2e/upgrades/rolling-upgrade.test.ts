@@ -1,6 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { version } from "../../../package.json";
 import type { NodeStatus } from "../../../src/client/kv-client.ts";
 import { supportedLevel, testLevel } from "../../../src/kv/feature-level.ts";
 import { binary } from "../binary.ts";
@@ -9,6 +8,7 @@ import { expectEqualStates } from "../node-states.ts";
 import { cleanUp } from "../processes.ts";
 import { until } from "../wait.ts";
 import { Workload } from "../workload.ts";
+import { buildNextRelease, nextVersion } from "./next-release.ts";
 
 // Goal: a cluster under load is upgraded server by server to a build that supports one more level, and no write is lost
 // or applied twice. Method: the binary under test is the old build. The test makes the new build from the same sources,
@@ -18,14 +18,9 @@ import { Workload } from "../workload.ts";
 
 afterAll(cleanUp);
 
-const root = resolve(import.meta.dir, "../../..");
-
-/** A leader looks every 50 ms whether it can raise the level. */
-const manyLooksMs = 500;
-
-test("three servers are upgraded one by one under load, and the level rises after the last one", async () => {
+test("three servers are upgraded one by one under load, and the level rises at the finalization", async () => {
   await using cluster = await Cluster.start();
-  const newer = await buildNewer(cluster.folder);
+  const newer = await buildNextRelease();
   // A new cluster begins at level 1.
   await awaitLevel(cluster, supportedLevel);
   const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
@@ -35,8 +30,7 @@ test("three servers are upgraded one by one under load, and the level rises afte
     expect(await levelsOf(cluster)).toEqual([supportedLevel, supportedLevel, supportedLevel]);
     await workload.speedUp();
     expect(await cluster.stop(index)).toBe(0);
-    // The level rises after the last start, and writes must be under way then.
-    if (index < cluster.servers.length - 1) workload.slowDown();
+    workload.slowDown();
     server.binary = newer;
     server.start();
     await cluster.awaitCaughtUp(index);
@@ -45,8 +39,26 @@ test("three servers are upgraded one by one under load, and the level rises afte
     await workload.speedUp();
     await lead(cluster, index);
     workload.slowDown();
-    await Bun.sleep(manyLooksMs);
+    expect(await cluster.cli(["upgrade", "finalize", "--yes"])).toMatchObject({
+      code: expect.not.closeTo(0),
+      stderr: expect.stringContaining("Cannot finalize the upgrade"),
+    });
   }
+  const isWaiting = async () => {
+    const status = JSON.parse((await cluster.cli(["upgrade", "status", "-o", "json"])).stdout);
+    return status.state === "waiting" && status;
+  };
+  const status = await until("all members are upgraded", isWaiting);
+  expect(status).toMatchObject({ level: supportedLevel, targetLevel: testLevel });
+  expect(Bun.semver.order(status.rollbackTo, version)).toBeLessThanOrEqual(0);
+  expect(status.members.map((member) => member.version)).toEqual([nextVersion, nextVersion, nextVersion]);
+  expect(status.finalizesInMs / 86_400_000).toBeCloseTo(7, 1);
+  // Writes must be under way while the level rises.
+  await workload.speedUp();
+  await until(
+    "the finalization",
+    async () => (await cluster.cli(["upgrade", "finalize", "--yes"])).code === 0,
+  );
   await awaitLevel(cluster, testLevel);
   // The new level takes writes, too.
   await workload.gaps();
@@ -65,30 +77,6 @@ test("three servers are upgraded one by one under load, and the level rises afte
     `Cannot use the stored state: it has level ${testLevel}, and this build supports levels up to ${supportedLevel}`,
   );
 }, 300_000);
-
-/** Builds a binary that supports one more level than the sources say. Returns its path. The sources do not change. */
-async function buildNewer(folder: string): Promise<string> {
-  const parts = readFileSync(join(root, "src/kv/feature-level.ts"), "utf8").split(
-    `supportedLevel: FeatureLevel = ${supportedLevel};`,
-  );
-  expect(parts).toHaveLength(2);
-  const contents = parts.join(`supportedLevel: FeatureLevel = ${testLevel};`);
-  const outfile = join(folder, "kvraft-newer");
-  await Bun.build({
-    entrypoints: [join(root, "src/main.ts")],
-    compile: { outfile, autoloadDotenv: false, autoloadBunfig: false },
-    define: { KVRAFT_VERSION: JSON.stringify("newer") },
-    plugins: [
-      {
-        name: "one more level",
-        setup: (build) => {
-          build.onLoad({ filter: /\/src\/kv\/feature-level\.ts$/ }, () => ({ contents, loader: "ts" }));
-        },
-      },
-    ],
-  });
-  return outfile;
-}
 
 /** Returns the level of each server, as `kvraft status` tells it. */
 async function levelsOf(cluster: Cluster): Promise<(number | undefined)[]> {

@@ -3,9 +3,14 @@ import { supportedLevel } from "../../../src/kv/feature-level.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import type { Entry, Index } from "../../../src/raft/types.ts";
 
+/** The setting `upgrade.finalizeAfter` of all machines. */
+export const finalizeAfterMs = 1_000;
+/** The clocks of the machines drift, so they may measure the wait in this part of the time. */
+const fastClockPart = 0.9;
+
 /**
  * Checks the level of the cluster. No log holds a command of a higher level before the command that raises the level is
- * committed. No server that is too old is a member afterwards.
+ * committed. No server that is too old is a member afterwards. The rise to the next release's level waits after the last upgrade.
  */
 export class LevelChecker {
   /** The highest committed level. */
@@ -39,6 +44,16 @@ export class LevelChecker {
       while (this.level < command.level) this.#risenAt[++this.level] = index;
     }
     return this.level > before;
+  }
+
+  /** The level has just risen, and this member was upgraded so long ago. */
+  hasWaited(name: string, sinceUpgradeMs: number): void {
+    const isFounding = this.#risenAt[this.level] === this.#risenAt[supportedLevel];
+    if (this.level <= supportedLevel || isFounding) return;
+    assert(
+      sinceUpgradeMs >= fastClockPart * finalizeAfterMs,
+      `the upgrade was finalized ${Math.round(sinceUpgradeMs)} ms after ${name} was upgraded`,
+    );
   }
 
   /** A server that supports levels up to this one is a member, or takes itself for one. */

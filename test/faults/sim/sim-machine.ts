@@ -11,6 +11,7 @@ import { openEtcdPort } from "../../../src/server/assembly/etcd-port.ts";
 import { KVServer } from "../../../src/server/kv-server.ts";
 import { quickPasswords } from "../../cluster/server/quick-passwords.ts";
 import { MemoryTables } from "../../unit/leveldb/memory-tables.ts";
+import { finalizeAfterMs } from "./level-checker.ts";
 import { updatePeerUrls } from "./peer-url-updates.ts";
 import type { Fate, MachinePlan, Plan } from "./plan.ts";
 import { preparedFiles } from "./restored-founders.ts";
@@ -50,6 +51,7 @@ export class SimMachine {
   level: number;
   /** How often it got a build with a higher level. */
   upgrades = 0;
+  upgradedAtMs = 0;
   skewMs: number;
   /** The smallest and the largest error that the wall clock ever had, in ms. */
   skewMsMin: number;
@@ -283,6 +285,7 @@ export class SimMachine {
     if (this.level === testLevel) return;
     this.#world.trace.add(`${this.name} is upgraded to level ${testLevel}`);
     this.level = testLevel;
+    this.upgradedAtMs = this.#world.timeline.nowMs;
     this.upgrades++;
   }
 
@@ -407,6 +410,7 @@ export class SimMachine {
       limits: { ...defaultLimits, ...limits, valueBytes: 16 * 1024, keyBytes: 256 },
       history,
       logLevel: "info",
+      upgrade: { finalizeAfterMs },
       ...(losses && { rejoin: { perDay: 100 }, scrubEveryMs: 1500 }),
     };
   }

@@ -1018,8 +1018,10 @@ export class Simulation implements Observer {
     this.#levelRises++;
     const { incoming, outgoing, learners } = configuration;
     for (const machine of this.machines)
-      if ([...incoming, ...outgoing, ...learners].includes(this.#idOf(machine)!))
+      if ([...incoming, ...outgoing, ...learners].includes(this.#idOf(machine)!)) {
         this.#levels.isMember(machine.name, machine.level);
+        this.#levels.hasWaited(machine.name, this.timeline.nowMs - machine.upgradedAtMs);
+      }
   }
 
   #noteState(machine: StateMachine, index: number): SimMachine | undefined {

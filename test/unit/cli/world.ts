@@ -1,3 +1,4 @@
+import { judgeUpgrade } from "../../../src/api/upgrade.ts";
 import type { SnapshotSource } from "../../../src/backup/save.ts";
 import { runCommandLine } from "../../../src/cli/commands.ts";
 import type { Client, Context, Environment } from "../../../src/cli/context.ts";
@@ -193,6 +194,16 @@ export class FakeClient implements Client {
   async status(): Promise<NodeStatus[]> {
     this.#mayFail();
     return this.nodes;
+  }
+
+  readonly finalized: number[] = [];
+
+  async upgradeStatus() {
+    return judgeUpgrade(await this.status())!;
+  }
+
+  async finalizeUpgrade(level: number): Promise<void> {
+    this.finalized.push(level);
   }
 
   async members(): Promise<MemberList> {

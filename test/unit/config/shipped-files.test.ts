@@ -2,7 +2,12 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseClientConfig } from "../../../src/config/client-config.ts";
-import { defaultHistory, defaultLimits, defaultTimings } from "../../../src/config/config.ts";
+import {
+  defaultFinalizeAfterMs,
+  defaultHistory,
+  defaultLimits,
+  defaultTimings,
+} from "../../../src/config/config.ts";
 import { parseServerConfig } from "../../../src/config/server-config.ts";
 
 const folder = join(import.meta.dir, "../../../config");
@@ -38,7 +43,8 @@ test("the file of every option shows each key at its default", () => {
   const text = read("every-option.yml");
   const asShipped = parseServerConfig(text, "every-option.yml").config;
   const uncommented = text.replaceAll(/^# ( *[a-zA-Z]+:( |$))/gm, "$1");
-  expect(parseServerConfig(uncommented, "every-option.yml").config).toEqual(asShipped);
+  const upgrade = { finalizeAfterMs: defaultFinalizeAfterMs };
+  expect(parseServerConfig(uncommented, "every-option.yml").config).toEqual({ ...asShipped, upgrade });
 
   const keys = ["me", "servers", "ip", "port", "dataDir", "timings", "limits", "logLevel", "levelMax"];
   keys.push("history", "revisions", "age", "bytes");

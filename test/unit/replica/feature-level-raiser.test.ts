@@ -36,7 +36,7 @@ class Leader {
     const take = (command: Bytes) => this.#start(command);
     const leader = this;
     this.level = new FeatureLevelRaiser({
-      ...{ levelMax, firstLevel: 1 },
+      ...{ levelMax, firstLevel: 1, nodeId: one },
       raft: this.raft,
       machine: this.machine,
       driver: {

@@ -1,0 +1,110 @@
+/** The one judgement of an upgrade. The leader finalizes by it, and `kvraft upgrade status` shows it. */
+import { firstReleaseOf, lastImmediateLevel } from "../kv/feature-level.ts";
+import { leaderOf } from "./cluster-health.ts";
+import type { MemberUpgradeStatus, NodeStatus } from "./status.ts";
+
+/** One member during an upgrade. Only `address` and `name` are known of a member that does not answer. */
+export interface UpgradeMember {
+  readonly address: string;
+  readonly name?: string | undefined;
+  readonly version?: string | undefined;
+  /** The highest feature level that its release supports. */
+  readonly supportedLevel?: number | undefined;
+  /** The settings that must be removed before this member is rolled back. */
+  readonly newSettings: readonly string[];
+}
+
+/** How far the upgrade of a cluster has got, and whether it can be rolled back. */
+export interface UpgradeStatus {
+  /**
+   * - `current`: no member supports a higher feature level than the cluster has, so there is nothing to finalize
+   * - `mixed`: some members support the next level, and others do not
+   * - `waiting`: all members support it, and the upgrade is not finalized yet
+   * - `unknown`: a member or the leader does not answer
+   */
+  readonly state: "current" | "mixed" | "waiting" | "unknown";
+  /** The cluster's feature level. */
+  readonly level: number;
+  /** The level that all members which answer support, and to which a finalization raises the cluster. */
+  readonly targetLevel: number;
+  /** The oldest release that members can be rolled back to. Absent if all members run that release. */
+  readonly rollbackTo?: string | undefined;
+  /** While `waiting`, the time until the cluster finalizes by itself. Absent if it never does. */
+  readonly finalizesInMs?: number | undefined;
+  /** The leader's setting `levelMax`, if it holds the level back. */
+  readonly levelMax?: number | undefined;
+  /** What the levels above `level` add. */
+  readonly pending: readonly string[];
+  readonly members: readonly UpgradeMember[];
+}
+
+/** Returns the time until every member has waited as long as the strictest one demands. Infinity if that never happens. */
+export function remainingWaitMs(
+  members: readonly (Pick<MemberUpgradeStatus, "waitedMs" | "finalizeAfterMs"> | undefined)[],
+): number {
+  const demandedMs = Math.max(...members.map((member) => member?.finalizeAfterMs ?? Infinity));
+  return Math.max(0, demandedMs - Math.min(...members.map((member) => member?.waitedMs ?? 0)));
+}
+
+/** Judges the status of all servers. Returns undefined if no member answers. */
+export function judgeUpgrade(nodes: readonly NodeStatus[]): UpgradeStatus | undefined {
+  const leader = leaderOf(nodes);
+  const listed = leader === undefined ? nodes : membersOf(leader, nodes);
+  const answering = listed.filter(({ level }) => level !== undefined);
+  if (answering.length === 0) return undefined;
+  const level = Math.max(...answering.map((node) => node.level!));
+  const supported = answering.map(({ supportedLevel = 1 }) => supportedLevel);
+  const levelMax = leader?.upgrade?.levelMax ?? Infinity;
+  const targetLevel = Math.max(level, Math.min(levelMax, ...supported));
+  const isComplete = leader !== undefined && answering.length === listed.length;
+  const state = isComplete ? stateOf(level, supported) : "unknown";
+  const members = listed.map(upgradeMemberOf);
+  // A member that has not applied a rise yet still reports the earlier level.
+  const reports = answering.flatMap((node) => (node.level === level ? (node.upgrade ?? []) : []));
+  const oldest = [firstReleaseOf(level), ...reports.map(({ oldestVersion }) => oldestVersion)]
+    .filter((version) => version !== undefined)
+    .sort(compareVersions)
+    .at(-1);
+  const waitMs = level < lastImmediateLevel ? 0 : remainingWaitMs(answering.map(({ upgrade }) => upgrade));
+  const isNewer = ({ version }: UpgradeMember): boolean => compareVersions(version ?? "", oldest ?? "") > 0;
+  return {
+    state,
+    level,
+    targetLevel,
+    rollbackTo: members.some(isNewer) ? oldest : undefined,
+    finalizesInMs: state === "waiting" && targetLevel > level && waitMs < Infinity ? waitMs : undefined,
+    levelMax: levelMax < Math.max(...supported) ? levelMax : undefined,
+    pending: reports.map(({ pending }) => pending).sort((a, b) => b.length - a.length)[0] ?? [],
+    members,
+  };
+}
+
+/** Compares two versions by their numbers. */
+export function compareVersions(a: string, b: string): number {
+  const [first, second] = [a, b].map((version) =>
+    version.split(".").map((part) => Number.parseInt(part, 10) || 0),
+  );
+  return (
+    [0, 1, 2].map((at) => (first![at] ?? 0) - (second![at] ?? 0)).find((difference) => difference !== 0) ?? 0
+  );
+}
+
+function stateOf(level: number, supported: readonly number[]): UpgradeStatus["state"] {
+  if (Math.min(...supported) > level) return "waiting";
+  return Math.max(...supported) > level ? "mixed" : "current";
+}
+
+/** The leader's list decides, because the given addresses may lack a member, or have a server that is none. */
+function membersOf(leader: NodeStatus, nodes: readonly NodeStatus[]): NodeStatus[] {
+  const followers = (leader.followers ?? []).map(
+    ({ nodeId, address = "", name }): NodeStatus =>
+      nodes.find((node) => node.nodeId === nodeId) ?? { address, ...(name && { name }), reachable: false },
+  );
+  return [leader, ...followers].sort((a, b) => (a.address < b.address ? -1 : 1));
+}
+
+function upgradeMemberOf({ address, name, version, supportedLevel, upgrade }: NodeStatus): UpgradeMember {
+  // Each release that does not tell its version has a level of its own.
+  const known = version ?? firstReleaseOf(supportedLevel ?? 0);
+  return { address, name, version: known, supportedLevel, newSettings: upgrade?.newSettings ?? [] };
+}

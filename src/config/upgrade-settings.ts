@@ -1,0 +1,15 @@
+import { defaultFinalizeAfterMs, type ServerConfig } from "./config.ts";
+import { readDuration } from "./scalars.ts";
+import type { Mapping } from "./yaml-mapping.ts";
+
+/** Reads the section `upgrade`. The result keeps a given default, because 0.9.0 refuses the section whatever it says. */
+export function readUpgrade(file: Mapping): Pick<ServerConfig, "upgrade"> {
+  const from = file.mapping("upgrade");
+  from.allowOnly(["finalizeAfter"]);
+  const given = from.get("finalizeAfter");
+  if (given?.scalar === "never") return { upgrade: { finalizeAfterMs: "never" } };
+  const range = { min: 0, max: 365 * 24 * 3_600_000 };
+  const finalizeAfterMs = readDuration(from, "finalizeAfter", range, defaultFinalizeAfterMs, "7d, or never");
+  const isGiven = given !== undefined || file.isInFile("upgrade");
+  return isGiven && finalizeAfterMs !== undefined ? { upgrade: { finalizeAfterMs } } : {};
+}

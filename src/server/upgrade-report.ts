@@ -1,0 +1,32 @@
+import type { MemberUpgradeStatus } from "../api/status.ts";
+import { compareVersions } from "../api/upgrade.ts";
+import { finalizeAfterMsOf, type ServerConfig } from "../config/config.ts";
+import { layoutLevel } from "../directory/flat-move.ts";
+import { isFlat } from "../directory/layout.ts";
+import { featuresAbove, firstReleaseOf } from "../kv/feature-level.ts";
+import type { Replica, ReplicaOptions } from "../replica/replica.ts";
+
+/** The settings that came after 0.9.0. A release refuses a file with a setting that it does not know. */
+const laterSettings: readonly { name: string; since: string; isGiven(config: ServerConfig): boolean }[] = [
+  { name: "upgrade", since: "0.10.0", isGiven: ({ upgrade }) => upgrade !== undefined },
+];
+
+/** What a member's status says about upgrades and rollbacks. */
+export function upgradeReportOf(
+  { config, level, version }: Pick<ReplicaOptions, "config" | "level" | "version">,
+  { machine, levelRaiser }: Pick<Replica, "machine" | "levelRaiser">,
+): MemberUpgradeStatus {
+  const neededLevel = Math.max(machine.featureLevel, isFlat(config.dataDir) ? 1 : layoutLevel);
+  const oldestVersion = firstReleaseOf(neededLevel) ?? version;
+  const finalizeAfterMs = finalizeAfterMsOf(config);
+  return {
+    oldestVersion,
+    pending: featuresAbove(machine.featureLevel, level),
+    waitedMs: levelRaiser.waitedMs,
+    ...(finalizeAfterMs < Infinity && { finalizeAfterMs }),
+    ...(config.levelMax !== undefined && { levelMax: config.levelMax }),
+    newSettings: laterSettings
+      .filter(({ since, isGiven }) => isGiven(config) && compareVersions(since, oldestVersion) > 0)
+      .map(({ name }) => name),
+  };
+}

@@ -1,0 +1,88 @@
+import { expect, test } from "bun:test";
+import { World } from "./world.ts";
+
+const dayMs = 86_400_000;
+const upgrade = {
+  oldestVersion: "0.9.0",
+  pending: [],
+  waitedMs: 0,
+  finalizeAfterMs: 7 * dayMs,
+  newSettings: [],
+};
+const old = { supportedLevel: 8 };
+const current = { version: "0.10.0", supportedLevel: 8, upgrade };
+const next = (more = {}) => ({
+  version: "0.11.0",
+  supportedLevel: 9,
+  upgrade: { ...upgrade, pending: ["teleports"], waitedMs: 2 * dayMs, ...more },
+});
+
+/** The first member leads. */
+function worldOf(...members): World {
+  const world = new World();
+  const nodes = members.map((member, at) => {
+    const address = `s${at + 1}:5001`;
+    return member === "away"
+      ? { address, reachable: false }
+      : { address, nodeId: address, reachable: true, level: 8, ...member };
+  });
+  const followers = nodes.slice(1).map(({ address }) => ({ address, nodeId: address }));
+  world.client.nodes = [{ ...nodes[0], role: "leader", term: 1, followers }, ...nodes.slice(1)];
+  return world;
+}
+
+async function notesOf(...members): Promise<string> {
+  return (await worldOf(...members).run("upgrade", "status")).out.split("\n\n")[1]!.replaceAll("\n  ", " ");
+}
+
+test("upgrade status shows each version, also of a release that does not tell it", async () => {
+  const configured = { ...current, upgrade: { ...upgrade, newSettings: ["upgrade"] } };
+  expect((await worldOf(old, configured).run("upgrade", "status")).out).toStartWith(
+    "ADDRESS  VERSION  LEVEL\ns1:5001  0.9.0    8\ns2:5001  0.10.0   8\n\n" +
+      "feature level: 8; there is nothing to finalize\nrollback: possible to 0.9.0, with no deadline\n" +
+      "s2:5001: remove the setting upgrade before a rollback to 0.9.0\n",
+  );
+});
+
+test("upgrade status says until when a rollback is possible, and what waits", async () => {
+  expect(await notesOf(next(), current)).toMatch(
+    /remaining members: s2:5001\n.*until the upgrade is finalized\n/,
+  );
+  expect(await notesOf(next(), next({ waitedMs: dayMs }))).toMatch(
+    /raises it to 9\nrollback: possible to 0.9.0, until \S+Z \(in 6d\).*\nwaiting for level 9: teleports\n/,
+  );
+  expect(await notesOf(next(), next({ finalizeAfterMs: undefined }))).toContain(
+    "until the upgrade is finalized",
+  );
+  expect(await notesOf(next({ levelMax: 8 }), next())).toMatch(/levelMax holds it at 8\n.*with no deadline/);
+  const finalized = { ...next({ oldestVersion: "0.11.0", pending: [] }), level: 9 };
+  expect(await notesOf(finalized, next())).toContain("rollback: only through a backup");
+  expect(await worldOf(next(), "away").run("upgrade", "status")).toMatchObject({
+    status: 1,
+    out: expect.stringMatching(/s2:5001 +unreachable/),
+  });
+});
+
+test("upgrade finalize says what it ends, and changes nothing without a yes", async () => {
+  const world = worldOf(next(), next());
+  world.answers.push("n", "y");
+  const declined = await world.run("upgrade", "finalize");
+  expect(declined.out).toMatch(/from 8 to 9.*\nIt enables: teleports.\nIt ends the rollback to 0.9.0/);
+  expect([declined.status, world.client.finalized]).toEqual([1, []]);
+  expect([(await world.run("upgrade", "finalize")).status, world.client.finalized]).toEqual([0, [9]]);
+  expect((await world.run("upgrade", "finalize", "--yes", "-o", "json")).out).toBe(
+    '{"finalized":true,"level":9}\n',
+  );
+});
+
+test.each([
+  ["nothing to finalize", 0, [current, old]],
+  ["upgrade the remaining members: s2:5001", 4, [next(), old]],
+  ["levelMax holds it at 8", 4, [next({ levelMax: 8 }), next()]],
+  ["do not answer: s2:5001", 3, [next(), "away"]],
+])("upgrade finalize sends nothing and says: %s", async (text, status, members) => {
+  const world = worldOf(...members);
+  const outcome = await world.run("upgrade", "finalize", "--yes");
+  expect([outcome.status, world.client.finalized]).toEqual([status, []]);
+  expect(outcome.out + outcome.err).toContain(text);
+});
