@@ -8,9 +8,9 @@ import { freePorts } from "../ports.ts";
 import { temporaryFolder } from "../processes.ts";
 import { until } from "../wait.ts";
 
-export function linkAsEtcd(): string {
+export function linkAsEtcd(program = binary): string {
   const link = join(temporaryFolder(), "etcd");
-  symlinkSync(binary, link);
+  symlinkSync(program, link);
   return link;
 }
 

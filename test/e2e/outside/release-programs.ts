@@ -64,3 +64,6 @@ export async function underRelease(version: string) {
   const program = join(await programOf(version), "../etcd");
   return (member) => ({ ...member, start: (flags, env) => member.start(flags, env, program) });
 }
+
+/** The release to which today's can be rolled back. */
+export const previousRelease = compatibleReleases.at(-1)!;

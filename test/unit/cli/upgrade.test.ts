@@ -49,7 +49,7 @@ test("upgrade status says until when a rollback is possible, and what waits", as
     /remaining members: s2:5001\n.*until the upgrade is finalized\n/,
   );
   expect(await notesOf(next(), next({ waitedMs: dayMs }))).toMatch(
-    /raises it to 9\nrollback: possible to 0.9.0, until \S+Z \(in 6d\).*\nwaiting for level 9: teleports\n/,
+    /raises it to 9\nrollback: possible to 0.9.0, until \S+Z \(in 6d\).*\nwaiting for level 9: teleports/,
   );
   expect(await notesOf(next(), next({ finalizeAfterMs: undefined }))).toContain(
     "until the upgrade is finalized",

@@ -1,0 +1,174 @@
+// Goal: the rollbacks that rollback-chaos.test.ts does not make: by kubeadm, after a migration from etcd, and with a change
+// of the members.
+import { afterAll, expect, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { $ } from "bun";
+import { version } from "../../../../package.json";
+import { binary, kvraft } from "../../binary.ts";
+import { Cluster } from "../../cluster.ts";
+import { planMembers } from "../../etcd/as-etcd.ts";
+import { cleanUp, temporaryFolder } from "../../processes.ts";
+import { clientOf, directoryOf, refusalOf, serve, whileServing } from "../../recovery/members.ts";
+import { patient, recordsOf } from "../../standby/sites.ts";
+import { until } from "../../wait.ts";
+import { previousRelease, programOf, underRelease } from "../release-programs.ts";
+import { RealEtcd } from "../standby/real-etcd.ts";
+import { EtcdStandby, quick, recordAt } from "../standby/standbys.ts";
+
+afterAll(cleanUp);
+
+const old = await programOf(previousRelease);
+const underOld = await underRelease(previousRelease);
+const small = {
+  KVRAFT_LIMITS_MEMTABLEBYTES: "256KiB",
+  KVRAFT_LIMITS_SEGMENTBYTES: "256KiB",
+  KVRAFT_LIMITS_VALUEBYTES: "64KiB",
+  KVRAFT_ETCD_REQUESTBYTES: "64KiB",
+  KVRAFT_LIMITS_LOGTAILENTRIES: "10",
+};
+
+async function change(cluster, index, program): Promise<void> {
+  expect(await cluster.stop(index)).toBe(0);
+  Object.assign(cluster.servers[index], { binary: program }).start();
+  await cluster.awaitCaughtUp(index);
+}
+
+async function fill(client, name, count): Promise<void> {
+  await Promise.all(
+    Array.from({ length: count }, (_, at) => client.put(`${name}/${at}`, `${at}`.padEnd(8000))),
+  );
+}
+
+const ways = {
+  into: (backup, data) => $`cp -r ${backup} ${data}`,
+  over: (backup, data) => $`cp -r ${backup}/a.etcd/. ${data}`,
+  "in place of": (backup, data) => $`rm -r ${data}/member && cp -r ${backup}/a.etcd/member ${data}`,
+};
+
+// After 200 writes, the new release has removed files that the copy has. A copy over the rest mixes two moments.
+for (const [way, count] of [
+  ["into", 200],
+  ["over", 1],
+  ["over", 200],
+] as const)
+  test(`kubeadm's backup is copied ${way} the directory after ${count} writes, and nothing of it is lost`, async () => {
+    const [member] = planMembers(["a"]);
+    const [data, backup] = [directoryOf(member), temporaryFolder()];
+    const prepare = async (client) => {
+      const lease = await client.leases.grant({ ttlMs: 3_600_000 });
+      await client.put("held", "1", { lease });
+      await client.users.add("ann", "long-secret");
+      await fill(client, "before", 10);
+      await client.put("held", "2", { lease });
+      await $`cp -r ${data} ${backup}`;
+      return recordsOf(client);
+    };
+    const before = await whileServing([underOld(member)], prepare, {}, small);
+    const upgraded = await serve([member], {}, small);
+    await using client = clientOf([member]);
+    await fill(client, "during", count);
+    await upgraded[0].kill("SIGTERM");
+
+    await ways[way](backup, data);
+    if (way === "over" && count > 1) {
+      expect(await refusalOf(underOld(member))).toContain("its files are of different moments");
+      await ways["in place of"](backup, data);
+    }
+    const check = async (after) => {
+      const records = await recordsOf(after);
+      const during = records.filter(({ keyText }) => keyText.startsWith("during"));
+      expect(records.filter((record) => !during.includes(record))).toEqual(before);
+      if (way === "into") expect(during).toHaveLength(count);
+      expect(await after.get("held", { revision: 2 })).toBe("1");
+      expect((await after.users.list()).map(({ name }) => name)).toEqual(["ann"]);
+      await fill(after, "after", 50);
+    };
+    await whileServing([underOld(member)], check, {}, small);
+  });
+
+test("a cluster that was migrated from etcd is rolled back before and after its promotion", async () => {
+  await using etcd = await RealEtcd.start({ flags: quick });
+  const there = etcd.client();
+  const { ID } = await there.call("LeaseGrant", { TTL: 3600 });
+  await there.call("Put", { key: "held", value: "1", lease: ID });
+  await there.call("UserAdd", { name: "ann", password: "long-secret" });
+  await using cluster = await EtcdStandby.of(etcd, { nodes: 3, limits: { agreementEntries: 16 } });
+  const client = cluster.client(patient);
+  const changeAll = async (program, write) => {
+    for (const index of [0, 1, 2]) {
+      await change(cluster, index, program);
+      for (let at = 0; at < 20; at++) await write(`k${at}`);
+    }
+  };
+  const writeThere = (key) => there.call("Put", { key, value: "of etcd" });
+  await changeAll(old, writeThere);
+  await changeAll(binary, writeThere);
+  const last = await recordAt(there, "k19");
+  await until("the promotion", () => cluster.standby("promote --yes").catch(() => false));
+  await changeAll(old, (key) => client.put(key, "of kvraft"));
+
+  expect(await client.get("k19", { revision: Number(last.modRevision) })).toBe("of etcd");
+  expect((await client.getRecord("k19")).count).toBe(9);
+  expect((await client.getRecord("held")).lease).toBe(ID.toString(16).padStart(16, "0"));
+  expect((await client.users.list()).map(({ name }) => name)).toEqual(["ann"]);
+  await expect(writeThere("fenced")).rejects.toThrow("corrupt");
+  await etcd.kill(0);
+  const detaches = async () => (await cluster.cli(["standby", "detach"], { binary: old })).code === 0;
+  await until("etcd is detached", detaches);
+  await changeAll(binary, (key) => client.put(key, "again"));
+  expect(await client.get("held")).toBe("1");
+  expect(await cluster.cli(["health", "--wait", "60s"], patient)).toMatchObject({ code: 0 });
+}, 600_000);
+
+test("during a rollback, a server of the previous release gets a snapshot and replaces a member", async () => {
+  const limits = {
+    memtableBytes: "64KiB",
+    segmentBytes: "64KiB",
+    valueBytes: "16KiB",
+    keyBytes: 256,
+    logTailEntries: 1,
+  };
+  await using cluster = await Cluster.start({ nodes: 1, limits });
+  const client = cluster.client(patient);
+  await fill(client, "k", 100);
+  await cluster.awaitStatus("a compacted log", ([{ firstIndex }]) => firstIndex > 2);
+  const added = cluster.add();
+  cluster.servers[added].binary = old;
+  cluster.join(added, 0);
+  await cluster.awaitEqual();
+  const status = await cluster.cli(["upgrade", "status"]);
+  expect(status.stdout.match(/(?<=^\S+ +)[\d.]+(?= )/gm).sort()).toEqual([version, previousRelease].sort());
+  expect(cluster.logOf(added)).toContain("Installed the state");
+  expect(
+    await cluster.cli(["member", "replace", `${cluster.address(0)}=${cluster.address(added)}`]),
+  ).toMatchObject({ code: 0 });
+  expect(await cluster.client(patient, [cluster.ports[added]]).count({ prefix: "k/" })).toBe(100);
+});
+
+test("upgrade status names the setting that the previous release refuses", async () => {
+  await using cluster = await Cluster.start({ nodes: 1, settings: { upgrade: { finalizeAfter: "7d" } } });
+  expect((await cluster.cli(["upgrade", "status"])).stdout).toContain("remove the setting upgrade before");
+  const check = () => kvraft(["server", "--check-config", cluster.servers[0].configPath], { binary: old });
+  expect(await check()).toMatchObject({ code: 2, stderr: expect.stringContaining('unknown key "upgrade"') });
+  cluster.configure(0, undefined, {});
+  await change(cluster, 0, old);
+  await expect(cluster.client().finalizeUpgrade(9)).rejects.toThrow("older than version 0.10.0");
+});
+
+test("the previous release restores into a directory that still has the reserve files, and its start removes them", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const [server, data] = [cluster.servers[0], cluster.dataDir(0)];
+  const reserves = async () => Array.from(new Bun.Glob("**/reserve-*").scanSync(data));
+  await cluster.client(patient).put("k", "v");
+  await until("both reserve files", async () => (await reserves()).length === 2);
+  expect(await cluster.cli(["snapshot", "save", "backup"])).toMatchObject({ code: 0 });
+  await cluster.stop(0);
+  for (const name of ["identity", "boots", "admitted", "log", "store"])
+    rmSync(`${data}/${name}`, { recursive: true });
+  const restored = await kvraft(["snapshot", "restore", `${cluster.folder}/backup`, server.configPath], {
+    binary: old,
+  });
+  expect(restored).toMatchObject({ code: 0, stderr: "" });
+  Object.assign(server, { binary: old }).start();
+  expect([await cluster.client(patient).get("k"), await reserves()]).toEqual(["v", []]);
+});
