@@ -6,7 +6,7 @@ import { KvraftError } from "../lib/error.ts";
 import { briefly } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
-import { foreignFlags, hintForCommand } from "./suggestions.ts";
+import { foreignFlags, hintForCommand } from "./manual/suggestions.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
 export const globalFlags: readonly Flag[] = [

@@ -12,6 +12,7 @@ import {
   wantedS3Address,
 } from "../lib/s3-address.ts";
 import { pathIn, readDuration, readWhole } from "./scalars.ts";
+import { formatDuration } from "./units.ts";
 import type { Located, Mapping } from "./yaml-mapping.ts";
 
 /** The backups that a cluster makes by itself. Credentials are no settings, so that nothing can show them. */
@@ -86,7 +87,10 @@ export function readBackup(file: Mapping): BackupSettings | undefined {
 
 function readTestEvery(from: Mapping): number | undefined {
   const located = from.get("testEvery");
-  if (located === undefined) return undefined;
+  if (located === undefined) {
+    from.recordDefault("testEvery", formatDuration(defaultTestEveryMs));
+    return undefined;
+  }
   if (/^0[a-z]*$/.test(String(located.scalar))) return 0;
   return readDuration(from, "testEvery", { min: 1_000, max: 366 * 24 * hourMs }, defaultTestEveryMs);
 }
