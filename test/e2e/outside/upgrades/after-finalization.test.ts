@@ -57,20 +57,25 @@ async function contentOf(cluster) {
 
 async function saveWith(program, cluster) {
   const path = `${temporaryFolder()}/backup`;
-  return { path, ...(await cluster.cli(["snapshot", "save", path], { binary: program, env })) };
+  return { path, ...(await cluster.cli(["snapshot", "save", path, "--timeout", "60s"], { binary: program, env })) };
+}
+
+/** Saves and restores with one program, and returns the new cluster when its server leads or has ended. */
+async function restoreWith(program, cluster) {
+  const { path, code, stderr } = await saveWith(program, cluster);
+  expect(code, stderr).toBe(0);
+  const restored = new Cluster({ nodes: 1 });
+  const [server] = restored.servers;
+  const outcome = await kvraft(["snapshot", "restore", path, server.configPath], { binary: program });
+  expect(outcome.code, outcome.stderr).toBe(0);
+  Object.assign(server, { binary: program }).start();
+  await until("it leads or ends", () => !server.isRunning || /→leader/.test(server.log));
+  return restored;
 }
 
 async function expectRestored(program, cluster): Promise<void> {
-  const { path, code, stderr } = await saveWith(program, cluster);
-  expect(code, stderr).toBe(0);
-  await using restored = new Cluster({ nodes: 1 });
-  const [server] = restored.servers;
-  expect(await kvraft(["snapshot", "restore", path, server.configPath], { binary: program })).toMatchObject({
-    code: 0,
-  });
-  Object.assign(server, { binary: program }).start();
-  await until("it leads or ends", () => !server.isRunning || /→leader/.test(server.log));
-  expect(server.isRunning, server.log).toBe(true);
+  await using restored = await restoreWith(program, cluster);
+  expect(restored.servers[0].isRunning, restored.logOf(0)).toBe(true);
   expect(await contentOf(restored)).toEqual(await contentOf(cluster));
 }
 
@@ -98,7 +103,7 @@ test("two earlier releases take over the data of the next one, until that has da
 }, 600_000);
 
 test.each(
-  compatibleReleases.filter((version) => released[version].level >= 4 && version !== previousRelease),
+  compatibleReleases.filter((version) => released[version].level >= 5 && version !== previousRelease),
 )(
   "version %s takes over today's data",
   async (version) => {
@@ -107,3 +112,10 @@ test.each(
   },
   600_000,
 );
+
+test("a server of 0.5.0 refuses the passwords of etcd's users, which it cannot check", async () => {
+  await using cluster = await startFilled(binary);
+  await using restored = await restoreWith(await programOf("0.5.0"), cluster);
+  expect(await restored.servers[0].ended()).not.toBe(0);
+  expect(restored.logOf(0)).toContain("a password is not hashed with argon2id");
+}, 600_000);

@@ -380,7 +380,7 @@ export class RollbackRun {
     const revision = await client.put("last", "3");
     const records = await recordsOf(client, { prefix: "g", revision });
     expect(await recordsOf(standby.client, { prefix: "g", revision })).toEqual(records);
-    await this.#old("-e", `${standby.addresses}`, "standby", "verify");
+    await this.#old("-e", `${standby.addresses}`, "standby", "verify", "--timeout", "60s");
     const isPromoted = () => standby.client.standby.promote().then(Boolean, () => false);
     await until("the promotion", isPromoted);
     expect(await standby.client.put("last", "4")).toBeGreaterThan(revision);

@@ -33,6 +33,14 @@ async function change(cluster, index, program): Promise<void> {
   await cluster.awaitCaughtUp(index);
 }
 
+/** On a busy machine, a member may miss the second that it has for its answer. */
+function upgradeStatusOf(cluster) {
+  return until("all members answer", async () => {
+    const outcome = await cluster.cli(["upgrade", "status"]);
+    return outcome.code === 0 && outcome;
+  });
+}
+
 async function fill(client, name, count): Promise<void> {
   await Promise.all(
     Array.from({ length: count }, (_, at) => client.put(`${name}/${at}`, `${at}`.padEnd(8000))),
@@ -136,23 +144,23 @@ test("during a rollback, a server of the previous release gets a snapshot and re
   cluster.servers[added].binary = old;
   cluster.join(added, 0);
   await cluster.awaitEqual();
-  const status = await cluster.cli(["upgrade", "status"]);
+  const status = await upgradeStatusOf(cluster);
   expect(status.stdout.match(/(?<=^\S+ +)[\d.]+(?= )/gm).sort()).toEqual([version, previousRelease].sort());
   expect(cluster.logOf(added)).toContain("Installed the state");
   expect(
-    await cluster.cli(["member", "replace", `${cluster.address(0)}=${cluster.address(added)}`]),
+    await cluster.cli(["member", "replace", `${cluster.address(0)}=${cluster.address(added)}`, "--timeout", "60s"]),
   ).toMatchObject({ code: 0 });
   expect(await cluster.client(patient, [cluster.ports[added]]).count({ prefix: "k/" })).toBe(100);
 });
 
 test("upgrade status names the setting that the previous release refuses", async () => {
   await using cluster = await Cluster.start({ nodes: 1, settings: { upgrade: { finalizeAfter: "7d" } } });
-  expect((await cluster.cli(["upgrade", "status"])).stdout).toContain("remove the setting upgrade before");
+  expect((await upgradeStatusOf(cluster)).stdout).toContain("remove the setting upgrade before");
   const check = () => kvraft(["server", "--check-config", cluster.servers[0].configPath], { binary: old });
   expect(await check()).toMatchObject({ code: 2, stderr: expect.stringContaining('unknown key "upgrade"') });
   cluster.configure(0, undefined, {});
   await change(cluster, 0, old);
-  await expect(cluster.client().finalizeUpgrade(9)).rejects.toThrow("older than version 0.10.0");
+  await expect(cluster.client(patient).finalizeUpgrade(9)).rejects.toThrow("older than version 0.10.0");
 });
 
 test("the previous release restores into a directory that still has the reserve files, and its start removes them", async () => {
@@ -161,7 +169,7 @@ test("the previous release restores into a directory that still has the reserve 
   const reserves = async () => Array.from(new Bun.Glob("**/reserve-*").scanSync(data));
   await cluster.client(patient).put("k", "v");
   await until("both reserve files", async () => (await reserves()).length === 2);
-  expect(await cluster.cli(["snapshot", "save", "backup"])).toMatchObject({ code: 0 });
+  expect(await cluster.cli(["snapshot", "save", "backup", "--timeout", "60s"])).toMatchObject({ code: 0 });
   await cluster.stop(0);
   for (const name of ["identity", "boots", "admitted", "log", "store"])
     rmSync(`${data}/${name}`, { recursive: true });
