@@ -39,16 +39,16 @@ servers:
 # Where this server keeps its data, relative to the folder it is started in. The default is data/server<me + 1>.
 # dataDir: data/server1
 
-# A file for one line of JSON for each change of users or members, and for each refusal (docs/permissions.md).
+# A file for one line of JSON for each change of users or members, and for each refusal (docs/reference/permissions.md).
 # auditLog: none
 
-# With rejoin, a server whose data folder is empty, damaged or set back replaces its own member (docs/rejoin.md). A new
+# With rejoin, a server whose data folder is empty, damaged or set back replaces its own member (docs/members.md#self-repair). A new
 # cluster then needs "kvraft form", once. Beyond loopback, this needs clusterKey or peerTls.
 # rejoin: false
 # A server that would rejoin more often than this within 24 hours stops instead: its disk is bad.
 # rejoinsPerDay: 5
 
-# The same as --force-new-cluster: this server becomes the only member of a new cluster, with its data (docs/recovery.md).
+# The same as --force-new-cluster: this server becomes the only member of a new cluster, with its data (docs/backup.md#disaster-recovery).
 # It counts once, until a start without it.
 # forceNewCluster: false
 
@@ -155,7 +155,7 @@ servers:
 # standby: {}
 
 # TLS for clients, mutual TLS between the members (each needs a peerPort), and the key that members without TLS share. All
-# are off by default. A server reads the files again when they change. docs/tls.md has the steps.
+# are off by default. A server reads the files again when they change. docs/reference/tls.md has the steps.
 ## tls:
 ##   cert: certs/127.0.0.1.crt
 ##   key: certs/127.0.0.1.key

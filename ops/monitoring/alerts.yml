@@ -12,7 +12,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer Prometheus."
           description: "Start the server again, or replace the member."
-          runbook: "docs/troubleshooting.md#a-member-stays-behind"
+          runbook: "docs/monitoring.md#a-member-stays-behind"
 
       - alert: KvraftMemberUnreachable
         expr: kvraft_peer_connected == 0
@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach the member at {{ $labels.address }}."
           description: "Check that server, and the network between the two."
-          runbook: "docs/troubleshooting.md#a-member-stays-behind"
+          runbook: "docs/monitoring.md#a-member-stays-behind"
 
       - alert: KvraftInsufficientMembers
         expr: >-
@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: "No majority of the voters of {{ $labels.job }} is up."
           description: "The cluster takes no writes. Start the missing servers."
-          runbook: "docs/troubleshooting.md#there-is-no-leader"
+          runbook: "docs/monitoring.md#there-is-no-leader"
 
       - alert: KvraftNoLeader
         expr: kvraft_has_leader == 0
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader."
           description: "Run kvraft status to see which members answer."
-          runbook: "docs/troubleshooting.md#there-is-no-leader"
+          runbook: "docs/monitoring.md#there-is-no-leader"
 
       - alert: KvraftNotReady
         expr: kvraft_ready == 0
@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready."
           description: "/readyz?verbose tells the reason."
-          runbook: "docs/troubleshooting.md#a-member-stays-behind"
+          runbook: "docs/monitoring.md#a-member-stays-behind"
 
       - alert: KvraftFrequentLeaderChanges
         expr: max by (job) (increase(kvraft_leader_changes_total[15m])) >= 4
@@ -59,7 +59,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has had 4 or more leaders in 15 minutes."
           description: "Look for stalls and slow round trips, or raise the election timeouts."
-          runbook: "docs/troubleshooting.md#there-is-no-leader"
+          runbook: "docs/monitoring.md#there-is-no-leader"
 
       - alert: KvraftFailedRequests
         expr: >-
@@ -70,7 +70,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
           description: "kvraft_requests_refused_total tells the statuses."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftManyFailedRequests
         expr: >-
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
           description: "kvraft_requests_refused_total tells the statuses."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftSlowRequests
         expr: histogram_quantile(0.99, sum by (job, instance, kind, le) (rate(kvraft_request_duration_seconds_bucket[5m]))) > 0.15
@@ -90,7 +90,7 @@ groups:
         annotations:
           summary: "The p99 of {{ $labels.kind }} requests to {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           description: "The log tells the stages of requests above the setting slowRequest."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftSlowPeer
         expr: histogram_quantile(0.99, sum by (job, instance, address, le) (rate(kvraft_peer_round_trip_seconds_bucket[5m]))) > 0.15
@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: "The p99 of round trips from {{ $labels.instance }} to {{ $labels.address }} is {{ $value | humanizeDuration }}."
           description: "Check the network, and the load of both machines."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftFailedProposals
         expr: rate(kvraft_proposals_failed_total[5m]) > 5
@@ -108,7 +108,7 @@ groups:
         annotations:
           summary: "More than 5 writes a second fail on {{ $labels.instance }}."
           description: "The cluster is overloaded, or keeps losing its leader."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftSlowLogSync
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_log_sync_duration_seconds_bucket[5m]))) > 0.5
@@ -117,7 +117,7 @@ groups:
         annotations:
           summary: "The p99 of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           description: "Give the data folder a faster disk, or a disk of its own."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftVerySlowLogSync
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_log_sync_duration_seconds_bucket[5m]))) > 1
@@ -126,7 +126,7 @@ groups:
         annotations:
           summary: "The p99 of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           description: "Check whether the disk is failing."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftSlowCommits
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_commit_duration_seconds_bucket[5m]))) > 0.25
@@ -135,7 +135,7 @@ groups:
         annotations:
           summary: "The p99 of commits on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
           description: "Check the disks of the followers, and the round trips to them."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       - alert: KvraftStall
         expr: increase(kvraft_stalled_seconds_total[5m]) > 0
@@ -143,7 +143,7 @@ groups:
         annotations:
           summary: "The {{ $labels.part }} of {{ $labels.instance }} has stalled for {{ $value | humanizeDuration }}."
           description: "Check the disk for log and store, and processor and swap for the loop."
-          runbook: "docs/troubleshooting.md#requests-are-slow"
+          runbook: "docs/monitoring.md#requests-are-slow"
 
       # A snapshot from the leader needs as much free space as the data takes.
       - alert: KvraftDiskNearlyFull
@@ -153,7 +153,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free."
           description: "Enlarge the disk, or delete keys. This member may have no space for a snapshot."
-          runbook: "docs/troubleshooting.md#the-disk-is-full"
+          runbook: "docs/monitoring.md#the-disk-is-full"
 
       - alert: KvraftDiskLow
         expr: kvraft_condition{code="DiskLow"} == 1
@@ -162,7 +162,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} will soon have no space for new data."
           description: "kvraft status shows what holds the space. Delete keys and compact, or enlarge the disk."
-          runbook: "docs/troubleshooting.md#the-disk-is-full"
+          runbook: "docs/monitoring.md#the-disk-is-full"
 
       - alert: KvraftDiskFull
         expr: kvraft_condition{code="DiskFull"} == 1
@@ -171,7 +171,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full."
           description: "The cluster refuses new data, or goes on without this member. kvraft status tells which."
-          runbook: "docs/troubleshooting.md#the-disk-is-full"
+          runbook: "docs/monitoring.md#the-disk-is-full"
 
       - alert: KvraftNoSpaceForSnapshot
         expr: kvraft_condition{code="NoSpaceForSnapshot"} == 1
@@ -180,7 +180,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot catch up, because it has no space for a snapshot."
           description: "Enlarge its disk, or replace the member."
-          runbook: "docs/troubleshooting.md#the-disk-is-full"
+          runbook: "docs/monitoring.md#the-disk-is-full"
 
       - alert: KvraftQuotaNearlyFull
         expr: kvraft_data_bytes / (kvraft_quota_bytes > 0) > 0.95
@@ -189,7 +189,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
           description: "Delete keys, or raise limits.quotaBytes."
-          runbook: "docs/troubleshooting.md#the-database-is-full"
+          runbook: "docs/monitoring.md#the-database-is-full"
 
       - alert: KvraftQuotaExceeded
         expr: kvraft_quota_exceeded == 1
@@ -198,7 +198,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is over its quota, and refuses writes if it leads."
           description: "Delete keys, or raise limits.quotaBytes."
-          runbook: "docs/troubleshooting.md#the-database-is-full"
+          runbook: "docs/monitoring.md#the-database-is-full"
 
       - alert: KvraftFastGrowth
         expr: predict_linear(kvraft_data_bytes[4h], 4 * 3600) > (kvraft_quota_bytes > 0)
@@ -207,7 +207,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will reach its quota within 4 hours."
           description: "Find the client that writes so much, or raise limits.quotaBytes."
-          runbook: "docs/troubleshooting.md#the-database-is-full"
+          runbook: "docs/monitoring.md#the-database-is-full"
 
       - alert: KvraftMuchGarbage
         expr: kvraft_store_live_bytes / (kvraft_store_bytes > 100 * 1024 * 1024) < 0.5
@@ -216,7 +216,7 @@ groups:
         annotations:
           summary: "Only {{ $value | humanizePercentage }} of the store of {{ $labels.instance }} is live data."
           description: "The merges do not keep up with the writes. Check the disk."
-          runbook: "docs/troubleshooting.md#the-database-is-full"
+          runbook: "docs/monitoring.md#the-database-is-full"
 
       - alert: KvraftFewDescriptors
         expr: kvraft_process_open_fds / kvraft_process_max_fds > 0.8
@@ -243,7 +243,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has made no good backup for {{ $value | humanizeDuration }}."
           description: "kvraft status says why the attempts fail."
-          runbook: "docs/backup.md#automatic-backups"
+          runbook: "docs/reference/backup.md#automatic-backups"
 
       - alert: KvraftBackupLagging
         expr: >-
@@ -255,7 +255,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has saved no changes for {{ $value | humanizeDuration }}."
           description: "kvraft status says why the attempts fail."
-          runbook: "docs/backup.md#continuous-backups"
+          runbook: "docs/reference/backup.md#continuous-backups"
 
       - alert: KvraftBackupGap
         expr: >-
@@ -266,7 +266,7 @@ groups:
         annotations:
           summary: "The backups of {{ $labels.job }} got a gap {{ $value | humanizeDuration }} ago."
           description: "kvraft status names the cause. Find out who has removed or changed the files."
-          runbook: "docs/backup.md#what-the-status-promises"
+          runbook: "docs/reference/backup.md#what-the-status-reports"
 
       - alert: KvraftBackupForked
         expr: min by (job) (kvraft_backup_fork_age_seconds) < 86400
@@ -275,7 +275,7 @@ groups:
         annotations:
           summary: "A copy of {{ $labels.job }} saves to the same place, or it is such a copy."
           description: "kvraft snapshot list shows the host of each side. Stop the copy, or give it another backup.to."
-          runbook: "docs/backup.md#copies-of-a-cluster"
+          runbook: "docs/reference/backup.md#copies-of-a-cluster"
 
       - alert: KvraftBackupKeyMissing
         expr: kvraft_condition{code="BackupKeyMissing"} == 1
@@ -293,7 +293,7 @@ groups:
         annotations:
           summary: "A backup of {{ $labels.job }} cannot be restored."
           description: "kvraft status names the file. A new chain has begun; check the store."
-          runbook: "docs/backup.md#the-restore-test"
+          runbook: "docs/reference/backup.md#the-restore-test"
 
       - alert: KvraftRestoreTestSkipped
         expr: max by (job) (kvraft_backup_test_skipped) == 1
@@ -302,7 +302,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} cannot test its restore."
           description: "kvraft status says why, such as a lack of room."
-          runbook: "docs/backup.md#the-restore-test"
+          runbook: "docs/reference/backup.md#the-restore-test"
 
       - alert: KvraftBackupRotationFails
         expr: max by (job) (kvraft_backup_rotation_failed) == 1
@@ -311,7 +311,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} cannot remove old backups, so the store fills."
           description: "kvraft status says why the store refuses."
-          runbook: "docs/backup.md#rotation"
+          runbook: "docs/reference/backup.md#retention"
 
       - alert: KvraftStandbyLagging
         expr: >-
@@ -323,7 +323,7 @@ groups:
         annotations:
           summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind its source."
           description: "kvraft status says why, and how long a cut the source's history bridges."
-          runbook: "docs/standby.md#check"
+          runbook: "docs/standby.md#check-the-replication"
 
       - alert: KvraftStandbyMissing
         expr: min by (job, standby) (kvraft_standby_seen_lag_seconds) > 10
@@ -332,7 +332,7 @@ groups:
         annotations:
           summary: "The standby {{ $labels.standby }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
           description: "Check the other site, and the link to it."
-          runbook: "docs/standby.md#check"
+          runbook: "docs/standby.md#check-the-replication"
 
       - alert: KvraftStandbyHalted
         expr: max by (job) (kvraft_standby_trouble{kind=~"halted|diverged"}) == 1
@@ -350,7 +350,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has had the condition {{ $labels.code }} for 15 minutes."
           description: "kvraft status names the cause and the remedy."
-          runbook: "docs/monitoring.md#conditions"
+          runbook: "docs/reference/monitoring.md#conditions"
 
       - alert: KvraftTwoPrimaries
         expr: max by (job) (kvraft_standby_trouble{kind="two primaries"}) == 1
@@ -368,7 +368,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} takes no writes, and does not follow its successor."
           description: "Finish or abort the promotion, or give this cluster the setting standby.of."
-          runbook: "docs/standby.md#go-back"
+          runbook: "docs/standby.md#switch-back"
 
       - alert: KvraftRevocationListExpires
         expr: kvraft_crl_expiry_timestamp_seconds - time() < 2 * 86400
@@ -377,7 +377,7 @@ groups:
         annotations:
           summary: "The revocation list of {{ $labels.use }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           description: "Replace the file crl. With crlCheck: strict, an expired list refuses every certificate of its CA."
-          runbook: "docs/troubleshooting.md#logins-are-refused"
+          runbook: "docs/monitoring.md#logins-are-refused"
 
       - alert: KvraftCertificateExpires
         expr: kvraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -386,7 +386,7 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.use }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           description: "Replace the file, and send SIGHUP to the server."
-          runbook: "docs/troubleshooting.md#logins-are-refused"
+          runbook: "docs/monitoring.md#logins-are-refused"
 
       - alert: KvraftRejoinWaits
         expr: kvraft_rejoining == 1
@@ -395,7 +395,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no usable data folder, and has not replaced its member."
           description: "Run kvraft status to see what it waits for."
-          runbook: "docs/rejoin.md#what-happens"
+          runbook: "docs/reference/members.md#how-a-server-rejoins"
 
       - alert: KvraftRejoined
         expr: kvraft_rejoins_last_day > 0
@@ -404,7 +404,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has replaced a lost or damaged data folder."
           description: "Its log says why. Check the disk, and delete the folder set-aside."
-          runbook: "docs/rejoin.md#what-happens"
+          runbook: "docs/reference/members.md#how-a-server-rejoins"
 
       - alert: KvraftDamaged
         expr: kvraft_damaged == 1
@@ -413,7 +413,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a damaged file."
           description: "Replace the member, or turn on the setting rejoin."
-          runbook: "docs/troubleshooting.md#a-member-stays-behind"
+          runbook: "docs/monitoring.md#a-member-stays-behind"
 
       - alert: KvraftNotScrubbed
         expr: kvraft_scrub_age_seconds > 8 * 86400
@@ -422,4 +422,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not checked its files for {{ $value | humanizeDuration }}."
           description: "Run kvraft scrub, and check the setting scrub.every."
-          runbook: "docs/operations.md#find-damage-early"
+          runbook: "docs/monitoring.md#detect-corruption"

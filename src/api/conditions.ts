@@ -71,7 +71,7 @@ const ofBackup = { topic: "backup", isImplied: true } as const;
 const ofAllBackups = { ...ofBackup, isShared: true } as const;
 const checkDisk = "Check the disk of the data directory";
 const freeDisk =
-  "Delete keys and compact, or free space on the disk; see docs/troubleshooting.md#the-disk-is-full";
+  "Delete keys and compact, or free space on the disk; see docs/monitoring.md#the-disk-is-full";
 const starts = ["Forming", "Joining", "Seeding", "Rejoining"];
 
 // `kvraft status | grep leader` must find only the leader's row, so no message or remedy has that word.
@@ -86,7 +86,9 @@ const rules = {
     ready: "member",
     reason: "This server is seeding a standby",
   }),
-  Rejoining: error("Keep a majority of the voters running; see docs/rejoin.md", { ready: "member" }),
+  Rejoining: error("Keep a majority of the voters running; see docs/members.md#self-repair", {
+    ready: "member",
+  }),
   NoQuorum: error("Start the missing servers, and check the network between the members", {
     ready: "leader",
     reason: "This node knows no leader",
@@ -108,16 +110,16 @@ const rules = {
   LogHung: error(`${checkDisk}, and restart the server`, { live: "log" }),
   StoreHung: error(`${checkDisk}, and restart the server`, { live: "store" }),
   // The member stays ready, because clients must be able to delete keys.
-  OverQuota: error("See docs/troubleshooting.md#the-database-is-full"),
+  OverQuota: error("See docs/monitoring.md#the-database-is-full"),
   DiskFull: error(freeDisk),
   NoSpaceForSnapshot: error(
-    "Enlarge the disk, or replace the member; see docs/troubleshooting.md#the-disk-is-full",
+    "Enlarge the disk, or replace the member; see docs/monitoring.md#the-disk-is-full",
   ),
   DiskLow: warning(freeDisk, { inhibitedBy: ["DiskFull"] }),
-  MembersRefused: error("See docs/recovery.md"),
-  VotersMissing: error("See docs/recovery.md"),
-  Corrupt: error("See docs/operations.md#find-damage-early"),
-  Fenced: error("See docs/standby.md#go-back", {
+  MembersRefused: error("See docs/backup.md#disaster-recovery"),
+  VotersMissing: error("See docs/backup.md#disaster-recovery"),
+  Corrupt: error("See docs/monitoring.md#detect-corruption"),
+  Fenced: error("See docs/standby.md#switch-back", {
     ...ofStandby,
     ready: "role",
     reason: "This cluster is fenced",
@@ -158,7 +160,7 @@ const rules = {
   BackupGap: warning("Find out who has removed or changed the files", ofAllBackups),
   BackupForked: warning("Stop the copy of the cluster, or give it another backup.to", ofAllBackups),
   RestoreTestFailed: warning("Check the backup storage", ofAllBackups),
-  RestoreTestSkipped: warning("See docs/backup.md#the-restore-test", ofAllBackups),
+  RestoreTestSkipped: warning("See docs/reference/backup.md#the-restore-test", ofAllBackups),
   /** A server before 0.10.0 reports some causes only as a text. */
   OtherError: error("See the log of the server"),
   OtherWarning: warning("See the log of the server"),

@@ -9,7 +9,7 @@ import { temporaryFolder, track } from "./processes.ts";
 export const root = join(import.meta.dir, "../..");
 /** A page gets exactly the files that its reader is told to copy. */
 const copied = /cp -r "\$OLDPWD"\/\{(.*)\}/
-  .exec(readFileSync(join(root, "docs/examples.md"), "utf8"))![1]!
+  .exec(readFileSync(join(root, "docs/getting-started.md"), "utf8"))![1]!
   .split(",");
 
 /** Starts a program in a network of its own, where the ports of the pages are always free. */

@@ -16,6 +16,7 @@ export const destructiveCommands: ReadonlySet<string> = new Set([
   "member replace",
   "standby promote",
   "standby detach",
+  "upgrade finalize",
   "user delete",
   "user revoke",
   "role delete",

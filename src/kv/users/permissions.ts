@@ -71,7 +71,7 @@ export const allKeys: KeyRange = { start: emptyBytes, end: undefined };
 
 /**
  * Decides whether a sender with these rights may make a request. All authorization rules are in this file, and a type of
- * request or operation without a rule is a compile error. The table in docs/permissions.md is generated from this function.
+ * request or operation without a rule is a compile error. The table in the manual is generated from this function.
  */
 export function isPermitted(request: Request, rights: Rights): boolean {
   switch (request.type) {

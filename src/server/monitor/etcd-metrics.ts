@@ -1,4 +1,4 @@
-/** The metrics that alerts, dashboards and operators use, under etcd's names. docs/monitoring.md has the differences. */
+/** The metrics that alerts, dashboards and operators use, under etcd's names. The manual has the differences. */
 
 import type { ProcessUsage } from "../../env/process-usage.ts";
 import { apiVersion, clusterVersion } from "../../etcd/version.ts";

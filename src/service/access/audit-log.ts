@@ -14,7 +14,7 @@ interface Refused {
 }
 
 /**
- * Writes one line of JSON for each change of users or members, and for each denied request: see docs/permissions.md. A slow
+ * Writes one line of JSON for each change of users or members, and for each denied request. A slow
  * or failing disk never delays a request. If the write buffer fills up, records are dropped, and their number is logged.
  */
 export class AuditLog {

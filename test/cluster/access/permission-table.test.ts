@@ -7,7 +7,7 @@ import { allKeys, isPermitted, type Request } from "../../../src/kv/users/permis
 import { toUtf8 } from "../../../src/lib/bytes.ts";
 import { prefix, put, transactionOf } from "./users-stage.ts";
 
-// Generates the table in docs/permissions.md: it notes what `isPermitted` asks about an example of each request. The types
+// Generates the table in the manual: it notes what `isPermitted` asks about an example of each request. The types
 // demand an example for every request and operation. `UPDATE=1 bun test test/cluster/access/permission-table` rewrites the table.
 
 const [key, range, lease] = [toUtf8("k"), prefix("k"), "0000000000000001"];
@@ -134,7 +134,7 @@ test("lesson: one function has a rule for every request, and the documentation s
   );
   const table = `| type | request | needs |\n| --- | --- | --- |\n${rows.join("")}`;
   const pattern = /^\| type \| request .*\n(\|.*\n)*/m;
-  const path = "docs/permissions.md";
+  const path = "docs/reference/permissions.md";
   if (process.env["UPDATE"] === "1")
     await Bun.write(
       path,

@@ -52,7 +52,12 @@ test("every metric in the dashboard, the alert rules and the manual exists, and 
   const names = new Set(
     families.flatMap(([, name, type]) => suffixes[type!]!.map((suffix) => name + suffix)),
   );
-  for (const path of ["ops/monitoring/dashboard.json", "ops/monitoring/alerts.yml", "docs/monitoring.md"]) {
+  for (const path of [
+    "ops/monitoring/dashboard.json",
+    "ops/monitoring/alerts.yml",
+    "docs/monitoring.md",
+    "docs/reference/monitoring.md",
+  ]) {
     const named = (await Bun.file(path).text()).match(/\bkvraft_\w+/g)!;
     expect(named).toContain("kvraft_has_leader");
     expect(named.filter((name) => !names.has(name))).toEqual([]);

@@ -10,7 +10,7 @@ import { until } from "../wait.ts";
 import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
 import { consolePages, startExampleCluster } from "./example-cluster.ts";
 
-// Goal: a person can do in a real browser what docs/console.md says, against three servers of the binary. The tests share
+// Goal: a person can do in a real browser what the manual says, against three servers of the binary. The tests share
 // one cluster and one tab. The last two turn users on and kill servers.
 
 if (chromiumPath === null)

@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { Glob } from "bun";
 import { consoleBlocks, isExpected, type Step } from "../console-blocks.ts";
 import { hasOwnNetwork, root, runBlocks } from "../page-shell.ts";
@@ -13,7 +13,7 @@ import { until } from "../wait.ts";
 
 afterAll(cleanUp);
 
-const pages = ["README*.md", "docs/*.md"].flatMap((place) => [...new Glob(place).scanSync(root)].sort());
+const pages = ["README*.md", "docs/**/*.md"].flatMap((place) => [...new Glob(place).scanSync(root)].sort());
 const textOf = (page: string) => readFileSync(join(root, page), "utf8");
 
 /** These steps run first on a page that has the comment `<!-- on a cluster -->`. */
@@ -43,14 +43,20 @@ test("both READMEs have the same code, links, figures and structure", () => {
   expect(outline("README.zh-CN.md")).toEqual(outline("README.md"));
 });
 
-test("the README is short, and each page of docs/ is linked from it", () => {
-  const readme = textOf("README.md");
-  expect(readme.match(/\S*\w\S*/g)!.length).toBeLessThan(1200);
-  expect(pages.filter((page) => page.startsWith("docs/") && !readme.includes(`](${page}`))).toEqual([]);
+const wordsOf = (page: string) => textOf(page).match(/\S*\w\S*/g)!.length;
+
+test("the README and the guides are short, and each page is linked from its index", () => {
+  const guides = pages.filter((page) => dirname(page) === "docs");
+  expect(wordsOf("README.md")).toBeLessThan(800);
+  expect(guides.reduce((sum, page) => sum + wordsOf(page), 0)).toBeLessThan(25_000);
+  expect(guides.filter((page) => !textOf("README.md").includes(`](${page}`))).toEqual([]);
+  const index = "docs/reference/README.md";
+  const references = pages.filter((page) => dirname(page) === dirname(index) && page !== index);
+  expect(references.filter((page) => !textOf(index).includes(`](${basename(page)})`))).toEqual([]);
 });
 
 test("every link between the pages leads to a file", () => {
-  const places = ["*.md", "docs/*.md", "src/**/*.md", "test/**/*.md"];
+  const places = ["*.md", "docs/**/*.md", "src/**/*.md", "test/**/*.md"];
   const all = places.flatMap((place) => [...new Glob(place).scanSync(root)]);
   expect(all.length).toBeGreaterThan(20);
   const broken = all.flatMap((page) =>
@@ -70,7 +76,7 @@ test("every link to a section of a page leads to a heading", () => {
         .replace(/[^\p{L}\d -]/gu, "")
         .replaceAll(" ", "-"),
     );
-  const broken = [...pages, "CONTRIBUTING.md", "SECURITY.md"].flatMap((page) =>
+  const broken = [...pages, "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"].flatMap((page) =>
     [...textOf(page).matchAll(/\]\(([\w./-]+\.md)?#([^)]*)\)/g)]
       .filter(
         ([, target, anchor]) => !anchorsOf(target ? join(dirname(page), target) : page).includes(anchor!),

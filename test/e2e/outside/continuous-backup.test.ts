@@ -16,7 +16,7 @@ afterAll(cleanUp);
 
 /** Runs the block of the page Recovery that restores the time `$moment`. The caller starts the members. */
 async function restoreByThePage(members, env) {
-  const blocks = consoleBlocks(await Bun.file(`${root}/docs/recovery.md`).text(), "shell-session");
+  const blocks = consoleBlocks(await Bun.file(`${root}/docs/reference/recovery.md`).text(), "shell-session");
   const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`);
   const own = members.map(
     (each) =>

@@ -12,7 +12,7 @@ import { etcdTool, goProgram, outputOf, run } from "./programs.ts";
 
 afterAll(cleanUp);
 
-/** Each has its row among the differences of docs/etcd.md. */
+/** Each has its row among the differences of docs/reference/etcd.md. */
 const differing = ["TestAlarm", "TestAuthAlarm", "TestAuthRoleList", "TestAuthority", "TestAuthJWTOnly"];
 const quick = [
   "TestKVPut",
@@ -25,7 +25,7 @@ const quick = [
 ];
 
 test("the manual explains each test of etcd that kvraft does not pass", () => {
-  const page = readFileSync(join(import.meta.dir, "../../../docs/etcd.md"), "utf8");
+  const page = readFileSync(join(import.meta.dir, "../../../docs/reference/etcd.md"), "utf8");
   expect(differing.filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
 });
 

@@ -6,7 +6,7 @@ import { cleanUp, temporaryFolder } from "../processes.ts";
 import { until } from "../wait.ts";
 import { background, condaPrograms, goProgram, outputOf, run, startEtcd } from "./programs.ts";
 
-// Goal: every command of etcdctl works on kvraft, or is refused as docs/etcd.md says.
+// Goal: every command of etcdctl works on kvraft, or is refused as docs/reference/etcd.md says.
 
 afterAll(cleanUp);
 

@@ -8,11 +8,11 @@ import { cleanUp, temporaryFolder, track } from "../processes.ts";
 import { until } from "../wait.ts";
 import { installDebianPackages } from "./install.ts";
 
-// Goal: with the line of docs/recipes.md, a folder of 50 files reaches nginx by exactly one reload. nginx's log counts them.
+// Goal: with the line of docs/watch.md, a folder of 50 files reaches nginx by exactly one reload. nginx's log counts them.
 
 const { root, environment } = await installDebianPackages("nginx");
 const [recipe] = /^kvraft watch .*nginx.*$/m.exec(
-  readFileSync(join(import.meta.dir, "../../../docs/recipes.md"), "utf8"),
+  readFileSync(join(import.meta.dir, "../../../docs/watch.md"), "utf8"),
 );
 afterAll(cleanUp);
 

@@ -25,7 +25,7 @@ const mistakeAndLoss = [
 ].map((command) => ({ command, expected: [], line: 0 }));
 
 test("the commands of the page Recovery for etcd's tools print what it shows", async () => {
-  const blocks = consoleBlocks(await Bun.file(`${root}/docs/recovery.md`).text(), "shell-session");
+  const blocks = consoleBlocks(await Bun.file(`${root}/docs/reference/recovery.md`).text(), "shell-session");
   expect(blocks.length).toBeGreaterThan(4);
   await runBlocks(blocks.toSpliced(-1, 0, mistakeAndLoss), [
     await goProgram("etcdctl"),

@@ -221,10 +221,8 @@ test("after a rejoin all folders are deleted, and the README's command brings ba
   const waits = ({ problems = [] }) => problems.some((text) => text.includes("restore a backup"));
   await cluster.awaitStatus("empty servers form no cluster", (nodes) => nodes.every(waits), 60_000);
 
-  const command = /^kvraft (snapshot restore s3:.*) kvraft\.yml$/m.exec(
-    await Bun.file("README.md").text(),
-  )![1];
-  const words = command.replace("s3://bucket", "s3://backups").split(" ");
+  const [, command] = /^kvraft (snapshot restore s3:.*)$/m.exec(await Bun.file("README.md").text());
+  const words = command.replace("s3://bucket", "s3://backups").replace(" kvraft.yml", "").split(" ");
   for (const index of [0, 1, 2])
     await restart(index, async () => {
       const restored = await kvraft([...words, cluster.servers[index].configPath], { env: variables });

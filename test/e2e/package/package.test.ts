@@ -29,7 +29,7 @@ beforeAll(async () => {
 afterAll(cleanUp);
 
 /** The marked programs of the documentation. The block after each one has its output. */
-const documented = ["README.md", "docs/library.md", "docs/cluster-level.md", "docs/recipes.md"].flatMap(
+const documented = ["README.md", "docs/library.md", "docs/reference/client.md", "docs/watch.md"].flatMap(
   (page) => {
     const text = readFileSync(join(root, page), "utf8");
     return text
@@ -129,7 +129,9 @@ test.each(Object.entries(runtimes))(
 
 test("the short samples of the documentation are JavaScript for Node.js 20, and those that end by themselves run", async () => {
   // The embedded database needs Bun.
-  const pages = [...new Glob("docs/*.md").scanSync(root)].filter((page) => page !== "docs/level.md");
+  const pages = [...new Glob("docs/**/*.md").scanSync(root)].filter(
+    (page) => !/level|embedded|reference\/library/.test(page),
+  );
   const samples = pages.flatMap((page) =>
     Array.from(
       readFileSync(join(root, page), "utf8").matchAll(/(?<!-->\n)^```[jt]s\n(.*?)^```/gms),
@@ -141,7 +143,7 @@ test("the short samples of the documentation are JavaScript for Node.js 20, and 
     Object.assign(globalThis, kvraft, { client: kvraft.makeKVClient("${url}", { timeoutMs: 60_000 }) });
     process.on("warning", (warning) => { throw warning; });`;
   for (const { page, source } of samples) {
-    const runs = ["docs/library.md", "docs/locks.md"].includes(page);
+    const runs = !source.includes("client.watch(");
     await project.run(
       node,
       ...(runs ? [] : ["--check"]),

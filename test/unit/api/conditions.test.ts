@@ -104,7 +104,7 @@ test("each problem of a server before 0.10.0 becomes one condition", () => {
 });
 
 test("the manual lists every condition with its effect, and each remedy's page exists", async () => {
-  const manual = await Bun.file("docs/monitoring.md").text();
+  const manual = await Bun.file("docs/reference/monitoring.md").text();
   const section = manual.slice(manual.indexOf("## Conditions"), manual.indexOf("## Health checks"));
   const listed = [...section.matchAll(/^\| (`[A-Z].*?) \| (.*?) \|/gm)].flatMap(([, codes, effect]) =>
     codes.match(/\w+/g).map((code) => `${code} ${effect.replaceAll("`", "")}`),
@@ -114,7 +114,7 @@ test("the manual lists every condition with its effect, and each remedy's page e
   expect(listed.sort()).toEqual(conditionCodes.map((code) => `${code} ${effectOf(ruleFor(code))}`).sort());
   for (const { remedy } of conditionCodes.map(ruleFor)) {
     expect(remedy).not.toContain("leader");
-    const [, path, anchor] = /(docs\/[\w-]+\.md)(?:#([\w-]+))?/.exec(remedy) ?? [];
+    const [, path, anchor] = /(docs\/[\w/-]+\.md)(?:#([\w-]+))?/.exec(remedy) ?? [];
     const text = path && (await Bun.file(path).text()).toLowerCase().replace(/[^\w#\n -]/g, "");
     if (anchor) expect(text.replaceAll(" ", "-"), remedy).toContain(`#-${anchor}\n`);
   }

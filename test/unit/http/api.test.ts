@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { routes } from "../../../src/http/api/routes.ts";
 import { HttpWorld } from "./http-world.ts";
 
-// Goal: each route answers as docs/http.md says. All requests go to a follower.
+// Goal: each route answers as docs/reference/http.md says. All requests go to a follower.
 
 const world = await HttpWorld.start(3, {}, { keyBytes: 1000, valueBytes: 700_000 });
 const client = world.client();
@@ -236,9 +236,9 @@ test("a key or a value over the limit gets 413, before the value is sent", async
   ).toBe(413);
 });
 
-test("the OpenAPI document and docs/http.md have every route, and each reference has a target", async () => {
+test("the OpenAPI document and docs/reference/http.md have every route, and each reference has a target", async () => {
   const { body, json: document } = await world.ask("GET /openapi.json");
-  const page = await Bun.file("docs/http.md").text();
+  const page = await Bun.file("docs/reference/http.md").text();
   for (const { method, path, name } of routes) {
     expect(document.paths[path][method.toLowerCase()].operationId).toBe(name);
     expect(page).toContain(path.replaceAll(/\{(\w+)\}/g, (_, word) => word.toUpperCase()));

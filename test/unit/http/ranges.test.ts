@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { HttpWorld } from "./http-world.ts";
 
-// Goal: counts, reverse lists, stale reads, the deletion of a prefix, times and charsets are as docs/http.md says.
+// Goal: counts, reverse lists, stale reads, the deletion of a prefix, times and charsets are as the manual says.
 
 async function start(count: number, keys: readonly string[]) {
   const world = await HttpWorld.start(count);
