@@ -57,7 +57,10 @@ async function contentOf(cluster) {
 
 async function saveWith(program, cluster) {
   const path = `${temporaryFolder()}/backup`;
-  return { path, ...(await cluster.cli(["snapshot", "save", path, "--timeout", "60s"], { binary: program, env })) };
+  return {
+    path,
+    ...(await cluster.cli(["snapshot", "save", path, "--timeout", "60s"], { binary: program, env })),
+  };
 }
 
 /** Saves and restores with one program, and returns the new cluster when its server leads or has ended. */

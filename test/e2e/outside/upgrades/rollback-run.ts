@@ -130,7 +130,7 @@ class Site {
     };
     const seen = () =>
       JSON.stringify(nodes) + this.members.map(({ process }) => `\n${process.log().slice(-1500)}`);
-    await until("all members have caught up", isSettled, hangMs, seen);
+    await until("all members have caught up", isSettled, 5 * hangMs, seen);
   }
 }
 

@@ -148,7 +148,13 @@ test("during a rollback, a server of the previous release gets a snapshot and re
   expect(status.stdout.match(/(?<=^\S+ +)[\d.]+(?= )/gm).sort()).toEqual([version, previousRelease].sort());
   expect(cluster.logOf(added)).toContain("Installed the state");
   expect(
-    await cluster.cli(["member", "replace", `${cluster.address(0)}=${cluster.address(added)}`, "--timeout", "60s"]),
+    await cluster.cli([
+      "member",
+      "replace",
+      `${cluster.address(0)}=${cluster.address(added)}`,
+      "--timeout",
+      "60s",
+    ]),
   ).toMatchObject({ code: 0 });
   expect(await cluster.client(patient, [cluster.ports[added]]).count({ prefix: "k/" })).toBe(100);
 });
