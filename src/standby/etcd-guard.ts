@@ -1,9 +1,9 @@
 import { ServiceError } from "../api/service-error.ts";
 import { Task } from "../env/tasks/scope.ts";
 import type { Trouble } from "../lib/standby-status.ts";
-import { Duty, isSameTrouble } from "./duty.ts";
 import type { StandbyHost } from "./host.ts";
 import { InheritedLeases } from "./inherited-leases.ts";
+import { isSameTrouble, LeaderTask } from "./leader-task.ts";
 import { troubleWithoutAnswer } from "./probing.ts";
 import type { Reachability } from "./reachability.ts";
 import {
@@ -21,10 +21,10 @@ const silentPauseMs = 2_000;
 const fallenText = "The fence of etcd has fallen, and was raised again; stop etcd now";
 
 /**
- * The duty of a primary that has replaced etcd. An alarm is a weak fence, so until etcd is stopped, the leader renews the
+ * The task of a primary that has replaced etcd. An alarm is a weak fence, so until etcd is stopped, the leader renews the
  * fence if it falls, reports any write that etcd has taken, and keeps the leases that etcd still renews.
  */
-export class EtcdGuard extends Duty {
+export class EtcdGuard extends LeaderTask {
   readonly #source: StandbySource | undefined;
   readonly #leases: InheritedLeases;
   #haveLeasesStarted = false;

@@ -4,8 +4,8 @@ import { KvraftError } from "../lib/error.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import { roundedAge } from "../lib/text.ts";
 import { halt } from "./admission.ts";
-import { Duty } from "./duty.ts";
 import { asPrimary, type StandbyHost, withoutAttempt } from "./host.ts";
+import { LeaderTask } from "./leader-task.ts";
 import { Mirror } from "./mirror.ts";
 import type { Reachability } from "./reachability.ts";
 import {
@@ -30,8 +30,8 @@ const divergedPauseMs = 2_000;
 /** A promotion that has not fenced the source is given up when no request has asked for it for this long. */
 const unfencedMsMax = 10_000;
 
-/** The duty of a standby's leader: it pulls the source's changes, and becomes the primary when they end at its own fence. */
-export class Following extends Duty {
+/** The task of a standby's leader: it pulls the source's changes, and becomes the primary when they end at its own fence. */
+export class Following extends LeaderTask {
   readonly barrier: SourceBarrier;
   /** When the state last had all of the source, on this process's monotonic clock. */
   currentAtMs: number | undefined;
@@ -41,7 +41,7 @@ export class Following extends Duty {
   #feed: Pick<SpooledFeed, "next" | "close"> | undefined;
   #bridgeMs: number;
   #wallOffsetMs: number | undefined;
-  /** How many requests work on the promotion, and when the last one ended or this duty began. */
+  /** How many requests work on the promotion, and when the last one ended or this task began. */
   #requests = 0;
   #wantedAtMs: number;
   /** The id of a successor of the source whose history does not continue the standby's. */

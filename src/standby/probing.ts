@@ -1,8 +1,8 @@
 import { isSelfFenced, type RoleRecord } from "../kv/standby/role-record.ts";
 import type { Trouble } from "../lib/standby-status.ts";
 import type { ClusterStart } from "./cluster-start.ts";
-import { Duty, isSameTrouble } from "./duty.ts";
 import { type StandbyHost, withoutAttempt } from "./host.ts";
+import { isSameTrouble, LeaderTask } from "./leader-task.ts";
 import type { Reachability } from "./reachability.ts";
 import { SourceError, type SourceState, type StandbySource, stateOrFailureOf } from "./source.ts";
 import { describeSide, fenceAfterReturn, summarize } from "./split-brain.ts";
@@ -11,8 +11,8 @@ const probeEveryMs = 2_000;
 /** A fenced cluster should soon be a standby, and one that has come back should soon know whether it was replaced. */
 const urgentProbeEveryMs = 250;
 
-/** The duty of a leader whose cluster has the setting, but follows nobody: it watches what the other cluster is. */
-export class Probing extends Duty {
+/** The task of a leader whose cluster has the setting, but follows nobody: it watches what the other cluster is. */
+export class Probing extends LeaderTask {
   /** Says so if a primary has the setting in vain. */
   #idleWarning: string | undefined;
   /** Compares two clusters that have both taken writes. It changes with each write, so it is not committed. */

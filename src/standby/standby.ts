@@ -13,11 +13,11 @@ import type { Age } from "../replica/freshness.ts";
 import { ownServer } from "../replica/members/profile.ts";
 import { ClusterStart } from "./cluster-start.ts";
 import { compareRecords, readRecordPage } from "./comparison.ts";
-import type { Duty } from "./duty.ts";
 import { EtcdGuard } from "./etcd-guard.ts";
 import { Following } from "./following.ts";
 import { notLeading, type StandbyHost } from "./host.ts";
 import { LagClock } from "./lag-clock.ts";
+import type { LeaderTask } from "./leader-task.ts";
 import { LeaderTransfer } from "./leader-transfer.ts";
 import { Probing } from "./probing.ts";
 import { Promotion } from "./promotion.ts";
@@ -40,7 +40,7 @@ export class Standby {
   readonly #listeners = new Set<() => void>();
   readonly #start: ClusterStart;
   readonly #reachability: Reachability;
-  #duty: Duty | undefined;
+  #leaderTask: LeaderTask | undefined;
   #spooled: SpooledFeed | undefined;
   #seen: RoleRecord;
 
@@ -145,7 +145,7 @@ export class Standby {
 
   get warnings(): string[] {
     const warning = this.#warningOfRecord;
-    return [...(this.#duty?.warnings ?? []), ...(warning === undefined ? [] : [warning])];
+    return [...(this.#leaderTask?.warnings ?? []), ...(warning === undefined ? [] : [warning])];
   }
 
   /** Calls `run` after each change of `record`. Returns a function that ends this. */
@@ -220,8 +220,8 @@ export class Standby {
   }
 
   lostLeadership(): void {
-    this.#duty?.scope.close();
-    this.#duty = undefined;
+    this.#leaderTask?.scope.close();
+    this.#leaderTask = undefined;
   }
 
   stop(): void {
@@ -247,7 +247,7 @@ export class Standby {
   }
 
   get #following(): Following | undefined {
-    return this.#duty instanceof Following ? this.#duty : undefined;
+    return this.#leaderTask instanceof Following ? this.#leaderTask : undefined;
   }
 
   get #isLagKnown(): boolean {
@@ -259,15 +259,15 @@ export class Standby {
     return ownCluster(replica.identity.clusterId, config);
   }
 
-  /** Gives the leader the duty of the present epoch. */
+  /** Gives the leader the task of the present epoch. */
   #review(): void {
     const { record } = this;
     const { replica } = this.#host;
-    if (this.#duty?.epoch !== record.epoch || !replica.driver.isReady) this.lostLeadership();
-    if (this.#duty === undefined && replica.driver.isReady && !this.#host.scope.isClosed) {
-      this.#duty = this.#newDuty();
+    if (this.#leaderTask?.epoch !== record.epoch || !replica.driver.isReady) this.lostLeadership();
+    if (this.#leaderTask === undefined && replica.driver.isReady && !this.#host.scope.isClosed) {
+      this.#leaderTask = this.#newLeaderTask();
       this.#spooled = undefined;
-      this.#duty?.start();
+      this.#leaderTask?.start();
     }
     if (record === this.#seen) return;
     this.#logChange(this.#seen, record);
@@ -278,7 +278,7 @@ export class Standby {
     for (const run of [...this.#listeners]) run();
   }
 
-  #newDuty(): Duty | undefined {
+  #newLeaderTask(): LeaderTask | undefined {
     const { record, source } = this;
     const [host, reachability] = [this.#host, this.#reachability];
     if (record.role === "following") {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { ServiceError } from "../../../src/api/service-error.ts";
 import { Scope } from "../../../src/env/tasks/scope.ts";
-import { Duty } from "../../../src/standby/duty.ts";
+import { LeaderTask } from "../../../src/standby/leader-task.ts";
 import { SourceBarrier } from "../../../src/standby/source-barrier.ts";
 import { SourceSide } from "../../../src/standby/source-side.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
@@ -29,7 +29,7 @@ function newHost() {
   return { host, clock, proposed, pass };
 }
 
-class ScriptedDuty extends Duty {
+class ScriptedDuty extends LeaderTask {
   constructor(host, step) {
     super(host, { reached() {} });
     this.step = () => step(this);
@@ -38,15 +38,15 @@ class ScriptedDuty extends Duty {
 
 test("a step that is under way when the leadership ends proposes nothing more", async () => {
   const { host, proposed, pass } = newHost();
-  const duty = new ScriptedDuty(host, async (own) => {
+  const task = new ScriptedDuty(host, async (own) => {
     await own.host.propose("as the leader");
     await host.scope.sleep(10);
     await own.host.propose("too late");
     return 1;
   });
-  duty.start();
+  task.start();
   await pass(5);
-  duty.scope.close();
+  task.scope.close();
   await pass(100);
   expect(proposed).toEqual(["as the leader"]);
 });

@@ -14,7 +14,7 @@ const [pauseMsMin, pauseMsMax] = [20, 2_000];
 const haltedPauseMsMax = 5_000;
 
 /** What the leader does about the other cluster in one epoch. It repeats `step` until its scope is closed. */
-export abstract class Duty {
+export abstract class LeaderTask {
   readonly epoch: number;
   /** It closes with the leadership or the epoch. */
   readonly scope: Scope;
