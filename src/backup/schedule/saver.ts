@@ -10,10 +10,10 @@ import { type BackupName, clusterKeyOf, formatBackupName, lastBackupOf } from ".
 import type { BackupOrder, BackupResult } from "./backup-job.ts";
 import { isBroken } from "./backup-record.ts";
 import { ChangeSaver } from "./change-saver.ts";
-import { Custody, type CustodyParts } from "./custody.ts";
 import type { ChainParts } from "./open-chain.ts";
 import type { TestOrder, TestResult } from "./restore-test.ts";
 import { SaverJob } from "./saver-job.ts";
+import { StorageOwnership, type StorageOwnershipParts } from "./storage-ownership.ts";
 
 /** See `BackupStatus.saver`. */
 export type SaverRole = "starting" | "saving" | "failing" | "relieved";
@@ -33,7 +33,7 @@ export interface Shift {
   otherSavers(): Promise<readonly SaverRole[]>;
 }
 
-export interface SaverParts extends CustodyParts, ChainParts {
+export interface SaverParts extends StorageOwnershipParts, ChainParts {
   readonly shift: Shift;
   /** Resolves with true when this member has every write that was acknowledged before the call. */
   readonly catchUp: () => Promise<boolean>;
@@ -51,7 +51,7 @@ const tickMsMax = 500;
 /** One member's time as the saver: it makes the full backups, saves the changes, and looks after the storage. */
 export class Saver {
   readonly #parts: SaverParts;
-  readonly #custody: Custody;
+  readonly #ownership: StorageOwnership;
   readonly #changes: ChangeSaver;
   readonly #jobs: Readonly<Record<"store" | "backup" | "check" | "rotation" | "test" | "look", SaverJob>>;
   #hasSaved = false;
@@ -81,11 +81,11 @@ export class Saver {
   constructor(parts: SaverParts) {
     const { clock, shift, settings, log, record } = parts;
     this.#parts = parts;
-    this.#custody = new Custody(parts, (chain) => this.#changes.drop(chain));
+    this.#ownership = new StorageOwnership(parts, (chain) => this.#changes.drop(chain));
     this.#changes = new ChangeSaver({
       ...parts,
       isContinuous: shift.continuousMs !== undefined,
-      seal: () => ({ writer: this.#custody.writer, publicKey: record.value.publicKey }),
+      seal: () => ({ writer: this.#ownership.writer, publicKey: record.value.publicKey }),
       wake: () => this.#wakeForRound(),
       saved: (revision, atMs) => {
         this.#hasSaved = true;
@@ -170,8 +170,8 @@ export class Saver {
     const { clock, shift, log } = this.#parts;
     const feed = this.#changes.openFeed();
     try {
-      const tip = await this.#custody.takeOver();
-      await this.#custody.commitWriter();
+      const tip = await this.#ownership.takeOver();
+      await this.#ownership.commitWriter();
       this.#jobs.check.notBeforeMs = clock.monotonicMs() + shift.checkMs;
       if (tip === undefined) return feed?.close();
       this.#changes.continueAfter(tip, feed);
@@ -226,10 +226,10 @@ export class Saver {
   /** Settles which of several savers goes on: the one that has committed its writer last. */
   async #look(): Promise<void> {
     const { clock, shift, record } = this.#parts;
-    const custody = this.#custody;
+    const ownership = this.#ownership;
     this.#jobs.look.notBeforeMs =
       clock.monotonicMs() + Math.min(shift.checkMs, shift.continuousMs ?? Infinity);
-    const wasSuperseded = custody.isSuperseded;
+    const wasSuperseded = ownership.isSuperseded;
     const others = await shift.otherSavers();
     await this.#countGap(others.length > 0);
     // Below level 8 there are no writers. Both then end, and one claims the work again.
@@ -245,8 +245,8 @@ export class Saver {
     const isWorking = hasChain && !hasWaiting && this.#jobs.store.problem === undefined;
     this.#isRelieved =
       wasSuperseded && others.some((role) => role !== "relieved" && !(role === "failing" && isWorking));
-    const needsWriter = wasSuperseded || (custody.writer === undefined && record.isReplicated);
-    if (needsWriter && !this.#isRelieved && !this.isBackingUp) await custody.commitWriter();
+    const needsWriter = wasSuperseded || (ownership.writer === undefined && record.isReplicated);
+    if (needsWriter && !this.#isRelieved && !this.isBackingUp) await ownership.commitWriter();
   }
 
   async #countGap(hasOthers: boolean): Promise<void> {
@@ -256,21 +256,21 @@ export class Saver {
     if (hasOthers || (ended.mayBeClosed && !hasChain)) return;
     const isClosed =
       ended.mayBeClosed && (await this.#parts.watch.reachOf(ended.chain)) >= tip!.full.revision;
-    if (!isClosed) await this.#custody.noteGap(formatBackupName(ended.chain), ended.problem);
+    if (!isClosed) await this.#ownership.noteGap(formatBackupName(ended.chain), ended.problem);
     if (this.#ended === ended) this.#ended = undefined;
   }
 
   async #check(): Promise<void> {
     const { clock, shift } = this.#parts;
     this.#jobs.check.notBeforeMs = clock.monotonicMs() + shift.checkMs;
-    await this.#custody.check();
+    await this.#ownership.check();
   }
 
   /** Whether `every` has passed since the full backup of the present chain. */
   get #isScheduled(): boolean {
     const { clock, settings } = this.#parts;
     const { tip } = this.#changes;
-    const last = tip && lastBackupOf([formatBackupName(tip.full)], this.#custody.cluster, clock.wallMs());
+    const last = tip && lastBackupOf([formatBackupName(tip.full)], this.#ownership.cluster, clock.wallMs());
     return last !== undefined && clock.wallMs() - last.timeMs >= settings.everyMs;
   }
 
@@ -282,18 +282,18 @@ export class Saver {
     if (tip === undefined || !hasChain || this.#needsBackup || isBroken(record.value)) return true;
     // A chain of an earlier incarnation, with a date in the future, or under an earlier key is followed by a new one.
     const isDated =
-      lastBackupOf([formatBackupName(tip.full)], this.#custody.cluster, clock.wallMs()) !== undefined;
+      lastBackupOf([formatBackupName(tip.full)], this.#ownership.cluster, clock.wallMs()) !== undefined;
     return !isDated || tip.writerNumber <= (record.value.keyChange?.writerCount ?? -1);
   }
 
   async #backUp(): Promise<void> {
     const { clock, shift, record, settings, log, watch, backUp } = this.#parts;
     const isScheduled = this.#isScheduled;
-    await this.#custody.check();
+    await this.#ownership.check();
     // It is also the linearizable read that keeps a member which is cut off from passing old data off as new.
-    const writer = await this.#custody.commitWriter();
+    const writer = await this.#ownership.commitWriter();
     if (this.#isFinishing) return;
-    const order = { cluster: this.#custody.cluster, writer, publicKey: record.value.publicKey };
+    const order = { cluster: this.#ownership.cluster, writer, publicKey: record.value.publicKey };
     this.#needsBackup = false;
     const next = this.#changes.prepareNext();
     try {
@@ -314,7 +314,7 @@ export class Saver {
       const previous = isKept ? { name: formatBackupName(end.full), end: end.name } : undefined;
       const noted = { last: { name, to: settings.to, previous }, checkMs: shift.checkMs };
       await record.update((old) =>
-        this.#custody.cluster.incarnation === tip.full.incarnation ? { ...old, ...noted } : undefined,
+        this.#ownership.cluster.incarnation === tip.full.incarnation ? { ...old, ...noted } : undefined,
       );
       this.#hasSaved ||= shift.continuousMs === undefined;
       shift.found(name);
@@ -338,7 +338,7 @@ export class Saver {
     const { clock } = this.#parts;
     const [{ rotation }, { tip }] = [this.#jobs, this.#changes];
     rotation.notBeforeMs = Infinity;
-    const waitMs = await this.#custody.rotate(tip && formatBackupName(tip.full));
+    const waitMs = await this.#ownership.rotate(tip && formatBackupName(tip.full));
     if (waitMs === undefined) return;
     const atMs = Math.max(clock.monotonicMs() + waitMs, this.#rotatesFromMs!);
     rotation.notBeforeMs = Math.min(rotation.notBeforeMs, atMs);
@@ -369,7 +369,7 @@ export class Saver {
       return;
     }
     // The rotation of another saver may have removed the files.
-    if (this.#isFinishing || this.#custody.isSuperseded) return;
+    if (this.#isFinishing || this.#ownership.isSuperseded) return;
     const [timeMs, durationMs] = [clock.wallMs(), Math.ceil(clock.monotonicMs() - beganMs)];
     if (outcome === "passed")
       log(
@@ -380,7 +380,7 @@ export class Saver {
     else log("error", `the restore test failed: ${problem}`);
     if (chain !== undefined) {
       this.#needsBackup = true;
-      await this.#custody.noteDamage({ chain, problem });
+      await this.#ownership.noteDamage({ chain, problem });
     }
     const passed = outcome === "passed" && { passed: { timeMs, durationMs } };
     await record.update((old) => ({ ...old, test: { outcome, problem, timeMs }, ...passed }));

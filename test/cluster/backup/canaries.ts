@@ -39,7 +39,7 @@ export const canaries = {
     noticed: /^3: the window has shrunk/m,
   },
   "no file is taken for a copy's": {
-    file: "src/backup/schedule/custody.ts",
+    file: "src/backup/schedule/storage-ownership.ts",
     from: "if (problem === undefined) continue;",
     to: "continue;",
     seed: 1,

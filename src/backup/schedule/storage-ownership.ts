@@ -13,7 +13,7 @@ import { forkIn, type Sighting, writersMax } from "./ownership.ts";
 import type { SaverCalls } from "./saver-calls.ts";
 import type { Damage, Findings } from "./storage-watch.ts";
 
-export interface CustodyParts {
+export interface StorageOwnershipParts {
   readonly clock: Clock;
   readonly settings: BackupSettings;
   readonly log: (level: LogLevel, line: string) => void;
@@ -32,10 +32,10 @@ const [earlierMax, atForkMax, parentsMax] = [96, 16, 16];
  * The saver's care of the files in the storage: it judges whose they are, notes what is lost, and removes what is old.
  * `dropped` hears of each chain that must not be written any more.
  */
-export class Custody {
+export class StorageOwnership {
   /** This process, as its files name it. Undefined below feature level 8. */
   writer: Writer | undefined;
-  readonly #parts: CustodyParts;
+  readonly #parts: StorageOwnershipParts;
   readonly #dropped: (chain: string) => void;
   /** The helper reports each file once. So these stay until they are judged, and below level 8 while they show a fork. */
   #unjudged: Sighting[] = [];
@@ -43,7 +43,7 @@ export class Custody {
   /** Add this to the monotonic time to get the lease time of the last `commitWriter`, and the time since. */
   #leaseOffsetMs = -Infinity;
 
-  constructor(parts: CustodyParts, dropped: (chain: string) => void) {
+  constructor(parts: StorageOwnershipParts, dropped: (chain: string) => void) {
     this.#parts = parts;
     this.#dropped = dropped;
   }
