@@ -175,12 +175,12 @@ export class Following extends LeaderTask {
     // A source that has handed over to another cluster lacks the newest writes itself.
     const isCurrent =
       current !== undefined && problemOfSource(this.record, { ...current, clusterId }) === undefined;
-    const currency = isCurrent
+    const freshness = isCurrent
       ? { atMs: current.atMs, bridgeMs: current.bridgeMs ?? this.#bridgeMs }
       : undefined;
-    return mirror.add(batch, currency, () => {
+    return mirror.add(batch, freshness, () => {
       if (batch.reachesMark) this.barrier.advance(batch.mark);
-      this.currentAtMs = currency?.atMs ?? this.currentAtMs;
+      this.currentAtMs = freshness?.atMs ?? this.currentAtMs;
       return current && this.#reached(current, clusterId);
     });
   }

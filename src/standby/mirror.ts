@@ -21,7 +21,7 @@ const revisionBytesMax = 2 * (clearedBytesMax + changedBytesMax);
 const noteEveryMs = 750;
 
 /** That the standby is not behind with a batch. */
-export interface Currency {
+export interface BatchFreshness {
   readonly atMs: number;
   readonly bridgeMs: number;
 }
@@ -53,7 +53,7 @@ export class Mirror {
   /** Resolves when there is room for another batch. Calls `applied` once the state has this one, and awaits it in order. */
   async add(
     batch: FeedBatch,
-    currency: Currency | undefined,
+    freshness: BatchFreshness | undefined,
     applied: () => Promise<void> | void,
   ): Promise<void> {
     this.#throwFailure();
@@ -62,8 +62,8 @@ export class Mirror {
     if (batch.changes.length > 0) checkRoom(replica, bytes);
     for (const change of batch.changes) checkChange(change, config);
     const nowMs = env.clock.monotonicMs();
-    const isNoted = currency === undefined || nowMs - this.#notedAtMs < noteEveryMs;
-    if (batch.changes.length > 0 || this.#storedBytes > 0 || !isNoted) this.#propose(batch, currency, nowMs);
+    const isNoted = freshness === undefined || nowMs - this.#notedAtMs < noteEveryMs;
+    if (batch.changes.length > 0 || this.#storedBytes > 0 || !isNoted) this.#propose(batch, freshness, nowMs);
     this.#then(0, applied);
     const pending = this.#pending;
     while (
@@ -86,16 +86,16 @@ export class Mirror {
     this.#throwFailure();
   }
 
-  #propose({ changes, position }: FeedBatch, currency: Currency | undefined, nowMs: number): void {
+  #propose({ changes, position }: FeedBatch, freshness: BatchFreshness | undefined, nowMs: number): void {
     const writer = new ByteWriter();
     for (const change of changes) {
       if (writer.length > 0 && writer.length + bytesOf(change) > commandBytes)
         this.#commit(writer.take(), {});
       encodeMirrored(writer, change);
     }
-    if (currency !== undefined) this.#notedAtMs = nowMs;
-    const ageMs = currency && Math.max(0, Math.ceil(nowMs - currency.atMs));
-    this.#commit(writer.view(), { position, ageMs, bridgeMs: currency?.bridgeMs ?? 0 });
+    if (freshness !== undefined) this.#notedAtMs = nowMs;
+    const ageMs = freshness && Math.max(0, Math.ceil(nowMs - freshness.atMs));
+    this.#commit(writer.view(), { position, ageMs, bridgeMs: freshness?.bridgeMs ?? 0 });
   }
 
   #commit(bytes: Bytes, fields: Partial<FollowFields>): void {
