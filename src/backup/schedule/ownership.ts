@@ -9,7 +9,7 @@ import { hasCommitted } from "../writer.ts";
 import { type BackupRecord, writersOf } from "./backup-record.ts";
 
 /** A file with this cluster's id that this process has not written. */
-export interface Sighting {
+export interface ListedFile {
   readonly name: string;
   /** What its name says. */
   readonly cluster: ClusterName;
@@ -30,21 +30,21 @@ export interface OwnState {
 export const writersMax = 256;
 
 /** Returns how a file shows a fork, or undefined if it shows none. */
-export async function forkIn(sighting: Sighting, own: OwnState): Promise<string | undefined> {
-  const why = await evidenceIn(sighting, own);
-  const { name, head } = sighting;
+export async function forkIn(listedFile: ListedFile, own: OwnState): Promise<string | undefined> {
+  const why = await evidenceIn(listedFile, own);
+  const { name, head } = listedFile;
   const host = head.flaw === undefined ? head.writer?.host : undefined;
   return why && `${name}${host === undefined ? "" : `, saved by ${withoutControls(host)},`} ${why}`;
 }
 
-async function evidenceIn(sighting: Sighting, own: OwnState): Promise<string | undefined> {
-  const [{ head, isNew }, { record, source }, key] = [sighting, own, clusterKeyOf(own.cluster)];
-  if (clusterKeyOf(sighting.cluster) !== key)
+async function evidenceIn(listedFile: ListedFile, own: OwnState): Promise<string | undefined> {
+  const [{ head, isNew }, { record, source }, key] = [listedFile, own, clusterKeyOf(own.cluster)];
+  if (clusterKeyOf(listedFile.cluster) !== key)
     return head.flaw === undefined && head.writer?.parents?.includes(key)
       ? "has forked from this cluster"
       : undefined;
   const unknownChanges = "has changes that this cluster never had";
-  if (sighting.revision > source.revision) return unknownChanges;
+  if (listedFile.revision > source.revision) return unknownChanges;
   if (head.flaw !== undefined)
     return isNew && head.flaw === "no key" ? "is encrypted with another key" : undefined;
   if (!isOwnWriter(head, record)) return "was not written by this cluster";

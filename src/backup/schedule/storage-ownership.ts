@@ -9,7 +9,7 @@ import { chainPrefix } from "../chain/increment-name.ts";
 import type { Writer } from "../writer.ts";
 import { begunAnew, isBroken, type SharedRecord, withDamage, withGap, writersOf } from "./backup-record.ts";
 import type { ChainTip } from "./chain-writer.ts";
-import { forkIn, type Sighting, writersMax } from "./ownership.ts";
+import { forkIn, type ListedFile, writersMax } from "./ownership.ts";
 import type { SaverCalls } from "./saver-calls.ts";
 import type { Damage, Findings } from "./storage-watch.ts";
 
@@ -38,7 +38,7 @@ export class StorageOwnership {
   readonly #parts: StorageOwnershipParts;
   readonly #dropped: (chain: string) => void;
   /** The helper reports each file once. So these stay until they are judged, and below level 8 while they show a fork. */
-  #unjudged: Sighting[] = [];
+  #unjudged: ListedFile[] = [];
   #turn: Promise<unknown> = Promise.resolve();
   /** Add this to the monotonic time to get the lease time of the last `commitWriter`, and the time since. */
   #leaseOffsetMs = -Infinity;
@@ -115,10 +115,10 @@ export class StorageOwnership {
       leaseMs: clock.monotonicMs() + this.#leaseOffsetMs,
       wallMs: clock.wallMs(),
     };
-    const { fulls, waitMs, sightings } = await watch.planRotation(cluster, rule);
-    if (!(await this.#take({ sightings }, cluster))) return undefined;
+    const { fulls, waitMs, listedFiles } = await watch.planRotation(cluster, rule);
+    if (!(await this.#take({ listedFiles }, cluster))) return undefined;
     // Only a file from before the last change of the key can be ours although it cannot be read.
-    const closed = sightings.find(
+    const closed = listedFiles.find(
       ({ head, isNew, revision }) =>
         !isNew && head.flaw === "no key" && revision > (keyChange?.revision ?? 0),
     );
@@ -155,7 +155,7 @@ export class StorageOwnership {
 
   /** Resolves with whether the files of `cluster` are still this cluster's own. One call runs at a time. */
   #take(findings: Findings, cluster: ClusterName): Promise<boolean> {
-    this.#unjudged.push(...findings.sightings);
+    this.#unjudged.push(...findings.listedFiles);
     const done = this.#turn.then(async () => {
       const { record } = this.#parts;
       const isOwn = (await this.#judge()) && clusterKeyOf(this.cluster) === clusterKeyOf(cluster);
@@ -172,19 +172,19 @@ export class StorageOwnership {
   /** Resolves with false if there is a fork. */
   async #judge(): Promise<boolean> {
     const { record, source } = this.#parts;
-    const sightings = [...this.#unjudged];
-    if (sightings.length === 0) return true;
+    const listedFiles = [...this.#unjudged];
+    if (listedFiles.length === 0) return true;
     // Another member may have written the file just now, so this one must have all that that one had.
     await record.catchUp();
     const own = { cluster: this.cluster, record: record.value, source };
-    for (const sighting of sightings) {
-      const problem = await forkIn(sighting, own);
+    for (const listedFile of listedFiles) {
+      const problem = await forkIn(listedFile, own);
       if (problem === undefined) continue;
       await this.#fork(own.cluster, problem);
-      this.#unjudged.splice(0, sightings.length, sighting);
+      this.#unjudged.splice(0, listedFiles.length, listedFile);
       return false;
     }
-    this.#unjudged.splice(0, sightings.length);
+    this.#unjudged.splice(0, listedFiles.length);
     return true;
   }
 

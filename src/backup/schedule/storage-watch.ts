@@ -13,7 +13,7 @@ import { chainPrefix, parseIncrementName } from "../chain/increment-name.ts";
 import { Lineage } from "../chain/lineage.ts";
 import { FileHeads, isGone } from "../file-heads.ts";
 import type { ChainTip } from "./chain-writer.ts";
-import type { Sighting } from "./ownership.ts";
+import type { ListedFile } from "./ownership.ts";
 import { planRotation, type RotationRule } from "./rotation.ts";
 
 /** A chain that has lost a file, or a part of one. */
@@ -24,7 +24,7 @@ export interface Damage {
 }
 
 export interface Findings {
-  readonly sightings: readonly Sighting[];
+  readonly listedFiles: readonly ListedFile[];
   readonly damage?: Damage | undefined;
   /** Whether there are files of other incarnations. Undefined unless all names have been seen since the last answer. */
   readonly hasRelatives?: boolean | undefined;
@@ -88,9 +88,9 @@ export class StorageWatch {
       chains.flatMap(({ full, name }) => (name && !isOf(cluster, full) ? [[clusterKeyOf(full), name]] : [])),
     );
     const newest = new Set([...own.slice(-judgedChains), ...byTime.slice(-judgedChains)]);
-    const sightings = await this.#sight([...[...newest].flatMap(endsOf), ...relatives.values()], false);
+    const listedFiles = await this.#sight([...[...newest].flatMap(endsOf), ...relatives.values()], false);
     this.#seen = new Set(files.map(({ name }) => name));
-    const findings = { sightings, hasRelatives: own.length < chains.length };
+    const findings = { listedFiles, hasRelatives: own.length < chains.length };
     if (last !== undefined && !this.#seen.has(last)) {
       const address = storage.addressOf(last);
       if (!(await isGone(storage, last))) throw new Error(`the storage does not list ${address} yet`);
@@ -138,7 +138,7 @@ export class StorageWatch {
     let lost: string | undefined;
     for (const [name] of expected.filter(([name, bytes]) => isListed(name) && sizes.get(name) !== bytes))
       lost ??= sizes.has(name) || (await isGone(storage, name)) ? name : undefined;
-    const sightings = await this.#sightNew([...sizes.keys()], cluster);
+    const listedFiles = await this.#sightNew([...sizes.keys()], cluster);
     const hasRelatives = this.#hasRelatives || [...sizes.keys()].some((name) => isRelative(cluster, name));
     this.#hasRelatives = hasRelatives && after.all !== "";
     if (followed === this.#followed)
@@ -146,7 +146,7 @@ export class StorageWatch {
     const problem =
       lost && `${storage.addressOf(lost)} ${sizes.has(lost) ? "has changed its size" : "is gone"}`;
     return {
-      sightings,
+      listedFiles,
       damage: problem ? { chain: formatBackupName(followed!.full), problem } : undefined,
       hasRelatives: after.all === "" ? hasRelatives : undefined,
     };
@@ -157,14 +157,14 @@ export class StorageWatch {
     return chainsOf(await (await this.#storage()).list(chainPrefix(full)))[0]?.reach.revision ?? 0;
   }
 
-  /** Returns the chains that may go if no sighting shows a fork. */
+  /** Returns the chains that may go if no listed file shows a fork. */
   async planRotation(cluster: ClusterName, rule: RotationRule): Promise<RotationPlan> {
     const files = await (await this.#storage()).list(clusterPrefix(cluster));
     const own = chainsOf(files).filter(({ full, name }) => name !== undefined && isOf(cluster, full));
     const { chains, waitMs } = await planRotation(own, rule, this.#heads);
     const kept = own.filter((chain) => !chains.includes(chain) && !rule.damaged.includes(chain.name!));
     assert(chains.length === 0 || kept.length >= rule.keep, "retention leaves as many chains as backup.keep");
-    const sightings = [
+    const listedFiles = [
       ...(await this.#sight(chains.flatMap(endsOf), false)),
       ...(await this.#sightNew(
         files.map(({ name }) => name),
@@ -173,7 +173,7 @@ export class StorageWatch {
     ];
     const isBehind = rule.current !== undefined && !own.some(({ name }) => name === rule.current);
     const relistMs = Math.min(rule.everyMs / 4, relistMsMax, waitMs ?? Infinity);
-    return { sightings, fulls: chains.map(({ full }) => full), waitMs: isBehind ? relistMs : waitMs };
+    return { listedFiles, fulls: chains.map(({ full }) => full), waitMs: isBehind ? relistMs : waitMs };
   }
 
   /** Removes a chain from its end, so that an interrupted removal leaves a shorter chain. */
@@ -232,18 +232,18 @@ export class StorageWatch {
   }
 
   /** Reads what has appeared: each full backup, and the end of each branch of this incarnation. */
-  async #sightNew(listed: readonly string[], cluster: ClusterName): Promise<Sighting[]> {
+  async #sightNew(listed: readonly string[], cluster: ClusterName): Promise<ListedFile[]> {
     const names = listed.filter((name) => !this.#seen.has(name));
     const chains = chainsOf(names.map((name) => ({ name, bytes: 0 })));
-    const sightings = await this.#sight(
+    const listedFiles = await this.#sight(
       chains.flatMap((chain) => (isOf(cluster, chain.full) ? endsOf(chain) : (chain.name ?? []))),
       true,
     );
     for (const name of names) this.#seen.add(name);
-    return sightings;
+    return listedFiles;
   }
 
-  async #sight(names: readonly string[], isNew: boolean): Promise<Sighting[]> {
+  async #sight(names: readonly string[], isNew: boolean): Promise<ListedFile[]> {
     return (await this.#heads.readAll(names)).map((head, at) => {
       const name = names[at]!;
       const increment = parseIncrementName(name);

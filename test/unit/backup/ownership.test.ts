@@ -16,9 +16,9 @@ const own = {
   },
 };
 
-function judge(changed = {}, sighting = {}) {
+function judge(changed = {}, listedFile = {}) {
   const head = { revision: 9, index: 40, term: 3, level: 8, stamp: 77, writer, ...changed };
-  return forkIn({ name: "file", cluster, revision: head.revision, isNew: true, head, ...sighting }, own);
+  return forkIn({ name: "file", cluster, revision: head.revision, isNew: true, head, ...listedFile }, own);
 }
 
 test("a file of this cluster shows no fork, also if the log no longer has its entry", async () => {
